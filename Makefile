@@ -11,6 +11,8 @@ PIP := $(BIN)/python -m pip install -q --disable-pip-version-check
 UV := $(BIN)/uv pip install -q --python $(BIN)/python
 # The files with the longest tests come first, so that all processes end at about the same time.
 PARALLEL = tests/workflow tests/unit tests/gpu tests/slurm -n $(THREADS) --dist loadfile --no-loadscope-reorder
+# Types are checked in files that are younger than this check; renamed ones count as old.
+TYPED = $(shell git diff --name-only --diff-filter=A --find-renames b5fb520 -- 'everypoint/*.py' 2>/dev/null || ls everypoint/viewer/board.py)
 ITSELF := --no-deps --no-build-isolation --editable .
 
 # THREADS tests at once, each on one thread: their arrays are tiny, and two threads on one of them wait for each other.
@@ -38,9 +40,10 @@ test-slurm: $(STAMP) ## Run the tests on a real SLURM: one of their own, on this
 	@$(BIN)/python -m tests.slurm.cluster install
 	@$(BIN)/python -m pytest tests/slurm
 
-check: $(STAMP) ## Check format and style of Python and Snakemake files.
+check: $(STAMP) ## Check format, style and types of Python and Snakemake files.
 	@$(BIN)/ruff format --check .
 	@$(BIN)/ruff check .
+	@$(BIN)/mypy $(TYPED)
 	@$(BIN)/snakefmt --check Snakefile rules pips_training
 	@$(BIN)/snakemake --lint --config videos=tests/workflow/lint
 	@$(BIN)/snakemake --lint -s pips_training/Snakefile

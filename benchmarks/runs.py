@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import itertools
 import json
 import os
 import re
@@ -56,6 +57,12 @@ def run_workflow(work: Path, config: dict[str, Any], cores: int, further: str = 
     if process.returncode:
         raise subprocess.CalledProcessError(process.returncode, command)
     return Run(results, time.perf_counter() - started, usage.ru_maxrss * 1024 / 1e6)
+
+
+def there_and_back(count: int) -> list[Path]:
+    """The images of a real clip, 854x480, that runs forwards and backwards for ``count`` frames."""
+    files = sorted((SHARED / "data" / "davis480_full" / "goat" / "color").glob("*.jpg"))
+    return list(itertools.islice(itertools.cycle([*files, *files[-2:0:-1]]), count))
 
 
 def keep_only(videos: Path, names: Sequence[str]) -> None:

@@ -14,6 +14,7 @@ import shutil
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -63,7 +64,7 @@ def raft_pair(clip: Path, cores: int) -> float:
     return float(subprocess.run(command, check=True, capture_output=True, text=True).stdout)
 
 
-def measure_pair(clip: Path, cores: int) -> float:
+def measure_pair(clip: Path, cores: int, clock: Callable[[], float] = time.perf_counter) -> float:
     """Seconds per RAFT pair, measured in this process: both frames are encoded, the flow starts from zero."""
     import numpy as np
     import torch
@@ -75,9 +76,9 @@ def measure_pair(clip: Path, cores: int) -> float:
     torch.set_num_threads(cores)
     frames = np.stack([read_image(path)[..., :3] for path in sorted(clip.iterdir())[:2]])
     session = RaftBackend(Raft(weights="raft-things", iterations=12)).open(frames)
-    started = time.perf_counter()
+    started = clock()
     session.flows(0, [1])
-    return time.perf_counter() - started
+    return clock() - started
 
 
 def main() -> None:

@@ -71,8 +71,17 @@ def parser() -> argparse.ArgumentParser:
     return root
 
 
+def _speak_utf8() -> None:
+    """Start again in Python's UTF-8 mode where the locale has another encoding, which would garble names and titles."""
+    if sys.getfilesystemencoding() != "utf-8" and not sys.flags.ignore_environment:
+        os.environ["PYTHONUTF8"] = "1"  # also for the processes of a run
+        os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])
+
+
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run one command and return the exit code: 0, 1 for an expected failure, 2 for wrong usage, 130 for Ctrl-C."""
+    if arguments is None:
+        _speak_utf8()
     options = parser().parse_args(sys.argv[1:] or ["--help"] if arguments is None else arguments)
     try:
         code = options.run(options)

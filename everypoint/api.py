@@ -9,7 +9,7 @@ from __future__ import annotations
 import logging
 import math
 import os
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -19,7 +19,7 @@ from numpy.typing import ArrayLike
 
 from everypoint.artifacts import dense as dense_files
 from everypoint.artifacts import tracks as files
-from everypoint.artifacts.queries import Corrections
+from everypoint.artifacts.queries import NO_CORRECTIONS, Corrections
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.cost import Size
 from everypoint.config.load import checked, nearest
@@ -32,14 +32,16 @@ from everypoint.stages.queries import grid_queries
 from everypoint.tracking import clip as tracking
 from everypoint.tracking.base import TrackInputs
 from everypoint.tracking.parts import parts_of
-from everypoint.video.decode import STILL_FPS, free_memory, read_array, read_frames
+from everypoint.video.decode import STILL_FPS, read_array, read_frames
 from everypoint.video.discover import Entry, discover
 from everypoint.video.ffmpeg import processors
 from everypoint.video.images import read_image
+from everypoint.video.memory import free_memory
 from everypoint.video.paths import shown
 
 logger = logging.getLogger(__name__)
 
+DRAFT = "draft"  # the preset that answers at once
 DEVICES = ("auto", "cpu", "cuda")
 Video = str | os.PathLike[str] | np.ndarray
 
@@ -49,10 +51,12 @@ class Tracks(files.Tracks):
     """Tracks of N points over T frames, with the frames on which they can be drawn.
 
     ``xy`` float32 [T, N, 2], ``visible`` bool [T, N] and ``confidence`` float32 [T, N] are the results. ``frames`` are
-    uint8 [T, H, W, 3] at working size; None for tracks that were loaded from a file.
+    uint8 [T, H, W, 3] at working size; None for tracks that were loaded from a file. ``final`` bool [T] tells for which
+    frames :meth:`Clip.follow` will bring no better tracks; None where all are final.
     """
 
     frames: np.ndarray | None = field(default=None, repr=False)
+    final: np.ndarray | None = field(default=None, repr=False)
 
     def draw(self, path: str | os.PathLike[str], **options: Any) -> None:
         """Write an H.264 video of the tracks over their frames.
@@ -134,7 +138,7 @@ class Clip(tracking.Clip):
 
     def __init__(self, frames: np.ndarray, meta: VideoMeta, preset: Preset, name: str, device: str = "auto") -> None:
         place = torch_device(device) if preset.needs_device else "cpu"
-        keep = _fits(frames, preset)
+        keep = _parts_that_fit(frames, preset)
         super().__init__(TrackInputs(frames), meta, preset, name, device=place, threads=processors(), keep=keep)
 
     def track(
@@ -165,6 +169,51 @@ class Clip(tracking.Clip):
         >>> clip.track(grid=4).xy.shape
         (8, 12, 2)
         """
+        queries, names = self._asked(points, ids, corrections, grid, mask, query_frame)
+        return Tracks(**vars(super().track(queries, names, corrections)), frames=self.frames)
+
+    def follow(
+        self,
+        points: ArrayLike | None = None,
+        ids: Sequence[str] | None = None,
+        corrections: Corrections | None = None,
+        *,
+        grid: int | None = None,
+        mask: str | os.PathLike[str] | ArrayLike | None = None,
+        query_frame: int = 0,
+    ) -> Iterator[Tracks]:
+        """The same as :meth:`track`, at once and then better: first a draft, then the exact tracks part by part.
+
+        Each item has all points and frames. The last one is what :meth:`track` returns. Parts become final from the
+        first query outwards; stop whenever the tracks are good enough.
+
+        >>> for tracks in everypoint.open_clip("clip.mp4").follow([(0, 30, 20)]):
+        ...     print(tracks.xy.shape, tracks.final.all())
+        (8, 1, 2) False
+        (8, 1, 2) True
+        """
+        queries, names = self._asked(points, ids, corrections, grid, mask, query_frame)
+        given = NO_CORRECTIONS if corrections is None else corrections
+        draft = tracking.Clip(TrackInputs(self.frames), self.meta, load_preset(DRAFT, source="follow"), DRAFT)
+        found = draft.track(queries, names, corrections)
+        yield Tracks(**vars(found), frames=self.frames, final=np.zeros(len(self.frames), bool))
+        if not self.grows or not len(queries):
+            exact = super().track(queries, names, corrections)
+            yield Tracks(**vars(exact), frames=self.frames, final=np.ones(len(self.frames), bool))
+            return
+        for better, final in self.grown(found, self.grow(queries, given), given):
+            yield Tracks(**vars(better), frames=self.frames, final=final)
+
+    def _asked(
+        self,
+        points: ArrayLike | None,
+        ids: Sequence[str] | None,
+        corrections: Corrections | None,
+        grid: int | None,
+        mask: str | os.PathLike[str] | ArrayLike | None,
+        query_frame: int,
+    ) -> tuple[np.ndarray, Sequence[str]]:
+        """The queries [N, 3] and ids that the arguments of :meth:`track` mean."""
         if points is None:
             options = {"query_frame": query_frame} | ({} if grid is None else {"grid": grid})
             asked = checked(QueryOptions, options, "track")
@@ -177,7 +226,7 @@ class Clip(tracking.Clip):
             ids = _checked_ids(ids, len(queries))
         if corrections is not None:
             _check_corrections(corrections, len(queries), self.meta)
-        return Tracks(**vars(super().track(queries, ids, corrections)), frames=self.frames)
+        return queries, ids
 
     def dense(self, frame: int) -> Dense:
         """Track every pixel of a frame through the clip, which may have up to 256 frames.
@@ -287,11 +336,11 @@ def _only_entry(path: Path) -> Entry:
     return entries[0]
 
 
-def _fits(frames: np.ndarray, preset: Preset) -> bool:
-    """Whether all parts of a long video can be held in memory, so that each further call takes seconds."""
+def _parts_that_fit(frames: np.ndarray, preset: Preset) -> int:
+    """How many parts of a long video can be held in memory, so that further calls there take seconds."""
     parts = parts_of(len(frames))
     one = costs.tracks(Size(len(parts[0]), *frames.shape[1:3]), preset, costs.POINTS)
-    return 1e6 * one.megabytes * len(parts) < free_memory()
+    return min(len(parts), int(free_memory() / (1e6 * one.megabytes)))
 
 
 def _checked_frames(video: Any) -> np.ndarray:

@@ -104,7 +104,7 @@ def _export_stmaps(arguments: argparse.Namespace) -> str:
 def sentence(written: tuple[int, int, int]) -> str:
     """Describe in words what an export contains and leaves out."""
     count, total, unseen = written
-    text = f"{count} of {total} tracks" if count < total else f"{count} tracks"
+    text = f"{count} of {total} tracks" if count < total else f"{count} track{'s' if count != 1 else ''}"
     if unseen:
         text += f", {unseen} are never visible"
     left = total - unseen

@@ -51,6 +51,17 @@ def scale_raster(xy: np.ndarray, from_size: tuple[int, int], to_size: tuple[int,
     return (xy * scale).astype(xy.dtype if np.issubdtype(xy.dtype, np.floating) else np.float64)
 
 
+def queries_to_index(queries: np.ndarray, original: tuple[int, int], size: tuple[int, int]) -> np.ndarray:
+    """Queries (t, x, y) [N, 3] in raster pixels of the original frame, in index pixels of a frame of ``size``."""
+    xy = raster_to_index(scale_raster(queries[:, 1:], original, size))
+    return np.column_stack([queries[:, 0], xy]).astype(np.float32)
+
+
+def tracks_to_original(tracks: np.ndarray, size: tuple[int, int], original: tuple[int, int]) -> np.ndarray:
+    """Positions [..., 2] in index pixels of a frame of ``size``, in raster pixels of the original frame."""
+    return scale_raster(index_to_raster(tracks), size, original).astype(np.float32)
+
+
 def scale_corners(xy: np.ndarray, from_size: tuple[int, int], to_size: tuple[int, int]) -> np.ndarray:
     """Index points [..., 2] after a resize (H, W) that keeps the centres of the corner pixels in the corners.
 

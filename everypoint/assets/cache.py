@@ -11,12 +11,15 @@ import logging
 import os
 from collections.abc import Iterator
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from everypoint.artifacts.atomic import write_text
 from everypoint.artifacts.folder import sha256_of
 from everypoint.artifacts.locks import wait_for
-from everypoint.assets.registry import Asset
 from everypoint.errors import AssetError, ResourceError
+
+if TYPE_CHECKING:
+    from everypoint.assets.registry import Asset
 
 log = logging.getLogger(__name__)
 

@@ -115,6 +115,12 @@ def reference_markdown() -> str:
         "    frames: {start: 10, max_frames: 32}\n    queries: {grid: 16}\n```\n\n"
         "With `on_cut: split` a shot has a name of its own, `clip-shot02`, and may have `max_side`, `resize` and "
         "queries of its own.\n",
+        "### Limits\n\n"
+        "| what | up to | beyond that |\n|---|---|---|\n"
+        "| a video | 100,000 frames in use, each of up to 65 million pixels | refused before it is decoded |\n"
+        "| a table beside a video | 200 MB, about five million rows | refused before it is read |\n"
+        "| a configuration | 50 levels, and aliases that stand for a million characters | refused |\n\n"
+        "The time and memory of reading a table grow with its rows, and no faster.\n",
         "## Presets\n\nA preset is a named method with its options. `methods` lists the presets of a run. `overrides` "
         "changes their keys, for one preset or, under `all`, for every preset that has them:\n\n"
         "```yaml\nmethods: [chain, best]\noverrides:\n  all:\n    flow: {kind: raft}\n"

@@ -6,19 +6,16 @@ import difflib
 import os
 import re
 from collections.abc import Iterable, Mapping
-from pathlib import Path
 from typing import Any, TypeVar, get_args
 
-import yaml
 from pydantic import BaseModel, ValidationError
 
 from everypoint.config.base import Method, method_named
 from everypoint.config.user import Config
+from everypoint.config.yaml_file import read_yaml, short
 from everypoint.errors import ConfigError
 
 Model = TypeVar("Model", bound=BaseModel)
-DEEPEST = 50  # levels of a configuration; it has eight
-MOST_ADDED = 1_000_000  # characters that aliases may add to a configuration
 
 _WORDS = {  # pydantic's kinds of mistakes that Python's names would explain badly
     "model_type": "it should be keys and values",
@@ -27,89 +24,6 @@ _WORDS = {  # pydantic's kinds of mistakes that Python's names would explain bad
     "list_type": "it should be a list",
     "string_type": "it should be text",
 }
-
-
-class _StrictLoader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):
-    """YAML without a silent last-one-wins for a key that is written twice."""
-
-    def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> dict[Any, Any]:
-        seen: set[Any] = set()
-        for key_node, _ in node.value:
-            if not isinstance(key_node, yaml.ScalarNode):
-                raise yaml.MarkedYAMLError(
-                    problem="a list or mapping stands for a key", problem_mark=key_node.start_mark
-                )
-            key = key_node.value
-            if key in seen and key != "<<":
-                raise yaml.MarkedYAMLError(problem=f"key {key!r} is written twice", problem_mark=key_node.start_mark)
-            seen.add(key)
-        return super().construct_mapping(node, deep)
-
-
-def read_yaml(path: str | os.PathLike[str]) -> dict[str, Any]:
-    """One YAML file as a dictionary; raises :class:`ConfigError` when it is missing, not YAML, or not a mapping."""
-    try:
-        text = Path(path).read_text(encoding="utf-8")
-    except (OSError, UnicodeDecodeError) as error:
-        raise ConfigError(f"{path} cannot be read", getattr(error, "strerror", None) or str(error)) from error
-    try:
-        _check_brackets(text)
-        value = _constructed(text, path)
-    except RecursionError as error:
-        why = f"lists or mappings lie more than {DEEPEST} deep in each other"
-        raise ConfigError(f"{path} cannot be used", why, "close the brackets that are open") from error
-    except yaml.YAMLError as error:
-        mark = getattr(error, "problem_mark", None)
-        where = f" line {mark.line + 1}, column {mark.column + 1}" if mark else ""
-        why = " ".join(str(getattr(error, "problem", None) or error).split())
-        raise ConfigError(f"{path}{where} is not valid YAML", why, "correct that line") from error
-    if value is None:
-        return {}
-    if not isinstance(value, dict):
-        found = "a list" if isinstance(value, list) else f"the one value {_short(value)}"
-        raise ConfigError(f"{path} does not consist of keys with values", f"it holds {found}", "write KEY: VALUE lines")
-    return value
-
-
-def _check_brackets(text: str) -> None:
-    """RecursionError where YAML is nested too deep for its parser in C, which would end the process."""
-    depth = 0
-    for event in yaml.parse(text, _StrictLoader):
-        depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
-        if depth > DEEPEST:
-            raise RecursionError
-
-
-def _constructed(text: str, path: str | os.PathLike[str]) -> Any:
-    """The value of a YAML text. Its aliases are measured first: a few lines of them can stand for terabytes."""
-    loader = _StrictLoader(text)
-    try:
-        node = loader.get_single_node()
-        if node is None:
-            return None
-        if _extent(node, DEEPEST, {})[1] > MOST_ADDED + 2 * len(text):
-            why = f"its aliases (*NAME) stand for more than {MOST_ADDED:,} characters"
-            raise ConfigError(f"{path} cannot be used", why, "write out what you need")
-        return loader.construct_document(node)
-    finally:
-        loader.dispose()
-
-
-def _extent(node: yaml.Node, left: int, known: dict[yaml.Node, tuple[int, int]]) -> tuple[int, int]:
-    """Levels and characters of a YAML node with every alias written out; RecursionError beyond ``left`` levels.
-
-    An alias may stand in many places, or inside of itself; ``known`` remembers the nodes that were measured.
-    """
-    if isinstance(node, yaml.ScalarNode):
-        return 0, len(node.value) + 1
-    if node not in known and left > 0:
-        pairs = isinstance(node, yaml.MappingNode)
-        parts = [part for pair in node.value for part in pair] if pairs else node.value
-        extents = [_extent(part, left - 1, known) for part in parts]
-        known[node] = 1 + max((levels for levels, _ in extents), default=0), 1 + sum(size for _, size in extents)
-    if node not in known or known[node][0] > left:
-        raise RecursionError
-    return known[node]
 
 
 def nearest(name: str, known: Iterable[str]) -> str:
@@ -170,12 +84,7 @@ def _mistake(model: type[BaseModel], value: Any, item: Mapping[str, Any]) -> str
     if item["type"] == "value_error" and isinstance(item["input"], Mapping):
         return f"{'.'.join(path)}: {message}" if path else message  # what does not fit together is all of the section
     message = re.sub(" after validation, not [0-9]+$", "", message.replace("tuple should have", "it should have"))
-    return f"{'.'.join(path) or 'the file'} is {_short(item['input'])}, but {_WORDS.get(item['type'], message)}"
-
-
-def _short(value: Any) -> str:
-    text = repr(value)
-    return text if len(text) <= 60 else text[:57] + "..."
+    return f"{'.'.join(path) or 'the file'} is {short(item['input'])}, but {_WORDS.get(item['type'], message)}"
 
 
 def _model_at(model: type[BaseModel], value: Any, path: list[str]) -> type[BaseModel]:

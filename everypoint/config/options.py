@@ -6,6 +6,7 @@ from __future__ import annotations
 from everypoint.config.alltracker import AllTrackerOptions
 from everypoint.config.base import Method, Options
 from everypoint.config.depth import ConstantDepth, DepthAnything, DepthFiles, DepthMethod, ZoeDepth
+from everypoint.config.draft import DraftOptions
 from everypoint.config.features import FeatureMethod, RaftEncoder, Vit
 from everypoint.config.flow import Dis, FlowMethod, Raft
 from everypoint.config.matches import (
@@ -49,6 +50,7 @@ from everypoint.config.trackers import (
     AllTrackerPreset,
     ChainPreset,
     CotrackerPreset,
+    DraftPreset,
     ModelPreset,
     PipsPreset,
     Preset,

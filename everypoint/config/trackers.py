@@ -11,6 +11,7 @@ from pydantic import Field, PositiveFloat, model_validator
 from everypoint.config.alltracker import AllTrackerOptions
 from everypoint.config.base import Options, Runtime
 from everypoint.config.depth import Depth, DepthMethod
+from everypoint.config.draft import DraftOptions
 from everypoint.config.features import FeatureMethod, Features, RaftEncoder
 from everypoint.config.flow import Dis, Flow, FlowMethod, Raft, gaps_within
 from everypoint.config.matches import CotrackerOptions, MatchOptions, SparseOptions
@@ -188,6 +189,17 @@ class ModelPreset(Preset):
         return _needs_neighbours(self, self.flow) if self.matches.chain and self.flow else self
 
 
+class DraftPreset(Preset, DraftOptions):
+    """Points followed by their patches alone: a first answer while the video plays."""
+
+    tracker: Literal["draft"] = "draft"
+    implementation: ClassVar[str] = "everypoint.tracking.draft"
+
+    @property
+    def needs_device(self) -> bool:
+        return False
+
+
 class CotrackerPreset(Preset, CotrackerOptions):
     """CoTracker alone, a baseline. You install it yourself (CC-BY-NC 4.0: not for commercial use)."""
 
@@ -219,7 +231,15 @@ def _needs_neighbours(preset: Any, flow: FlowMethod) -> Any:
 
 TRACKERS: dict[str, type[Preset]] = {
     tracker.model_fields["tracker"].default: tracker
-    for tracker in (ChainPreset, WalkPreset, ModelPreset, CotrackerPreset, AllTrackerPreset, PipsPreset)
+    for tracker in (
+        ChainPreset,
+        DraftPreset,
+        WalkPreset,
+        ModelPreset,
+        CotrackerPreset,
+        AllTrackerPreset,
+        PipsPreset,
+    )
 }
 
 

@@ -87,6 +87,11 @@ class PointOptions(Options):
         6, description="The network sees a square of this many cells of 8 x 8 pixels around a point."
     )
     iterations: PositiveInt = Field(4, description="Updates of the network per match.")
+    norms_every: PositiveInt = Field(
+        1,
+        description="Frames between those whose statistics the network measures; the others share them. With 8, one "
+        "point costs less than half, and fast clips lose one point of AJ.",
+    )
     flows: bool = Field(
         False, description="The network also computes the flows of flow.composed, with as many updates, for all pixels."
     )

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 import numpy as np
 
 from everypoint.correspond.coarse import CoarseFlow
+from everypoint.errors import ArtifactError
 
 PASSING = 0.25  # share of the memory for flows that do not stay
 
@@ -40,6 +43,22 @@ class HeldFlows:
     def has(self, number: int | np.ndarray) -> np.ndarray:
         """Whether flows are held."""
         return self._held[number]
+
+    def arrays(self) -> dict[str, np.ndarray]:
+        """The flows that stay, and which of them are held."""
+        return {
+            "nodes": self._nodes[: self._begin],
+            "held": self._held[: self.staying],
+            "unit": self._unit[: self.staying],
+        }
+
+    def restore(self, arrays: Mapping[str, np.ndarray]) -> None:
+        """Take over :meth:`arrays` of flows of the same sizes; raises :class:`ArtifactError` if they do not fit."""
+        mine = self.arrays()
+        if any(name not in arrays or arrays[name].shape != array.shape for name, array in mine.items()):
+            raise ArtifactError("the kept flows are of another video")
+        for name, array in mine.items():
+            array[:] = arrays[name]
 
     def flow(self, number: int) -> CoarseFlow:
         """A flow that is held. It stays as it is when another one takes its place."""

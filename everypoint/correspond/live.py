@@ -104,9 +104,35 @@ class LiveFlows:
             raise ArtifactError(f"there is no flow {source} -> {target}", "the pair plan does not hold it")
         return self._order[place]
 
+    @property
+    def options(self) -> Dis:
+        """Of DIS."""
+        return self._options
+
+    @property
+    def frames(self) -> int:
+        """How many frames there are."""
+        return len(self._frames)
+
+    def arrays(self) -> dict[str, np.ndarray]:
+        """All flows that are held, for :meth:`restore`."""
+        return self._held.arrays()
+
+    def restore(self, arrays: Mapping[str, np.ndarray]) -> None:
+        """Take over flows of the same frames, options and plan; raises :class:`ArtifactError` if they do not fit."""
+        self._held.restore(arrays)
+
+    def adopt(self, other: LiveFlows, shift: int) -> None:
+        """Take over the flows that another part of the same video holds, whose frame t + shift is frame t here."""
+        for number, (source, target) in enumerate(self._pairs[: self._held.staying]):
+            theirs = other._number.get((source + shift, target + shift))
+            if other._holds(theirs) and not self._holds(number):
+                self._held.put(number, other._held.flow(theirs))
+
     def prepare(self, threads: int) -> None:
         """Compute the flows of DIS that stay in memory, on several threads."""
-        pairs = [pair for pair in self._pairs[: self._held.staying] if not self._of_network(pair)]
+        missing = np.flatnonzero(~self._held.has(np.arange(self._held.staying)))
+        pairs = [pair for pair in (self._pairs[number] for number in missing) if not self._of_network(pair)]
         sessions = [DisSession(self._frames, self._options) for _ in range(threads)]  # a search serves one thread
         with ThreadPoolExecutor(threads) as pool, Progress(len(pairs), "flows", unit="pairs") as progress:
             for _, same in groupby(pairs, key=_gap):  # longer flows start from shorter ones

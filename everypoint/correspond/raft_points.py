@@ -25,7 +25,6 @@ from everypoint.numerics import full_precision, side_by_side
 
 SIDES = (33, 25, 21, 17)  # cells of the target, level by level, among which a point is looked for
 POINTS_AT_ONCE = 32
-FEW = 2  # points of a batch for which no whole contexts are made: a click then costs a tenth
 
 
 class PointMatcher:
@@ -40,43 +39,53 @@ class PointMatcher:
         self.size, self._cells = encoded.size, encoded.cells
         self._encoded, self._options, self._device = encoded, options, encoded.device
 
-    def match(self, i: np.ndarray, j: np.ndarray, xy: np.ndarray, expected: np.ndarray) -> np.ndarray:
+    def match(
+        self, i: np.ndarray, j: np.ndarray, xy: np.ndarray, expected: np.ndarray, updates: int | None = None
+    ) -> np.ndarray:
         """Where points lie in other frames.
 
         Args:
             i, j: int [N], the frames of the points and the frames in which they are looked for.
             xy: index points [N, 2] of the frames ``i``.
             expected: [N, 2], where they should be in the frames ``j``, to about 60 px.
+            updates: of the network, where fewer than in the options are enough.
 
         Returns:
             Index points float32 [N, 2].
         """
-        found = np.empty((len(xy), 2), np.float32)
+        if not len(xy):
+            return np.zeros((0, 2), np.float32)
+        found, xy, expected = np.empty((len(xy), 2), np.float32), self._to_cells(xy), self._to_cells(expected)
+        side, sizes = self._options.cells, torch.tensor(self._cells[::-1], device=self._device)
+        corner = (xy - (side - 1) / 2).round().clamp(min=0).minimum(sizes - side).long()  # [N, 2]
         order = np.argsort(j, kind="stable")  # neighbours in a batch then share their maps
         batches = [order[start : start + POINTS_AT_ONCE] for start in range(0, len(xy), POINTS_AT_ONCE)]
 
         def match(rows: np.ndarray) -> None:
-            found[rows] = self._match(i[rows], j[rows], self._to_cells(xy[rows]), self._to_cells(expected[rows]))
+            given = i[rows], j[rows], xy[rows], expected[rows], corner[rows]
+            found[rows] = self._match(*given, updates or self._options.iterations)
 
         with full_precision():
-            if len(xy) > FEW:
-                self._encoded.encode_contexts(i)
+            self._encoded.maps.need_frames(j)  # now, not by several threads
+            self._encoded.prepare_squares(i, corner.cpu().numpy(), side)
             for _ in side_by_side(match, batches, self._device):
                 pass
         return found
 
-    def _match(self, i: np.ndarray, j: np.ndarray, xy: Tensor, expected: Tensor) -> np.ndarray:
-        """:meth:`match` for one batch, points [B, 2] in index coordinates of the cells."""
-        network = self._encoded.network
-        side, sizes = self._options.cells, torch.tensor(self._cells[::-1], device=self._device)
-        corner = (xy - (side - 1) / 2).round().clamp(min=0).minimum(sizes - side).long()  # [B, 2]
-        sources = _regions([self._encoded.pyramid(t)[0] for t in i.tolist()], corner, side)
+    def _match(
+        self, i: np.ndarray, j: np.ndarray, xy: Tensor, expected: Tensor, corner: Tensor, updates: int
+    ) -> np.ndarray:
+        """:meth:`match` for one batch, points [B, 2] in index coordinates of the cells; regions begin at ``corner``."""
+        network, side = self._encoded.network, self._options.cells
+        places = list(zip(i.tolist(), *corner.T.tolist(), strict=True))
+        sources = torch.stack([self._encoded.square(*place, side) for place in places]).float()
         lookup = self._lookup(sources, j, corner + (side - 1) / 2 + expected - xy)
-        hidden, gates = network.start(self._contexts(i, corner, side).permute(0, 3, 1, 2))
+        contexts = torch.stack([self._encoded.context_around(*place, side) for place in places]).float()
+        hidden, gates = network.start(contexts.permute(0, 3, 1, 2))
         grid = pixel_grid(side, side, device=self._device).permute(2, 0, 1) + corner[:, :, None, None]
         flow = (expected - xy)[:, :, None, None].expand(-1, -1, side, side).clone()
         hidden = hidden.contiguous(memory_format=torch.channels_last)
-        _, fine = network.iterate(lookup, grid, flow, hidden, gates, self._options.iterations)
+        _, fine = network.iterate(lookup, grid, flow, hidden, gates, updates)
         place = 2 * index_to_raster(xy - corner) / side - 1  # -1 and 1 are the region's edges
         read = F.grid_sample(fine, place[:, None, None], align_corners=False, padding_mode="border")[:, :, 0, 0]
         return self._to_pixels(xy + read / CELL)
@@ -91,13 +100,6 @@ class PointMatcher:
             volume = rows @ around.flatten(1, 2).transpose(1, 2)  # [B, side^2 of the source, side^2 of the target]
             levels.append(_Window(volume.reshape(-1, 1, side, side), self._encoded.network.radius, corner))
         return Lookup(levels)
-
-    def _contexts(self, frames: np.ndarray, corner: Tensor, side: int) -> Tensor:
-        """Squares float32 [B, side, side, C] of the contexts of some frames; for few points only these are encoded."""
-        if len(frames) > FEW:
-            return _regions([self._encoded.context(t) for t in frames.tolist()], corner, side)
-        places = zip(frames.tolist(), *corner.T.tolist(), strict=True)
-        return torch.stack([self._encoded.context_around(t, x, y, side) for t, x, y in places]).float()
 
     def _to_cells(self, xy: np.ndarray) -> Tensor:
         """Index points of the frame as index points of the cells."""

@@ -34,7 +34,8 @@ def announce_jobs(workflow: Any, needs: Needs) -> None:
     """Pass on what the run will make, and later how its jobs go."""
     if events.wanted():
         plan = needs.plan
-        events.tell("plan", results=plan.results, videos=list(plan.videos.entries), presets=list(plan.presets))
+        videos = [part for video in plan.videos.entries for part in plan.videos.parts(video)]
+        events.tell("plan", results=plan.results, videos=videos, presets=list(plan.presets))
         logging.getLogger(SNAKEMAKE).addHandler(Jobs(workflow, needs))
 
 

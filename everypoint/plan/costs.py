@@ -14,7 +14,7 @@ import math
 
 from everypoint.config.cost import CUDA_MB, NOTES, PLAIN_MB, START, START_TORCH, TORCH_MB, Cost, Size
 from everypoint.config.flow import Dis, count_pairs
-from everypoint.config.options import ModelPreset, Preset, SparseOptions, WalkPreset
+from everypoint.config.options import DraftPreset, ModelPreset, Preset, SparseOptions, WalkPreset
 
 TIME_SLACK, MEMORY_SLACK = 3.0, 1.5
 LEAST_MINUTES, LEAST_MB = 10, 500
@@ -30,7 +30,7 @@ GPU_SPEED = {  # cores of the reference machine that one GPU replaces; not measu
 TRAINED, TRAINED_MB = 60.0, 2500  # core seconds per frame of a megapixel, and memory of a trained tracker
 MOST_SHARDS = 1024
 FLOWS_MB = 3300.0  # HELD_MB of everypoint.correspond.live, which is too slow to import here
-PART, SHARED, POINTS = 256, 32, 16384  # of everypoint.tracking.parts, likewise
+PART, SHARED, POINTS = 96, 32, 16384  # of everypoint.tracking.parts, likewise
 SWEEPS = 6  # of a walk and its refinement over all flows; flows that were dropped are computed again
 CONTEXTS = 100  # CONTEXTS_HELD of everypoint.correspond.raft_frames, likewise
 ROW = 11  # bytes of one match: two points of 2 x uint16, flags uint8, score float16
@@ -151,7 +151,8 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
     if isinstance(preset, WalkPreset) and preset.live_flow is not None and size.frames > PART:
         parts = (size.frames - SHARED) / (PART - SHARED)
         one = _tracking(size._replace(frames=PART), preset, points)
-        whole = one.megabytes + 60e-6 * size.frames * points  # the tracks themselves
+        two = 2 * one.megabytes - TORCH_MB  # the next part takes over flows of the one before
+        whole = two + 60e-6 * size.frames * points  # with the tracks themselves
         return one._replace(seconds=parts * one.seconds, single=parts * one.single, megabytes=whole)
     if isinstance(preset, WalkPreset) and preset.alltracker is not None:
         walk = _tracking(size, preset.model_copy(update={"alltracker": None}), points)
@@ -165,7 +166,8 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
     if not isinstance(preset, WalkPreset):
         if preset.needs_device:
             return Cost(TRAINED * size.frames * size.megapixels, TORCH_MB + TRAINED_MB)
-        return Cost(3e-5 * carried + flows, PLAIN_MB + video + memory, START)
+        each = 2.5e-4 if isinstance(preset, DraftPreset) else 3e-5  # patches that are aligned, flows that are added
+        return Cost(each * carried + flows, PLAIN_MB + video + memory, START)
     walk, held = _walk(size, preset, points)
     if preset.points is None:
         return Cost(flows, PLAIN_MB + video + held + memory, START, walk)

@@ -10,12 +10,15 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
+import yaml
+
 from everypoint.config.load import read_yaml
 from everypoint.errors import ConfigError, ends_with_a_sentence
 from everypoint.jobs import memory
 from everypoint.plan.make import make_plan
 from everypoint.plan.plan import Plan
 
+SNAKEMAKES = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 DEFAULT_LIMIT = (100, 1)  # Snakemake's --max-jobs-per-timespan: jobs, seconds
 
 
@@ -27,9 +30,11 @@ def default_config(basedir: str | os.PathLike[str]) -> Path:
 
 @ends_with_a_sentence()
 def check_yaml(files: Iterable[str | os.PathLike[str]]) -> list[str]:
-    """The names of these files. Ends the process when one is not YAML or holds a key twice."""
+    """The names of these files. Ends the process when one is not YAML, holds a key twice or is read otherwise."""
     for file in files:
-        read_yaml(file)
+        if read_yaml(file) != (yaml.load(Path(file).read_bytes(), SNAKEMAKES) or {}):  # which it hands us
+            why = "Snakemake reads numbers such as 0010, 1:30 and 2026-01-02 in another way"
+            raise ConfigError(f"{file} cannot be used", why, "put them in quotation marks, or use everypoint run")
     return [str(file) for file in files]
 
 

@@ -8,7 +8,8 @@ from typing import Any, Literal
 
 TRUSTED = 10.0  # seconds of work from which on measured times count more than estimated ones
 CUT = ("shots", "finished")  # the only job of a video whose shots are tracked
-LEAST_SHARE = 0.05  # of a job from which on its own progress gives its duration
+SHOWN = 0.5  # finished share of a job from which on its own progress alone gives its duration
+LATE = 1.1  # a job that takes longer than expected does not end at once
 
 
 @dataclass
@@ -23,16 +24,21 @@ class Job:
     started: float = 0.0
     ended: float = 0.0
     share: float = 0.0  # finished share of the job, where it tells it
+    told: float = 0.0  # when it told that
     sentence: str = ""  # why it failed
 
     def expected(self, now: float, pace: float) -> float:
-        """Seconds from start to end: measured, else by its own progress, else the estimate times ``pace``."""
+        """Seconds from start to end: measured, else the estimate times ``pace``, corrected by the job's own progress.
+
+        Its first shares say little, because a job starts slowly, so their weight grows with them.
+        """
         if self.state in ("finished", "failed"):
             return self.ended - self.started
-        elapsed = now - self.started if self.state == "running" else 0.0
-        if self.share >= LEAST_SHARE:
-            return elapsed / self.share
-        return max(self.seconds * pace, 1.1 * elapsed)  # a job that is late will not end at once
+        seconds = self.seconds * pace
+        if self.share:
+            weight = min(1.0, self.share / SHOWN)
+            seconds += weight * ((self.told - self.started) / self.share - seconds)
+        return max(seconds, LATE * self.spent(now))
 
     def spent(self, now: float) -> float:
         """Seconds since its start, at most until its end."""
@@ -50,6 +56,7 @@ class Status:
     presets: list[str] = field(default_factory=list)
     jobs: dict[str, Job] = field(default_factory=dict)  # by log
     _of: dict[str | None, list[Job]] = field(default_factory=dict)  # by video
+    _furthest: dict[str, float] = field(default_factory=dict)  # the largest share of a video that was shown
 
     def apply(self, event: Mapping[str, Any]) -> Job | None:
         """Take in one event; returns the job that it is about."""
@@ -75,13 +82,24 @@ class Status:
         wanted, known = self._of.keys() - cut - {None}, dict.fromkeys(self.videos)
         return [video for video in known if video in wanted] + sorted(wanted - known.keys())
 
+    def finished_before(self) -> list[str]:
+        """The videos that this run has no jobs for, because an earlier one finished them."""
+        cut_again = self._of.keys() - set(self.videos)  # the plan lists their former shots instead
+        return [v for v in self.videos if v not in self._of and v.rpartition("-shot")[0] not in cut_again]
+
+    def progress(self, video: str, now: float, paces: Mapping[str, float]) -> tuple[float, float]:
+        """As :func:`progress`, but a share never falls: when a job turns out to be longer, it stays for a while."""
+        share, left = progress(self.of(video), now, paces)
+        self._furthest[video] = max(share, self._furthest.get(video, 0.0))
+        return self._furthest[video], left
+
     def in_state(self, *states: str) -> list[Job]:
         """The jobs in one of these states."""
         return [job for job in self.jobs.values() if job.state in states]
 
     def paces(self, now: float) -> dict[str, float]:
         """By stage, the seconds that jobs take per estimated second, as measured in this run so far."""
-        told = [job for job in self.jobs.values() if job.state == "finished" or job.share >= LEAST_SHARE]
+        told = [job for job in self.jobs.values() if job.state == "finished" or job.share]
         every, stages = _pace(told, now, 1.0), {job.stage for job in self.jobs.values()}
         return {stage: _pace([job for job in told if job.stage == stage], now, every) for stage in stages}
 
@@ -100,7 +118,11 @@ def progress(jobs: Iterable[Job], now: float, paces: Mapping[str, float]) -> tup
 
 def _pace(jobs: Iterable[Job], now: float, before: float) -> float:
     """Measured by estimated seconds of some jobs; as long as these are few, ``before`` counts as well."""
-    seconds = [(job.expected(now, 1.0), job.seconds) for job in jobs if job.state != "failed"]
+    seconds = [
+        (part * job.expected(now, 1.0), part * job.seconds)
+        for job in jobs
+        if job.state != "failed" and (part := 1.0 if job.state == "finished" else job.share)
+    ]
     took, estimated = (sum(column) for column in zip(*seconds, strict=True)) if seconds else (0.0, 0.0)
     return (TRUSTED * before + took) / (TRUSTED + estimated)
 
@@ -108,7 +130,7 @@ def _pace(jobs: Iterable[Job], now: float, before: float) -> float:
 def _change(job: Job, event: Mapping[str, Any]) -> None:
     """Note in a job what an event tells of it."""
     if event["event"] == "progress":
-        job.share = event["share"]
+        job.share, job.told = max(job.share, event["share"]), event["time"]
     elif event["event"] == "started":
         job.state, job.started, job.share, job.sentence = "running", event["time"], 0.0, ""
     elif event["event"] in ("finished", "failed"):

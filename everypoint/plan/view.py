@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +17,7 @@ from everypoint.progress import duration
 
 MARGIN = 6  # lines of the terminal that the table leaves free
 BAR = 24  # width of a progress bar
+MOST_NOTES = 10  # lines of a summary
 SILENCE = 60.0  # seconds after which plain output names the running jobs
 ORDER = ("running", "failed", "waiting", "done")  # which videos are shown when there is no room for all
 
@@ -28,6 +29,7 @@ class View:
         self.status, self._console = Status(), console
         self._live = Live(console=console, auto_refresh=False, transient=True) if console.is_interactive else None
         self._started = self._said = started
+        self._warnings: list[str] = []
 
     def __enter__(self) -> View:
         if self._live is not None:
@@ -44,9 +46,13 @@ class View:
         first = event["event"] == "jobs" and not self.status.jobs
         job = self.status.apply(event)
         if event["event"] == "warning":
+            self._warnings.append(event["text"])
             self.say(event["text"], event["time"])
         elif first:
-            videos, jobs = count(len(self.status.busy()), "video"), count(len(self.status.jobs), "job")
+            before, jobs = len(self.status.finished_before()), count(len(self.status.jobs), "job")
+            videos = count(before + len(self.status.busy()), "video") + (
+                f" ({before} finished before)" if before else ""
+            )
             self.say(f"{videos}, preset {', '.join(self.status.presets)}: {jobs}", event["time"])
         elif job is not None and event["event"] in ("finished", "failed") and self._live is None:
             ended = len(self.status.in_state("finished", "failed"))
@@ -59,13 +65,13 @@ class View:
             self._live.update(table, refresh=True)
         elif self._live is None and self.status.jobs and now - self._said >= SILENCE:
             running = ", ".join(map(_name, self.status.in_state("running")))
-            self.say(f"At work: {running}; about {duration(_left(self.status, now))} left", now)
+            self.say(f"At work: {running}; about {roughly(_left(self.status, now))} left", now)
 
     def summarise(self, now: float) -> None:
         """Print the state of every video, where the results are, and what failed and why."""
         if self._live is not None and self.status.jobs:
             self._console.print(video_table(self.status, now, self._console.height - MARGIN))
-        for line in summary(self.status, now - self._started):
+        for line in summary(self.status, now - self._started, self._warnings):
             self.say(line, now)
 
     def say(self, line: str, now: float = 0.0) -> None:
@@ -88,7 +94,7 @@ def video_table(status: Status, now: float, lines: int) -> Table:
     table.add_column(no_wrap=True)
     for video, state in videos.items():
         if video in shown:
-            table.add_row(video, *_row(status.of(video), state, now, paces))
+            table.add_row(video, *_row(status, video, state, now, paces))
     if len(videos) > len(shown):
         table.add_row(f"and {len(videos) - len(shown)} more")
     return table
@@ -96,18 +102,23 @@ def video_table(status: Status, now: float, lines: int) -> Table:
 
 def whole_run(status: Status, now: float) -> Text:
     """The line below the table."""
-    states = [_state(status.of(video)) for video in status.busy()]
-    done = f"{states.count('done')} of {count(len(states), 'video')} done, about {duration(_left(status, now))} left"
+    done = f"{_done(status)} done, about {roughly(_left(status, now))} left"
     return Text(f"{done}. Ctrl-C stops; what is finished is kept.", style="dim")
 
 
-def _row(jobs: list[Job], state: str, now: float, paces: Mapping[str, float]) -> tuple[str | Text, Any, str]:
+def _done(status: Status) -> str:
+    """``2 of 3 videos``: how many are finished, by this run or an earlier one."""
+    states = [_state(status.of(video)) for video in status.busy()] + ["done"] * len(status.finished_before())
+    return f"{states.count('done')} of {count(len(states), 'video')}"
+
+
+def _row(status: Status, video: str, state: str, now: float, paces: Mapping[str, float]) -> tuple[str | Text, Any, str]:
     """Stage, progress and time of one video."""
-    share, left = progress(jobs, now, paces)
+    jobs, (share, left) = status.of(video), status.progress(video, now, paces)
     bar = ProgressBar(total=1.0, completed=share, width=BAR)
     if state == "running":
         stages = dict.fromkeys(job.stage for job in jobs if job.state == "running")
-        return ", ".join(stages), bar, f"{share:4.0%}  {duration(left)} left"
+        return ", ".join(stages), bar, f"{share:4.0%}  {roughly(left)} left"
     if state == "failed":
         stages = [job.stage for job in jobs if job.state == "failed"]
         return Text(f"{', '.join(stages)} failed", style="red"), "", ""
@@ -131,6 +142,16 @@ def _left(status: Status, now: float) -> float:
     videos, paces = [jobs for video in status.busy() if _state(jobs := status.of(video)) != "failed"], status.paces(now)
     every = [job for jobs in [*videos, status.of(None)] for job in jobs]
     return max(progress(jobs, now, paces)[1] for jobs in [every, *videos])
+
+
+def roughly(seconds: float) -> str:
+    """An estimated duration, without digits that nobody can know.
+
+    >>> roughly(2), roughly(43), roughly(92), roughly(1000)
+    ('5 s', '45 s', '1 min 30 s', '17 min')
+    """
+    step = 5 if seconds < 60 else 10 if seconds < 300 else 60
+    return duration(step * max(1, round(seconds / step))).replace(" min 00 s", " min")
 
 
 def _span(jobs: list[Job]) -> float:
@@ -158,16 +179,38 @@ def count(number: int, name: str) -> str:
 # ------------------------------------------------------------------------------------------------------- summary
 
 
-def summary(status: Status, seconds: float) -> list[str]:
-    """What was made, where it is, and what failed and why."""
+def summary(status: Status, seconds: float, warnings: Iterable[str] = ()) -> list[str]:
+    """What was made, where it is, what was noticed about people's files, and what failed and why.
+
+    ``warnings`` are those of the start, such as files that are left out.
+    """
+    noticed = [*dict.fromkeys(warnings), *notes(status)]
     if not status.jobs:
-        return [f"Nothing to do: {count(len(status.videos), 'video')} up to date.", *places(status)]
-    states = [_state(status.of(video)) for video in status.busy()]
-    lines = ["", f"{states.count('done')} of {count(len(states), 'video')} done in {duration(seconds)}."]
-    lines += places(status)
+        return [f"Nothing to do: {count(len(status.videos), 'video')} up to date.", *places(status), *noticed]
+    lines = ["", f"{_done(status)} done in {duration(seconds)}."]
+    lines += [*places(status), *noticed]
     for job in status.in_state("failed"):
         lines.append(f"{_name(job)} failed: {job.sentence or 'it left no message'} (log: {job.log})")
     return lines
+
+
+def notes(status: Status) -> list[str]:
+    """What stages noticed about videos and the files beside them, each sentence once."""
+    from everypoint.artifacts.notes import notes_of
+
+    found: dict[str, list[str]] = {}
+    for video in dict.fromkeys([*status.videos, *status.busy()]):
+        if _state(status.of(video)) == "failed":  # what is there is of an earlier run
+            continue
+        for text in notes_of(Path(status.results) / video):
+            found.setdefault(text, []).append(video)
+    lines = [f"{_some(videos)}: {text}" for text, videos in found.items()]
+    more = [f"and {count(len(lines) - MOST_NOTES, 'more warning')}, see the report"] if len(lines) > MOST_NOTES else []
+    return lines[:MOST_NOTES] + more
+
+
+def _some(names: list[str]) -> str:
+    return names[0] if len(names) == 1 else f"{names[0]} and {count(len(names) - 1, 'other video')}"
 
 
 def places(status: Status) -> list[str]:

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from everypoint.artifacts import atomic
+from everypoint.artifacts.notes import notes_of
 from everypoint.artifacts.video import load_meta
 from everypoint.errors import ArtifactError
 from everypoint.report.data import Failure, PresetReport, StageTime, VideoReport, summed
@@ -71,14 +72,15 @@ def _video(
         meta=meta,
         results={preset: report for preset, report in reports.items() if report != PresetReport()},
         stages=summed(filter(None, map(_stage_time, benchmarks))),
-        warnings=warnings,
+        warnings=[*warnings, *notes_of(folder)],
         failure=failures.get(""),
         frames=frames if frames.is_file() else None,
     )
 
 
 def _preset(folder: Path, preset: str, key: str | None, failure: Failure | None, warnings: list[str]) -> PresetReport:
-    names = {"overlay": "overlay/{}/overlay.mp4", "trails": "overlay/{}/trails.mp4", "tracks": "tracks/{}/tracks.npz"}
+    names = {"overlay": "overlay/{}/overlay.mp4", "trails": "overlay/{}/trails.mp4"}
+    names |= {"tracks": "tracks/{}/tracks.npz", "table": "tracks/{}/tracks.csv"}
     paths = {name: folder / path.format(preset) for name, path in names.items()}
     metrics = _read(folder / "evaluate" / preset / "metrics.json", warnings)
     return PresetReport(
@@ -87,6 +89,7 @@ def _preset(folder: Path, preset: str, key: str | None, failure: Failure | None,
         filter_stats=_read(folder / "matches" / key / "filter.json", warnings) if key else None,
         train_rows=_rows(folder / "optimize" / preset / "train.jsonl", warnings),
         failure=failure,
+        exports=tuple(sorted((folder / "export" / preset).glob("*"))),
     )
 
 

@@ -56,6 +56,8 @@ class PresetReport:
         train_rows: rows of ``train.jsonl``.
         failure: why this preset did not finish.
         tracks: path of ``tracks.npz``.
+        table: path of ``tracks.csv``.
+        exports: folders with the tracks in other formats.
     """
 
     metrics: Mapping[str, Any] | None = None
@@ -65,6 +67,8 @@ class PresetReport:
     train_rows: Sequence[Mapping[str, Any]] = ()
     failure: Failure | None = None
     tracks: Path | None = None
+    table: Path | None = None
+    exports: Sequence[Path] = ()
 
     @property
     def scores(self) -> Mapping[str, Mapping[str, Any]]:

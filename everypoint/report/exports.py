@@ -4,12 +4,13 @@
 does too, and also divides by width and height. In both, pixel centres lie at 0.5, as in raster coordinates.
 
 Frames are numbered as in the source video: frame t of the tracks is its frame ``start + t * stride``, counted from
-``first``.
+``first``. Where the frame rate of a video varies, they are those of a program that plays it evenly.
 """
 
 from __future__ import annotations
 
 import hashlib
+import logging
 import os
 import re
 import unicodedata
@@ -21,6 +22,7 @@ import numpy as np
 
 from everypoint.artifacts import atomic
 from everypoint.artifacts.folder import MANIFEST, FolderWriter, check_folder
+from everypoint.artifacts.rates import advice, steady
 from everypoint.artifacts.tracks import Tracks, save_tracks_csv
 from everypoint.config.exports import FORMATS, LIMIT
 from everypoint.config.load import nearest
@@ -29,6 +31,8 @@ from everypoint.report.blender import script
 from everypoint.report.poses import save_deeplabcut, save_napari, save_sleap
 
 LONGEST_NAME = 80
+
+log = logging.getLogger(__name__)
 
 
 class Written(NamedTuple):
@@ -177,7 +181,9 @@ def write(
     if known.first is None:
         WHOLE[kind](out, tracks)
         return Written(total, total, 0)
-    tracks, unseen = _sample(tracks, limit)
+    if times := tracks.meta.get("times"):
+        log.warning("%s: %s", tracks.meta.get("video", out.name), advice(times))
+    tracks, unseen = _sample(steady(tracks), limit)
     if not len(tracks.query_ids):
         raise InputError(f"there is nothing to export to {out}", "no track is visible in any frame")
     number = known.first if first is None else first

@@ -20,13 +20,19 @@ from markupsafe import Markup
 from everypoint.artifacts import atomic
 from everypoint.config.options import ReportOptions
 from everypoint.report import plots, tables
-from everypoint.report.data import VideoReport, modes_of, presets_of, summed
+from everypoint.report.data import PresetReport, VideoReport, modes_of, presets_of, summed
 from everypoint.report.player import Player, plan_players
 from everypoint.report.scores import BY_THRESHOLD, MAIN, means_of
 from everypoint.report.table import metrics_csv
 
 TEMPLATES = Path(__file__).with_name("templates")
 OPEN_UP_TO = 3  # with more videos, their sections are collapsed at first
+FILES = {  # what people get of a preset, as attributes of its report
+    "table": "every position, for spreadsheets",
+    "tracks": "the same for Python and everypoint export",
+    "overlay": "the video with its points",
+    "trails": "the paths of the points",
+}
 
 
 def write_report(
@@ -90,9 +96,16 @@ def page_context(
         "video_rows": tables.video_rows(videos, presets, means),
         "stage_sums": tables.stage_rows(summed(stage for video in videos for stage in video.stages)),
         "videos": [_video(k, video, players.get(video.name), page, slots) for k, video in enumerate(videos)],
-        "open_videos": len(videos) <= OPEN_UP_TO,
+        "opened": _opened(videos, scored=bool(means)),
         "software": software,
     }
+
+
+def _opened(videos: Sequence[VideoReport], *, scored: bool) -> list[int]:
+    """The sections that are open at first: all of a few; else the first picture, where no scores come before it."""
+    if len(videos) <= OPEN_UP_TO:
+        return list(range(len(videos)))
+    return [] if scored else [k for k, video in enumerate(videos) if video.frames or not video.failure][:1]
 
 
 def policy(style: str, script: str) -> str:
@@ -112,12 +125,7 @@ def _video(
 ) -> dict[str, Any]:
     """The values for one video's section of the page."""
     scores = means_of([video])
-    files = [
-        {"preset": preset, "kind": path.stem, "link": relative_link(path, page)}
-        for preset, result in video.results.items()
-        for path in (result.overlay, result.trails)
-        if path
-    ]
+    overlays = [result.overlay or result.trails for result in video.results.values()]
     return {
         "id": f"video-{number}",
         "name": video.name,
@@ -127,12 +135,20 @@ def _video(
         "failures": video.failures,
         "warnings": video.all_warnings,
         "player": player,
-        "files": files,
+        "overlay": next((relative_link(path, page) for path in overlays if path), ""),
+        "files": {preset: found for preset, one in video.results.items() if (found := _files(one, page))},
         "scores": tables.score_rows(scores),
         "thresholds": tables.score_rows(scores, BY_THRESHOLD),
         "charts": _charts(video, slots),
         "stages": tables.stage_rows(video.stages),
     }
+
+
+def _files(result: PresetReport, page: Path) -> list[dict[str, str]]:
+    """Name, meaning and link of every file that a preset has made for people."""
+    named = [(path, what) for name, what in FILES.items() if (path := getattr(result, name))]
+    named += [(path, "the tracks for another program") for path in result.exports]
+    return [{"name": path.name, "what": what, "link": relative_link(path, page)} for path, what in named]
 
 
 def _charts(video: VideoReport, slots: Mapping[str, int]) -> Markup:

@@ -41,16 +41,19 @@ def track_data(tracks: Tracks) -> dict[str, Any]:
         uint16 [T, N, 2]; ``visible``, base64 of bits [T, N].
     """
     height, width = tracks.frame_size
-    share = np.nan_to_num(tracks.xy / np.array([width, height]), nan=-1.0)
-    steps = np.clip(np.round((share + 1) * (STEPS / 3)), 0, STEPS).astype("<u2")
     return {
         "ids": [str(name) for name in tracks.query_ids],
         "colours": [f"#{r:02x}{g:02x}{b:02x}" for r, g, b in query_colours(tracks.queries, tracks.frame_size)],
-        "frames": len(steps),
+        "frames": len(tracks.xy),
         "size": [int(height), int(width)],
-        "positions": _text(steps.tobytes()),
-        "visible": _text(np.packbits(tracks.visible).tobytes()),
-    }
+    } | packed(tracks.xy, tracks.visible, tracks.frame_size)
+
+
+def packed(xy: np.ndarray, visible: np.ndarray, size: tuple[int, int]) -> dict[str, str]:
+    """``positions`` and ``visible`` of :func:`track_data` for frames of ``size`` (H, W)."""
+    share = np.nan_to_num(xy / np.array(size[::-1]), nan=-1.0)
+    steps = np.clip(np.round((share + 1) * (STEPS / 3)), 0, STEPS).astype("<u2")
+    return {"positions": _text(steps.tobytes()), "visible": _text(np.packbits(visible).tobytes())}
 
 
 @dataclass(frozen=True)

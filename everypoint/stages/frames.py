@@ -13,7 +13,7 @@ from everypoint.config.options import FramesOptions
 from everypoint.errors import InputError
 from everypoint.video.discover import Entry
 
-VERSION = 1
+VERSION = 2
 
 logger = logging.getLogger(__name__)
 

@@ -10,9 +10,10 @@ from typing import Any
 import numpy as np
 
 from everypoint.artifacts import atomic
+from everypoint.artifacts.notes import noted
 from everypoint.artifacts.queries import Corrections, save_queries
 from everypoint.artifacts.video import VideoMeta, load_meta
-from everypoint.config.options import EvaluateOptions, QueryOptions
+from everypoint.config.sections import EvaluateOptions, QueryOptions
 from everypoint.errors import InputError
 from everypoint.video.discover import Entry
 
@@ -129,11 +130,12 @@ def run(
     output: str,
     shot: int = 0,
 ) -> None:
-    """Write ``queries.npz``, ``annotations.npz`` and ``query_frames.json`` into the folder of ``output``."""
+    """Write ``queries.npz``, ``annotations.npz``, ``query_frames.json`` and notes into the folder of ``output``."""
     folder = Path(output).parent
     meta = load_meta(Path(frames).parent)
     chosen = QueryOptions.model_validate(dict(options)), EvaluateOptions.model_validate(dict(evaluate))
-    (queries, ids, sets), truth, corrections = collect(entry, meta, *chosen, shot=shot > 0)
+    with noted(folder):
+        (queries, ids, sets), truth, corrections = collect(entry, meta, *chosen, shot=shot > 0)
     points, occluded = truth
     logger.info("%d queries, %d corrections, %d annotated tracks", len(queries), len(corrections.column), len(points))
     save_queries(folder / "queries.npz", queries, ids, sets, corrections)

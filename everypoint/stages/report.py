@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from everypoint.report.collect import Benchmark
     from everypoint.report.data import Failure, VideoReport
 
-VERSION = 1
+VERSION = 2
 SHARED = ("shots", "frames", "queries")  # logs of the stages that every preset of a video needs
 
 logger = logging.getLogger(__name__)
@@ -128,7 +128,8 @@ def _current(video: VideoReport, made: Sequence[str], failures: Mapping[str, Fai
         for name, item in (("overlay", "overlay"), ("trails", "overlay"), ("metrics", "evaluate")):
             if not any(path.startswith(f"{item}/{preset}/") for path in made):
                 absent[name] = None
-        results[preset] = dataclasses.replace(one, **absent)
+        exports = [path for path in one.exports if f"export/{preset}/{path.name}" in made]
+        results[preset] = dataclasses.replace(one, exports=exports, **absent)
     return dataclasses.replace(video, results=results)
 
 

@@ -12,7 +12,7 @@ from everypoint.config.options import FramesOptions
 from everypoint.errors import InputError
 from everypoint.video.discover import Entry
 
-VERSION = 1
+VERSION = 2
 
 logger = logging.getLogger(__name__)
 

@@ -14,7 +14,7 @@ from everypoint.artifacts.video import load_frames, load_meta
 from everypoint.config.trackers import parse_preset
 from everypoint.jobs.device import prepare
 
-VERSION = 11
+VERSION = 13
 
 logger = logging.getLogger(__name__)
 

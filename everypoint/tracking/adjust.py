@@ -31,6 +31,7 @@ MOST_ITERATIONS = 200  # of the linear solver
 BACK = 1.0  # px of forward-backward error at which a flow weighs half
 ENOUGH = 1e-4  # of the first residual, where the solver stops
 MATCHED = 2 ** np.arange(3, 16)  # frames from its query in which a visible point is matched with it ...
+UPDATES = 2  # of the network per match: visible points are nearly in place
 MOST_MATCHED = 1024  # ... unless there are more points: a match takes much longer than all other steps for a point
 APART = 8.0  # px between a position and where a flow leads, from which on they contradict each other
 TRUSTED = 0.1  # weight from which on a flow has a say in this
@@ -115,7 +116,7 @@ def matches(found: TrackArrays, queries: np.ndarray, matcher: PointMatcher) -> M
     own, frames = queries[:, 0].astype(int), len(found.tracks)
     away = np.abs(np.arange(frames)[:, None] - own)
     t, n = np.nonzero(found.visible & np.isin(away, MATCHED))
-    there = matcher.match(own[n], t, queries[n, 1:], found.tracks[t, n])
+    there = matcher.match(own[n], t, queries[n, 1:], found.tracks[t, n], UPDATES)
     pairs, pair = np.unique(own[n] * frames + t, return_inverse=True)
     motion, weight = np.zeros((len(pairs), len(own), 2), np.float32), np.zeros((len(pairs), len(own)), np.float32)
     motion[pair, n], weight[pair, n] = there - queries[n, 1:], 1

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Iterator
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
 from everypoint.config.options import WalkOptions
 from everypoint.tracking.base import TrackArrays
+
+if TYPE_CHECKING:
+    from everypoint.correspond.raft_maps import FeatureMaps
 
 SURE = 0.4  # similarity with its query at which a point is surely itself
 ALIKE = 0.6  # ... at which no step before it can have led to another surface
@@ -31,28 +34,39 @@ class Looks:
     """How the surfaces look that the frames of a video show.
 
     Args:
-        features: float16 [T, h, w, C]. Cells tile the frame.
+        features: float16 [T, h, w, C], or maps that are encoded where they are read. Cells tile the frame.
         frame_size: (H, W) of the frames.
+        first: the frame from which frames are counted.
     """
 
-    def __init__(self, features: np.ndarray, frame_size: tuple[int, int]) -> None:
+    def __init__(self, features: np.ndarray | FeatureMaps, frame_size: tuple[int, int], first: int = 0) -> None:
         import torch  # here, because presets without features need no network
 
+        self._given, self._frame_size, self._first = features, frame_size, first
+        self._need = None if isinstance(features, np.ndarray) else features.need
+        features = features if isinstance(features, np.ndarray) else features.values
         self._features = features
         with warnings.catch_warnings(action="ignore"):  # of stored arrays, which torch must not write to
             self._rows = torch.from_numpy(features).flatten(0, 2)  # [T * h * w, C]
         self._size = np.array(frame_size[::-1])  # (W, H)
         self._cells = np.array(features.shape[2:0:-1])  # (w, h)
 
+    def since(self, first: int) -> Looks:
+        """The same, with frames counted from the frame ``first``."""
+        return Looks(self._given, self._frame_size, self._first + first)
+
     def at(self, t: int | np.ndarray, xy: np.ndarray) -> np.ndarray:
         """Unit features float32 [n, C] at index points [n, 2] of frames, one or int [n]: bilinear, edges extended."""
         import torch
 
+        t = np.broadcast_to(t, len(xy)) + self._first
         place = np.clip((xy + 0.5) * (self._cells / self._size) - 0.5, 0, self._cells - 1)
         before = place.astype(np.int64)
         (x, y), (right, low), (w, h) = before.T, (place - before).T, self._cells
         x1, y1 = np.minimum(x + 1, w - 1), np.minimum(y + 1, h - 1)
-        corners = np.stack([y * w + x, y * w + x1, y1 * w + x, y1 * w + x1], -1) + np.reshape(t, (-1, 1)) * (w * h)
+        if self._need is not None:
+            self._need(np.tile(t, 4), np.concatenate([y, y, y1, y1]), np.concatenate([x, x1, x, x1]))
+        corners = np.stack([y * w + x, y * w + x1, y1 * w + x, y1 * w + x1], -1) + t[:, None] * (w * h)
         weights = np.stack([(1 - right) * (1 - low), right * (1 - low), (1 - right) * low, right * low], -1)
         cells, by = torch.from_numpy(corners.ravel()), torch.from_numpy(weights.ravel().astype(np.float16))
         bags = torch.arange(0, len(cells), 4)
@@ -65,7 +79,9 @@ class Looks:
         offsets = np.stack(np.meshgrid(np.arange(-across, across + 1), np.arange(-down, down + 1)), -1).reshape(-1, 2)
         middle = np.floor((xy + 0.5) * self._cells / self._size).astype(int)
         x, y = np.clip(middle[:, None] + offsets, 0, self._cells - 1).transpose(2, 0, 1)  # [n, K]
-        return self._features[t][y, x].astype(np.float32)
+        if self._need is not None:
+            self._need(np.full(x.shape, t + self._first), y, x)
+        return self._features[t + self._first][y, x].astype(np.float32)
 
 
 class Appearance:

@@ -11,16 +11,17 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 import numpy as np
 
 from everypoint.artifacts.flows import FlowStore
-from everypoint.config.options import Preset
 from everypoint.errors import ArtifactError
 from everypoint.geometry import inside_index
 
 if TYPE_CHECKING:
     import torch
 
+    from everypoint.config.options import Preset
     from everypoint.correspond.live import LiveFlows
     from everypoint.correspond.point_tracks import PointTracks
     from everypoint.correspond.raft_frames import EncodedFrames
+    from everypoint.correspond.raft_maps import FeatureMaps
 
 Value = TypeVar("Value")
 
@@ -32,9 +33,10 @@ class TrackInputs:
     frames: np.ndarray  # uint8 [T, H, W, 3]
     flows: FlowStore | LiveFlows | None = None
     rival: FlowStore | None = None  # flows of a second network
-    features: np.ndarray | None = None  # float16 [T, h, w, C]
+    features: np.ndarray | FeatureMaps | None = None  # float16 [T, h, w, C]
     encoded: EncodedFrames | None = None  # for presets that match points
     model: Path | None = None
+    at_once: bool = True  # whether what only some points need is computed when the tracker opens
 
 
 class TrackArrays(NamedTuple):

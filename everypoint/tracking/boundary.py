@@ -114,8 +114,9 @@ def patches(images: np.ndarray, t: int | np.ndarray, xy: np.ndarray) -> np.ndarr
     for image, _, rows in runs(t, 0, len(xy)):
         for first in range(rows.start, rows.stop, ROWS_AT_ONCE):
             part = slice(first, min(first + ROWS_AT_ONCE, rows.stop))
-            x, y = points[part, :, 0], points[part, :, 1]
-            found[part] = cv2.remap(images[image], x, y, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
+            found[part] = cv2.remap(
+                images[image], points[part], None, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE
+            )
     return found
 
 

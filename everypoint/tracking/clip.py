@@ -6,14 +6,15 @@ The workflow, the Python interface and the viewer all track through this class, 
 from __future__ import annotations
 
 import functools
-from collections.abc import Sequence
+import weakref
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from everypoint import __version__, geometry, progress
+from everypoint import __version__, progress
 from everypoint.artifacts import atomic
 from everypoint.artifacts.dense import Dense
 from everypoint.artifacts.folder import fingerprint_of
@@ -21,18 +22,24 @@ from everypoint.artifacts.tracks import Tracks
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.options import Preset, WalkPreset
 from everypoint.errors import InputError, TrainingError
+from everypoint.geometry import queries_to_index, tracks_to_original
 from everypoint.tracking.base import Follow, TrackInputs, open_tracker
-from everypoint.tracking.corrections import Corrections, correct
+from everypoint.tracking.corrections import NO_CORRECTIONS, Corrections, correct
 from everypoint.tracking.dense import dense_tracks, followed
 from everypoint.tracking.enlarged import EnlargedFrames
+from everypoint.tracking.growing import GrowingPoints
 from everypoint.tracking.parts import PART, InParts, Notes, Search, compare, in_blocks, open_and_follow
 from everypoint.tracking.returns import Seeker
 
 if TYPE_CHECKING:
     import torch
 
+    from everypoint.correspond.kept_flows import KeptFlows
     from everypoint.correspond.live import LiveFlows
     from everypoint.correspond.raft_frames import EncodedFrames
+
+DENSE = 256  # frames through which every pixel can be tracked: their flows fit in memory
+FEW = 8  # points that do not need all of every frame
 
 
 class Clip:
@@ -48,7 +55,7 @@ class Clip:
         threads: of the flows that are computed here.
         unfinished: folder in which the tracks of a long video are kept until all is done, so that another process can
             continue; None: nowhere.
-        keep: whether all that is prepared of a long video stays in memory for further calls.
+        keep: how many parts of a long video stay in memory, with all that is prepared of them, for further calls.
     """
 
     def __init__(
@@ -62,11 +69,14 @@ class Clip:
         device: torch.device | str = "cpu",
         threads: int = 1,
         unfinished: Path | None = None,
-        keep: bool = False,
+        keep: int = 0,
     ) -> None:
         self.meta, self.preset, self.name, self._unfinished = meta, preset, name, unfinished
         self._inputs, self._seed, self._device, self._threads = inputs, seed, device, threads
         self._size, self._keep = preset.tracked_size(meta.size), keep
+        self.kept_flows: KeptFlows | None = None  # where flows are kept for the next time
+        self._opened: list[tuple[int, weakref.ref[LiveFlows]]] = []  # the first frames of parts, and their flows
+        self._at_once = False  # whether what only some points need is computed before the first of them is followed
 
     @property
     def frames(self) -> np.ndarray:
@@ -78,6 +88,7 @@ class Clip:
 
         ``everypoint.progress.listeners`` are told how far it is.
         """
+        self._at_once = True
         _ = self._follow
         if self._in_parts:
             self._parts.prepare()
@@ -93,13 +104,13 @@ class Clip:
 
         Raises :class:`TrainingError` where the preset's model gives positions that are no numbers.
         """
+        self._at_once = self._at_once or len(queries) > FEW
         asked = queries_to_index(queries, self.meta.original_size, self._size)
-        at_once = _computes_flows(self.preset) and not self._in_parts
-        found = open_and_follow(lambda: self._follow, asked) if at_once else self._follow(asked)
+        at_once = self.grows and not self._in_parts
+        found = open_and_follow(lambda: self._follow, asked, self._size) if at_once else self._follow(asked)
         if corrections is not None and len(corrections.column):
-            places = queries_to_index(corrections.places, self.meta.original_size, self._size)
-            found = correct(found, asked, corrections._replace(places=places), self._follow, self._images)
-        positions = tracks_to_original(np.asarray(found.tracks, np.float32), self._size, self.meta.original_size)
+            found = correct(found, asked, self._to_index(corrections), self._follow, self._images)
+        positions = self.to_original(np.asarray(found.tracks, np.float32))
         visible, confidence = np.array(found.visible, bool), np.array(found.confidence, np.float32)
         pin_queries(positions, visible, confidence, queries)
         if corrections is not None:
@@ -117,16 +128,66 @@ class Clip:
             meta=describe(self.meta, self.name, self.preset, self._seed),
         )
 
+    def grow(self, queries: np.ndarray, corrections: Corrections = NO_CORRECTIONS) -> GrowingPoints:
+        """The same tracks, part by part, for presets that compute cheap flows."""
+        if not self.grows:
+            raise InputError(f"the preset {self.name} cannot track part by part", "it has no cheap flows", "use quick")
+        self._at_once = self._at_once or len(queries) > FEW
+        asked = queries_to_index(queries, self.meta.original_size, self._size)
+        return GrowingPoints(self._parts, self._images, asked, self._to_index(corrections))
+
+    @property
+    def grows(self) -> bool:
+        """Whether the preset can track part by part: it follows points along several flows, computed on the way."""
+        return isinstance(self.preset, WalkPreset) and self.preset.live_flow is not None
+
+    def grown(
+        self, draft: Tracks, growing: GrowingPoints, corrections: Corrections
+    ) -> Iterator[tuple[Tracks, np.ndarray]]:
+        """Tracks after every part that has grown, and in which frames [T] all of them are final.
+
+        Where nothing has grown yet, they are those of ``draft``.
+        """
+        whole = range(len(self.frames))
+        look = int(draft.queries[0, 0])
+        xy, visible, confidence = draft.xy.copy(), draft.visible.copy(), draft.confidence.copy()
+        final = np.zeros(visible.shape, bool)
+        while growing.distance(look, whole) is not None:
+            for piece in growing.extend(look, whole):
+                at = np.ix_(range(piece.first, piece.first + len(piece.tracks.visible)), piece.columns)
+                new = ~final[at] | piece.final
+                places = self.to_original(piece.tracks.tracks)
+                for mine, theirs in (
+                    (xy, places),
+                    (visible, piece.tracks.visible),
+                    (confidence, piece.tracks.confidence),
+                ):
+                    mine[at] = np.where(new[..., None] if theirs.ndim == 3 else new, theirs, mine[at])
+                final[at] |= piece.final
+            pin_queries(xy, visible, confidence, draft.queries)
+            pin_corrections(xy, visible, confidence, corrections)
+            made = describe(self.meta, self.name, self.preset, self._seed)
+            found = replace(draft, xy=xy.copy(), visible=visible.copy(), confidence=confidence.copy(), meta=made)
+            yield found, final.all(axis=1)
+
+    def to_original(self, positions: np.ndarray) -> np.ndarray:
+        """Positions [..., 2] of :meth:`grow` in raster pixels of the original frames."""
+        return tracks_to_original(positions, self._size, self.meta.original_size)
+
+    def _to_index(self, corrections: Corrections) -> Corrections:
+        places = queries_to_index(corrections.places, self.meta.original_size, self._size)
+        return corrections._replace(places=places)
+
     def dense(self, frame: int) -> Dense:
         """Track every pixel of a frame through the clip.
 
         Raises :class:`InputError` for presets that compute no cheap flows, long videos, and frames that do not exist.
         """
         direct = self.preset.follows_all
-        if not direct and not _computes_flows(self.preset):
+        if not direct and not self.grows:
             raise InputError(f"the preset {self.name} cannot track every pixel", "it has no cheap flows", "use quick")
-        if len(self.frames) > PART and not direct:
-            why = f"it has {len(self.frames)} frames, and every pixel can be tracked through {PART}"
+        if len(self.frames) > DENSE and not direct:
+            why = f"it has {len(self.frames)} frames, and every pixel can be tracked through {DENSE}"
             raise InputError(f"{self.meta.name} is too long", why, "choose fewer with start and max_frames")
         if not 0 <= frame < len(self.frames):
             raise InputError(f"{self.meta.name} has no frame {frame}", f"it has {len(self.frames)} frames")
@@ -134,31 +195,38 @@ class Clip:
             found = followed(self._size, frame, self._follow)
         else:
             found = dense_tracks(self._ready.flows, self._ready.frames, frame, self.preset.walk, self._follow)
-        places = tracks_to_original(found.places, self._size, self.meta.original_size)
+        places = self.to_original(found.places)
         made = describe(self.meta, self.name, self.preset, self._seed)
         return Dense.of(frame, self.meta.original_size, places - places[frame], found.visible, made)
 
     @property
     def _in_parts(self) -> bool:
         """Whether the video is too long to be tracked at once."""
-        return _computes_flows(self.preset) and len(self.frames) > PART
+        return self.grows and len(self.frames) > PART
 
     @functools.cached_property
     def _follow(self) -> Follow:
         """The tracker, with what it computes of the frames itself; long videos are tracked in parts."""
         if self._in_parts:
             return self._parts.track
+        return self._whole
+
+    @functools.cached_property
+    def _whole(self) -> Follow:
+        """The tracker of the whole video at once."""
         follow = self._open(self._ready)
         return in_blocks(follow) if isinstance(self.preset, WalkPreset) else follow
 
     @functools.cached_property
     def _parts(self) -> InParts:
+        if not self._in_parts:
+            return InParts(self._images, lambda *_: self._whole)
         notes = None
         if self._unfinished is not None:
             made = describe(self.meta, self.name, self.preset, self._seed) | {"frames": len(self.frames)}
             notes = Notes(self._unfinished, fingerprint_of(made))
-        search = _search(self.preset, self._images, self._device, keep=self._keep)
-        return InParts(self._images, lambda some: self._open(self._computed(some)), search, notes, keep=self._keep)
+        search = _search(self.preset, self._images, self._device, keep=self._keep > 0)
+        return InParts(self._images, lambda *some: self._open(self._computed(*some)), search, notes, keep=self._keep)
 
     def _open(self, inputs: TrackInputs) -> Follow:
         """The tracker of frames for which all is computed that the tracker does not compute itself."""
@@ -183,33 +251,34 @@ class Clip:
         """What the tracker reads of the whole video."""
         return self._computed(self._images[:])
 
-    def _computed(self, frames: np.ndarray) -> TrackInputs:
-        """What earlier stages have stored, and what is computed here of all frames or of some successive ones."""
+    def _share(self, live: LiveFlows, first: int) -> None:
+        """Take over the flows that open parts have of the same frames."""
+        opened = [(start, flows) for start, held in self._opened if (flows := held()) is not None]
+        for start, flows in opened:
+            live.adopt(flows, first - start)
+        self._opened = [(start, weakref.ref(flows)) for start, flows in [*opened, (first, live)]]
+
+    def _computed(self, frames: np.ndarray, first: int = 0) -> TrackInputs:
+        """What earlier stages have stored, and what is computed here of successive frames from ``first`` on."""
         encoded = _encoded_frames(self.preset, frames, self._device)
         live = _live_flows(self.preset, frames, encoded)
         flows, looking, features = self._shares
         if live is not None:
+            self._share(live, first)
+            if self.kept_flows is not None:
+                self.kept_flows.load(live, first)
             with progress.within(0.0, flows):
                 live.prepare(self._threads)
+            if self.kept_flows is not None:
+                self.kept_flows.save(live, first)
         with progress.within(flows, flows + looking):
             looks = _looks(self.preset, frames, self._device)
-        if encoded is not None:
+        if encoded is not None and self._at_once:
             with progress.within(flows + looking, flows + looking + features):
                 _ = encoded.features
         atomic.release(frames)  # what follows reads few of them
-        found = {"frames": frames, "encoded": encoded, "flows": self._inputs.flows or live}
+        found = {"frames": frames, "encoded": encoded, "flows": self._inputs.flows or live, "at_once": self._at_once}
         return replace(self._inputs, **found, features=self._inputs.features if looks is None else looks)
-
-
-def queries_to_index(queries: np.ndarray, original: tuple[int, int], size: tuple[int, int]) -> np.ndarray:
-    """Queries (t, x, y) [N, 3] in raster pixels of the original frame, in index pixels of a frame of ``size``."""
-    xy = geometry.raster_to_index(geometry.scale_raster(queries[:, 1:], original, size))
-    return np.column_stack([queries[:, 0], xy]).astype(np.float32)
-
-
-def tracks_to_original(tracks: np.ndarray, size: tuple[int, int], original: tuple[int, int]) -> np.ndarray:
-    """Positions [..., 2] in index pixels of a frame of ``size``, in raster pixels of the original frame."""
-    return geometry.scale_raster(geometry.index_to_raster(tracks), size, original).astype(np.float32)
 
 
 def pin_queries(tracks: np.ndarray, visible: np.ndarray, confidence: np.ndarray, queries: np.ndarray) -> None:
@@ -248,11 +317,6 @@ def describe(meta: VideoMeta, name: str, preset: Preset, seed: int) -> dict[str,
     }
 
 
-def _computes_flows(preset: Preset) -> bool:
-    """Whether points are followed along several flows that are computed on the way."""
-    return isinstance(preset, WalkPreset) and preset.live_flow is not None
-
-
 def _encoded_frames(
     options: Preset, frames: np.ndarray, device: torch.device | str, **shared: Any
 ) -> EncodedFrames | None:
@@ -261,6 +325,8 @@ def _encoded_frames(
         return None
     from everypoint.correspond.raft_frames import EncodedFrames  # torch is needed for networks only
 
+    whole = shared or options.points.flows  # which read whole frames
+    shared["norms_every"] = 1 if whole else options.points.norms_every
     return EncodedFrames(frames, options.points.weights, device, options.points.resolution, **shared)
 
 

@@ -6,7 +6,8 @@ it, which moved as it did there, and which are seen in a frame that hides it, vo
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+import functools
+from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -32,6 +33,19 @@ class Block(NamedTuple):
 
     first: int  # frame
     tracks: TrackArrays  # [F, M] from that frame on
+
+
+class Later(Sequence[Block]):
+    """Blocks that are made when they are first read: points that stay in sight need none."""
+
+    def __init__(self, make: Callable[[], list[Block]]) -> None:
+        self._blocks = functools.cache(make)
+
+    def __getitem__(self, index: int) -> Block:
+        return self._blocks()[index]
+
+    def __len__(self) -> int:
+        return len(self._blocks())
 
 
 class Seen(NamedTuple):

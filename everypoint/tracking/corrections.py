@@ -7,6 +7,8 @@ time, with confidence, look like the given places, and do not jump. Where others
 
 from __future__ import annotations
 
+import itertools
+
 import numpy as np
 
 from everypoint.artifacts.queries import NO_CORRECTIONS, Corrections
@@ -46,7 +48,7 @@ def correct(
         paths = TrackArrays(*(np.concatenate([a[:, [n]], b[:, own[shown]]], axis=1) for a, b in parts))
         hidden = hidden_from(paths.visible, places, corrections.places[own & ~shown])
         paths = paths._replace(visible=paths.visible & ~hidden)
-        for one, joined in zip(out, join(paths, places, images), strict=True):
+        for one, joined in zip(out, join(paths, places, images, hidden), strict=True):
             one[:, n] = joined
         out.confidence[hidden.any(1) & ~out.visible[:, n], n] = 0  # the tracker was sure of another surface
     return out
@@ -55,31 +57,38 @@ def correct(
 def hidden_from(visible: np.ndarray, places: np.ndarray, marks: np.ndarray) -> np.ndarray:
     """Frames [T, K] of paths that are hidden because a person said so of the frames ``marks`` [M, 3].
 
-    What a path shows there is another surface. It stays on it, away from the place [K, 3] it was tracked from, until it
-    is lost and found again.
+    A mark without a place holds until the next place [K, 3], or until the tracker has lost the path and found it again:
+    what the path shows there is another surface. Before the first place it holds backwards. A mark with a place hides
+    the point in its own frame alone.
     """
     hidden = np.zeros_like(visible)
-    for t in marks[:, 0].astype(int):
-        for k, own in enumerate(places[:, 0].astype(int)):
-            outwards = range(t, len(visible)) if t > own else range(t, -1, -1)
-            for s in outwards:
-                if not visible[s, k]:
-                    break
-                hidden[s, k] = True
+    own = places[:, 0].astype(int)
+    for t, x in zip(marks[:, 0].astype(int), marks[:, 1], strict=True):
+        if np.isfinite(x):
+            hidden[t] = True
+            continue
+        for k, start in enumerate(own):
+            later = range(t, start if start > t else len(visible)) if t > own.min() else range(0)
+            earlier = range(t, -1, -1) if t < start else range(0)
+            for way in (later, earlier):
+                hidden[list(itertools.takewhile(visible[:, k].__getitem__, way)), k] = True
     return hidden
 
 
-def join(paths: TrackArrays, places: np.ndarray, images: np.ndarray) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
+def join(
+    paths: TrackArrays, places: np.ndarray, images: np.ndarray, lost: np.ndarray
+) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
     """One track of the K paths of one point: positions [T, 2], visible [T], confidence [T].
 
     Args:
         paths: [T, K], from each given place.
         places: [K, 3] (t, x, y).
         images: uint8 [T, H, W, 3].
+        lost: [T, K], where a path is on another surface, so that it is taken only if all are.
     """
     frames, own = np.arange(len(images)), places[:, 0].astype(int)
     away = np.abs(frames[:, None] - own)  # [T, K]
-    chosen = _cheapest(paths.tracks, _prices(paths, places, images) + AWAY * away)
+    chosen = _cheapest(paths.tracks, _prices(paths, places, images) + AWAY * away + WRONG * lost)
     apart = np.linalg.norm(paths.tracks - paths.tracks[frames, chosen][:, None], axis=-1)  # [T, K]
     agree = (apart < AGREE) & (paths.visible == paths.visible[frames, chosen][:, None])
     weight = agree / np.maximum(away, 1e-6)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 import numpy as np
 
 from everypoint.artifacts.flows import FlowStore, runs
@@ -10,6 +12,9 @@ from everypoint.tracking.appearance import Appearance, Looks
 from everypoint.tracking.boundary import alternatives
 from everypoint.tracking.chain import step
 from everypoint.tracking.rival import the_better
+
+if TYPE_CHECKING:
+    from everypoint.correspond.raft_maps import FeatureMaps
 
 
 class Cut:
@@ -34,7 +39,7 @@ class Evidence:
     Args:
         store: flows between frames, both ways.
         options: which of them count, and how.
-        features: float16 [T, h, w, C] of the appearance check, or None: all is alike.
+        features: float16 [T, h, w, C] of the appearance check, or how the frames look; None: all is alike.
         images: uint8 [T, H, W, 3] of the frames; needed where they judge (``boundary_radius``, ``slip_fall``, a rival).
         rival: flows of a second network between some of the frames, or None.
     """
@@ -43,15 +48,15 @@ class Evidence:
         self,
         store: FlowStore | Cut,
         options: WalkOptions,
-        features: np.ndarray | None = None,
+        features: np.ndarray | FeatureMaps | Looks | None = None,
         images: np.ndarray | None = None,
         rival: FlowStore | Cut | None = None,
     ) -> None:
         if (options.boundary_radius or options.slip_fall or rival is not None) and images is None:
             raise ValueError("flows that compete, and slips, can only be judged by the frames")
-        self.store, self.options, self.features, self.images = store, options, features, images
+        self.store, self.options, self.images = store, options, images
         self.size: tuple[int, int] = store.size
-        self._looks = None if features is None else Looks(features, self.size)
+        self._looks = features if features is None or isinstance(features, Looks) else Looks(features, self.size)
         self._known: np.ndarray | None = None  # bool [T, gaps]
         self._pairs: dict[int, tuple[np.ndarray, np.ndarray]] = {}
         self.rival = None if rival is None else Evidence(rival, options, None, images)
@@ -83,10 +88,10 @@ class Evidence:
 
     def between(self, first: int, last: int) -> Evidence:
         """What is said of the frames ``first`` to ``last`` (exclusive) alone, counted from the first."""
-        frames = slice(first, last)
-        features, images = (None if of is None else of[frames] for of in (self.features, self.images))
+        images = None if self.images is None else self.images[first:last]
+        looks = None if self._looks is None else self._looks.since(first)
         rival = None if self.rival is None else Cut(self.rival.store, first)
-        return Evidence(Cut(self.store, first), self.options, features, images, rival)
+        return Evidence(Cut(self.store, first), self.options, looks, images, rival)
 
     def both_ways(self, i: int, j: int) -> bool:
         """Whether there are flows i -> j and j -> i."""

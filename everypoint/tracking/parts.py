@@ -23,10 +23,10 @@ from everypoint.progress import Progress, within
 from everypoint.tracking.base import Follow, TrackArrays, empty_tracks
 from everypoint.tracking.returns import EVERY, Seeker
 
-PART = 256  # frames; videos of up to so many are tracked whole
+PART = 96  # frames; videos of up to so many are tracked whole
 SHARED = 32  # frames of two neighbouring parts, as many as the longest flow spans
 POINTS_AT_ONCE = 16384  # 800 MB in a part
-OPENING = 1750  # points that take as long to follow as the tracker takes to open
+OPENING = 3000  # points per megapixel that take as long to follow as the tracker takes to open
 
 FOUND_AGAIN = 0.5  # confidence of a point that was lost and looked for
 QUERY_FRAMES = 32  # that are encoded together to compare points with their queries
@@ -66,9 +66,10 @@ def in_blocks(follow: Follow) -> Follow:
     return blocks
 
 
-def open_and_follow(open_tracker: Callable[[], Follow], queries: np.ndarray) -> TrackArrays:
-    """Open a tracker and follow queries, and tell how far both are together."""
-    opened = OPENING / (OPENING + len(queries))
+def open_and_follow(open_tracker: Callable[[], Follow], queries: np.ndarray, size: tuple[int, int]) -> TrackArrays:
+    """Open a tracker of frames of ``size`` (H, W), follow queries, and tell how far both are together."""
+    opening = OPENING * size[0] * size[1] / 1e6
+    opened = opening / (opening + len(queries))
     with within(0.0, opened):
         follow = open_tracker()
     with within(opened, 1.0):
@@ -80,42 +81,47 @@ class InParts:
 
     Args:
         images: uint8 [T, H, W, 3], may be memory-mapped.
-        open_part: the tracker of some successive frames, uint8 [t, H, W, 3].
+        open_part: the tracker of some successive frames, uint8 [t, H, W, 3], and the number of the first of them.
         search: :func:`compare` with its seekers, or None.
         notes: where the tracks are kept after every part, so that a job that was stopped continues there; or None.
-        keep: whether all parts stay open for further calls, each of which needs memory.
+        keep: how many parts stay open for further calls, each of which needs memory.
     """
 
     def __init__(
         self,
         images: np.ndarray,
-        open_part: Callable[[np.ndarray], Follow],
+        open_part: Callable[[np.ndarray, int], Follow],
         search: Search | None = None,
         notes: Notes | None = None,
         *,
-        keep: bool = False,
+        keep: int = 0,
     ) -> None:
         self._images, self._search, self._notes, self._keep = images, search, notes, keep
-        self._parts = parts_of(len(images))
+        self.frames, self.parts = len(images), parts_of(len(images))
 
         def open_one(part: range) -> Follow:
-            return in_blocks(open_part(images[part.start : part.stop]))
+            return in_blocks(open_part(images[part.start : part.stop], part.start))
 
-        self._open = functools.cache(open_one) if keep else open_one
+        # one at least, because the next part takes over what both need
+        self._open = functools.lru_cache(max(keep, 1))(open_one)
 
     def prepare(self) -> None:
         """Open all parts now, if they stay open."""
-        if self._keep:
-            with Progress(len(self._parts), "preparation", unit="parts", logger=logger) as progress:
-                for part in self._parts:
+        if self._keep >= len(self.parts):
+            with Progress(len(self.parts), "preparation", unit="parts", logger=logger) as progress:
+                for part in self.parts:
                     with progress.item():
                         self._open(part)
 
+    def home(self, queries: np.ndarray) -> np.ndarray:
+        """The number [N] of the part from which each query [N, 3] is followed: the one around it."""
+        middles = np.array([(part.start + part.stop) / 2 for part in self.parts])
+        return np.abs(queries[:, :1] - middles).argmin(1)
+
     def track(self, queries: np.ndarray) -> TrackArrays:
         """Follow queries [N, 3] (t, x, y index) from the part around each outwards, both ways in time."""
-        middles = np.array([(part.start + part.stop) / 2 for part in self._parts])
-        home = np.abs(queries[:, :1] - middles).argmin(1)
-        steps = [(number, 1) for number in range(home.min(initial=len(self._parts)), len(self._parts))]
+        home = self.home(queries)
+        steps = [(number, 1) for number in range(home.min(initial=len(self.parts)), len(self.parts))]
         steps += [(number, -1) for number in range(home.max(initial=0))[::-1]]
         out, done = empty_tracks(len(self._images), queries), 0
         if self._notes is not None:
@@ -123,14 +129,14 @@ class InParts:
         with Progress(len(steps), "tracks", unit="parts", skipped=done, logger=logger) as progress:
             for number, direction in steps[done:]:
                 with progress.item():
-                    self._extend(out, queries, number, home, direction)
+                    self.extend(out, queries, number, home, direction)
                 if self._notes is not None:
                     self._notes.save(queries, out, progress.done)
         return out
 
-    def _extend(self, out: TrackArrays, queries: np.ndarray, number: int, home: np.ndarray, direction: int) -> None:
+    def extend(self, out: TrackArrays, queries: np.ndarray, number: int, home: np.ndarray, direction: int) -> None:
         """Write one part of the tracks that come from the part before it in this direction of time, or start in it."""
-        part, own = self._parts[number], direction * (number - home)
+        part, own = self.parts[number], direction * (number - home)
         rows = np.flatnonzero(own >= 0 if direction == 1 else own > 0)
         logger.info("frames %d to %d of %d: %d points", part.start, part.stop, len(self._images), len(rows))
         start = queries[rows].copy()
@@ -146,6 +152,7 @@ class InParts:
             found = open_and_follow(
                 lambda: self._open(part),
                 start[known] - np.float32([part.start, 0, 0]),
+                self._images.shape[1:3],
             )
             found = found._replace(confidence=np.minimum(found.confidence, trust[known]))
             new = direction * np.arange(part.start, part.stop)[:, None] > after[known]
@@ -162,7 +169,7 @@ class InParts:
 
         Lost points stay hidden at their last place.
         """
-        part, before = self._parts[number], self._parts[number - direction]
+        part, before = self.parts[number], self.parts[number - direction]
         shared = np.arange(max(part.start, before.start), min(part.stop, before.stop))
         middle = int(shared[len(shared) // 2])
         away = np.where(out.visible[shared][:, rows], np.abs(shared - middle)[:, None], np.inf)  # [S, n]
@@ -229,20 +236,21 @@ def compare(
         One place [N, 3] (t, x, y index) of each point in the part, NaN for those that are still lost.
     """
     places, own = tracked.copy(), queries[:, 0].astype(int)
-    known = tracked[np.isfinite(tracked[:, 0]), 0].astype(int)
-    entry = np.bincount(known).argmax() if len(known) else part.start  # the frame in which most points come in
-    looks = np.array([entry, *part[EVERY // 2 :: EVERY]])
+    entries = np.unique(tracked[np.isfinite(tracked[:, 0]), 0]).astype(int)  # frames in which points come in
+    looks = np.array([*entries, *part[EVERY // 2 :: EVERY]])
     frames, count = np.unique(own, return_counts=True)
     frames = np.sort(frames[np.argsort(-count, kind="stable")[:MOST_QUERY_FRAMES]])
     for some in (frames[n : n + QUERY_FRAMES] for n in range(0, len(frames), QUERY_FRAMES)):
         rows = np.flatnonzero(np.isin(own, some))
         seeker = open_seeker([*some.tolist(), *looks.tolist()])
         asked = np.column_stack([np.searchsorted(some, own[rows]), queries[rows, 1:]]).astype(np.float32)
-        here = np.where(tracked[rows, :1] == entry, tracked[rows] + np.float32([len(some) - entry, 0, 0]), np.nan)
+        here = tracked[rows].copy()  # NaN stays NaN
+        here[:, 0] = len(some) + np.searchsorted(entries, here[:, 0])
+        here[~np.isfinite(tracked[rows, 0])] = np.nan
         exact = seeker.match(asked, here)
         sure = np.isfinite(exact[:, 0])
         exact[np.linalg.norm((exact - here)[:, 1:], axis=-1) < DRIFT] = np.nan  # these stay where they are
-        elsewhere = np.arange(len(some) + len(looks)) > len(some)
+        elsewhere = np.arange(len(some) + len(looks)) >= len(some) + len(entries)
         found = np.where(sure[:, None], exact, seeker.find(asked, elsewhere[:, None] & ~sure))
         new = np.isfinite(found[:, 0])
         times = looks[found[new, 0].astype(int) - len(some)]

@@ -49,7 +49,7 @@ class Seeker(NamedTuple):
 
     def appearance(self, queries: np.ndarray) -> Appearance:
         """How queries [N, 3] look to the network."""
-        return Appearance(Looks(self.encoded.features, self.encoded.size), queries)
+        return Appearance(Looks(self.encoded.maps, self.encoded.size), queries)
 
     def sure(self, found: TrackArrays, queries: np.ndarray) -> np.ndarray:
         """Where the tracks [T, N] of queries [N, 3] are visible and look like themselves, bool [T, N]."""

@@ -10,7 +10,7 @@ import numpy as np
 from everypoint.config.options import CompanionOptions, ModelPreset, WalkPreset
 from everypoint.progress import Progress
 from everypoint.tracking.base import Follow, TrackArrays, TrackInputs, needed
-from everypoint.tracking.companions import Block, blocks, starts
+from everypoint.tracking.companions import Block, Later, blocks, starts
 from everypoint.tracking.direct import judge
 from everypoint.tracking.evidence import Evidence
 from everypoint.tracking.fuse import fuse
@@ -30,11 +30,11 @@ def open_tracker(preset: WalkPreset, inputs: TrackInputs, device: torch.device |
         from everypoint.correspond.raft_points import PointMatcher  # torch is needed for networks only
 
         encoded = needed(inputs.encoded, "encoded frames")
-        matcher, looks = PointMatcher(encoded, preset.points), encoded.features
+        matcher, looks = PointMatcher(encoded, preset.points), encoded.maps
         if inputs.features is not None:
             from everypoint.features.joined import joined
 
-            looks = joined(looks, inputs.features)
+            looks = joined(encoded.features, inputs.features)
         inputs = replace(inputs, features=looks)
     follow = walk = Walk(preset, inputs, matcher).track
     if preset.alltracker is not None:
@@ -64,10 +64,12 @@ class Walk:
         self._frames, self._readout, self._matcher = len(inputs.frames), preset.readout, matcher
         given = inputs.features, inputs.frames, inputs.rival
         self._evidence = Evidence(needed(inputs.flows, "flows"), preset.walk, *given)
-        self._companions: list[Block] | None = None
+        self._companions: Later | None = None
         if preset.readout.companions.every:
             plain = Evidence(self._evidence.store, preset.walk.model_copy(update={"boundary_radius": 0.0}), *given)
-            self._companions = walk_companions(plain, self._frames, preset.readout.companions)
+            self._companions = Later(lambda: walk_companions(plain, self._frames, preset.readout.companions))
+            if inputs.at_once:
+                len(self._companions)
 
     def track(
         self, queries: np.ndarray, proposed: TrackArrays | None = None, direct: TrackArrays | None = None

@@ -8,7 +8,8 @@ Two thumbnails of frames are compared in two ways:
 
 Both values are compared with their median in the neighbouring frames, so that a shaky or blurred shot does not look
 like a series of cuts. A cut must also persist one frame further on both sides, unlike a flash or a damaged frame.
-Dissolves and fades are not reported.
+Frames that repeat the one before do not count: webcams in dim light and drawn animation store each picture several
+times, and between those nothing would be usual. Dissolves and fades are not reported.
 """
 
 from __future__ import annotations
@@ -20,15 +21,24 @@ THUMBNAIL = 96  # longer side in pixels
 NEIGHBOURS = 3  # frames on either side that define the usual change
 FULL_COLOUR = 0.15  # a colour change this far above the usual one gets full weight
 SUSPECT = 0.2  # pairs with less structural change are never cuts
+REPEATED = 0.5  # mean difference in grey levels below which a frame repeats the one before
 NOISE = 9.0  # variance in squared grey levels below which an area counts as flat
 
 
 class CutDetector:
-    """Find cuts in frames that arrive one at a time. It stores two thumbnails, and a few numbers per frame."""
+    """Find cuts in frames that arrive one at a time. It stores two thumbnails, and a few numbers per frame.
+
+    Most pairs of frames are no cut by a quick flow in one direction. Only the others are compared with care.
+    """
 
     def __init__(self) -> None:
-        self._flow = cv2.DISOpticalFlow_create(cv2.DISOPTICAL_FLOW_PRESET_MEDIUM)
-        self._flow.setUseSpatialPropagation(False)  # otherwise the result depends on OpenCV's number of threads
+        self._careful, self._quick = (cv2.DISOpticalFlow_create(cv2.DISOPTICAL_FLOW_PRESET_MEDIUM) for _ in range(2))
+        for flow in (self._careful, self._quick):
+            flow.setUseSpatialPropagation(False)  # otherwise the result depends on OpenCV's number of threads
+        self._quick.setVariationalRefinementIterations(0)
+        self._quick.setPatchStride(4)
+        self._count = 0
+        self._at: list[int] = []  # the frames that do not repeat the one before; all lists below are about these
         self._thumbnails: list[_Thumbnail] = []  # of the last two frames
         self._step: list[tuple[float, float]] = []  # (structure, colour) between frames t - 1 and t
         self._skip: list[tuple[float, float]] = []  # the same between frames t - 2 and t
@@ -37,6 +47,10 @@ class CutDetector:
         """Add the next frame, uint8 [H, W, 3] RGB. All frames must have the same size."""
         now = _Thumbnail(frame)
         before = self._thumbnails
+        self._count += 1
+        if before and cv2.norm(before[-1].grey, now.grey, cv2.NORM_L1) < REPEATED * now.grey.size:
+            return
+        self._at.append(self._count - 1)
         step = self._compare(before[-1], now) if before else (0.0, 0.0)
         suspect = bool(self._step) and max(step[0], self._step[-1][0]) >= SUSPECT
         self._skip.append(self._compare(before[0], now) if suspect and len(before) == 2 else step)
@@ -45,6 +59,11 @@ class CutDetector:
 
     def scores(self) -> np.ndarray:
         """How likely each frame so far starts a new shot, float64 [T], 0..1."""
+        scores = np.zeros(self._count)
+        scores[self._at] = self._scores()
+        return scores
+
+    def _scores(self) -> np.ndarray:
         count = len(self._step)
         step = np.array(self._step, dtype=np.float64).reshape(count, 2)
         skip = np.array(self._skip, dtype=np.float64).reshape(count, 2)
@@ -67,22 +86,11 @@ class CutDetector:
         return [int(t) for t in np.flatnonzero(self.scores() > threshold)]
 
     def _compare(self, a: _Thumbnail, b: _Thumbnail) -> tuple[float, float]:
-        structure = min(self._structure(a.grey, b.grey), self._structure(b.grey, a.grey))
+        structure = _structure(self._quick, a.grey, b.grey)
+        if structure >= SUSPECT:
+            structure = min(_structure(self._careful, a.grey, b.grey), _structure(self._careful, b.grey, a.grey))
         colour = 1.0 - float(np.minimum(a.histogram, b.histogram).sum())
         return structure, max(colour, 0.0)
-
-    def _structure(self, a: np.ndarray, b: np.ndarray) -> float:
-        """1 - mean local correlation of ``a`` with ``b`` warped onto it, weighted by contrast."""
-        flow = self._flow.calc(a, b, None)  # [h, w, 2]
-        height, width = a.shape
-        x = np.arange(width, dtype=np.float32)[None] + flow[..., 0]
-        y = np.arange(height, dtype=np.float32)[:, None] + flow[..., 1]
-        warped = cv2.remap(b, x, y, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
-        inside = (x >= 0) & (x <= width - 1) & (y >= 0) & (y <= height - 1)
-        correlation, contrast = _local_correlation(a.astype(np.float32), warped.astype(np.float32))
-        weight = inside * (contrast + 1e-3)
-        total = float(weight.sum())
-        return 1.0 if total <= 0 else 1.0 - float((correlation.clip(0, 1) * weight).sum()) / total
 
 
 class _Thumbnail:
@@ -92,12 +100,30 @@ class _Thumbnail:
         height, width = frame.shape[:2]
         scale = THUMBNAIL / max(height, width)
         size = (max(24, round(width * scale)), max(24, round(height * scale)))  # the minimum for DIS
-        small = cv2.resize(np.ascontiguousarray(frame), size, interpolation=cv2.INTER_AREA)
+        small = frame
+        while small.shape[1] >= 2 * size[0] and small.shape[0] >= 2 * size[1]:  # OpenCV halves ten times as fast
+            even = small[: small.shape[0] // 2 * 2, : small.shape[1] // 2 * 2]
+            small = cv2.resize(even, (even.shape[1] // 2, even.shape[0] // 2), interpolation=cv2.INTER_AREA)
+        small = cv2.resize(np.ascontiguousarray(small), size, interpolation=cv2.INTER_AREA)
         self.grey = cv2.cvtColor(small, cv2.COLOR_RGB2GRAY)
         lab = cv2.cvtColor(small, cv2.COLOR_RGB2Lab)
         bins = cv2.calcHist([lab], [0, 1, 2], None, [8, 16, 16], [0, 256, 64, 192, 64, 192])
         smooth = np.stack([cv2.GaussianBlur(plane, (3, 3), 0.8) for plane in bins])
         self.histogram = smooth / max(float(smooth.sum()), 1e-9)
+
+
+def _structure(estimator: cv2.DISOpticalFlow, a: np.ndarray, b: np.ndarray) -> float:
+    """1 - mean local correlation of ``a`` with ``b`` warped onto it, weighted by contrast."""
+    flow = estimator.calc(a, b, None)  # [h, w, 2]
+    height, width = a.shape
+    x = np.arange(width, dtype=np.float32)[None] + flow[..., 0]
+    y = np.arange(height, dtype=np.float32)[:, None] + flow[..., 1]
+    warped = cv2.remap(b, x, y, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
+    inside = (x >= 0) & (x <= width - 1) & (y >= 0) & (y <= height - 1)
+    correlation, contrast = _local_correlation(a.astype(np.float32), warped.astype(np.float32))
+    weight = inside * (contrast + 1e-3)
+    total = float(weight.sum())
+    return 1.0 if total <= 0 else 1.0 - float((correlation.clip(0, 1) * weight).sum()) / total
 
 
 def _local_correlation(a: np.ndarray, b: np.ndarray) -> tuple[np.ndarray, np.ndarray]:

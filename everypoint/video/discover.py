@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import logging
 import os
-from collections.abc import Container
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
 from everypoint.errors import InputError
+from everypoint.video.beside import NO_VIDEO, Beside, is_meant
 from everypoint.video.names import Source, names_of
 from everypoint.video.paths import (
+    IMAGE_SUFFIXES,
     VIDEO_SUFFIXES,
     image_files,
     is_image_name,
@@ -21,14 +22,14 @@ from everypoint.video.paths import (
     stays_inside,
 )
 from everypoint.video.tapvid import index_of, pickles_of
+from everypoint.video.tiff import is_stack
 
-_SIDECARS = {  # suffix -> attribute of Entry; the last one counts
-    ".annotations.npz": "annotations",
-    ".queries.csv": "queries",
-    ".mask.png": "mask",
-    ".mask": "mask",
-}
 _SEQUENCE = frozenset({"color", "mask", "raft_masks", "count_maps", "full_mask"})  # image folders of one video
+_PREVIEWS = frozenset({".lrv", ".thm"})  # small copies that cameras store beside their videos
+_UNREAD = frozenset(
+    {".cine", ".mj2", ".rm", ".rmvb", ".wtv", ".braw", ".r3d", ".swf", ".vid", ".seq", ".ser", ".exr", ".dpx", ".heic"}
+)
+SOME = 8  # images that tell whether a folder has TIFF files with many pages
 
 log = logging.getLogger(__name__)
 
@@ -94,14 +95,14 @@ def _from_pickle(path: Path, cache_folder: Path | None) -> list[Source]:
 
 def _from_videos(root: Path) -> list[Source]:
     if root.is_file():
-        if root.suffix.lower() not in VIDEO_SUFFIXES:
-            raise InputError(
-                f"{shown(root)} is not a video file", cure="use mp4, mov, mkv, webm, avi, gif or a folder of images"
-            )
-        return [Source(root.stem, root.name, "video", root, sidecars=_sidecars(root.parent, root.stem))]
+        if root.suffix.lower() not in VIDEO_SUFFIXES and not is_stack(root):
+            cure = "convert it to mp4, or name the folder if it is one of the images of a video"
+            raise InputError(f"{shown(root)} is not a video file", cure=cure)
+        return [Source(root.stem, root.name, "video", root, sidecars=Beside(root.parent).of(root.stem, root.name))]
     if not root.is_dir():
         raise InputError(f"the folder {shown(root)} does not exist", cure="create it and put videos into it")
-    sources, notes = _scan(root)
+    sources, left_out = _scan(root)
+    notes = _notes(left_out)
     single = _single_sequence(root, sources)
     if single is not None:
         return [single]
@@ -111,7 +112,7 @@ def _from_videos(root: Path) -> list[Source]:
         raise InputError(
             f"the folder {shown(root)} contains no videos",
             "; ".join(notes),
-            "put mp4, mov, mkv, webm, avi, gif files or folders of images into it",
+            "put mp4 or other video files, or folders of images into it",
         )
     return sources
 
@@ -120,7 +121,7 @@ def _single_sequence(root: Path, sources: list[Source]) -> Source | None:
     """The folder as one video, if it contains ``color/`` and only folders that belong to it, or only images."""
     named = Path(os.path.abspath(root))  # "." has a name, too
     stem = named.name or "video"
-    beside = _sidecars(named.parent, stem)
+    beside = Beside(named.parent).of(stem, stem)
     parts = {item.stem for item in sources}
     only_images = all(item.kind == "images" for item in sources)
     if "color" in parts and (parts <= _SEQUENCE or {"color", "mask"} <= parts) and only_images:
@@ -130,8 +131,26 @@ def _single_sequence(root: Path, sources: list[Source]) -> Source | None:
     return None
 
 
-def _scan(root: Path) -> tuple[list[Source], list[str]]:
-    """The videos of a folder, and sentences about skipped files."""
+def left_out(root: Path) -> dict[str, str]:
+    """What is in a folder of videos but is no video and belongs to none, with the reason, as in "they are pipes"."""
+    return _scan(root)[1]
+
+
+def _why_not(name: str) -> str:
+    suffix = os.path.splitext(name)[1].lower()
+    if is_meant(name):
+        return NO_VIDEO
+    if suffix in _PREVIEWS:
+        return "they are previews that a camera has stored beside its videos"
+    if suffix in _UNREAD:
+        return "their format is not read; convert them to mp4, or to a folder of images"
+    if suffix in IMAGE_SUFFIXES:
+        return "they are single images; the images of a video need a folder of their own"
+    return "they are neither videos nor folders of images"
+
+
+def _scan(root: Path) -> tuple[list[Source], dict[str, str]]:
+    """The videos of a folder, and why the other files are left out."""
     items = {item.name: item for item in os.scandir(root) if not item.name.startswith(".")}
     special = [name for name, item in items.items() if is_special(item)]
     items = {name: item for name, item in items.items() if name not in special}
@@ -139,6 +158,9 @@ def _scan(root: Path) -> tuple[list[Source], list[str]]:
     linked: list[str] = []
     others: list[str] = []
     stems: set[str] = set()
+    beside = Beside(root, items)
+    images = [name for name in sorted(items) if is_image_name(name)]
+    stacks = any(is_stack(root / name) for name in images[:SOME])  # a folder of thousands of images is not opened
     for name in sorted(items, key=natural_key):
         item, path = items[name], root / name
         if item.is_symlink() and not stays_inside(path, root):
@@ -150,20 +172,23 @@ def _scan(root: Path) -> tuple[list[Source], list[str]]:
                 continue
             stems.add(name)
             masks = _masks_in(path, root) if images != path else {}
-            sources.append(Source(name, name, "images", images, sidecars=_sidecars(root, name, items) | masks))
-        elif item.is_file() and os.path.splitext(name)[1].lower() in VIDEO_SUFFIXES:
+            sources.append(Source(name, name, "images", images, sidecars=beside.of(name, name) | masks))
+        elif item.is_file() and (os.path.splitext(name)[1].lower() in VIDEO_SUFFIXES or (stacks and is_stack(path))):
             stem = os.path.splitext(name)[0]
             stems.add(stem)
-            sources.append(Source(stem, name, "video", path, sidecars=_sidecars(root, stem, items)))
+            sources.append(Source(stem, name, "video", path, sidecars=beside.of(stem, name)))
         else:
             others.append(name)
-    used = {stem + suffix for stem in stems for suffix in (*_SIDECARS, ".tracks.npz")}
-    notes = {
-        "skipped, because they link to places outside the folder": linked,
-        "skipped, because they are pipes or devices, not files": sorted(special),
-        "ignored, because they are neither videos nor folders of images": [name for name in others if name not in used],
-    }
-    return sources, [f"{why}: {_some(names)}" for why, names in notes.items() if names]
+    used = beside.used | {f"{stem}.tracks.npz" for stem in stems}
+    reasons = dict.fromkeys(linked, "they link to places outside the folder")
+    reasons |= dict.fromkeys(sorted(special), "they are pipes or devices, not files")
+    return sources, reasons | {name: _why_not(name) for name in others if name not in used}
+
+
+def _notes(left_out: dict[str, str]) -> list[str]:
+    """One sentence per reason."""
+    reasons = dict.fromkeys(left_out.values())
+    return [f"skipped, because {why}: {_some([n for n, own in left_out.items() if own == why])}" for why in reasons]
 
 
 def _some(names: list[str]) -> str:
@@ -183,16 +208,6 @@ def _images_of(folder: Path, root: Path) -> Path | None:
                 if any(is_image_name(item.name) and item.is_file() for item in items):
                     return candidate
     return None
-
-
-def _sidecars(folder: Path, stem: str, names: Container[str] | None = None) -> dict[str, Path]:
-    """The files ``STEM.annotations.npz`` and so on in a folder, by attribute of :class:`Entry`.
-
-    ``names`` are the files in the folder if they are known, which saves a call for each.
-    """
-    files = {folder / (stem + suffix): attribute for suffix, attribute in _SIDECARS.items()}
-    found = [path for path in files if (path.exists() if names is None else path.name in names)]
-    return {files[path]: path for path in found if stays_inside(path, folder)}
 
 
 def _masks_in(folder: Path, root: Path) -> dict[str, Path]:

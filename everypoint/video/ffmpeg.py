@@ -1,48 +1,42 @@
-"""Read video files safely, even hostile ones: their headers, and their frames as a stream.
+"""Read the headers of video files safely, even hostile ones.
 
-ffmpeg runs without a shell. We choose the demuxer by the first bytes of a file, never by its name, and allow only four
-containers that cannot refer to other files, and only the ``file`` protocol. The process is limited in memory, file size
-and time, and frames that are too large are refused before they are decoded.
+ffmpeg runs without a shell. We choose the demuxer by the first bytes of a file, never by its name, and allow only
+containers that cannot refer to other files (:mod:`everypoint.video.containers`), and only the ``file`` protocol. The
+process is limited in memory, file size and time, and frames that are too large are refused before they are decoded.
 """
 
 from __future__ import annotations
 
+import dataclasses
 import os
 import re
-import threading
-from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import BinaryIO
-
-import numpy as np
 
 from everypoint.errors import InputError
+from everypoint.video.containers import CONTAINERS, container_of
 from everypoint.video.paths import shown
-from everypoint.video.process import Child, Log, ffmpeg_path
+from everypoint.video.pixels import MAX_PIXELS, check_pixels
+from everypoint.video.process import Child, Listed, Log, ffmpeg_path
 
-MAX_PIXELS = 65_000_000  # per frame; 8K UHD has 33 million
 MAX_RATE = 1000.0  # higher rates are the resolution of time stamps, not frame rates
 LEAST_FRAME = 8  # bytes of a frame in a file, with what its container adds; a repeated picture takes more
 PROBE_SECONDS = 30.0
-DECODE_SECONDS = 3600.0  # without a new frame
+LOOKED_AT = 40  # frames that tell whether pictures are interlaced
 _GIB = 2**30
-_CONTAINERS = {  # name in messages -> (demuxer, allowed formats)
-    "mp4/mov": ("mov", "mov,mp4,m4a,3gp,3g2,mj2"),
-    "matroska/webm": ("matroska", "matroska,webm"),
-    "avi": ("avi", "avi"),
-    "gif": ("gif", "gif"),
-}
+NEARLY_SQUARE = 0.005  # 1281:1280 is one pixel over the whole width, and comes from rounding
+_SIZE = re.compile(r", (\d+)x(\d+)(?=[ ,]|$)")
+_MATRICES = r"[(, ](bt709|bt470bg|smpte170m|smpte240m|fcc|bt2020n?c|ycgco|gbr|ictcp)\b"
 _ALPHA = re.compile(r"yuva|rgba|bgra|argb|abgr|gbrap|ya8|ya16|pal8")
-_ALPHA_DECODERS = {"vp8": "libvpx", "vp9": "libvpx-vp9"}  # ffmpeg's own decoders ignore alpha here
+ALPHA_DECODERS = {"vp8": "libvpx", "vp9": "libvpx-vp9"}  # ffmpeg's own decoders ignore alpha here
 
 
 @dataclass(frozen=True)
 class Stream:
-    """The first real video stream of a file, according to its header."""
+    """The video in a file, according to its header."""
 
     path: Path
-    container: str  # a key of _CONTAINERS
+    container: str  # a key of CONTAINERS
     codec: str
     width: int  # as stored, before rotation
     height: int
@@ -52,6 +46,17 @@ class Stream:
     square_pixels: bool
     audio: bool
     cut_off: bool  # the end of the file is known to be missing
+    turned: bool = False  # shown with width and height exchanged
+    pixels: str = "yuv420p"  # ffmpeg's name for their format
+    number: int = 0  # among the streams of the file
+    fields: str = ""  # tff or bff if its pictures are interlaced, by the half that is shown first
+    called_interlaced: bool = False  # whatever its pictures are
+    untagged_hd: bool = False  # no word about its colours, which are then those of HD video
+
+    @property
+    def size(self) -> tuple[int, int]:
+        """(H, W) as shown, after rotation."""
+        return (self.width, self.height) if self.turned else (self.height, self.width)
 
     @property
     def expected_frames(self) -> int | None:
@@ -65,52 +70,47 @@ class Stream:
         return max(1, min(round(self.fps * self.duration), most))
 
 
-def container_of(path: Path) -> str:
-    """The container, from the first bytes of the file; raises :class:`InputError` if it is not a supported video."""
-    try:
-        with open(path, "rb") as file:
-            head = file.read(16)
-    except OSError as error:
-        raise InputError(f"{shown(path.name)} cannot be opened", error.strerror or str(error)) from error
-    if not head:
-        raise InputError(f"{shown(path.name)} is an empty file")
-    if head[4:8] in (b"ftyp", b"moov", b"mdat", b"free", b"skip", b"wide", b"pnot"):
-        return "mp4/mov"
-    if head[:4] == b"\x1aE\xdf\xa3":
-        return "matroska/webm"
-    if head[:4] == b"RIFF" and head[8:12] == b"AVI ":
-        return "avi"
-    if head[:6] in (b"GIF87a", b"GIF89a"):
-        return "gif"
-    raise InputError(
-        f"{shown(path.name)} is not a video",
-        "it does not start like mp4, mov, mkv, webm, avi or gif",
-        "convert it to one of these or remove it",
-    )
-
-
 def probe(path: Path) -> Stream:
     """Read the header of a video file.
 
     Raises :class:`InputError` if there is no readable video stream or a frame has more than ``MAX_PIXELS`` pixels.
     """
     container = container_of(path)
-    with Child([ffmpeg_path(), *_QUIET, *_input(path, container)], PROBE_SECONDS, memory=4 * _GIB) as child:
+    with Child([ffmpeg_path(), *QUIET, *input_options(path, container)], PROBE_SECONDS, memory=4 * _GIB) as child:
         child.finish()
     name, log = shown(path.name), child.log
     if child.timed_out:
         raise InputError(f"{name} cannot be read", f"its header took more than {PROBE_SECONDS:.0f} s")
-    videos = [text for kind, text in log.streams if kind == "Video" and "(attached pic)" not in text]
+    videos = [listed for listed in log.streams if listed.kind == "Video" and "(attached pic)" not in listed.text]
     if not videos:
         raise InputError(f"{name} cannot be read", log.reason("it has no video stream"), "replace or remove it")
-    return _stream(path, container, videos[0], log)
+    stream = _stream(path, container, max(videos, key=_pixels), log)  # the first one of the largest
+    return dataclasses.replace(stream, fields=_fields_seen(stream)) if stream.fields else stream
 
 
-def _stream(path: Path, container: str, text: str, log: Log) -> Stream:
+def _fields_seen(stream: Stream) -> str:
+    """Which half of the pictures is earlier, by their content: camcorders call whole pictures interlaced, too."""
+    command = [ffmpeg_path(), *QUIET, *input_options(stream.path, stream.container), "-map", f"0:{stream.number}"]
+    look = ["-frames:v", str(LOOKED_AT), "-filter:v", "idet", "-f", "null", "-"]
+    with Child([*command, *look], PROBE_SECONDS, memory=4 * _GIB) as child:
+        child.finish()
+    top, bottom, whole = child.log.woven
+    if top + bottom + whole == 0:  # nothing moves
+        return stream.fields
+    return max((whole, ""), (top, "tff"), (bottom, "bff"))[1]
+
+
+def _pixels(listed: Listed) -> int:
+    """How many pixels a stream has: cameras and editing programs store a small preview beside the film."""
+    size = _SIZE.search(listed.text)
+    return int(size[1]) * int(size[2]) if size else 0
+
+
+def _stream(path: Path, container: str, listed: Listed, log: Log) -> Stream:
     """Parse a line such as ``h264 (High) (avc1 / 0x31637661), yuv420p(tv), 640x272 [SAR 1:1 ...], 25 fps``."""
-    name = shown(path.name)
-    size = re.search(r", (\d+)x(\d+)(?=[ ,]|$)", text)
-    if size is None or not int(size[1]) or not int(size[2]):
+    name, text = shown(path.name), listed.text
+    size = _SIZE.search(text)
+    if size is None or not _pixels(listed):
         huge = re.search(r"Picture size (\d+)x(\d+) is invalid", " ".join(log.errors))  # more than -max_pixels
         if huge:
             check_pixels(name, int(huge[2]), int(huge[1]))
@@ -119,8 +119,9 @@ def _stream(path: Path, container: str, text: str, log: Log) -> Stream:
     check_pixels(name, height, width)
     rate = re.search(r"([\d.]+)(k?) fps", text)
     aspect = re.search(r"SAR (\d+):(\d+)", text)
-    pixels = re.match(r".*?, ([a-z0-9]+)", text)
-    codec = text.split()[0].rstrip(",")
+    pixels = re.match(r".*?, ([a-z0-9]+)(\((?:[^()]|\(\w+\))*\))?", text)
+    codec, colours = text.split()[0].rstrip(","), (pixels and pixels[2]) or ""
+    unused = container == "avi" and codec == "rawvideo"  # Windows does not use the fourth byte of uncompressed pixels
     return Stream(
         path=path,
         container=container,
@@ -129,11 +130,27 @@ def _stream(path: Path, container: str, text: str, log: Log) -> Stream:
         height=height,
         fps=_exact_rate(float(rate[1]) * (1000 if rate[2] else 1)) if rate else None,
         duration=log.duration,
-        alpha=bool(pixels and _ALPHA.match(pixels[1])) or (log.alpha_mode and codec in _ALPHA_DECODERS),
-        square_pixels=aspect is None or aspect[1] == aspect[2],
-        audio=any(kind == "Audio" for kind, _ in log.streams),
+        alpha=bool(pixels and _ALPHA.match(pixels[1]) and not unused) or (log.alpha_mode and codec in ALPHA_DECODERS),
+        square_pixels=aspect is None or abs(int(aspect[1]) / max(1, int(aspect[2])) - 1) < NEARLY_SQUARE,
+        audio=any(other.kind == "Audio" for other in log.streams),
         cut_off=_cut_off(path, container),
+        turned=abs(abs(listed.turn) % 180 - 90) < 1,  # as ffmpeg rounds
+        pixels=pixels[1] if pixels else "",
+        number=listed.number,
+        fields=_fields(colours),
+        called_interlaced=bool(_fields(colours)),
+        untagged_hd=(width >= 1280 or height > 576)
+        and bool(pixels and pixels[1][:2] in ("yu", "nv"))
+        and not re.search(_MATRICES, colours),
     )
+
+
+def _fields(colours: str) -> str:
+    """``tff`` or ``bff`` if the pictures are interlaced: which of their two halves is the earlier one."""
+    order = re.search(r"(top|bottom) (coded )?first", colours)
+    if order is None:
+        return ""
+    return "tff" if (order[1] == "top") != bool(order[2]) else "bff"  # "top coded first" is shown bottom first
 
 
 def _exact_rate(shown_rate: float) -> float | None:
@@ -152,129 +169,23 @@ def _cut_off(path: Path, container: str) -> bool:
         return container == "avi" and int.from_bytes(head[4:], "little") + 8 > os.fstat(file.fileno()).st_size
 
 
-def check_pixels(name: str, height: int, width: int) -> None:
-    """Raise :class:`InputError` if a frame has too many pixels to decode."""
-    if height * width > MAX_PIXELS:
-        raise InputError(
-            f"{name} is refused",
-            f"its frames have {width}x{height} pixels, more than the limit of {MAX_PIXELS // 10**6} million",
-            "scale it down or remove it",
-        )
+def packet_command(stream: Stream) -> list[str]:
+    """The command that lists the packets of a stream without decoding them; see ffmpeg's muxer ``framecrc``."""
+    return [
+        ffmpeg_path(), *QUIET, *input_options(stream.path, stream.container), "-map", f"0:{stream.number}",
+        "-c", "copy", "-copyinkf", "-copypriorss", "1", "-avoid_negative_ts", "disabled", "-f", "framecrc", "pipe:1",
+    ]  # fmt: skip
 
 
-class FrameStream:
-    """Decode the frames of a video file one at a time, in a child process.
-
-    Iterate to get uint8 [H, W, 3] RGB arrays, upright, with alpha composited over black. The next frame reuses the same
-    array. ``times`` and ``log`` are complete after the last frame.
-    """
-
-    def __init__(self, stream: Stream, start: int = 0, stride: int = 1, count: int | None = None) -> None:
-        self.stream, self.start, self.stride, self.count = stream, start, stride, count
-        self.seconds = DECODE_SECONDS
-        self.log = Log()
-        self.timed_out = False
-        self._stamps: list[int | None] = []  # microseconds, one per frame
-
-    def __iter__(self) -> Iterator[np.ndarray]:
-        name = shown(self.stream.path.name)
-        memory = 3 * _GIB + 96 * self.stream.width * self.stream.height
-        stamps_out, stamps_in = os.pipe()
-        reader = threading.Thread(target=self._read_stamps, args=(stamps_out,), daemon=True)
-        reader.start()
-        try:
-            child = Child(self._command(stamps_in), self.seconds, memory=memory, read=True, keep=(stamps_in,))
-        finally:
-            os.close(stamps_in)  # only the child still has it, so the pipe ends with the child
-        with child:
-            self.log = child.log
-            buffer: np.ndarray | None = None
-            while (shape := _pam_shape(child.process.stdout, name)) is not None:
-                if buffer is None:
-                    buffer = np.empty(shape, np.uint8)
-                if buffer.shape != shape:
-                    raise InputError(f"{name} cannot be read", "its frames change in size")
-                if not _read_into(child.process.stdout, buffer):
-                    break
-                yield over_black(buffer)
-                child.moved()
-            child.finish()
-            self.timed_out = child.timed_out
-            reader.join()
-
-    def _command(self, stamps: int) -> list[str]:
-        stream, start = self.stream, self.start
-        chain = [
-            f"select='gte(n,{start})*not(mod(n-{start},{self.stride}))'",  # drops frames before they are converted
-            "scale=flags=accurate_rnd+full_chroma_int+full_chroma_inp+bitexact",  # same pixels on every processor
-            f"format={'rgba' if stream.alpha else 'rgb24'}",
-            # time stamps in microseconds get their own pipe, because threads interleave their lines in the log
-            f"settb=AVTB,metadata=add:key=k:value=v,metadata=print:key=k:file='pipe\\:{stamps}':direct=1",
-            "settb=1/25,setpts=N",  # the image pipe stores no times, and ffmpeg would complain about equal ones
-        ]
-        decoder = ["-c:v", _ALPHA_DECODERS[stream.codec]] if stream.alpha and stream.codec in _ALPHA_DECODERS else []
-        return [
-            ffmpeg_path(), *_QUIET, "-filter_threads", str(processors()), *decoder, "-fflags", "+discardcorrupt",
-            *_input(stream.path, stream.container),
-            "-map", "0:V:0", "-filter:v", ",".join(chain), "-fps_mode", "passthrough", "-enc_time_base", "filter",
-            *(["-frames:v", str(self.count)] if self.count is not None else []),
-            "-c:v", "pam", "-f", "image2pipe", "pipe:1",
-        ]  # fmt: skip
-
-    def _read_stamps(self, handle: int) -> None:
-        with open(handle, "rb") as pipe:
-            while line := pipe.readline(4096):
-                if match := re.match(rb"frame:\d+ +pts:(-?\d+|NOPTS)\s", line):
-                    self._stamps.append(None if match[1] == b"NOPTS" else int(match[1]))
-
-    def times(self, count: int) -> list[float] | None:
-        """Time stamps of the first ``count`` frames in seconds; None if any is missing."""
-        stamps = [stamp for stamp in self._stamps[:count] if stamp is not None]
-        return [stamp / 1e6 for stamp in stamps] if len(stamps) == count else None
+QUIET = ["-hide_banner", "-nostdin", "-nostats", "-loglevel", "repeat+level+info"]
 
 
-def over_black(image: np.ndarray) -> np.ndarray:
-    """Composite uint8 [H, W, 3 or 4] with straight alpha over black; returns uint8 [H, W, 3]."""
-    if image.shape[2] == 3:
-        return image
-    alpha = image[..., 3:].astype(np.uint16)
-    return ((image[..., :3] * alpha + 127) // 255).astype(np.uint8)
-
-
-def _pam_shape(pipe: BinaryIO, name: str) -> tuple[int, int, int] | None:
-    """(H, W, channels) of the next picture in a PAM stream; None at the end."""
-    fields: dict[bytes, int] = {}
-    while (line := pipe.readline(256)) != b"ENDHDR\n":
-        if not line.endswith(b"\n"):
-            return None  # the end, or an incomplete header
-        key, _, value = line.strip().partition(b" ")
-        if value.isdigit():
-            fields[key] = int(value)
-    shape = fields[b"HEIGHT"], fields[b"WIDTH"], fields[b"DEPTH"]
-    check_pixels(name, shape[0], shape[1])
-    return shape
-
-
-def _read_into(pipe: BinaryIO, array: np.ndarray) -> bool:
-    """Fill ``array`` from the pipe; returns False if the pipe ends early."""
-    view = memoryview(array).cast("B")
-    done = 0
-    while done < len(view):
-        got = pipe.readinto(view[done:])
-        if not got:
-            return False
-        done += got
-    return True
-
-
-_QUIET = ["-hide_banner", "-nostdin", "-nostats", "-loglevel", "repeat+level+info"]
-
-
-def _input(path: Path, container: str) -> list[str]:
-    demuxer, allowed = _CONTAINERS[container]
+def input_options(path: Path, container: str) -> list[str]:
+    """The options with which ffmpeg opens a file of ours: as this container, and nothing else."""
+    _, _, demuxer, formats = CONTAINERS[container]
     return [
         "-threads", str(processors()), "-max_pixels", str(MAX_PIXELS), "-protocol_whitelist", "file",
-        "-format_whitelist", allowed, "-f", demuxer, "-i", f"file:{os.path.abspath(path)}",
+        "-format_whitelist", formats or demuxer, "-f", demuxer, "-i", f"file:{os.path.abspath(path)}",
     ]  # fmt: skip
 
 

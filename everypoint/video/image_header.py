@@ -1,4 +1,4 @@
-"""Read the size of an encoded image from its header, so that huge images are refused before they are decoded."""
+"""Read the size and the orientation of an encoded image from its header, without decoding it."""
 
 from __future__ import annotations
 
@@ -20,6 +20,30 @@ def image_size(data: bytes) -> tuple[int, int] | None:
     except (struct.error, IndexError):  # the data end within the header
         return None
     return size if size and min(size) > 0 else None
+
+
+def orientation(data: bytes) -> int:
+    """How a PNG or WebP is to be turned, as in EXIF: from 1 (it is upright) to 8."""
+    try:
+        exif = _exif(data)
+        value = _tags(exif, (274,)).get(274, 1) if exif else 1
+    except (struct.error, IndexError):
+        return 1
+    return value if 1 <= value <= 8 else 1
+
+
+def _exif(data: bytes) -> bytes:
+    """The EXIF data of a PNG or WebP, which are laid out like a TIFF; empty if there are none."""
+    png = data[:8] == b"\x89PNG\r\n\x1a\n"
+    if not png and (data[:4], data[8:12]) != (b"RIFF", b"WEBP"):
+        return b""
+    at = 8 if png else 12
+    while at + 8 <= len(data):
+        length, name = struct.unpack_from(">I4s", data, at) if png else struct.unpack_from("<4sI", data, at)[::-1]
+        if name in (b"eXIf", b"EXIF"):
+            return data[at + 8 : at + 8 + length].removeprefix(b"Exif\0\0")
+        at += 8 + length + (4 if png else length % 2)  # a checksum, or up to an even length
+    return b""
 
 
 def _png(data: bytes) -> tuple[int, int]:
@@ -67,15 +91,21 @@ def _webp(data: bytes) -> tuple[int, int] | None:
 
 
 def _tiff(data: bytes) -> tuple[int, int] | None:
-    """Tags 256 (width) and 257 (height) of the first picture; values of 16 or 32 bits."""
+    """The size of the first picture."""
+    tags = _tags(data, (256, 257))
+    return (tags[257], tags[256]) if len(tags) == 2 else None
+
+
+def _tags(data: bytes, wanted: tuple[int, ...]) -> dict[int, int]:
+    """Tags of 16 or 32 bits in the first directory of a TIFF."""
     order = "<" if data[:2] == b"II" else ">"
     start = struct.unpack_from(order + "I", data, 4)[0]
     count = struct.unpack_from(order + "H", data, start)[0]
-    sides: dict[int, int] = {}
+    tags: dict[int, int] = {}
     for at in range(start + 2, start + 2 + 12 * count, 12):
         tag, kind = struct.unpack_from(order + "HH", data, at)
-        if tag in (256, 257) and kind in (3, 4):  # other kinds may hold an offset instead of the value
-            sides[tag] = struct.unpack_from(order + ("H" if kind == 3 else "I"), data, at + 8)[0]
-        if len(sides) == 2:
-            return sides[257], sides[256]
-    return None
+        if tag in wanted and kind in (3, 4):  # other kinds may hold an offset instead of the value
+            tags[tag] = struct.unpack_from(order + ("H" if kind == 3 else "I"), data, at + 8)[0]
+        if len(tags) == len(wanted):
+            break
+    return tags

@@ -1,16 +1,19 @@
-"""Decode still images to 8-bit RGB, and resize frames."""
+"""Decode still images to 8-bit RGB."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
 
 import cv2
 import numpy as np
 
 from everypoint.errors import InputError
-from everypoint.video.ffmpeg import check_pixels, over_black
-from everypoint.video.image_header import image_size
+from everypoint.video.image_header import image_size, orientation
 from everypoint.video.paths import bytes_of, shown
+from everypoint.video.pixels import check_pixels, over_black
+
+NARROW = 1 << 14  # 16-bit images with fewer levels than this are spread over the whole range
 
 
 def read_image(path: Path) -> np.ndarray:
@@ -18,20 +21,29 @@ def read_image(path: Path) -> np.ndarray:
     return decode_raw(bytes_of(path), shown(path.name))
 
 
-def decode_raw(data: bytes, name: str) -> np.ndarray:
-    """Decode an image to uint8 or uint16 [H, W, 1, 3 or 4] in RGB(A) order. JPEGs are rotated by their EXIF tag.
+def decode_raw(data: bytes | np.ndarray, name: str, size: tuple[int, int] | None = None) -> np.ndarray:
+    """Decode an image to uint8 or uint16 [H, W, 1, 3 or 4] in RGB(A) order, upright if it stores an orientation.
 
-    Raises :class:`InputError` if the data are not a complete image of at most 65 million pixels.
+    ``size`` (H, W) is that in the header, if it is known. Raises :class:`InputError` if the data are not a complete
+    image of at most 65 million pixels.
     """
-    size = image_size(data)
+    size = size or image_size(bytes(data))
     if size is None:
         raise InputError(f"{name} is not a readable image", cure="repair or remove it")
     check_pixels(name, *size)
-    jpeg = data[:2] == b"\xff\xd8"
+    start = bytes(data[:2])
+    jpeg = start == b"\xff\xd8"
     try:
-        image = cv2.imdecode(np.frombuffer(data, np.uint8), cv2.IMREAD_COLOR if jpeg else cv2.IMREAD_UNCHANGED)
+        image = cv2.imdecode(np.asarray(memoryview(data)), cv2.IMREAD_COLOR if jpeg else cv2.IMREAD_UNCHANGED)
     except cv2.error as error:
         raise InputError(f"{name} cannot be decoded", str(error.err), "repair or remove it") from error
+    if image is not None and not jpeg and start != b"II" and start != b"MM":  # OpenCV has turned these
+        image = turned(image, orientation(bytes(data)))
+    return channels(image, name)
+
+
+def channels(image: np.ndarray | None, name: str) -> np.ndarray:
+    """Check an image that OpenCV has decoded, and put its channels into RGB(A) order."""
     if image is None:
         raise InputError(f"{name} cannot be decoded", "it is damaged or not an image", "repair or remove it")
     if image.dtype not in (np.uint8, np.uint16):
@@ -44,8 +56,34 @@ def decode_raw(data: bytes, name: str) -> np.ndarray:
     return image[..., order]
 
 
-def to_rgb8(image: np.ndarray) -> np.ndarray:
-    """Convert a decoded image to uint8 [H, W, 3]: 16 bits are scaled, grey is repeated, alpha goes over black."""
+def turned(image: np.ndarray, orientation: int) -> np.ndarray:
+    """Show an image upright that is stored with an EXIF orientation, from 1 (upright) to 8."""
+    if orientation >= 5:  # rows and columns are exchanged
+        image = image.swapaxes(0, 1)
+        orientation = {5: 1, 6: 2, 7: 3, 8: 4}[orientation]
+    rows, columns = {1: (1, 1), 2: (1, -1), 3: (-1, -1), 4: (-1, 1)}[orientation]
+    return image[::rows, ::columns]
+
+
+def levels_of(images: Sequence[np.ndarray]) -> tuple[float, float] | None:
+    """The range of 16-bit images that becomes 0..255; None for the full one.
+
+    Cameras with 12 bits and microscopes use a small part of the range, of which 8 bits would leave a few steps of grey.
+    """
+    low, high = np.percentile(np.concatenate([image[..., :3].ravel() for image in images]), (0.05, 99.95))
+    margin = 0.1 * (high - low) + 1
+    return (max(0.0, low - margin), high + margin) if high - low <= NARROW else None
+
+
+def to_rgb8(image: np.ndarray, levels: tuple[float, float] | None = None) -> np.ndarray:
+    """Convert a decoded image to uint8 [H, W, 3]: 16 bits are scaled, grey is repeated, alpha goes over black.
+
+    ``levels`` are the values of 16 bits that become 0 and 255 (:func:`levels_of`).
+    """
+    if image.dtype == np.uint16 and levels:
+        low, high = levels
+        colours = ((image[..., :3].astype(np.float32) - low) * (255 / (high - low))).round().clip(0, 255)
+        image = np.concatenate([colours.astype(np.uint8), (image[..., 3:] // 257).astype(np.uint8)], axis=2)
     if image.dtype == np.uint16:
         image = ((image.astype(np.uint32) + 128) // 257).astype(np.uint8)
     if image.shape[2] == 1:
@@ -56,17 +94,3 @@ def to_rgb8(image: np.ndarray) -> np.ndarray:
 def decode_image(data: bytes, name: str) -> np.ndarray:
     """Decode an image to uint8 [H, W, 3] RGB."""
     return to_rgb8(decode_raw(data, name))
-
-
-def resize_frame(frame: np.ndarray, size: tuple[int, int]) -> np.ndarray:
-    """Resize a frame uint8 [H, W, 3] to ``size`` (H, W): by area average if a side shrinks, bilinearly if it grows.
-
-    Raster coordinates are multiplied by the scale, as in :func:`everypoint.geometry.scale_raster`.
-    """
-    height, width = frame.shape[:2]
-    shrunk = (min(size[0], height), min(size[1], width))
-    if shrunk != (height, width):
-        frame = cv2.resize(frame, shrunk[::-1], interpolation=cv2.INTER_AREA)
-    if shrunk != tuple(size):
-        frame = cv2.resize(frame, (size[1], size[0]), interpolation=cv2.INTER_LINEAR)
-    return frame

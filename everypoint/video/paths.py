@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import re
+import statistics
 from pathlib import Path
 
 from everypoint.errors import InputError
 
-VIDEO_SUFFIXES = frozenset({".mp4", ".mov", ".mkv", ".webm", ".avi", ".gif"})
+VIDEO_SUFFIXES = frozenset(  # of the formats in everypoint/video/containers.py
+    {".mp4", ".m4v", ".mov", ".qt", ".3gp", ".3g2", ".f4v", ".mkv", ".webm", ".avi", ".divx", ".gif"}
+    | {".mpg", ".mpeg", ".mpe", ".m1v", ".m2v", ".vob", ".mod", ".ts", ".mts", ".m2ts", ".m2t", ".wmv", ".asf", ".flv"}
+    | {".dv", ".mxf", ".ogv", ".y4m", ".h264", ".264", ".h265", ".265", ".hevc", ".ivf", ".mjpg", ".mjpeg"}
+)
 IMAGE_SUFFIXES = frozenset({".jpg", ".jpeg", ".png", ".bmp", ".tif", ".tiff", ".webp"})
 
 
@@ -35,9 +41,11 @@ def natural_key(name: str) -> tuple:
 
     >>> sorted(["frame10", "frame2"], key=natural_key)
     ['frame2', 'frame10']
+    >>> sorted(["frame_-1", "frame_-2"], key=natural_key)  # animation programs number the run-up like this
+    ['frame_-2', 'frame_-1']
     """
-    parts = re.split(r"([0-9]+)", name)
-    return tuple((1, int(part), "") if part.isdecimal() else (0, 0, part) for part in parts), name
+    parts = re.split(r"((?:(?<![A-Za-z0-9])-)?[0-9]+)", name)  # but take-1 and take-2 have no negative numbers
+    return tuple((1, int(part), "") if index % 2 else (0, 0, part) for index, part in enumerate(parts)), name
 
 
 def stays_inside(path: Path, root: Path) -> bool:
@@ -61,8 +69,44 @@ def image_files(folder: Path) -> list[Path]:
         names = [item.name for item in os.scandir(folder) if is_image_name(item.name) and not is_special(item)]
     except OSError as error:
         raise InputError(f"{shown(folder)} cannot be opened", error.strerror or str(error)) from error
-    files = [folder / name for name in sorted(names, key=natural_key)]
+    files = [folder / name for name in sorted(_once(folder, names), key=natural_key)]
     return [file for file in files if stays_inside(file, folder.parent)]
+
+
+def places_of(stems: list[str]) -> tuple[list[int], str]:
+    """Where images belong by the numbers in their names, counted from the first; and the missing numbers, as text.
+
+    Without such numbers, or where most of them are missing, the images simply follow one another.
+    """
+    keys = [natural_key(stem)[0] for stem in stems]
+    plain = list(range(len(stems))), ""
+    if len(stems) < 3 or len({len(key) for key in keys}) > 1:
+        return plain
+    columns = [column for column in zip(*keys, strict=True) if len(set(column)) > 1]
+    if len(columns) != 1 or not all(part[0] for part in columns[0]):
+        return plain  # more than a number differs between the names
+    numbers = [part[1] for part in columns[0]]
+    steps = [after - before for before, after in itertools.pairwise(numbers)]
+    step = statistics.mode(steps)
+    if step < 1 or any(other % step for other in steps) or sum(steps) // step >= 2 * len(steps):
+        return plain
+    missing = sorted(set(range(numbers[0], numbers[-1], step)) - set(numbers))
+    text = ", ".join(map(str, missing[:5])) + (f" and {len(missing) - 5} more" if len(missing) > 5 else "")
+    return [(number - numbers[0]) // step for number in numbers], text
+
+
+def _once(folder: Path, names: list[str]) -> list[str]:
+    """The same names, but of images that are there in two formats only the format with the larger first file."""
+    suffixes: dict[str, list[str]] = {}
+    for name in names:
+        suffixes.setdefault(os.path.splitext(name)[0], []).append(os.path.splitext(name)[1])
+    twice = [(stem, found) for stem, found in suffixes.items() if len(found) > 1]
+    if not twice:
+        return names
+    stem, found = min(twice)
+    order = sorted(found, key=lambda suffix: -os.path.getsize(folder / (stem + suffix)))
+    rank = {suffix: place for place, suffix in enumerate(order)}
+    return [stem + min(found, key=lambda suffix: (rank.get(suffix, 9), suffix)) for stem, found in suffixes.items()]
 
 
 def source_name(kind: str, path: Path, key: str = "") -> str:

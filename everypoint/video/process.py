@@ -105,12 +105,28 @@ class Child:
 
 
 @dataclass
+class Listed:
+    """A stream as ffmpeg lists it."""
+
+    number: int  # in the file
+    kind: str  # Video, Audio, Data ...
+    text: str  # the rest of the line
+    turn: float = 0.0  # degrees by which it is shown rotated
+
+
+@dataclass
 class Log:
     """What we extract from ffmpeg's messages, limited in size."""
 
-    streams: list[tuple[str, str]] = field(default_factory=list)  # (Video, Audio ..., the rest of the line)
-    duration: float | None = None
+    streams: list[Listed] = field(default_factory=list)
+    duration: float | None = None  # seconds
+    listing: bool = False  # the streams follow; what is above them is free text
     alpha_mode: bool = False
+    woven: tuple[int, int, int] = (
+        0,
+        0,
+        0,
+    )  # pictures with the top or bottom half earlier, and whole ones
     errors: list[str] = field(default_factory=list)
     damaged: int = 0  # frames that the decoder reports as corrupt
 
@@ -120,13 +136,22 @@ class Log:
             self._take(line.decode("utf-8", "replace").rstrip())
 
     def _take(self, line: str) -> None:
-        if match := re.match(r"\[info\]   Stream #0:\d+\S*: (\w+): (.*)", line):
+        listed = r"\[info\]   (?:  )?Stream #0:(\d+)\S*: (\w+): (.*)"  # indented more where streams form a group
+        if self.listing and (match := re.match(listed, line)):
             if len(self.streams) < 64:
-                self.streams.append((match[1], match[2]))
+                self.streams.append(Listed(int(match[1]), match[2], match[3]))
+        elif line.startswith("[info]   Duration: N/A"):
+            self.listing = True
         elif match := re.match(r"\[info\]   Duration: (\d+):(\d\d):(\d\d(?:\.\d+)?)", line):
+            self.listing = True
             self.duration = int(match[1]) * 3600 + int(match[2]) * 60 + float(match[3])
         elif re.match(r"\[info\] +(?i:alpha_mode) +: 1$", line):
             self.alpha_mode = True
+        elif match := re.match(r"\[info\] +(?i:display ?matrix): rotation of (-?[\d.]+) degrees", line):
+            if self.streams:
+                self.streams[-1].turn = float(match[1])
+        elif match := re.search(r"\[info\] Multi frame detection: TFF: +(\d+) BFF: +(\d+) Progressive: +(\d+)", line):
+            self.woven = int(match[1]), int(match[2]), int(match[3])
         elif "corrupt decoded frame" in line:
             self.damaged += 1
         elif "[error]" in line or "[fatal]" in line:

@@ -6,8 +6,6 @@ the query, the others are corrections. In the file t counts the frames of the so
 
 from __future__ import annotations
 
-import csv
-import io
 import logging
 import math
 from collections.abc import Mapping, Sequence
@@ -17,18 +15,29 @@ from typing import NamedTuple
 import numpy as np
 
 from everypoint.artifacts import atomic
-from everypoint.artifacts.queries import Corrections
+from everypoint.artifacts.queries import NO_CORRECTIONS, Corrections
 from everypoint.artifacts.video import VideoMeta
 from everypoint.errors import InputError
 from everypoint.video.discover import Entry
 from everypoint.video.ffmpeg import probe
-from everypoint.video.paths import bytes_of, image_files, shown
+from everypoint.video.numbers import Numbers
+from everypoint.video.paths import image_files, shown
+from everypoint.video.query_rows import (
+    check_rows,
+    frame_of,
+    label_of,
+    open_points,
+    outside_frame,
+    read_rows,
+    rows_of,
+    warn_of,
+)
 from everypoint.video.sidecars import used_frames
+from everypoint.video.table import Table
 from everypoint.video.tapvid import load_item
 
 log = logging.getLogger(__name__)
 
-SEEN = {"": True, "1": True, "1.0": True, "true": True, "0": False, "0.0": False, "false": False}  # column visible
 COLUMNS = ("t", "x", "y", "id", "visible")
 
 
@@ -57,133 +66,50 @@ def read_queries_csv(entry: Entry, meta: VideoMeta) -> tuple[np.ndarray, list[st
     Raises:
         InputError: a row is malformed, or its point lies outside the frame or the video. The message names the line.
     """
-    tracks = {} if entry.queries is None else _read_places(entry, entry.queries, meta)
-    queries, ids, column, corrections = [], [], [], []
-    for label, places in tracks.items():
-        query = next((place for place in places if place.visible), None)
-        if query is None:
-            continue
-        others = [place for place in places if place is not query]
-        corrections += others
-        column += [len(ids)] * len(others)
-        queries.append(query[:3])
-        ids.append(label)
-    found = np.array([place[:3] for place in corrections], np.float32).reshape(-1, 3)
-    seen = np.array([place.visible for place in corrections], bool)
-    return np.array(queries, np.float32).reshape(-1, 3), ids, Corrections(np.array(column, int), found, seen)
-
-
-def _read_places(entry: Entry, path: Path, meta: VideoMeta) -> dict[str, list[Place]]:
-    """The rows of each track at frames in use."""
-    name, last = shown(path.name), _last_frame(entry, meta)
-    index = {int(frame): k for k, frame in enumerate(used_frames(meta))}
-    table = _read_table(path, name)
-    if not table.tracks:
-        raise InputError(f"{name} contains no queries", cure="add rows t,x,y,id or remove the file")
-    found: dict[str, list[Place]] = {}
-    count = unused = 0
-    for label, rows in table.tracks.items():
-        places = [
-            _place(table.named(cells), t, f"line {line} of {name}", meta, last) for t, (line, cells) in rows.items()
-        ]
-        if not any(place.visible for place in places):
-            raise InputError(f"{name} shows the track {shown(label)!r} in no frame", cure="add a visible row for it")
-        found[label] = [place._replace(t=index[place.t]) for place in places if place.t in index]
-        count, unused = count + len(places), unused + len(places) - len(found[label])
-    if unused:
-        log.warning("%s: %d of %d rows are left out, because their frames are not in use", name, unused, count)
-    return found
-
-
-class _Table(NamedTuple):
-    """The non-blank rows of a file."""
-
-    header: list[str]  # as written
-    tracks: dict[str, dict[int, tuple[int, list[str]]]]  # id -> frame of the source -> line number and cells
-
-    def columns(self) -> dict[str, int]:
-        """The number of each column by its name in small letters; the last of equal names."""
-        return {name.strip().lower(): k for k, name in enumerate(self.header)}
-
-    def named(self, cells: list[str]) -> dict[str, str]:
-        """The cells of a row by column."""
-        return {name: cells[k].strip() for name, k in self.columns().items()}
-
-
-def _read_table(path: Path, name: str) -> _Table:
-    """The rows of a file, whose frames are numbers; a row without an id is named by its line."""
-    try:
-        text = bytes_of(path).decode("utf-8-sig")
-    except UnicodeDecodeError as error:
-        raise InputError(f"{name} is not text in UTF-8", cure="save it as CSV in UTF-8") from error
-    reader = csv.reader(io.StringIO(text, newline=""))
-    try:
-        table = _Table(next(reader, []), {})
-        if not {"t", "x", "y"} <= table.columns().keys():
-            raise InputError(f"{name} has no header", "its first line must contain t,x,y,id, separated by commas")
-        for cells in reader:
-            if any(cell.strip() for cell in cells):
-                _add_row(table, reader.line_num, cells, f"line {reader.line_num} of {name}")
-    except csv.Error as error:
-        raise InputError(f"line {reader.line_num} of {name} is wrong", str(error)) from error
-    return table
-
-
-def _add_row(table: _Table, line: int, cells: list[str], where: str) -> None:
-    if len(cells) < len(table.header):
-        raise InputError(f"{where} is wrong", f"it has {len(cells)} cells, but the header has {len(table.header)}")
-    row = table.named(cells)
-    t, label = _number(row["t"], "t", where), row.get("id") or str(line)
-    if t != int(t) or t < 0:
-        raise InputError(f"{where} is wrong", f"t is {t:g}, but it must be a frame number (0, 1, 2 ...)")
-    if t in table.tracks.setdefault(label, {}):
-        why = f"the track {shown(label)!r} has another row for frame {t:g}"
-        raise InputError(f"{where} is wrong", why, "keep one of them, or give it another id")
-    table.tracks[label][int(t)] = line, cells
-
-
-def _place(row: dict[str, str], t: int, where: str, meta: VideoMeta, last: int | None) -> Place:
-    """One row at frame t of the source."""
-    if last is not None and t > last:
-        raise InputError(f"{where} is wrong", f"t is {t}, but the last frame of the video is {last}")
-    seen = SEEN.get(row.get("visible", "").lower())
-    if seen is None:
-        why = f"visible is {shown(row['visible'])[:40]!r}, but it must be 1 or 0"
-        raise InputError(f"{where} is wrong", why, "0 means hidden in this frame")
-    if not seen and not (row["x"] or row["y"]):
-        return Place(t, visible=False)
-    x, y = (_number(row[column], column, where) for column in ("x", "y"))
-    return _inside(Place(t, x, y, seen), meta, f"{where} is wrong")
+    if entry.queries is None:
+        return np.zeros((0, 3), np.float32), [], NO_CORRECTIONS
+    table = open_points(entry.queries)
+    rows = read_rows(table)
+    check_rows(table, rows, meta, _last_frame(entry, meta))
+    warn_of(table, rows)
+    steps, rest = np.divmod(rows.t - meta.start, meta.stride)
+    used = (rest == 0) & (steps >= 0) & (steps < meta.frames)
+    if not used.all():
+        left = f"{(~used).sum()} of {len(used)} rows are left out, because their frames are not in use"
+        log.warning("%s: %s", table.name, left)
+    places = np.column_stack([steps, rows.x, rows.y]).astype(np.float32)
+    shown_rows = np.flatnonzero(used & rows.visible)
+    tracks, first = np.unique(rows.track[shown_rows], return_index=True)  # in the order of their first rows
+    queries = shown_rows[first]
+    others = used & np.isin(rows.track, tracks)
+    others[queries] = False
+    corrected = np.flatnonzero(others)
+    corrected = corrected[np.argsort(rows.track[corrected], kind="stable")]
+    column = np.searchsorted(tracks, rows.track[corrected])
+    corrections = Corrections(column, places[corrected], rows.visible[corrected])
+    return places[queries], [rows.ids[track] for track in tracks], corrections
 
 
 def _inside(place: Place, meta: VideoMeta, what: str) -> Place:
     """The same place; raises :class:`InputError` if it is visible and outside the frame."""
     _, x, y, seen = place
     if seen and not (0 <= x <= meta.original_width and 0 <= y <= meta.original_height):
-        why = f"({x:g}, {y:g}) lies outside the frame of {meta.original_width}x{meta.original_height} pixels"
-        raise InputError(what, why, "x and y are pixels of the original size")
+        raise outside_frame(what, x, y, meta)
     return place
 
 
-def _number(text: str, column: str, where: str) -> float:
-    """A finite number."""
-    try:
-        number = float(text)
-    except ValueError:
-        number = math.nan
-    if not math.isfinite(number):
-        raise InputError(f"{where} is wrong", f"{column} is {shown(text)[:40]!r}, which is not a number")
-    return number
-
-
 def _last_frame(entry: Entry, meta: VideoMeta) -> int | None:
-    """The last frame number of the source. For video files it is an estimate plus 5 %."""
+    """The last frame number of the source. For a video file of which more may follow, 5 % are added."""
     if entry.kind == "images":
         return len(image_files(entry.path)) - 1
     if entry.kind == "tapvid":
         return len(load_item(entry.path, entry.key).video) - 1
-    expected = probe(entry.path).expected_frames
-    return None if expected is None else max(int(used_frames(meta)[-1]), round(expected * 1.05) + 1)
+    expected, used = probe(entry.path).expected_frames, int(used_frames(meta)[-1])
+    if expected is None:
+        return None
+    if expected <= used + meta.stride:  # there is no further frame that could be in use
+        return max(used, expected - 1)
+    return max(used, round(expected * 1.05) + 1)
 
 
 # ------------------------------------------------------------------------------------------------ writing
@@ -202,14 +128,28 @@ def queries_file(entry: Entry) -> Path:
 
 def ids_in(path: Path) -> list[str]:
     """The ids of all tracks in a file, also of those that are not visible in the frames in use; none without a file."""
-    return list(_read_table(path, shown(path.name)).tracks) if path.exists() else []
+    return list(_tracks_in(open_points(path))) if path.exists() else []
+
+
+def _tracks_in(table: Table) -> dict[str, dict[int, list[str]]]:
+    """The cells of every row, by track and frame of the source."""
+    found: dict[str, dict[int, list[str]]] = {}
+    numbers, label = Numbers(), table.columns.get("id")
+    for line, cells in rows_of(table):
+        name = (label is not None and label_of(cells[label])) or str(line)
+        t = frame_of(cells[table.columns["t"]], numbers, table, line)
+        if t in found.setdefault(name, {}):
+            raise table.wrong(line, f"the track {shown(name)!r} has another row for frame {t}", "keep one of them")
+        found[name][t] = cells
+    return found
 
 
 def write_tracks(path: Path, meta: VideoMeta, tracks: Mapping[str, Sequence[Place]]) -> None:
     """Write where some tracks go into ``NAME.queries.csv``, a new or an existing one, atomically.
 
-    Other tracks, other columns, and rows at frames that are not in use stay as they are. To undo a correction, write
-    the places that the track had before. If no row is left, the file is deleted: the workflow refuses empty ones.
+    Other tracks, other columns, and rows at frames that are not in use stay as they are, and so do the separator and
+    the decimal sign. To undo a correction, write the places that the track had before. If no row is left, the file is
+    deleted: the workflow refuses empty ones.
 
     Args:
         path: see :func:`queries_file`.
@@ -219,10 +159,11 @@ def write_tracks(path: Path, meta: VideoMeta, tracks: Mapping[str, Sequence[Plac
     Raises:
         InputError: the file cannot be read, or a track would be visible in no frame or outside the frame.
     """
-    table = _read_table(path, shown(path.name)) if path.exists() else _Table(list(COLUMNS), {})
-    added = [name for name in ("id", "visible") if name not in table.columns()]
-    table, used = table._replace(header=table.header + added), used_frames(meta)
-    rows = {label: {t: cells + [""] * len(added) for t, (_, cells) in of.items()} for label, of in table.tracks.items()}
+    table = open_points(path) if path.exists() else Table.empty(COLUMNS)
+    rows, used = _tracks_in(table), used_frames(meta)
+    comma = any("," in cells[table.columns[name]] for of in rows.values() for cells in of.values() for name in "xy")
+    table, added = table.with_columns("id", "visible")
+    rows = {label: {t: cells + [""] * added for t, cells in of.items()} for label, of in rows.items()}
     for label, places in tracks.items():
         if places and not any(place.visible for place in places):
             raise InputError(f"the track {shown(label)!r} would be hidden in all frames", cure="remove it instead")
@@ -231,24 +172,26 @@ def write_tracks(path: Path, meta: VideoMeta, tracks: Mapping[str, Sequence[Plac
         before, blank = rows.get(label, {}), [""] * len(table.header)
         kept = {t: cells for t, cells in before.items() if t not in used}
         frames = [int(used[place.t]) for place in places]
-        written = {t: _written(before.get(t, blank), table, t, place) for t, place in zip(frames, places, strict=True)}
+        written = {
+            t: _written(before.get(t, blank), table, t, place, "," if comma else ".")
+            for t, place in zip(frames, places, strict=True)
+        }
         rows[label] = kept | written if before and next(iter(before)) in kept else written | kept
-    number = table.columns()["id"]  # rows without an id are named by their lines, which may change now
+    number = table.columns["id"]  # rows without an id are named by their lines, which may change now
     lines = [[*cells[:number], label, *cells[number + 1 :]] for label, of in rows.items() for cells in of.values()]
-    if not lines:
+    if lines:
+        atomic.write_bytes(path, table.written(lines))
+    else:
         path.unlink(missing_ok=True)
-        return
-    text = io.StringIO()
-    csv.writer(text, lineterminator="\n").writerows([table.header, *lines])
-    atomic.write_text(path, text.getvalue())
 
 
-def _written(cells: list[str], table: _Table, t: int, place: Place) -> list[str]:
+def _written(cells: list[str], table: Table, t: int, place: Place, sign: str) -> list[str]:
     """The cells of a row with another place at frame t of the source; those of other columns stay."""
     x, y = (
-        "" if math.isnan(value) else np.format_float_positional(np.float32(value), trim="-") for value in place[1:3]
+        "" if math.isnan(value) else np.format_float_positional(np.float32(value), trim="-").replace(".", sign)
+        for value in place[1:3]
     )
-    cells, columns = list(cells), table.columns()
+    cells = list(cells)
     for name, value in {"t": str(t), "x": x, "y": y, "visible": str(int(place.visible))}.items():
-        cells[columns[name]] = value
+        cells[table.columns[name]] = value
     return cells

@@ -18,6 +18,8 @@ from everypoint.video.images import read_image
 from everypoint.video.paths import image_files, shown
 from everypoint.video.tapvid import check_annotations, load_item
 
+JPEG_NOISE = 40  # of 255; the darkest colour in the masks of common data sets is 64
+
 
 def used_frames(meta: VideoMeta) -> np.ndarray:
     """Source frame numbers of the frames in use, int64 [T]."""
@@ -65,16 +67,28 @@ def read_mask(entry: Entry, t: int, size: tuple[int, int]) -> np.ndarray | None:
     """The foreground mask at source frame ``t`` (not an index among the frames in use), bool [H, W] of ``size``.
 
     A single mask image applies to every frame. In a folder, the mask of a frame has the same name as its image; for
-    video files it is the t-th mask. Returns None if the frame has no mask. Every pixel that is not black is foreground.
+    video files it is the t-th mask. Returns None if the frame has no mask.
     """
     if entry.mask is None:
         return None
     path = _mask_file(entry, entry.mask, t) if entry.mask.is_dir() else entry.mask
     if path is None:
         return None
-    image = read_image(path)
-    foreground = (image[..., :3] > 0).any(axis=2).astype(np.uint8)
+    foreground = _foreground(read_image(path), lossy=path.suffix.lower() in (".jpg", ".jpeg")).astype(np.uint8)
     return cv2.resize(foreground, (size[1], size[0]), interpolation=cv2.INTER_NEAREST_EXACT) > 0
+
+
+def _foreground(image: np.ndarray, *, lossy: bool) -> np.ndarray:
+    """Where a mask is neither black nor transparent, bool [H, W]. If all that is opaque is black, it is the mask.
+
+    JPEGs are never quite black beside an edge.
+    """
+    coloured = (image[..., :3] > (JPEG_NOISE if lossy else 0)).any(axis=2)
+    if image.shape[2] < 4:
+        return coloured
+    opaque = image[..., 3] > np.iinfo(image.dtype).max // 2
+    both = coloured & opaque
+    return both if both.any() or opaque.all() else opaque
 
 
 def _mask_file(entry: Entry, folder: Path, t: int) -> Path | None:

@@ -14,7 +14,7 @@ from pathlib import Path
 from pydantic import BaseModel
 
 from everypoint.config.cost import Size
-from everypoint.config.options import FramesOptions
+from everypoint.config.sections import FramesOptions
 from everypoint.errors import EverypointError
 from everypoint.video.cache import recall, remember
 from everypoint.video.discover import Entry
@@ -110,11 +110,15 @@ def _stamp(path: Path) -> list[int]:
 
 
 def _probed(name: str) -> Size | None:
-    from everypoint.video.ffmpeg import probe  # only needed for video files
+    from everypoint.video import tiff  # only needed for video files
+    from everypoint.video.ffmpeg import probe
 
     try:
+        if Path(name).suffix.lower() in tiff.SUFFIXES:
+            pages = tiff.pages_of(Path(name))
+            return Size(len(pages), *pages[0].size)
         stream = probe(Path(name))
-    except EverypointError:
+    except (EverypointError, OSError):
         return None
     frames = stream.expected_frames
-    return Size(frames, stream.height, stream.width) if frames else None
+    return Size(frames, *stream.size) if frames else None

@@ -17,6 +17,8 @@ from everypoint.video.cache import recall, remember
 from everypoint.video.image_header import image_size
 from everypoint.video.paths import shown
 
+FARTHEST = 2.0  # of a visible point; some data sets have a few just outside the frame
+
 
 class Item(NamedTuple):
     """One video of a TAP-Vid file with its ground truth."""
@@ -150,4 +152,7 @@ def check_annotations(name: str, points: Any, occluded: Any) -> tuple[np.ndarray
     points, occluded = points.astype(np.float32), occluded.astype(bool)
     if not np.isfinite(points[~occluded]).all():
         raise InputError(f"{name} cannot be used", "a visible point is not a finite number")
+    if (largest := points[~occluded].max(initial=0.0)) > FARTHEST:
+        why = f"visible points go up to {largest:g}, but positions are shares of the frame, from 0 to 1"
+        raise InputError(f"{name} cannot be used", why, "divide x by the frame's width and y by its height")
     return points, occluded

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import argparse
-import contextlib
 import os
 from pathlib import Path
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from everypoint.config.sections import FramesOptions
 
 
 def register(subparsers: argparse._SubParsersAction) -> None:
@@ -24,6 +27,15 @@ def register(subparsers: argparse._SubParsersAction) -> None:
         metavar="RESULTS or VIDEO",
         help="a folder of results, a video or a folder of videos (default: results)",
     )
+    parser.add_argument("--start", type=int, default=0, metavar="N", help="first frame to show, from 0 (default: 0)")
+    parser.add_argument("--max-frames", type=int, metavar="N", help="show at most so many frames (default: all)")
+    parser.add_argument(
+        "--cache",
+        type=float,
+        metavar="GB",
+        help="keep points and tracks of up to so many GB for the next time, in the folder EVERYPOINT_ASSETS or "
+        "~/.cache/everypoint (default: 5; 0: keep nothing)",
+    )
     parser.add_argument("--port", type=int, default=0, metavar="N", help="port of the page (default: any free one)")
     parser.add_argument("--no-browser", action="store_true", help="only print the address of the page")
     parser.set_defaults(run=run)
@@ -31,19 +43,25 @@ def register(subparsers: argparse._SubParsersAction) -> None:
 
 def run(arguments: argparse.Namespace) -> None:
     """Serve the page until Ctrl-C. Raises :class:`everypoint.errors.EverypointError`."""
+    import functools
     import secrets
+    import signal
     import socket
     import webbrowser
 
     import uvicorn
 
     from everypoint.errors import ResourceError
+    from everypoint.viewer.kept import GIGABYTES
+    from everypoint.viewer.opened import Opened
     from everypoint.viewer.server import make_server
     from everypoint.viewer.videos import find_videos
 
-    videos, token, ticket = find_videos(arguments.path), secrets.token_urlsafe(24), secrets.token_urlsafe(24)
-    config = uvicorn.Config(make_server(videos, token, ticket), log_level="warning", server_header=False)
-    with socket.socket() as listening, contextlib.suppress(KeyboardInterrupt):
+    videos = find_videos(arguments.path, _frames(arguments))
+    token, ticket = secrets.token_urlsafe(24), secrets.token_urlsafe(24)
+    open_video = functools.partial(Opened, gigabytes=GIGABYTES if arguments.cache is None else arguments.cache)
+    config = uvicorn.Config(make_server(videos, token, ticket, open_video), log_level="warning", server_header=False)
+    with socket.socket() as listening:
         listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
             listening.bind(("127.0.0.1", arguments.port))
@@ -51,9 +69,33 @@ def run(arguments: argparse.Namespace) -> None:
             what = f"port {arguments.port} cannot be used"
             raise ResourceError(what, str(error), "choose another one, or omit --port") from error
         listening.listen()
+        for number in (signal.SIGINT, signal.SIGTERM):
+            signal.signal(number, _end)  # the server takes over when it has started
         address, count = f"http://127.0.0.1:{listening.getsockname()[1]}", len(videos)
         print(f"{count} video{'s' if count > 1 else ''}: {address}/{token}/\nPress Ctrl-C to end.", flush=True)
         if not arguments.no_browser:
             webbrowser.open(f"{address}/{ticket}")
-        uvicorn.Server(config).run(sockets=[listening])
-    os._exit(0)  # now: a video that is being prepared would hold the process for seconds, and writes nothing
+        server = uvicorn.Server(config)
+        server.handle_exit = _end  # type: ignore[method-assign]
+        server.run(sockets=[listening])
+
+
+def _frames(arguments: argparse.Namespace) -> FramesOptions | None:
+    """Which frames are shown; None: all."""
+    if not arguments.start and arguments.max_frames is None:
+        return None
+    from everypoint.config.load import checked
+    from everypoint.config.sections import FramesOptions
+
+    return checked(FramesOptions, {"start": arguments.start, "max_frames": arguments.max_frames}, "everypoint view")
+
+
+def _end(*_: object) -> None:
+    """End at once with all child processes, whatever is being computed or answered. Nothing is lost."""
+    import multiprocessing
+
+    try:
+        for child in multiprocessing.active_children():
+            child.kill()
+    finally:  # also while another thread is starting the exact tracker, which ends by itself then
+        os._exit(0)

@@ -6,37 +6,38 @@ import contextlib
 import dataclasses
 import functools
 import logging
+import tempfile
 import threading
 from collections.abc import Sequence
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import cv2
 import numpy as np
 
-from everypoint import progress
-from everypoint.api import Clip
 from everypoint.artifacts import atomic
-from everypoint.artifacts.dense import Dense, load_dense, save_dense
+from everypoint.artifacts.dense import Dense, load_dense
 from everypoint.artifacts.queries import Corrections, load_queries
 from everypoint.artifacts.tracks import Tracks, load_tracks
-from everypoint.artifacts.video import VideoMeta, load_frames, load_meta
-from everypoint.config.options import FramesOptions
-from everypoint.config.presets import load_preset
-from everypoint.errors import ArtifactError, EverypointError, InputError, ResourceError
+from everypoint.artifacts.video import VideoMeta
+from everypoint.config.draft import DraftOptions
+from everypoint.errors import ArtifactError, EverypointError, InputError
 from everypoint.stages.queries import grid_queries
-from everypoint.tracking.clip import describe
-from everypoint.video.decode import read_frames
+from everypoint.tracking.draft import Draft
 from everypoint.video.paths import shown
 from everypoint.video.queries import Place, ids_in, queries_file, read_queries_csv, write_tracks
 from everypoint.video.sidecars import read_annotations, read_mask
+from everypoint.viewer.board import Board
 from everypoint.viewer.colours import Colours
+from everypoint.viewer.drafts import Drafts
+from everypoint.viewer.followed import Followed, Start, in_a_process
+from everypoint.viewer.frames import Frames, open_frames
+from everypoint.viewer.kept import GIGABYTES, PRESET, Kept, identity
 from everypoint.viewer.videos import Video
 
 logger = logging.getLogger(__name__)
 
-PRESET = "quick"  # tracks the points that people click
 GRID = 32  # points along the longer side of the frame, of which a mask keeps some
 SAME = 0.5  # px: a query this near to an annotated point belongs to that point's track
 
@@ -51,70 +52,52 @@ class Marked(NamedTuple):
 class Opened:
     """One video, with the interface that the server needs. Everything but :meth:`state` waits until it can answer.
 
-    One thread of its own reads the frames, prepares the tracker, and then tracks one request after another. For results
-    the tracker is prepared when the first point needs it: most people only look, and preparing takes much longer.
+    Args:
+        video: to open.
+        gigabytes: of all videos that are kept in the cache folder.
+        start: starts the exact tracker.
     """
 
-    def __init__(self, video: Video) -> None:
+    def __init__(self, video: Video, gigabytes: float = GIGABYTES, start: Start = in_a_process) -> None:
         self.video = video
-        self._share = 0.0  # that is done of the preparation's present loop
+        self._gigabytes, self._start = gigabytes, start
+        self._opening = ThreadPoolExecutor(1, thread_name_prefix=video.name)
+        self._reading = self._opening.submit(open_frames, video)
+        self._first = self._opening.submit(lambda: self.frames[0])
         self._lock = threading.Lock()
-        self._worker = ThreadPoolExecutor(1, thread_name_prefix=video.name)
-        self._reading = self._worker.submit(_read, video)
-        self._preparing: Future[Clip] | None = None
         self._colouring = threading.Lock()
         self._colours: dict[int, Colours] = {}  # of the two frames whose pixels were asked for last
-        if video.results is None:
-            self._tracker()
 
     @property
-    def frames(self) -> np.ndarray:
-        """The frames uint8 [T, H, W, 3]; raises what reading the video raised."""
-        return self._reading.result()[0]
+    def frames(self) -> Frames:
+        """The frames; raises what opening the video raised."""
+        return self._reading.result()
 
     @property
     def meta(self) -> VideoMeta:
         """Describes the frames."""
-        return self._reading.result()[1]
+        return self.frames.meta
+
+    def close(self) -> None:
+        """End everything that is at work for this video."""
+        if "_followed" in vars(self):
+            self._followed.close()
+        if self._reading.done() and self._reading.exception() is None:
+            self.frames.close()
 
     def state(self) -> dict[str, Any]:
-        """How far opening is, and as soon as there are frames also their description.
+        """How far opening is, and as soon as there is a frame also the video's description.
 
-        ``stage`` is reading, preparing (with the finished share ``progress``), ready or failed (with the sentence
-        ``error``).
+        ``stage`` is reading, ready or failed (with the sentence ``error``).
         """
-        if not self._reading.done():
+        if not self._first.done():
             return {"stage": "reading"}
-        if self._reading.exception() is not None:
-            return _failed(self._reading)
-        if self._preparing is None:
+        error = self._first.exception()
+        if error is None:
             return {"stage": "ready"} | self._description()
-        if not self._preparing.done():
-            return {"stage": "preparing", "progress": self._share or None} | self._description()
-        state = {"stage": "ready"} if self._preparing.exception() is None else _failed(self._preparing)
-        return state | self._description()
-
-    def _tracker(self) -> Future[Clip]:
-        """The tracker that follows clicked points. It is prepared once, and again if that failed."""
-        with self._lock:
-            if self._preparing is None or (self._preparing.done() and self._preparing.exception() is not None):
-                self._preparing = self._worker.submit(self._prepare)
-            return self._preparing
-
-    def _prepare(self) -> Clip:
-        worker = threading.get_ident()
-        clip = Clip(self.frames, self.meta, load_preset(PRESET), PRESET)
-
-        def note(share: float) -> None:
-            if threading.get_ident() == worker:  # not what another video tells
-                self._share = share
-
-        progress.listeners.append(note)
-        try:
-            clip.prepare()
-        finally:
-            progress.listeners.remove(note)
-        return clip
+        if not isinstance(error, EverypointError):
+            raise error  # a bug, so that the terminal shows its traceback
+        return {"stage": "failed", "error": str(error)}
 
     @property
     def has_mask(self) -> bool:
@@ -197,18 +180,44 @@ class Opened:
 
     # ------------------------------------------------------------------------------------- clicks, corrections
 
-    def track(self, marked: Sequence[Marked]) -> Tracks:
-        """Follow points through all their places."""
-        queries = np.array([point.places[0][:3] for point in marked], np.float32).reshape(-1, 3)
-        others = [(n, place) for n, point in enumerate(marked) for place in point.places[1:]]
-        corrections = Corrections(
-            np.array([n for n, _ in others], int),
-            np.array([place[:3] for _, place in others], np.float32).reshape(-1, 3),
-            np.array([place.visible for _, place in others], bool),
+    @functools.cached_property
+    def kept(self) -> Kept:
+        """What is kept of this video in the cache folder."""
+        source = self.video.results or self.video.entry.path
+        return Kept([*identity(Path(source)), self.video.frames.model_dump_json()], self._gigabytes)
+
+    @property
+    def followed(self) -> Followed:
+        """Follows the points that people ask for."""
+        with self._lock:
+            return self._followed
+
+    @functools.cached_property
+    def _followed(self) -> Followed:
+        frames, board = self.frames, Board(self.meta.frames)
+        drafts = Drafts(Draft(frames, DraftOptions()), board, self.meta.size, self.meta.original_size)
+        video = dataclasses.replace(self.video, cache=self.kept.flows)
+        return Followed(video, board, drafts, self.kept, self._start)
+
+    def track(self, marked: Sequence[Marked], *, final: bool = True) -> Tracks:
+        """The tracks of points through all their places: the exact ones, or as far as they are known now."""
+        rows = self.followed.rows([point.places for point in marked], final=final)
+        return Tracks(
+            *rows,
+            queries=np.array([point.places[0][:3] for point in marked], np.float32).reshape(-1, 3),
+            query_ids=np.array([point.id for point in marked], np.str_),
+            frame_size=self.meta.original_size,
+            fps=self.meta.fps / self.meta.stride,
+            meta=self._made,
         )
-        ids = [point.id for point in marked]
-        tracker = self._tracker()
-        return self._worker.submit(lambda: tracker.result().track(queries, ids, corrections)).result()
+
+    @functools.cached_property
+    def _made(self) -> dict[str, Any]:
+        """How the exact tracks are made."""
+        from everypoint.config.presets import load_preset  # these take longer to load than people wait for a video
+        from everypoint.tracking.clip import describe
+
+        return describe(self.meta, PRESET, load_preset(PRESET), 0)
 
     def masked(self, frame: int) -> np.ndarray:
         """A grid of raster points [N, 2] on the mask of a frame; raises :class:`InputError` if there are none."""
@@ -226,21 +235,16 @@ class Opened:
             return found
 
     def _dense(self, frame: int) -> Dense:
-        """The dense tracks of a frame. Those of results are kept in a file, and read if they fit the present frames."""
-        file = self.video.results and self.video.results / "dense" / f"{PRESET}-{frame}.npz"
-        if file:
-            with contextlib.suppress(ArtifactError):  # missing or damaged
-                kept = load_dense(file)
-                if (kept.meta, len(kept)) == (describe(self.meta, PRESET, load_preset(PRESET), 0), self.meta.frames):
-                    return kept
-        tracker = self._tracker()
-        dense = self._worker.submit(lambda: tracker.result().dense(frame)).result()
-        if file:
-            try:
-                save_dense(file, dense)
-            except ResourceError as error:  # results of others may be read only
-                logger.warning("dense tracks are not kept: %s", error)
-        return dense
+        """The dense tracks of a frame. They are kept in a file, and read if they fit the present frames."""
+        folder = self.video.results / "dense" if self.video.results else self.kept.folder
+        file = folder / f"{PRESET}-{frame}.npz"
+        with contextlib.suppress(ArtifactError):  # missing or damaged
+            found = load_dense(file)
+            if (found.meta, len(found)) == (self._made, self.meta.frames):
+                return found
+        with tempfile.TemporaryDirectory() as other:
+            written = self.followed.dense(frame, [file, Path(other) / file.name])  # results of others may be read only
+            return load_dense(written)
 
     def saved(self) -> list[Marked]:
         """The points in the file beside the video."""
@@ -277,18 +281,3 @@ def _marked(queries: np.ndarray, ids: Sequence[str], corrections: Corrections) -
     for column, (t, x, y), visible in zip(*(part.tolist() for part in corrections), strict=True):
         found[column].places.append(Place(int(t), x, y, visible))
     return found
-
-
-def _read(video: Video) -> tuple[np.ndarray, VideoMeta]:
-    """The frames of a video: those of its results, or decoded now."""
-    if video.results is not None:
-        return load_frames(video.results / "frames"), load_meta(video.results / "frames")
-    return read_frames(video.entry, FramesOptions())
-
-
-def _failed(task: Future) -> dict[str, Any]:
-    """The state after a failure that can be expected; a bug is raised, so that the terminal shows its traceback."""
-    error = task.exception()
-    if not isinstance(error, EverypointError):
-        raise error
-    return {"stage": "failed", "error": str(error)}

@@ -3,15 +3,21 @@
 from __future__ import annotations
 
 import math
+import sys
 from typing import Annotated, Any
 
+import numpy as np
 from pydantic import AfterValidator, BaseModel, BeforeValidator, Field, TypeAdapter
 
 from everypoint.artifacts.tracks import Tracks
 from everypoint.config.exports import FormatName
-from everypoint.report.player import track_data
+from everypoint.report.player import packed, track_data
 from everypoint.video.queries import Place
+from everypoint.viewer.board import Piece
+from everypoint.viewer.followed import Asked
 from everypoint.viewer.opened import Marked, Opened
+
+WAIT = 10.0  # s until an answer without news
 
 Coordinate = Annotated[float, BeforeValidator(lambda value: math.nan if value is None else value)]
 
@@ -46,6 +52,54 @@ class SentExport(BaseModel):
     kind: FormatName
     preset: str | None
     points: SentPoints
+
+
+class SentAsked(SentPoint):
+    """A point whose track is followed, and the number of changes of it that the page has."""
+
+    have: Annotated[int, Field(ge=0)] = 0
+
+
+class SentFollow(BaseModel):
+    """What the page shows: points, the frame on screen, and the in and out points."""
+
+    t: Annotated[int, Field(ge=0)]
+    first: Annotated[int, Field(ge=0)] = 0
+    last: Annotated[int, Field(ge=0)] = sys.maxsize
+    points: list[SentAsked]
+
+
+def news_data(video: Opened, asked: SentFollow) -> dict[str, Any]:
+    """What is new of the points that the page asks for, as soon as there is anything."""
+    frames = range(min(asked.first, video.meta.frames), min(asked.last + 1, video.meta.frames))
+    points = [Asked(point.marked().places, point.have) for point in asked.points]
+    found = video.followed.news(points, min(asked.t, video.meta.frames - 1), frames, WAIT)
+    new = [(point, news) for point, news in zip(asked.points, found, strict=True) if news.pieces or news.final]
+    queries = np.array([point.marked().places[0][:3] for point, _ in new], np.float32).reshape(-1, 3)
+    return {
+        "points": [
+            {
+                "id": point.id,
+                "from": news.since,
+                "have": news.have,
+                "final": news.final,
+                "truth": truth,
+                "pieces": [_piece_data(piece, video.meta.original_size) for piece in news.pieces],
+            }
+            for (point, news), truth in zip(new, video.annotated(queries), strict=True)
+        ],
+        "left": video.followed.left,
+        "error": video.followed.error or None,
+        "done": all(news.final for news in found),
+    }
+
+
+def _piece_data(piece: Piece, size: tuple[int, int]) -> dict[str, Any]:
+    """Successive frames of one track; see :func:`everypoint.report.player.track_data`."""
+    count = len(piece.rows.visible)
+    return {"first": piece.first, "count": count, "final": piece.final} | packed(
+        piece.rows.xy, piece.rows.visible, size
+    )
 
 
 def points_data(points: list[Marked]) -> list[dict[str, Any]]:

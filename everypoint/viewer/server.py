@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import json
 import threading
 import urllib.parse
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
-from typing import BinaryIO
+from typing import Any, BinaryIO
 
 from pydantic import ValidationError
 from starlette.applications import Starlette
@@ -27,19 +28,20 @@ from starlette.responses import (
 from starlette.routing import Mount, Route
 
 from everypoint.config.exports import FORMATS, STMAP
-from everypoint.errors import EverypointError
-from everypoint.report.html import TEMPLATES
+from everypoint.errors import EverypointError, InputError
 from everypoint.report.player import track_data
 from everypoint.video.paths import shown
 from everypoint.viewer.colours import Colours
 from everypoint.viewer.opened import Opened
-from everypoint.viewer.sent import POINTS, SentExport, points_data, tracks_data
+from everypoint.viewer.sent import POINTS, SentExport, SentFollow, news_data, points_data, tracks_data
 from everypoint.viewer.take_away import exported, python_text, stmaps
 from everypoint.viewer.videos import Video
 
 PAGE = Path(__file__).with_name("page")
-FILES = {path.name: path for path in (*PAGE.iterdir(), TEMPLATES / "player.js")}
+PLAYER = PAGE.parents[1] / "report" / "templates" / "player.js"  # which the report uses, too
+FILES = {path.name: path for path in (*PAGE.iterdir(), PLAYER)}
 HOSTS = ("127.0.0.1", "localhost")  # a page of another name that leads here is not ours
+MOST_KEPT = 2**25  # bytes of the page's state
 KEPT = 3  # videos held open; each takes some hundred megabytes
 HEADERS = {
     "Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
@@ -50,13 +52,16 @@ HEADERS = {
 KEEP = {"Cache-Control": "private, max-age=86400"}  # the next start has other addresses
 
 
-def make_server(videos: Sequence[Video], token: str, ticket: str = "") -> Starlette:
+def make_server(
+    videos: Sequence[Video], token: str, ticket: str = "", open_video: Callable[[Video], Opened] = Opened
+) -> Starlette:
     """The application that serves the page for these videos at ``/TOKEN/``.
 
     ``/TICKET`` leads there once. A browser is started with that address, because other users of the machine can see the
-    arguments of a process.
+    arguments of a process. ``open_video`` opens one that is looked at.
     """
-    pages = Pages(videos)
+    pages = Pages(videos, open_video)
+    pages.open(0)  # which the page shows first: it is read while the browser starts
     one = "/videos/{video:int}"
     routes = [
         Route("/", pages.index),
@@ -71,6 +76,8 @@ def make_server(videos: Sequence[Video], token: str, ticket: str = "") -> Starle
         Route(one + "/dense/{frame:int}", pages.dense),
         Route(one + "/dense/{frame:int}/{t:int}.png", pages.colours),
         Route(one + "/dense/{frame:int}/stmaps", pages.stmaps, methods=["POST"]),
+        Route(one + "/kept", pages.keep, methods=["POST"]),
+        Route(one + "/follow", pages.follow, methods=["POST"]),
         Route(one + "/track", pages.track, methods=["POST"]),
         Route(one + "/save", pages.save, methods=["POST"]),
         Route(one + "/python", pages.python, methods=["POST"]),
@@ -89,8 +96,8 @@ def make_server(videos: Sequence[Video], token: str, ticket: str = "") -> Starle
 class Pages:
     """What each address answers. Functions without ``async`` run in threads, so a slow one holds up no other."""
 
-    def __init__(self, videos: Sequence[Video]) -> None:
-        self._videos = videos
+    def __init__(self, videos: Sequence[Video], open_video: Callable[[Video], Opened] = Opened) -> None:
+        self._videos, self._open = videos, open_video
         self._opened: dict[int, Opened] = {}  # in the order of their last use
         self._lock = threading.Lock()
 
@@ -99,10 +106,14 @@ class Pages:
         number = request.path_params["video"]
         if number >= len(self._videos):
             raise HTTPException(404)
+        return self.open(number)
+
+    def open(self, number: int) -> Opened:
+        """The video with this number, opened if necessary. At most :data:`KEPT` stay open."""
         with self._lock:
-            self._opened[number] = self._opened.pop(number, None) or Opened(self._videos[number])
+            self._opened[number] = self._opened.pop(number, None) or self._open(self._videos[number])
             for old in list(self._opened)[:-KEPT]:
-                del self._opened[old]
+                self._opened.pop(old).close()
             return self._opened[number]
 
     def index(self, _: Request) -> Response:
@@ -180,10 +191,21 @@ class Pages:
         """The points saved beside the video, the ids that are taken, and those of points that presets have tracked."""
         video = self._video(request)
         saved = video.saved()
-        return JSONResponse({"points": points_data(saved), "ids": video.ids(), "made": video.made(saved)})
+        known = {"points": points_data(saved), "ids": video.ids(), "made": video.made(saved)}
+        return JSONResponse(known | {"kept": video.kept.page})
+
+    async def keep(self, request: Request) -> Response:
+        """Keep the state of the page for the next time; the answer tells whether that worked."""
+        state = await _json(request)
+        return JSONResponse(await run_in_threadpool(self._video(request).kept.keep_page, state))
+
+    async def follow(self, request: Request) -> Response:
+        """What is new of the tracks of some points: a draft at once, later the exact ones."""
+        video, asked = self._video(request), SentFollow.model_validate_json(await request.body())
+        return JSONResponse(await run_in_threadpool(news_data, video, asked))
 
     async def track(self, request: Request) -> Response:
-        """The tracks of some points."""
+        """The exact tracks of some points, which may take minutes."""
         video, points = self._video(request), POINTS.validate_json(await request.body())
         tracks = await run_in_threadpool(video.track, points)
         return JSONResponse(await run_in_threadpool(tracks_data, video, tracks))
@@ -204,10 +226,21 @@ class Pages:
         video, sent = self._video(request), SentExport.model_validate_json(await request.body())
 
         def make() -> tuple[str, BinaryIO]:
-            tracks = video.results(sent.preset) if sent.preset else video.track(sent.points)
+            tracks = video.results(sent.preset) if sent.preset else video.track(sent.points, final=False)
             return exported(tracks, video.video.name, sent.kind)
 
         return _download(*await run_in_threadpool(make))
+
+
+async def _json(request: Request) -> Any:
+    """A value that the page sent, of a limited size; raises :class:`InputError` for any other body."""
+    body = await request.body()
+    try:
+        if len(body) > MOST_KEPT:
+            raise ValueError("it is too large")
+        return json.loads(body)
+    except ValueError as error:
+        raise InputError("the state of the page cannot be kept", str(error)) from error
 
 
 def _once(address: str) -> Callable[[Request], Response]:

@@ -12,10 +12,8 @@ from everypoint.artifacts.folder import MANIFEST
 from everypoint.artifacts.tracks import Tracks
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.exports import FORMATS
-from everypoint.config.options import FramesOptions
+from everypoint.config.sections import FramesOptions
 from everypoint.errors import require
-from everypoint.report.exports import write
-from everypoint.report.stmap import save_stmaps
 from everypoint.video.queries import Place
 from everypoint.video.sizes import working_size
 from everypoint.viewer.opened import Marked, Opened
@@ -23,6 +21,8 @@ from everypoint.viewer.opened import Marked, Opened
 
 def exported(tracks: Tracks, name: str, kind: str) -> tuple[str, BinaryIO]:
     """The name and the open file of an export in a format of :data:`FORMATS`; a folder becomes a zip file."""
+    from everypoint.report.exports import write  # loaded with the first export, since a page waits for this module
+
     known = FORMATS[kind]
     label = "tracks" if kind == "csv" else kind
     with tempfile.TemporaryDirectory() as folder:
@@ -33,6 +33,8 @@ def exported(tracks: Tracks, name: str, kind: str) -> tuple[str, BinaryIO]:
 
 def stmaps(video: Opened, frame: int) -> tuple[str, BinaryIO]:
     """The name and the open zip file of STMaps, made from the dense tracks of a frame."""
+    from everypoint.report.stmap import save_stmaps
+
     require("OpenEXR", "an STMap")  # before every pixel is tracked
     dense = video.colours(frame).dense
     with tempfile.TemporaryDirectory() as folder:

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
+from typing import TYPE_CHECKING
 
+from everypoint.config.sections import FramesOptions
 from everypoint.errors import InputError
-from everypoint.plan.results import Source, sources_of
-from everypoint.plan.videos import SHOT
 from everypoint.video.discover import Entry, discover
 from everypoint.video.paths import natural_key, shown
+
+if TYPE_CHECKING:
+    from everypoint.plan.results import Source
 
 META = "frames/video.json"
 
@@ -21,10 +24,14 @@ class Video:
     name: str
     results: Path | None = None  # the folder with its frames and tracks
     entry: Entry | None = None  # None if the source has been moved or is part of a data set
+    frames: FramesOptions = field(default_factory=FramesOptions)  # which are shown, if there are no results
+    cache: tuple[Path, float] | None = None  # the folder in which flows are kept, and their bytes at most
 
 
-def find_videos(path: Path) -> list[Video]:
+def find_videos(path: Path, frames: FramesOptions | None = None) -> list[Video]:
     """The videos of a folder of results, of one video's results, of a folder of videos, or a single video.
+
+    ``frames`` says which frames of videos without results are shown.
 
     Raises :class:`InputError` if there are none.
     """
@@ -32,7 +39,9 @@ def find_videos(path: Path) -> list[Video]:
         raise InputError(f"{shown(path)} does not exist", cure="name a folder of results or a video")
     found = [path] if (path / META).is_file() else [item.parents[1] for item in path.glob(f"*/{META}")]
     if not found:
-        return [Video(entry.name, entry=entry) for entry in discover(path)]
+        return [Video(entry.name, entry=entry, frames=frames or FramesOptions()) for entry in discover(path)]
+    from everypoint.plan.results import sources_of  # takes longer to load than people wait for a video
+
     sources = sources_of(found[0].parent)
     return [
         Video(folder.name, folder, _source(folder.name, sources))
@@ -42,6 +51,8 @@ def find_videos(path: Path) -> list[Video]:
 
 def _source(name: str, sources: dict[str, Source]) -> Entry | None:
     """The video that results were made from, with the files beside it."""
+    from everypoint.plan.videos import SHOT
+
     shot = SHOT.match(name)
     known = sources.get(name) or (sources.get(shot["parent"]) if shot else None)
     path = Path(known.path) if known else None

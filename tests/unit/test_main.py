@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import json
+import os
 import re
 import subprocess
 import sys
@@ -121,3 +122,12 @@ def test_the_first_page_shows_everyday_commands_with_an_example(monkeypatch, cap
     for _, example in examples:  # they are valid
         main_module.parser().parse_args(example.split()[1:])
     assert "render-scene" in others
+
+
+def test_a_locale_without_unicode_garbles_nothing(tmp_path):
+    """Names and titles pass through file names, files and the terminal."""
+    (tmp_path / "Größe.yaml").write_text("device: größer\n", encoding="utf-8")
+    plain = {"LC_ALL": "C", "PYTHONCOERCECLOCALE": "0", "PYTHONUTF8": "0"}
+    command = [sys.executable, "-m", "everypoint", "config", "check", "Größe.yaml"]
+    done = subprocess.run(command, env=os.environ | plain, cwd=tmp_path, capture_output=True, check=False)
+    assert done.stderr.decode().startswith("everypoint: Größe.yaml: device is 'größer', but")

@@ -272,6 +272,7 @@ def test_trackers(name, tmp_path, monkeypatch):
             "weights": str(pips_weights(tmp_path / "pips.pth")), "size": [128, 128], "iterations": 1, "returns": 1,
         },
         "chain": dict,
+        "draft": dict,
     }.get(name, lambda: {"points": {"weights": _raft(tmp_path, small=True)}})()  # fmt: skip
     stored = load_preset(name).stored_flows
     flows = {key: constant_store(tmp_path / key, 3, SIZE, (1, 0)) for key in stored}

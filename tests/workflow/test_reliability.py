@@ -29,7 +29,7 @@ def workflow(workspace):
     for number, picture in enumerate(frames_of("two_planes", 4)):
         cv2.imwrite(str(folder.videos / "scene" / f"{number}.png"), cv2.resize(picture, (384, 256))[..., ::-1])
     points, occluded = truth_of("two_planes", 4)
-    atomic.save_npz(folder.videos / "scene.annotations.npz", points=4 * points, occluded=occluded)
+    atomic.save_npz(folder.videos / "scene.annotations.npz", points=points, occluded=occluded)
     folder.first = folder.finished()
     folder.expected = sha256(folder.tracks("scene", METHOD))
     return folder

@@ -19,7 +19,8 @@ from everypoint.artifacts import atomic
 from everypoint.artifacts.folder import sha256_of
 from everypoint.errors import ArtifactError, InputError
 from everypoint.video.encode import write_mp4
-from everypoint.video.ffmpeg import FrameStream, Stream
+from everypoint.video.ffmpeg import Stream
+from everypoint.video.frame_stream import FrameStream
 
 VIDEO, TRACKS = "rgb.mp4", "track.npz"
 FPS = 24.0

@@ -14,7 +14,7 @@ import numpy as np
 
 from everypoint.geometry import index_to_raster, raster_to_index
 from everypoint.pips.data.sampling import Tracks
-from everypoint.video.images import resize_frame
+from everypoint.video.pixels import resize_frame
 
 ERASED = (20, 300)  # sides of an erased rectangle in pixels, without the upper bound
 MARGIN = 16  # pixels by which a frame must be larger than its crop

@@ -12,21 +12,27 @@ const bytes = (text) => {
   return found;
 };
 
-// The tracks of everypoint/report/player.py with their positions as numbers: xy [T, N, 2] and seen [T, N].
-export const readTracks = (data) => {
-  const bits = bytes(data.visible);
-  const [height, width] = data.size;
-  const steps = new Uint16Array(bytes(data.positions).buffer);
+// The positions and visibility of everypoint/report/player.py as numbers: xy [K, 2] and seen [K].
+export const readPlaces = ({ positions, visible }, [height, width]) => {
+  const bits = bytes(visible);
+  const steps = new Uint16Array(bytes(positions).buffer);
   const [xy, seen] = [new Float32Array(steps.length), new Uint8Array(steps.length / 2)];
   for (let k = 0; k < xy.length; k += 1) xy[k] = (steps[k] / STEPS - 1) * (k % 2 ? height : width);
   for (let k = 0; k < seen.length; k += 1) seen[k] = (bits[k >> 3] >> (7 - (k & 7))) & 1;
-  return { ...data, xy, seen, count: data.ids.length };
+  return { xy, seen };
 };
 
-// Where track n is in frame t: [x, y, whether it is visible].
+// The tracks of everypoint/report/player.py. Frame t of a path { xy, seen, first, step } is number first + t * step.
+export const readTracks = (data) => {
+  const [places, count] = [readPlaces(data, data.size), data.ids.length];
+  return { ...data, count, paths: data.ids.map((_, n) => ({ ...places, first: n, step: count })) };
+};
+
+// Where track n is in frame t: [x, y, whether it is visible]; NaN where that is not known yet.
 export const placeOf = (tracks, n, t) => {
-  const k = t * tracks.count + n;
-  return [tracks.xy[2 * k], tracks.xy[2 * k + 1], tracks.seen[k] === 1];
+  const { xy, seen, first, step } = tracks.paths[n];
+  const k = first + t * step;
+  return [xy[2 * k], xy[2 * k + 1], seen[k] === 1];
 };
 
 // The frames as images. `address` gives the URL of a frame, `arrived` is called whenever an image is ready to be drawn.
@@ -56,20 +62,23 @@ export class Frames {
     return entry;
   }
 
-  // Load the frames that will be shown next.
-  prefetch(t, many) {
-    for (let k = 1; k <= many; k += 1) this.at((t + k) % this.count);
+  // Load the frames that will be shown next, when those from `first` to `last` are repeated.
+  prefetch(t, many, first = 0, last = this.count - 1) {
+    for (let [k, next] = [0, t]; k < Math.min(many, last - first); k += 1) {
+      next = after(next, first, last);
+      this.at(next);
+    }
   }
 }
 
-// Draw the tracks [T, N] in frame t: discs where points are visible, rings where they are hidden.
-// look: trail (frames), radius (px), chosen (ids that stand out, if there are any), without (ids that are not drawn).
-export const drawTracks = (context, tracks, t, view, { trail = 12, radius = 4, chosen = new Set(), without = new Set() } = {}) => {
-  const on = (n, s) => {
-    const k = 2 * (s * tracks.count + n);
-    return [tracks.xy[k] * view.scale + view.x, tracks.xy[k + 1] * view.scale + view.y];
-  };
-  const strength = (n) => (!chosen.size || chosen.has(tracks.ids[n]) ? 1 : 0.22);
+// The frame after t, when those from `first` to `last` are repeated.
+export const after = (t, first, last) => (t < first || t >= last ? first : t + 1);
+
+// Draw the tracks in frame t: discs where points are visible, rings where they are hidden.
+// look: trail (frames), radius (px), chosen (ids that stand out, if there are any), others (how strong the rest is then),
+// without (ids that are not drawn).
+export const drawTracks = (context, tracks, t, view, { trail = 12, radius = 4, chosen = new Set(), others = 0.22, without = new Set() } = {}) => {
+  const strength = (n) => (!chosen.size || chosen.has(tracks.ids[n]) ? 1 : others);
   const order = tracks.ids.map((_, n) => n).filter((n) => !without.has(tracks.ids[n])).sort((a, b) => strength(a) - strength(b));
   context.lineJoin = context.lineCap = "round";
   for (const n of order) {
@@ -78,22 +87,19 @@ export const drawTracks = (context, tracks, t, view, { trail = 12, radius = 4, c
     for (const [first, alpha] of [[Math.max(0, t - trail), 0.3], [Math.max(0, t - (trail >> 1)), 0.55]]) {
       context.globalAlpha = alpha * strength(n);
       context.beginPath();
-      for (let s = first; s < t; s += 1) {
-        if (!tracks.seen[s * tracks.count + n] || !tracks.seen[(s + 1) * tracks.count + n]) continue;
-        context.moveTo(...on(n, s));
-        context.lineTo(...on(n, s + 1));
-      }
+      drawTrail(context, tracks, n, first, t, view);
       context.stroke();
     }
   }
   for (const n of order) {
-    const visible = tracks.seen[t * tracks.count + n];
-    const wide = chosen.size < 10 && chosen.has(tracks.ids[n]) ? radius * 1.4 : radius;
+    const [x, y, visible] = placeOf(tracks, n, t);
+    if (Number.isNaN(x)) continue;
+    const first = chosen.size < 10 && chosen.has(tracks.ids[n]);
     context.globalAlpha = strength(n) * (visible ? 1 : 0.75);
     context.beginPath();
-    context.arc(...on(n, t), wide, 0, 2 * Math.PI);
-    context.lineWidth = visible ? 1.5 : 3;
-    context.strokeStyle = "rgb(0 0 0 / .6)";
+    context.arc(x * view.scale + view.x, y * view.scale + view.y, first ? radius * 1.4 : radius, 0, 2 * Math.PI);
+    context.lineWidth = (visible ? 1.5 : 3) + (first ? 1.5 : 0);
+    context.strokeStyle = first ? "#fff" : "rgb(0 0 0 / .6)";
     context.stroke();
     if (visible) {
       context.fillStyle = tracks.colours[n];
@@ -105,6 +111,17 @@ export const drawTracks = (context, tracks, t, view, { trail = 12, radius = 4, c
     }
   }
   context.globalAlpha = 1;
+};
+
+// The way of track n from frame `first` to frame t, where it is visible.
+const drawTrail = (context, tracks, n, first, t, view) => {
+  let connected = false;
+  for (let s = first; s <= t; s += 1) {
+    const [x, y, visible] = placeOf(tracks, n, s);
+    if (visible && connected) context.lineTo(x * view.scale + view.x, y * view.scale + view.y);
+    else if (visible) context.moveTo(x * view.scale + view.x, y * view.scale + view.y);
+    connected = visible;
+  }
 };
 
 // The number of the track nearest to (x, y) in frame t, at most `reach` pixels away; otherwise -1.

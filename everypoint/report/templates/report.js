@@ -65,7 +65,7 @@ if (find) {
   find.addEventListener("input", () => {
     const wanted = find.value.trim().toLowerCase();
     const hide = (element, name) => { element.hidden = !name.toLowerCase().includes(wanted); };
-    for (const row of all("tbody:last-of-type tr", matrix)) hide(row, row.cells[0].dataset.sort);
+    for (const row of matrix ? all("tbody:last-of-type tr", matrix) : []) hide(row, row.cells[0].dataset.sort);
     for (const section of all("details.video")) hide(section, section.querySelector("h3").textContent);
   });
 }
@@ -76,6 +76,7 @@ const play = (root) => {
   const [canvas, label, slider, button] = ["canvas", "output", "input", ".transport button"].map((selector) => root.querySelector(selector));
   const presets = Object.fromEntries(Object.entries(tracks).map(([preset, data]) => [preset, readTracks(data)]));
   const [height, width] = Object.values(presets)[0].size;
+  root.querySelector(".picture").style.maxWidth = `${72 * width / height}vh`; // so that upright videos fit the screen
   const frames = new Frames(images.length, (t) => `data:image/jpeg;base64,${images[t]}`, () => draw());
   let [shown, hovered, kept, playing] = [Object.keys(presets)[0], null, null, false];
 

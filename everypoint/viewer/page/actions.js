@@ -1,6 +1,7 @@
 // What people can do: with the pointer, the buttons and the keys.
 
 import { Frames, placeOf } from "./player.js";
+import { named } from "./points.js";
 import { get, post } from "./server.js";
 
 const ALONG = 8; // points along the longer side of a box
@@ -8,8 +9,8 @@ const ALONG = 8; // points along the longer side of a box
 const $ = (id) => document.getElementById(id);
 
 export class Actions {
-  constructor(app) {
-    this.app = app;
+  constructor(app, choice) {
+    Object.assign(this, { app, choice });
   }
 
   // ------------------------------------------------------------------------------------------------- pointer
@@ -76,30 +77,36 @@ export class Actions {
     this.correct(found, this.place(x, y));
   };
 
-  // Correct a track. That of a preset becomes a point of the user.
+  // Correct a track in this frame. That of a preset becomes a point of the user.
   correct({ tracks, n, id }, place) {
     const { app } = this;
     app.marked = new Set([id]);
+    const path = tracks.paths[n];
     if (app.points.list.some((point) => point.id === id)) {
-      app.points.correct(id, place);
+      app.points.correct(id, app.t, place, path);
       return;
     }
     const [t, x, y] = tracks.queries[n];
     const places = [{ t, x, y, visible: true }, place].filter((other) => other === place || other.t !== place.t);
-    this.add([{ places, replaces: id }]);
+    this.add([{ places, replaces: id, path }]);
   }
 
   // ----------------------------------------------------------------------------------------- buttons and keys
 
-  // The chosen point is hidden in this frame, or visible again.
-  hide = () => {
+  // The chosen point is hidden from this frame on, or in this frame alone, or visible again.
+  hide = (alone = false) => {
     const { app } = this;
     const found = app.marked.size === 1 ? app.find([...app.marked][0]) : null;
     if (!found) return;
     const [x, y, visible] = placeOf(found.tracks, found.n, app.t);
-    const query = app.points.list.find((point) => point.id === found.id)?.places[0].t ?? found.tracks.queries[found.n][0];
-    if (visible && query === app.t) {
+    const places = app.points.list.find((point) => point.id === found.id)?.places ?? [{ t: found.tracks.queries[found.n][0] }];
+    if (Number.isNaN(x)) return;
+    if (visible && places[0].t === app.t) {
       app.say("This track starts from the point in this frame. Go to another frame, or remove the point.", true);
+      return;
+    }
+    if (places.some((place) => place.t === app.t && place.visible === false)) {
+      this.correct(found, null); // take the mark back
       return;
     }
     const [height, width] = app.about.size;
@@ -107,7 +114,8 @@ export class Actions {
       app.say("The point is outside the frame here. Drag it to its place, or go to another frame.", true);
       return;
     }
-    this.correct(found, visible ? { t: app.t, x: null, y: null, visible: false } : this.place(x, y));
+    const hidden = { t: app.t, x: alone ? x : null, y: alone ? y : null, visible: false }; // see docs/conventions.md
+    this.correct(found, visible ? hidden : this.place(x, y));
   };
 
   remove = () => {
@@ -155,15 +163,15 @@ export class Actions {
   save = async () => {
     const { points } = this.app;
     if ($("save").disabled) return;
-    const { list } = points;
+    const list = named(points.list);
     const file = await (await post(this.app.address("/save"), points.changes)).json();
     points.saved = list;
-    this.app.update();
+    this.app.edited();
     this.app.say(`Saved in ${file}`);
   };
 
   python = async () => {
-    const text = await (await post(this.app.address("/python"), this.app.points.list)).text();
+    const text = await (await post(this.app.address("/python"), named(this.app.points.list))).text();
     const dialog = $("python-dialog");
     dialog.querySelector("pre").textContent = text;
     if (await this.ask(dialog) === "copy") {
@@ -189,6 +197,7 @@ export class Actions {
     const tracks = $("format").value === "stmap" ? [new Option(`every pixel of frame ${app.t}`)]
       : [...own, ...app.about.presets.map(({ name }) => new Option(`all tracks of ${name}`, name))];
     $("which").replaceChildren(...tracks);
+    app.draw();
   };
 
   export = async () => {
@@ -202,11 +211,12 @@ export class Actions {
     }
     const kind = $("format").value;
     const response = kind === "stmap"
-      ? await this.wait(`Making STMaps of frame ${app.t} …`, post(app.address(`/dense/${app.t}/stmaps`)))
-      : await post(app.address("/export"), { kind, preset: $("which").value || null, points: app.points.list });
+      ? this.wait(`Making STMaps of frame ${app.t} …`, post(app.address(`/dense/${app.t}/stmaps`)))
+      : this.wait("Exporting tracks …", post(app.address("/export"), { kind, preset: $("which").value || null, points: named(app.points.list) }));
+    const { headers } = await response;
     const link = document.createElement("a");
-    link.href = URL.createObjectURL(await response.blob());
-    link.download = decodeURIComponent(response.headers.get("X-File-Name"));
+    link.href = URL.createObjectURL(await (await response).blob());
+    link.download = decodeURIComponent(headers.get("X-File-Name"));
     link.click();
     setTimeout(() => URL.revokeObjectURL(link.href), 60000);
     app.say(`Downloaded ${link.download}`);
@@ -230,6 +240,15 @@ export class Actions {
     app.draw();
   }
 
+  // Choose nothing; if nothing was chosen, clear the in and out points.
+  escape = () => {
+    const { app } = this;
+    if (!app.marked.size && !app.boxing) app.between();
+    app.marked = new Set();
+    this.box(false);
+    app.update();
+  };
+
   key(event) {
     const { app } = this;
     const control = event.ctrlKey || event.metaKey;
@@ -239,10 +258,11 @@ export class Actions {
     } : {
       arrowleft: () => app.show(app.t - step), arrowright: () => app.show(app.t + step),
       home: () => app.show(0), end: () => app.show(app.frames.count - 1),
-      " ": () => app.play(), h: this.hide, delete: this.remove, backspace: this.remove,
+      " ": () => app.play(), h: () => this.hide(event.shiftKey), f2: () => this.choice.rename(), delete: this.remove, backspace: this.remove,
+      i: () => app.between(app.t, app.t > app.last ? undefined : app.last), o: () => app.between(app.t < app.first ? 0 : app.first, app.t),
       b: () => this.box(), t: this.trails, d: this.dense, e: this.export, "?": () => this.ask($("help-dialog")),
       "+": () => this.zoom(1.5), "=": () => this.zoom(1.5), "-": () => this.zoom(1 / 1.5), 0: () => this.zoom(0),
-      escape: () => { app.marked = new Set(); this.box(false); app.update(); },
+      escape: this.escape,
     };
     return keys[event.key.toLowerCase()];
   }
@@ -258,7 +278,7 @@ export class Actions {
       }
     };
     const buttons = {
-      back: () => app.show(app.t - 1), on: () => app.show(app.t + 1), play: () => app.play(), hide: this.hide, remove: this.remove,
+      back: () => app.show(app.t - 1), on: () => app.show(app.t + 1), play: () => app.play(), hide: () => this.hide(), alone: () => this.hide(true), remove: this.remove,
       box: () => this.box(), mask: this.mask, trails: this.trails, dense: this.dense, undo: () => app.points.undo(), redo: () => app.points.redo(),
       python: this.python, export: this.export, save: this.save, help: () => this.ask($("help-dialog")),
     };
@@ -267,9 +287,9 @@ export class Actions {
       if (event.detail) event.target.closest("button")?.blur(); // after a click of the mouse, the space bar plays again
     });
     $("format").addEventListener("change", this.offer);
-    $("frame").addEventListener("input", () => app.show(Number($("frame").value)));
+    $("which").addEventListener("change", app.draw);
     addEventListener("keydown", (event) => {
-      if (document.querySelector("dialog[open]") || event.target.matches("select")) return;
+      if (document.querySelector("dialog[open]") || event.target.matches("select, .rename")) return;
       if (event.key === " " && event.target.matches("button")) return; // it presses the button
       const act = this.key(event);
       if (!act || event.altKey) return;

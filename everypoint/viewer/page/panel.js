@@ -180,7 +180,7 @@ export class Panel {
     const look = { trail: app.trail, chosen: app.marked };
     if (results) drawTracks(context, results, app.t, view, { ...look, radius: radius(results), without: app.replaced });
     const few = app.own.count < MANY;
-    drawTracks(context, app.own, app.t, view, { ...look, radius: few ? 5.5 : Math.min(Math.max(frame[2] / 110, 2.5), 5.5) });
+    drawTracks(context, app.own, app.t, view, { ...look, others: 1, radius: few ? 5.5 : Math.min(Math.max(frame[2] / 110, 2.5), 5.5) });
     for (const tracks of [results, app.own]) if (tracks) this.drawTruth(context, view, tracks);
     if (this.press?.moved) this.drawPress(context, view);
     for (const point of app.waiting) this.drawWaiting(context, view, point);

@@ -1,69 +1,120 @@
-// The points of the user, with undo. A point has an id, a colour and places { t, x, y, visible }: its query, then the
-// corrections. Points never change; an edit makes a new list, so undo shows an old one. `made` points are those that the
-// workflow has tracked as they are: their tracks are those of the presets.
+// The points of the user, with undo. A point has an id that stays, a name, a colour and places { t, x, y, visible }: its
+// query, then the corrections. Points never change; an edit makes a new list, so undo shows an old one. `made` points are
+// those that the workflow has tracked as they are: their tracks are those of the presets.
 
-import { readTracks } from "./player.js";
+import { Track } from "./track.js";
 
 const TURN = 137.508; // degrees; neighbours in the list get very different colours
+const STEPS = 200; // edits that can be undone
+
+// What the server learns of points: their places by name.
+export const named = (points) => points.map(({ name, places }) => ({ id: name, places }));
+
+export const same = (a, b) => JSON.stringify(a) === JSON.stringify(b);
 
 export class Points {
-  // track(points) asks the server for tracks; changed() is called after each change, failed(error) if it refuses.
-  constructor(track, changed, failed) {
-    Object.assign(this, { track, changed, failed });
+  // changed() is called after each edit.
+  constructor(frames, changed) {
+    Object.assign(this, { frames, changed });
     this.list = [];
-    this.saved = [];
+    this.saved = []; // as the file beside the video has them
     this.made = []; // ids
     this.beside = false; // whether presets are shown, and with them the tracks of made points
+    this.unseen = []; // ids of the file that belong to frames which are not in use
+    this.unreadable = false; // whether the file could not be read
     this.taken = new Set(); // ids that new points must not have
     this.past = [];
     this.future = [];
-    this.known = new Map(); // places as text -> their tracks and the number among them
-    this.busy = false;
+    this.paths = new WeakMap(); // point -> its track
   }
 
-  // Start with the points of the file beside the video, the ids that it uses, and the ids of the made ones.
-  load({ points, ids, made }) {
-    this.taken = new Set(ids);
+  // Start with the points of the file, the ids that it uses, the ids of the made ones, and what was kept of the page.
+  load({ points, ids, made, kept, unreadable = false }) {
+    const [before, saved] = [kept?.points ?? [], kept?.saved ?? []];
+    const open = !same(named(before), saved); // then there are changes that were never saved
+    const known = new Set([...named(before), ...saved].map(({ id }) => id));
+    this.list = open ? before : [];
+    for (const { id, places } of points.filter((point) => !open || !known.has(point.id))) {
+      const colour = before.find(({ name }) => name === id)?.colour ?? this.colour(this.list);
+      const unique = this.list.some((point) => point.id === id) ? `${id} in the file` : id;
+      this.list = [...this.list, { id: unique, name: id, colour, places }];
+    }
+    const asMade = new Set(points.filter(({ id }) => made.includes(id)).map((point) => JSON.stringify(point)));
+    this.list = this.list.map((point) => ({ ...point, made: asMade.has(JSON.stringify({ id: point.id, places: point.places })) }));
+    this.saved = points;
     this.made = made;
-    this.list = this.saved = points.map((point, n) => ({ ...point, colour: this.colour(n), made: made.includes(point.id) }));
-    this.update();
+    this.unreadable = unreadable;
+    this.unseen = ids.filter((id) => !points.some((point) => point.id === id));
+    this.taken = new Set([...ids, ...this.list.flatMap(({ id, name }) => [id, name])]);
+    this.changed();
   }
 
-  colour(n) {
-    return `hsl(${(28 + n * TURN) % 360} 95% 62%)`;
+  // What the page needs to open as it is now.
+  get kept() {
+    return { points: this.list, saved: this.saved };
+  }
+
+  // The first colour that no point of the list has.
+  colour(list) {
+    const used = new Set(list.map((point) => point.colour));
+    for (let n = 0; ; n += 1) {
+      const colour = `hsl(${((28 + n * TURN) % 360).toFixed(1)} 95% 62%)`;
+      if (!used.has(colour)) return colour;
+    }
   }
 
   get unsaved() {
-    return JSON.stringify(this.list.map(key)) !== JSON.stringify(this.saved.map(key));
+    return !same(named(this.list), this.saved);
   }
 
   edit(list) {
-    for (const [point, found] of this.known) if (!found) this.known.delete(point); // try again what failed
-    this.past.push(this.list);
+    this.past = [...this.past, this.list].slice(-STEPS);
     this.future = [];
     this.list = list;
-    this.update();
+    this.changed();
   }
 
-  // Add points and return their ids. They may have a colour, and the id of a preset's track that they replace.
+  // Add points and return their ids. They may have a colour, and the id of a preset's track that they replace and its path.
   add(points) {
-    let number = 0;
-    const added = points.map((point, k) => {
+    let [number, list] = [0, this.list];
+    for (const { path, ...point } of points) {
       do number += 1; while (this.taken.has(`point-${number}`));
-      this.taken.add(`point-${number}`);
-      return { colour: this.colour(this.list.length + k), ...point, id: `point-${number}` };
-    });
-    this.edit([...this.list, ...added]);
+      const id = `point-${number}`;
+      this.taken.add(id);
+      const added = { colour: this.colour(list), ...point, id, name: id };
+      this.paths.set(added, new Track(this.frames, point.places, path));
+      list = [...list, added];
+    }
+    const added = list.slice(this.list.length);
+    this.edit(list);
     return added.map((point) => point.id);
   }
 
-  // Set where a point is in one frame.
-  correct(id, place) {
-    this.edit(this.list.map((point) => {
-      if (point.id !== id) return point;
-      const k = point.places.findIndex((other) => other.t === place.t);
-      return { ...point, made: false, places: k < 0 ? [...point.places, place] : point.places.with(k, place) };
-    }));
+  change(id, how) {
+    this.edit(this.list.map((point) => (point.id === id ? how(point) : point)));
+  }
+
+  // Set where a point is in frame t, or that it is hidden; without a place, forget what was said of this frame. path: as shown.
+  correct(id, t, place, path) {
+    this.change(id, (point) => {
+      const k = point.places.findIndex((other) => other.t === t);
+      const places = k < 0 ? [...point.places, place] : point.places.toSpliced(k, 1, ...(place ? [place] : []));
+      const corrected = { ...point, made: false, places };
+      this.paths.set(corrected, new Track(this.frames, places, path));
+      return corrected;
+    });
+  }
+
+  // Give a point another name; its track stays. Returns false if another point has this name.
+  rename(id, name) {
+    if (this.unseen.includes(name) || this.list.some((point) => point.name === name && point.id !== id)) return false;
+    this.taken.add(name);
+    this.change(id, (point) => {
+      const renamed = { ...point, name };
+      this.paths.set(renamed, this.path(point));
+      return renamed;
+    });
+    return true;
   }
 
   remove(ids) {
@@ -74,47 +125,31 @@ export class Points {
     if (!this.past.length) return;
     this.future.push(this.list);
     this.list = this.past.pop();
-    this.update();
+    this.changed();
   }
 
   redo() {
     if (!this.future.length) return;
     this.past.push(this.list);
     this.list = this.future.pop();
-    this.update();
+    this.changed();
   }
 
   // What the file needs to learn: the points, and those that were removed from it.
   get changes() {
-    const present = new Set(this.list.map((point) => point.id));
-    return [...this.list, ...this.saved.filter((point) => !present.has(point.id)).map((point) => ({ ...point, places: [] }))];
+    const present = new Set(this.list.map((point) => point.name));
+    return [...named(this.list), ...this.saved.filter(({ id }) => !present.has(id)).map(({ id }) => ({ id, places: [] }))];
   }
 
-  // Ask for the tracks that are not known yet, one request at a time.
-  async update() {
-    this.changed();
-    if (this.busy) return;
-    this.busy = true;
-    for (let missing = this.missing; missing.length; missing = this.missing) {
-      try {
-        const tracks = readTracks(await this.track(missing));
-        missing.forEach((point, n) => this.known.set(key(point), { tracks, n }));
-      } catch (error) {
-        missing.forEach((point) => this.known.set(key(point), null));
-        this.failed(error);
-      }
-      this.changed();
-    }
-    this.busy = false;
+  // The track of a point.
+  path(point) {
+    if (!this.paths.has(point)) this.paths.set(point, new Track(this.frames, point.places));
+    return this.paths.get(point);
   }
 
   // The points that the page tracks itself.
   get own() {
     return this.list.filter((point) => !(point.made && this.beside));
-  }
-
-  get missing() {
-    return this.own.filter((point) => !this.known.has(key(point)));
   }
 
   // The ids of presets' tracks that have been corrected or removed.
@@ -123,35 +158,15 @@ export class Points {
     return new Set([...this.list.map((point) => point.replaces ?? point.id), ...this.made].filter((id) => !kept.has(id)));
   }
 
-  // All tracks as one object, as readTracks gives them. A point that is being tracked keeps its last track.
+  // All tracks as one object, as readTracks gives them. Their paths change when more is known.
   get tracks() {
-    const found = this.own.map((point) => ({ point, ...this.latest(point) })).filter(({ tracks }) => tracks);
-    const frames = found[0]?.tracks.frames ?? 0;
-    const [xy, seen] = [new Float32Array(frames * found.length * 2), new Uint8Array(frames * found.length)];
-    found.forEach(({ tracks, n }, column) => {
-      for (let t = 0; t < frames; t += 1) {
-        const [from, to] = [t * tracks.count + n, t * found.length + column];
-        seen[to] = tracks.seen[from];
-        xy.set(tracks.xy.subarray(2 * from, 2 * from + 2), 2 * to);
-      }
-    });
+    const { own } = this;
+    const paths = own.map((point) => this.path(point));
     return {
-      ids: found.map(({ point }) => point.id),
-      colours: found.map(({ point }) => point.colour),
-      truth: found.map(({ tracks, n }) => tracks.truth[n]),
-      count: found.length, frames, xy, seen,
+      ids: own.map((point) => point.id),
+      colours: own.map((point) => point.colour),
+      truth: paths.map((path) => path.truth),
+      count: own.length, frames: this.frames, paths,
     };
   }
-
-  // The track of a point, or the last one that it had.
-  latest(point) {
-    let known = this.known.get(key(point));
-    for (let n = this.past.length - 1; !known && n >= 0; n -= 1) {
-      const before = this.past[n].find((other) => other.id === point.id);
-      known = before && this.known.get(key(before));
-    }
-    return known;
-  }
 }
-
-const key = (point) => JSON.stringify([point.id, point.places]);

@@ -1,8 +1,10 @@
-// One row per chosen track under the slider: in which frames it is visible, where it was corrected, how wrong it is.
+// One row per point of the user and per chosen track: in which frames it is visible, where it was corrected, how wrong it is.
 
+import { rename } from "./choice.js";
 import { placeOf } from "./player.js";
+import { across, bars, fresh, scrub } from "./timeline.js";
+import { DRAFT, FINAL } from "./track.js";
 
-const MARGIN = 8; // px: half of the slider's thumb
 const WORST = 16; // px of error at the top of a row
 const MOST = 200; // rows
 
@@ -10,86 +12,92 @@ const MOST = 200; // rows
 export const errorOf = (truth, tracks, n, t) => {
   if (!truth || tracks.truth[n] < 0) return null;
   const [[x, y], [tx, ty, visible]] = [placeOf(tracks, n, t), placeOf(truth, tracks.truth[n], t)];
-  return visible ? Math.hypot(x - tx, y - ty) : null;
+  return visible && !Number.isNaN(x) ? Math.hypot(x - tx, y - ty) : null;
 };
 
-const element = (name, className, text = "") => Object.assign(document.createElement(name), { className, textContent: text });
+const element = (name, className) => Object.assign(document.createElement(name), { className });
 
 export class Rows {
   constructor(root, app) {
     Object.assign(this, { root, app });
     this.rows = [];
+    this.lines = new Map(); // what a row is about -> its elements, which stay while it is there
+    this.playhead = element("i", "playhead");
     new ResizeObserver(() => this.paint()).observe(root);
+    root.addEventListener("scroll", () => this.paint());
   }
 
-  // The tracks with a row: the chosen ones in every panel, or all points of the user.
+  // The tracks with a row: all points of the user, and the chosen tracks of every panel.
   wanted() {
     const { own, points, marked, replaced, results, shown } = this.app;
     const places = new Map(points.list.map((point) => [point.id, point.places]));
-    const rows = own.ids.map((id, n) => ({ id, n, tracks: own, label: id, places: places.get(id) ?? [] }));
-    if (!marked.size) return rows.slice(0, MOST);
+    const rows = own.ids.map((id, n) => ({ id, n, tracks: own, preset: null }));
     for (const preset of shown) {
       const tracks = results.get(preset);
-      tracks?.ids.forEach((id, n) => {
-        const label = shown.length > 1 ? `${preset} · ${id}` : id;
-        if (marked.has(id) && !replaced.has(id)) rows.push({ id, n, tracks, label, preset, places: places.get(id) ?? [] });
-      });
+      tracks?.ids.forEach((id, n) => { if (marked.has(id) && !replaced.has(id)) rows.push({ id, n, tracks, preset }); });
     }
-    return rows.filter((row) => marked.has(row.id)).slice(0, MOST);
+    return rows.slice(0, MOST).map((row) => ({ ...row, places: places.get(row.id) ?? [] }));
   }
 
-  // Call this when tracks or the choice have changed.
+  // Call this when points or the choice have changed.
   update() {
-    const focused = this.rows.find((row) => row.name === document.activeElement)?.label;
+    const { app, lines } = this;
     this.rows = this.wanted().map((row) => {
-      const [line, name, canvas, value] = [element("div", "row"), element("button", "name", row.label), element("canvas"), element("output")];
+      const key = JSON.stringify([row.preset, row.id]);
+      if (!lines.has(key)) lines.set(key, this.line(row));
+      const { line, name, canvas, value } = lines.get(key);
+      name.textContent = name.title = row.preset && app.shown.length > 1 ? `${row.preset} · ${app.name(row.id)}` : app.name(row.id);
       name.style.setProperty("--colour", row.tracks.colours[row.n]);
-      name.title = row.label;
-      value.ariaLive = "off"; // it changes with every frame
-      name.addEventListener("click", () => this.app.choose(row.id, false, row.preset));
-      canvas.addEventListener("pointerdown", (event) => {
-        const share = (event.offsetX - MARGIN) / (canvas.clientWidth - 2 * MARGIN);
-        this.app.show(Math.round(Math.min(Math.max(share, 0), 1) * (this.app.frames.count - 1)));
-      });
-      line.append(name, canvas, value);
-      return { ...row, line, name, canvas, value };
+      line.classList.toggle("marked", app.marked.has(row.id));
+      return { ...row, key, line, canvas, value };
     });
-    const playhead = element("i", "playhead");
-    this.root.replaceChildren(...this.rows.map((row) => row.line), ...(this.rows.length ? [playhead] : []));
-    this.playhead = playhead;
-    this.rows.find((row) => row.label === focused)?.name.focus();
+    const present = new Set(this.rows.map((row) => row.key));
+    for (const key of lines.keys()) if (!present.has(key)) lines.delete(key);
+    const wanted = [...this.rows.map((row) => row.line), ...(this.rows.length ? [this.playhead] : [])];
+    if (wanted.length !== this.root.children.length || wanted.some((line, k) => line !== this.root.children[k])) this.root.replaceChildren(...wanted);
+    this.rows.find((row) => app.marked.has(row.id))?.line.scrollIntoView({ block: "nearest" });
     this.paint();
     this.tick();
   }
 
-  // Where frame t is on a canvas of this width.
-  across(t, width) {
-    return MARGIN + ((width - 2 * MARGIN) * t) / Math.max(this.app.frames.count - 1, 1);
+  // Call this when another video is shown.
+  clear() {
+    this.lines.clear();
   }
 
+  line({ id, preset }) {
+    const { app } = this;
+    const [line, name, canvas, value] = [element("div", "row"), element("button", "name"), element("canvas", ""), element("output", "")];
+    value.ariaLive = "off"; // it changes with every frame
+    name.addEventListener("click", (event) => app.choose(id, event.ctrlKey || event.metaKey, preset));
+    name.addEventListener("dblclick", () => { if (app.points.list.some((point) => point.id === id)) rename(app, id, name); });
+    scrub(canvas, app);
+    line.append(name, canvas, value);
+    return { line, name, canvas, value };
+  }
+
+  // Draw the rows that can be seen. Call this when tracks have changed.
   paint() {
-    const dots = devicePixelRatio;
-    for (const { canvas, tracks, n, places } of this.rows) {
-      const [width, height] = [canvas.clientWidth, canvas.clientHeight];
-      Object.assign(canvas, { width: width * dots, height: height * dots });
-      const context = canvas.getContext("2d");
-      context.scale(dots, dots);
-      const half = (width - 2 * MARGIN) / Math.max(tracks.frames - 1, 1) / 2;
-      context.fillStyle = tracks.colours[n];
-      for (let t = 0; t < tracks.frames; t += 1) {
-        const visible = tracks.seen[t * tracks.count + n];
-        context.globalAlpha = visible ? 0.85 : 0.35;
-        const thick = visible ? 6 : 1.5;
-        const [left, right] = [-half, half].map((side) => Math.round(this.across(t, width) + side)); // whole pixels leave no seams
-        context.fillRect(left, (height - thick) / 2, right - left, thick);
-      }
-      context.globalAlpha = 1;
-      this.paintError(context, tracks, n, width, height);
-      for (const place of places) this.paintPlace(context, place, this.across(place.t, width), height / 2);
+    const { scrollTop, clientHeight } = this.root;
+    for (const row of this.rows) {
+      const { offsetTop, offsetHeight } = row.line;
+      if (offsetTop + offsetHeight > scrollTop && offsetTop < scrollTop + clientHeight) this.paintRow(row);
     }
   }
 
+  paintRow({ canvas, tracks, n, places }) {
+    const [width, height, context] = [canvas.clientWidth, canvas.clientHeight, fresh(canvas)];
+    const { xy, seen, state, first, step } = tracks.paths[n];
+    const look = (value) => ({ thick: value & 1 ? 6 : 1.5, alpha: value & 1 ? 0.9 : 0.5, dashed: value >> 1 === DRAFT });
+    const value = (t) => 2 * (state ? state[t] : FINAL) + seen[first + t * step];
+    context.fillStyle = tracks.colours[n];
+    bars(context, tracks.frames, [width, height], value, (known) => (known >> 1 ? look(known) : null));
+    this.paintError(context, tracks, n, width, height);
+    for (const place of places) this.paintPlace(context, place, across(place.t, tracks.frames, width), height / 2);
+  }
+
   paintError(context, tracks, n, width, height) {
+    if (!this.app.truth || tracks.truth[n] < 0) return;
     context.strokeStyle = "#ff7b72";
     context.lineWidth = 1.5;
     context.beginPath();
@@ -97,9 +105,9 @@ export class Rows {
     for (let t = 0; t < tracks.frames; t += 1) {
       const error = errorOf(this.app.truth, tracks, n, t);
       if (error !== null) {
-        const y = height - 2 - (Math.min(error, WORST) / WORST) * (height - 4);
-        if (connected) context.lineTo(this.across(t, width), y);
-        else context.moveTo(this.across(t, width), y);
+        const at = [across(t, tracks.frames, width), height - 2 - (Math.min(error, WORST) / WORST) * (height - 4)];
+        if (connected) context.lineTo(...at);
+        else context.moveTo(...at);
       }
       connected = error !== null;
     }
@@ -121,7 +129,7 @@ export class Rows {
   // Call this when another frame is shown.
   tick() {
     const { t, truth } = this.app;
-    for (const { tracks, n, value } of this.rows) {
+    for (const { tracks, n, value } of truth ? this.rows : []) {
       const error = errorOf(truth, tracks, n, t);
       value.textContent = error === null ? "" : `${error.toFixed(1)} px`;
       value.title = error === null ? "" : "distance to the ground truth in this frame";
@@ -129,7 +137,7 @@ export class Rows {
     const first = this.rows[0]?.canvas;
     if (!first) return;
     const { style } = this.playhead;
-    style.left = `${first.offsetLeft + this.across(t, first.clientWidth)}px`;
+    style.left = `${first.offsetLeft + across(t, this.app.frames.count, first.clientWidth)}px`;
     style.height = `${this.rows.length * first.clientHeight}px`;
   }
 }

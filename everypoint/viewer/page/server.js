@@ -14,6 +14,6 @@ const ask = async (address, options) => {
 
 export const get = async (address) => (await ask(address)).json();
 
-// The response, whose body may be of any kind.
-export const post = (address, value) =>
-  ask(address, { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(value) });
+// The response, whose body may be of any kind. options: more for fetch.
+export const post = (address, value, options = {}) =>
+  ask(address, { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(value), ...options });

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import math
+import re
+
 import pytest
 
 from everypoint.config.base import methods_of
@@ -72,13 +75,13 @@ def test_values_arrive(tmp_path):
             "f.yaml: unknown key 'fram' under per_video.clip, did you mean 'frames'.",
         ),
         ({"frames": 5}, "f.yaml: frames is 5, but it should be keys and values."),
-        ({"per_video": {"clip": None}}, "f.yaml: per_video.clip is None, but it should be keys and values."),
+        ({"per_video": {"clip": None}}, "f.yaml: per_video.clip is empty, but it should be keys and values."),
         ({"overrides": {"all": [1]}}, "f.yaml: overrides.all is [1], but it should be keys and values."),
         ({"methods": "chain"}, "f.yaml: methods is 'chain', but it should be a list."),
         ({"methods": []}, "f.yaml: methods is [], but it should have at least 1 item."),
         (
             {"methods": [1, None]},
-            "f.yaml: methods.0 is 1, but it should be text; methods.1 is None, but it should be text.",
+            "f.yaml: methods.0 is 1, but it should be text; methods.1 is empty, but it should be text.",
         ),
         ({"frames": {"resize": [1, 2, 3]}}, "f.yaml: frames.resize is [1, 2, 3], but it should have at most 2 items."),
         ({2: 1}, "f.yaml: the key 2 should be text."),
@@ -143,6 +146,18 @@ def test_many_mistakes_stay_one_sentence():
         ("overrides: &a {all: *a}", "lie more than 50 deep"),
         ("k0: &k0 {}\n" + "".join(f"k{n}: &k{n} {{a: *k{n - 1}}}\n" for n in range(1, 60)), "more than 50 deep"),
         ("seed: \x00", "is not valid YAML"),
+        ("frames:\n\tstart: 3\n", "line 2, column 1 .*: it is indented with a tab; use spaces"),
+        ("```yaml\nseed: 1\n```\n", "line 1, .*; delete this line"),
+        ("videos: clip\nresults:\u00a0here\nseed: 1\n", "line 2 .*no-break space, as in text copied from a web page"),
+        ("videos: *.mp4\n", "line 1, .*put it in 'quotation marks'"),
+        ("videos: my: clip\n", "line 1, .*it has two colons"),
+        ("seed:7\nvideos: x\n", "line 1 .*there is no space after the colon"),
+        ("seed = 7\nvideos: x\n", "line 1 .*it has = instead of a colon"),
+        ('videos: "C:\\Users\\me"\n', "line 1, .*a backslash has another meaning; use 'single ones'"),
+        ('seed: 1\nvideos: "clip\nresults: x\n', "line 2 .*a quotation mark is opened and not closed"),
+        ("methods: [chain\nseed: 1\n", r"a bracket \[ is opened and not closed"),
+        ("frames:\n    start: 1\n  max_frames: 3\n", "line 3, .*not indented like the lines above"),
+        ("seed: 1\n---\nseed: 2\n", "line 2, .*a second configuration begins here"),
     ],
 )
 def test_files_that_are_not_configurations(tmp_path, text, part_of_sentence):
@@ -150,8 +165,32 @@ def test_files_that_are_not_configurations(tmp_path, text, part_of_sentence):
     file.write_text(text)
     with pytest.raises(ConfigError) as error:
         read_yaml(file)
-    assert part_of_sentence in str(error.value)
+    assert part_of_sentence in str(error.value) or re.search(part_of_sentence, str(error.value))
     assert "\n" not in str(error.value)
+
+
+def test_numbers_and_names_mean_what_they_look_like(tmp_path):
+    """YAML 1.1 reads 0010 as 8, 1:30 as 90, and a clip called 2026-01-02 as a date."""
+    (tmp_path / "c.yaml").write_text(
+        "videos: 0010\nframes: {start: 0010}\nper_video:\n  0012: {frames: {start: 010}}\n  12: {}\n  2026-01-02: {}\n"
+        "seed: 0x10\noverlay: {enabled: off}\nevaluate: {query_stride: 1_0}\nframes2: [1.5, -.5, 1.0e+3, .inf, 7]\n"
+    )
+    value = read_yaml(tmp_path / "c.yaml")
+    assert value.pop("frames2") == [1.5, -0.5, 1000.0, math.inf, 7]
+    config = parse_config(value)
+    assert (config.videos, config.frames.start, config.seed, config.evaluate.query_stride) == ("0010", 10, 16, 10)
+    assert list(config.per_video) == ["0012", "12", "2026-01-02"]
+    assert not config.overlay.enabled
+    assert int(config.per_video["0012"].frames["start"]) == 10
+    (tmp_path / "c.yaml").write_text("frames: {start: 1:30}\n")
+    with pytest.raises(ConfigError, match="frames.start is '1:30', but"):
+        load_config(tmp_path / "c.yaml")
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le", "windows-1252"])
+def test_other_encodings(tmp_path, encoding):
+    (tmp_path / "c.yaml").write_bytes("# Größe\r\nvideos: Übung\r\n".encode(encoding))
+    assert read_yaml(tmp_path / "c.yaml") == {"videos": "Übung"}
 
 
 @pytest.mark.parametrize("line", ["[*{0}, *{0}]", "{{a: *{0}, b: *{0}}}", "{{<<: [*{0}, *{0}]}}"])

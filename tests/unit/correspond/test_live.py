@@ -11,6 +11,7 @@ from everypoint.artifacts.flows import FlowStore
 from everypoint.config.options import Dis
 from everypoint.config.presets import load_preset
 from everypoint.correspond.coarse import enlarge, pack
+from everypoint.correspond.kept_flows import KeptFlows
 from everypoint.correspond.live import LiveFlows
 from everypoint.correspond.pairs import plan_pairs
 from everypoint.correspond.run import compute_flows
@@ -112,3 +113,48 @@ def test_a_pair_that_is_not_planned_is_refused():
     assert not flows.has(0, 2)
     with pytest.raises(ArtifactError, match="there is no flow 0 -> 2"):
         flows.sample(0, 2, np.zeros((1, 2)))
+
+
+def test_a_part_takes_over_the_flows_of_its_neighbour():
+    """They are equal to those that it would compute, and nothing is computed twice."""
+    frames, options = shifted_texture(2 * FRAMES, (64, 96)), Dis(gaps=(1, 2, 4))
+    before, after = live_flows(frames[:FRAMES], options), live_flows(frames[3:], options)
+    before.prepare(1)
+    after.adopt(before, 3)
+    adopted = after.computed
+    after.prepare(1)
+    alone = live_flows(frames[3:], options)
+    alone.prepare(1)
+    assert adopted == 0 < after.computed < alone.computed
+    for i, j in ((0, 1), (3, 1), (2, 6), (3, 4), (8, 7)):
+        np.testing.assert_array_equal(after.field(i, j), alone.field(i, j))
+
+
+def test_kept_flows_are_not_computed_again(tmp_path):
+    """Those of other options or a damaged file are."""
+    frames, options = shifted_texture(FRAMES, (64, 96)), Dis(gaps=(1, 2, 4))
+    kept, made = KeptFlows(tmp_path / "clip", 1e9), live_flows(frames, options)
+    made.prepare(1)
+    kept.save(made, 0)
+    (file,) = (tmp_path / "clip").iterdir()
+    again = live_flows(frames, options)
+    kept.load(again, 0)
+    again.prepare(1)
+    assert again.computed == 0
+    np.testing.assert_array_equal(again.field(2, 6), made.field(2, 6))
+    other = live_flows(frames, Dis(gaps=(1, 2, 4), quality="fast"))
+    kept.load(other, 0)
+    other.prepare(1)
+    assert other.computed > 0
+    file.write_bytes(b"damaged")
+    whole = live_flows(frames, options)
+    kept.load(whole, 0)
+    whole.prepare(1)
+    assert whole.computed == made.computed
+
+
+def test_no_more_flows_are_kept_than_there_is_room(tmp_path):
+    made = live_flows(shifted_texture(FRAMES, (64, 96)), Dis(gaps=(1, 2)))
+    made.prepare(1)
+    KeptFlows(tmp_path, 1000).save(made, 0)
+    assert not list(tmp_path.iterdir())

@@ -35,6 +35,18 @@ def test_failures_end_the_process_with_one_sentence(tmp_path, monkeypatch):
     assert str(default_config("/checkout")) == "/checkout/workflow_config.yaml"
 
 
+def test_numbers_that_snakemake_reads_otherwise_are_refused(tmp_path):
+    """It hands us its own reading of a --configfile, in which 0010 is 8."""
+    file = tmp_path / "c.yaml"
+    file.write_text("frames: {start: 0010}\n")
+    with pytest.raises(
+        SystemExit, match="Snakemake reads numbers such as 0010.* in another way; put them in quotation"
+    ):
+        check_yaml([file])
+    file.write_text("frames: {start: '0010', stride: 2}\nper_video: {'12': {}}\n")
+    assert check_yaml([file]) == [str(file)]
+
+
 @pytest.fixture
 def videos(tmp_path, monkeypatch):
     """A working directory with a video in it, and a file where folders might be wanted."""

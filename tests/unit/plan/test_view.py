@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import io
+import itertools
+from pathlib import Path
 
 import pytest
 from rich.console import Console
 
-from everypoint.plan.status import Status
+from everypoint.artifacts import atomic
+from everypoint.plan.status import LATE, Status
 from everypoint.plan.view import View, video_table, whole_run
 
 WHY = "broken.mp4 is not a video: it does not start like mp4; convert it."
@@ -60,9 +63,9 @@ def test_each_video_has_a_line_with_stage_progress_and_time():
     alpha, beta, broken, whole = table(26.0)
     assert (alpha[:2], alpha[-3:]) == (["alpha", "done"], ["in", "20", "s"])
     assert broken == ["broken", "frames", "failed"]
-    # beta: 10 s for its frames; 4 s were a quarter of its tracks, so 12 s are left of 26 s
-    assert (beta[:2], beta[-4:]) == (["beta", "tracks"], ["54%", "12", "s", "left"])
-    assert " ".join(whole).startswith("1 of 3 videos done, about 12 s left.")
+    # beta: 10 s for its frames; 4 s were a quarter of its tracks, so of 16 s, half trusted beside the 10 s estimated
+    assert (beta[:2], beta[-4:]) == (["beta", "tracks"], ["60%", "10", "s", "left"])
+    assert " ".join(whole).startswith("1 of 3 videos done, about 10 s left.")
 
 
 def test_estimates_follow_what_is_measured():
@@ -76,7 +79,60 @@ def test_estimates_follow_what_is_measured():
     assert status.paces(44.0)["frames"] == pytest.approx((10 * every + 20 + 20) / (10 + 2 * 10))
     status.apply(slow[11])
     late = status.jobs[log("beta", "tracks")]
-    assert late.expected(44.0 + 100.0, 1.5) == pytest.approx(110.0)
+    assert late.expected(44.0 + 100.0, 1.5) == pytest.approx(LATE * 100.0)
+
+
+# A job of 174 s for which 77 s were estimated, on a busy machine: (second, share it told). It starts slowly, and its
+# last minute is silent. Recorded from `everypoint run` with the preset quick.
+SLOW = [(9, 0.012), (20, 0.035), (30, 0.058), (39, 0.09), (46, 0.16), (51, 0.213), (58, 0.271), (65, 0.33), (69, 0.376)]
+SLOW += [(80, 0.452), (88, 0.517), (98, 0.592), (112, 0.668), (120, 0.752)]
+
+
+def test_progress_never_falls_and_the_time_left_is_believable():
+    status, shown, left = Status(), [], {}
+    status.apply({**PLAN, "videos": ["v"]})
+    status.apply({"event": "jobs", "time": 0.0, "jobs": [job("v", "tracks", 77.0)]})
+    status.apply({"event": "started", "time": 0.0, "job": log("v", "tracks")})
+    told = dict(SLOW)
+    for second in range(1, 174):
+        if second in told:
+            status.apply({"event": "progress", "time": float(second), "job": log("v", "tracks"), "share": told[second]})
+        share, left[second] = status.progress("v", float(second), status.paces(float(second)))
+        shown.append(share)
+    assert shown == sorted(shown)
+    assert shown[-1] < 1.0
+    ratios = [seconds / (174 - second) for second, seconds in left.items() if second <= 150]
+    assert min(ratios) > 0.4
+    assert max(ratios) < 1.5
+    jumps = [after / before for before, after in itertools.pairwise(left.values())]
+    assert max(jumps) < 1.5  # it was 12 when the job told a twentieth
+
+
+def test_what_an_earlier_run_finished_counts():
+    """One video of the folder was finished yesterday, the other is broken: again only that one has jobs."""
+    events = [
+        {**PLAN, "videos": ["good", "broken"]},
+        {"event": "jobs", "time": 0.0, "jobs": [job("broken", "frames", 1.0)]},
+        {"event": "started", "time": 0.0, "job": log("broken", "frames")},
+    ]
+    *_, whole = table(1.0, events)
+    assert " ".join(whole).startswith("1 of 2 videos done")
+    screen = console()
+    with View(screen, 0.0) as view:
+        for event in events:
+            view.take(event)
+        view.take({"event": "failed", "time": 1.0, "job": log("broken", "frames"), "sentence": WHY})
+        view.summarise(3.0)
+    lines = screen.file.getvalue().splitlines()
+    assert lines[0] == "2 videos (1 finished before), preset quick: 1 job"
+    assert "1 of 2 videos done in 3 s." in lines
+
+
+def test_shots_that_are_found_again_are_not_finished():
+    status = Status()
+    status.apply({**PLAN, "videos": ["v-shot01", "v-shot02", "w", "w-shot01"]})
+    status.apply({"event": "jobs", "time": 0.0, "jobs": [job("v", "shots", 1.0), job("w", "frames", 1.0)]})
+    assert status.finished_before() == ["w-shot01"]  # a video of this name
 
 
 def test_more_videos_than_lines():
@@ -112,6 +168,8 @@ def test_a_file_gets_one_line_per_stage_and_a_sign_of_life(tmp_path, monkeypatch
     tracks = tmp_path / "results" / "alpha" / "tracks" / "quick" / "tracks.csv"
     tracks.parent.mkdir(parents=True)
     tracks.touch()
+    for video in ("alpha", "beta"):
+        atomic.write_json(Path("results", video, "queries/notes.json"), ["2 rows are left out"])
     screen = console()
     with View(screen, 0.0) as view:
         for event in EVENTS:
@@ -129,6 +187,8 @@ def test_a_file_gets_one_line_per_stage_and_a_sign_of_life(tmp_path, monkeypatch
         "",
         "2 of 3 videos done in 1 min 02 s.",
         "  tracks   results/alpha/tracks/quick/tracks.csv",
+        "videos: ignored: notes.txt",  # again, because the first line is far above
+        "alpha and 1 other video: 2 rows are left out",
         f"broken: frames failed: {WHY} (log: {log('broken', 'frames')})",
     ]
 

@@ -160,7 +160,7 @@ def test_the_page_contains_frames_and_tracks(tmp_path: Path) -> None:
     assert player["tracks"]["best"]["ids"] == ["0", "1", "2"]
     assert player["fps"] == 10.0
     assert [base64.b64decode(image)[:3] for image in player["images"]] == [b"\xff\xd8\xff"] * 6
-    assert [one["href"] for one in page.all("a")][-2:] == ["./dog/overlay.mp4", "./dog/trails.mp4"]
+    assert [one["href"] for one in page.all("a")][-3:] == ["./dog/tracks.npz", "./dog/overlay.mp4", "./dog/trails.mp4"]
 
 
 def test_long_videos_show_fewer_frames_per_second(tmp_path: Path) -> None:
@@ -218,8 +218,9 @@ def test_hostile_names_stay_text(tmp_path: Path) -> None:
         assert not any(key.startswith("on") for key in attributes)
     seen = HOSTILE.replace("\ud800", "?")
     assert page.text.count(" ".join(seen.split())) > 12
-    (link,) = {one["href"] for one in page.all("a") if one["href"].startswith(".")}
-    assert re.fullmatch(r"\./[A-Za-z0-9%._/-]+", link)
+    links = {one["href"] for one in page.all("a") if one["href"].startswith(".")}
+    assert len(links) == 2  # of the clip and the tracks
+    assert all(re.fullmatch(r"\./[A-Za-z0-9%._/-]+", link) for link in links)
     assert html.escape(HOSTILE.replace("\ud800", "?")) in text or "&lt;img src=x onerror=" in text
 
 
@@ -291,6 +292,16 @@ def test_no_ground_truth_anywhere(tmp_path: Path) -> None:
     assert "No video has ground truth" in page.text
     assert len(page.all("video")) == 1
     assert page.all("select") == []
+
+
+def test_without_scores_the_first_of_many_videos_is_open(tmp_path: Path) -> None:
+    """So that the page starts with a picture; the others are listed below it and can be searched."""
+    results = {"chain": PresetReport(overlay=tmp_path / "o.mp4")}
+    broken = VideoReport("broken", failure=Failure("frames", "broken.mp4 is empty."))
+    page, _ = _write(tmp_path, [broken, *(VideoReport(f"clip-{k}", meta(), results) for k in range(20))])
+    sections = [one for one in page.all("details") if "video" in (one.get("class") or "").split()]
+    assert ["open" in one for one in sections] == [False, True] + [False] * 19
+    assert [one.get("type") for one in page.all("input")] == ["search"]
 
 
 def test_failures_are_told_with_their_sentence_and_log(tmp_path: Path) -> None:

@@ -51,3 +51,20 @@ def test_the_page_follows_the_track_under_the_pointer(tmp_path):
             canvas.hover(position={"x": 20 * scale, "y": 20 * scale})
             assert name.text_content() == text
     assert errors == []
+
+
+def test_the_first_screen_has_the_video_and_its_files(tmp_path):
+    """What somebody wants who has tracked one clip, without ground truth."""
+    frames, tracks = player_files(tmp_path)
+    made = PresetReport(tracks=tracks, table=tmp_path / "tracks.csv", exports=(tmp_path / "after-effects",))
+    video = VideoReport("clip", meta(), {"quick": made}, frames=frames)
+    write_report(tmp_path / "report.html", tmp_path / "metrics.csv", [video], ReportOptions(), software_used({}))
+    with browser() as chromium:
+        page = chromium.new_page(viewport={"width": 1280, "height": 800})
+        page.goto((tmp_path / "report.html").as_uri())
+        picture = page.locator(".player canvas").bounding_box()
+        assert picture["y"] + picture["height"] < 800
+        for name in ("tracks.csv", "tracks.npz", "after-effects"):
+            link = page.get_by_role("link", name=name)
+            assert link.get_attribute("href") == f"./{name}"
+            assert link.bounding_box()["y"] < 400

@@ -10,6 +10,7 @@ from everypoint.artifacts import atomic
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.options import EvaluateOptions, QueryOptions
 from everypoint.errors import InputError
+from everypoint.report.collect import collect
 from everypoint.stages import queries as stage
 from everypoint.video.discover import Entry
 from tests.unit.artifacts.made import save_video
@@ -138,3 +139,19 @@ def test_run_writes_three_files(folder, tmp_path):
     assert written["query_ids"].dtype.kind == "U"
     assert atomic.read_json(tmp_path / "out" / "queries" / "query_frames.json") == [0]
     assert atomic.load_npz(tmp_path / "out" / "queries" / "annotations.npz")["points"].shape == (0, 6, 2)
+
+
+def test_what_is_noticed_reaches_the_report(folder, tmp_path):
+    """Not only the log, which nobody reads."""
+    save_video(tmp_path / "out" / "frames", np.zeros((6, 20, 30, 3), np.uint8), meta(warnings=["it is interlaced"]))
+    (folder / "clip.queries.csv").write_text("t,x,y,id\n0,5,5,a\n9,5,5,a\n")
+    stage.run(
+        entry=entry(folder, queries=folder / "clip.queries.csv"),
+        options={},
+        evaluate={},
+        frames=str(tmp_path / "out" / "frames" / "frames.npy"),
+        output=str(tmp_path / "out" / "queries" / "queries.npz"),
+    )
+    (video,) = collect(tmp_path, ["out"], {})
+    left_out = "clip.queries.csv: 1 of 2 rows are left out, because their frames are not in use"
+    assert video.all_warnings == ["it is interlaced", left_out]

@@ -82,3 +82,22 @@ def test_a_point_stays_hidden_until_it_is_found_again(visible, expected):
     assert corrected.visible[:, 0].astype(int).tolist() == expected
     assert np.array_equal(corrected.tracks, found.tracks)
     assert corrected.confidence[:4, 0].tolist() == [1, 1, 1, 0]
+
+
+@pytest.mark.parametrize(("places", "mark", "expected"), [
+    ([0, 5], [2, np.nan], [1, 1, 0, 0, 0, 1, 1, 1]),  # until the next place
+    ([0, 5], [4, np.nan], [1, 1, 1, 1, 0, 1, 1, 1]),  # the frames before it keep the path from the first place
+    ([5, 0], [2, np.nan], [1, 1, 0, 0, 0, 1, 1, 1]),  # the order in which places were given does not matter
+    ([4], [2, np.nan], [0, 0, 0, 1, 1, 1, 1, 1]),  # before the first place: up to the mark
+    ([0], [2, 4], [1, 1, 0, 1, 1, 1, 1, 1]),  # with a place: in this frame alone
+])  # fmt: skip
+def test_a_mark_holds_until_the_next_one(places, mark, expected):
+    def standing(queries: np.ndarray) -> TrackArrays:
+        count = len(queries)
+        return TrackArrays(np.full((8, count, 2), 4, np.float32), np.ones((8, count), bool), np.ones((8, count)))
+
+    given = np.float32([[t, 4, 4] for t in places])
+    others = np.concatenate([given[1:], np.float32([[*mark, mark[1]]])])
+    corrections = Corrections(np.zeros(len(others), int), others, np.arange(len(others)) < len(others) - 1)
+    corrected = correct(standing(given[:1]), given[:1], corrections, standing, np.zeros((8, 9, 9, 3), np.uint8))
+    assert corrected.visible[:, 0].astype(int).tolist() == expected

@@ -48,7 +48,7 @@ def truth(queries: np.ndarray, hidden: range = range(0)) -> TrackArrays:
 def open_exact(hidden: range = range(0), opened: list | None = None):
     """Opens trackers that know the truth of the frames they get, and nothing of others."""
 
-    def open_part(images: np.ndarray):
+    def open_part(images: np.ndarray, _: int):
         first = int(images[0, 0, 0, 0])
         if opened is not None:
             opened.append(range(first, first + len(images)))
@@ -91,7 +91,7 @@ def test_every_part_is_opened_once_where_all_queries_are_in_the_first_frame():
 
 def test_parts_that_are_kept_are_opened_once():
     opened, queries = [], some_queries([0, 49])
-    kept = InParts(numbered(), open_exact(opened=opened), keep=True)
+    kept = InParts(numbered(), open_exact(opened=opened), keep=len(parts_of(FRAMES)))
     kept.prepare()
     assert opened == parts_of(FRAMES)
     for mine, theirs in zip(kept.track(queries), truth(queries), strict=True):
@@ -103,8 +103,8 @@ def test_no_track_is_surer_than_where_it_comes_from():
     """A part begins with a point that looks as sure as a query, wherever it was handed over."""
     exact = open_exact()
 
-    def unsure(images: np.ndarray):
-        follow = exact(images)
+    def unsure(*part):
+        follow, (images, _) = exact(*part), part
 
         def half(queries: np.ndarray) -> TrackArrays:
             found = follow(queries)
@@ -143,10 +143,10 @@ def test_a_stopped_job_continues_after_its_last_part(tmp_path):
     queries, opened = some_queries([0, 49]), []
     exact = open_exact(opened=opened)
 
-    def stopped(images: np.ndarray):
+    def stopped(*part):
         if len(opened) == 3:
             raise KeyboardInterrupt
-        return exact(images)
+        return exact(*part)
 
     with pytest.raises(KeyboardInterrupt):
         InParts(numbered(), stopped, notes=Notes(tmp_path, "a")).track(queries)
@@ -166,10 +166,10 @@ def test_progress_grows_steadily_from_part_to_part(monkeypatch):
     told, exact = [], open_exact()
     monkeypatch.setattr(progress, "listeners", [told.append])
 
-    def open_part(images: np.ndarray):
+    def open_part(images: np.ndarray, _: int):
         with progress.within(0, 0.5), progress.Progress(2, "flows") as flows:
             flows.advance(), flows.advance()
-        return exact(images)
+        return exact(images, 0)
 
     InParts(numbered(), open_part).track(some_queries([0, 49]))
     steps = 2 * len(parts_of(FRAMES)) - 1

@@ -41,7 +41,7 @@ class Views:
                 window[top : top + 10, left : left + 10] = own
             frames.append(window if corner else rng.normal(size=window.shape))
         features = np.stack(frames)
-        self.features = (features / np.linalg.norm(features, axis=-1, keepdims=True)).astype(np.float16)
+        self.features = self.maps = (features / np.linalg.norm(features, axis=-1, keepdims=True)).astype(np.float16)
 
     def pyramid(self, t: int) -> list[torch.Tensor]:
         whole = torch.from_numpy(self.features[t]).float().permute(2, 0, 1)

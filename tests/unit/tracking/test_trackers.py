@@ -27,7 +27,7 @@ from everypoint.scenes.render import render
 from everypoint.tracking import model as model_module
 from everypoint.tracking.base import TrackInputs, track
 from everypoint.tracking.chain import chain_tracks
-from everypoint.tracking.companions import starts
+from everypoint.tracking.companions import Later, starts
 from everypoint.tracking.evidence import Evidence
 from everypoint.tracking.fuse import fuse
 from everypoint.tracking.model import model_tracks
@@ -235,3 +235,15 @@ def test_what_is_said_of_some_frames_is_what_is_said_of_all(long_video):
     rows = np.arange(6)
     here, there = part.appearance(queries), long_video.appearance(queries + np.float32([10, 0, 0]))
     equal(here.similarity(rows, xy, 5), there.similarity(rows, xy, 15))
+
+
+def test_points_that_stay_in_sight_need_no_companions(flows):
+    def never():
+        raise AssertionError("companions were followed")
+
+    evidence = Evidence(flows, WalkOptions())
+    walked = chain_multi_tracks(evidence, QUERIES, FRAMES)
+    assert fuse(walked, None, evidence, QUERIES, ReadoutOptions(), Later(never)).visible.all()
+    walked.visible[2, 0] = False
+    with pytest.raises(AssertionError, match="were followed"):
+        fuse(walked, None, evidence, QUERIES, ReadoutOptions(recover_support=100), Later(never))

@@ -139,6 +139,18 @@ def test_no_cut_inside_the_shots_of_davis(davis):
             assert scores(shot[::stride]).max() < 0.25
 
 
+@pytest.mark.parametrize("times", [2, 3])
+def test_pictures_that_are_stored_several_times_are_no_cuts(davis, times):
+    """As webcams in dim light, drawn animation and screen recordings store them, with a little noise of compression."""
+    rng = np.random.default_rng(0)
+    for shot in davis:
+        repeated = np.repeat(shot[::5], times, axis=0)
+        noisy = (repeated + rng.normal(0, 0.4, repeated.shape)).clip(0, 255).astype(np.uint8)
+        assert find_cuts(noisy, 0.4) == []
+    first, second = (np.repeat(shot[-20::5], times, axis=0) for shot in davis[:2])
+    assert find_cuts(np.concatenate([first, second])) == [4 * times]
+
+
 def test_every_cut_between_the_shots_of_davis(davis):
     for first, second in itertools.combinations(davis, 2):
         assert find_cuts(np.concatenate([first[-5:], second[:5]])) == [5]

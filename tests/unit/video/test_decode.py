@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import struct
 
+import cv2
 import numpy as np
 import pytest
 
 from everypoint.config.options import FramesOptions
 from everypoint.errors import InputError, ResourceError
-from everypoint.video import decode, ffmpeg
+from everypoint.video import decode, ffmpeg, memory
 from everypoint.video.decode import read_frames, stream_frames
 from everypoint.video.discover import Entry
 from everypoint.video.ffmpeg import probe
@@ -179,7 +180,7 @@ def test_the_picture_is_used_and_the_sound_is_not(tmp_path):
 
 
 def test_resizing_is_the_same_for_videos_and_images(tmp_path):
-    from everypoint.video.images import resize_frame
+    from everypoint.video.pixels import resize_frame
 
     path = encode(tmp_path / "a.mkv", pattern(3, 40, 60))
     frames, meta = read(path, FramesOptions(max_side=30, on_cut="ignore"))
@@ -187,6 +188,26 @@ def test_resizing_is_the_same_for_videos_and_images(tmp_path):
     np.testing.assert_array_equal(frames, [resize_frame(frame, (20, 30)) for frame in pattern(3, 40, 60)])
     assert read(path, FramesOptions(max_side=100, on_cut="ignore"))[0].shape == (3, 40, 60, 3)
     assert read(path, FramesOptions(max_side=30, resize=(64, 50), on_cut="ignore"))[0].shape == (3, 64, 50, 3)
+
+
+@pytest.mark.parametrize(
+    "codec", [H264, ("-c:v", "prores_ks"), (*H264, "-vf", "scale=out_range=pc", "-color_range", "pc")]
+)
+def test_shrunk_frames_are_the_average_of_the_original(tmp_path, codec):
+    """ffmpeg shrinks frames before it converts their colours, which changes them by rounding alone."""
+    detail = np.concatenate([smooth(3, 96, 128), pattern(3, 96, 128) // 4 + 96], axis=2)
+    path = encode(tmp_path / "a.mov", detail, *codec)
+    original = read(path)[0]
+    for shape in ((43, 111), (96, 111), (96, 255)):
+        expected = [
+            cv2.resize(frame.astype(np.float32), shape[::-1], interpolation=cv2.INTER_AREA) for frame in original
+        ]
+        frames, _ = read(path, FramesOptions(resize=shape, on_cut="ignore"))
+        difference = frames - np.stack(expected)
+        brightness = difference @ [0.299, 0.587, 0.114]  # colours were stored at half the size
+        assert np.abs(brightness).max() < 1.5
+        assert np.abs(brightness.mean()) < 0.1
+        assert np.sqrt((difference**2).mean()) < 1.5
 
 
 def test_an_unknown_or_wrong_number_of_frames_is_no_problem(tmp_path, monkeypatch):
@@ -200,7 +221,7 @@ def test_an_unknown_or_wrong_number_of_frames_is_no_problem(tmp_path, monkeypatc
 
 def test_frames_that_do_not_fit_in_memory_are_refused(tmp_path, monkeypatch):
     path = encode(tmp_path / "a.mkv", FRAMES)
-    monkeypatch.setattr(decode, "free_memory", lambda: 4 * 24 * 32 * 3)
+    monkeypatch.setattr(memory, "free_memory", lambda: 4 * 24 * 32 * 3)
     with pytest.raises(ResourceError, match=r"4 or more frames of 32x24 .* only 3 of them fit; .*max_frames"):
         read(path)
     assert len(read(path, FramesOptions(max_frames=3, on_cut="ignore"))[0]) == 3
@@ -208,7 +229,7 @@ def test_frames_that_do_not_fit_in_memory_are_refused(tmp_path, monkeypatch):
 
 def test_a_stream_of_frames_needs_no_memory_for_them(tmp_path, monkeypatch):
     path, got = encode(tmp_path / "a.mkv", FRAMES), []
-    monkeypatch.setattr(decode, "free_memory", lambda: 0)
+    monkeypatch.setattr(memory, "free_memory", lambda: 0)
     meta = stream_frames(Entry("v", "video", path), AS_IS, lambda frame: got.append(frame.copy()))
     np.testing.assert_array_equal(got, FRAMES)
     monkeypatch.undo()
@@ -237,8 +258,22 @@ def test_a_wrong_duration_in_the_header_changes_nothing(tmp_path, claimed):
     assert len(meta.timestamps) == 8
 
 
+def test_long_videos_are_refused_before_they_are_decoded(tmp_path, monkeypatch):
+    path = encode(tmp_path / "a.mp4", pattern(40), *H264)
+    monkeypatch.setattr(decode, "LONG", 20)
+    assert len(read(path)[0]) == 40
+    monkeypatch.setattr(decode, "FrameStream", lambda *_: pytest.fail("it was decoded"))
+    with monkeypatch.context() as patch:
+        patch.setattr(decode, "MAX_FRAMES", 30)
+        with pytest.raises(ResourceError, match="more than 30 frames"):
+            read(path)
+    monkeypatch.setattr(memory, "free_memory", lambda: 30 * 24 * 32 * 3)
+    with pytest.raises(ResourceError, match=r"40 frames of 32x24 .* only 24 of them fit; .*max_frames"):
+        read(path)
+
+
 def test_free_memory_is_plausible():
-    assert 2**20 < decode.free_memory() < 2**50
+    assert 2**20 < memory.free_memory() < 2**50
 
 
 # ------------------------------------------------------------------------------------------------ too little or damaged

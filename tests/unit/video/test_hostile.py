@@ -15,7 +15,8 @@ import pytest
 
 from everypoint.config.options import FramesOptions
 from everypoint.errors import InputError
-from everypoint.video import decode, ffmpeg, process
+from everypoint.video import decode, ffmpeg, frame_stream, pixels, process
+from everypoint.video.containers import CONTAINERS
 from everypoint.video.decode import read_frames
 from everypoint.video.discover import Entry, discover
 from tests.shared import ROOT
@@ -36,6 +37,9 @@ PLAYLISTS = {
     "sdp": "v=0\nc=IN IP4 127.0.0.1\nm=video {port} RTP/AVP 96\n",
     "svg": '<svg xmlns="http://www.w3.org/2000/svg"><image href="file://{secret}"/></svg>',
 }
+
+
+HEADS = [b"", b"\0\0\0\x18ftypisom\n", b"RIFF\0\0\0\0AVI \n", b"\x1aE\xdf\xa3\n", b"GIF89a\n", b"OggS\n"]
 
 
 @pytest.fixture
@@ -64,7 +68,9 @@ def listener():
 
 
 @pytest.mark.parametrize("kind", PLAYLISTS)
-@pytest.mark.parametrize("head", [b"", b"\0\0\0\x18ftypisom\n", b"RIFF\0\0\0\0AVI \n", b"\x1aE\xdf\xa3\n", b"GIF89a\n"])
+@pytest.mark.parametrize(
+    "head", [b"", b"\0\0\0\x18ftypisom\n", b"RIFF\0\0\0\0AVI \n", b"\x1aE\xdf\xa3\n", b"GIF89a\n", b"OggS\n"]
+)
 def test_playlists_under_another_name_open_nothing(tmp_path, secret, listener, kind, head):
     port, called = listener
     path = tmp_path / "holiday.mp4"
@@ -86,12 +92,14 @@ def test_text_never_reaches_ffmpeg(tmp_path, monkeypatch):
 
 
 def test_only_plain_demuxers_and_files_are_open():
-    allowed = {demuxer for demuxer, _ in ffmpeg._CONTAINERS.values()}
-    assert allowed == {"mov", "matroska", "avi", "gif"}
+    """These hold their video in the file itself. Lists of files, playlists, patterns and scripts are not among them."""
+    streams = {"mpegvideo", "h264", "hevc", "mjpeg", "ivf", "yuv4mpegpipe"}
+    whole = {"mov", "matroska", "avi", "gif", "mpegts", "mpeg", "asf", "flv", "dv", "mxf", "ogg"}
+    assert {container.demuxer for container in CONTAINERS.values()} == whole | streams
     from pathlib import Path
 
-    for container in ffmpeg._CONTAINERS:
-        arguments = ffmpeg._input(Path("-i.mp4"), container)
+    for container in CONTAINERS:
+        arguments = ffmpeg.input_options(Path("-i.mp4"), container)
         assert arguments[arguments.index("-protocol_whitelist") + 1] == "file"
         assert arguments[arguments.index("-i") + 1] == f"file:{os.path.abspath('-i.mp4')}"
 
@@ -207,10 +215,10 @@ def test_huge_headers_take_no_memory(tmp_path):
 def test_the_size_found_while_decoding_is_checked_too(tmp_path, monkeypatch):
     path = encode(tmp_path / "a.mkv", pattern(3))
     stream = ffmpeg.probe(path)
-    monkeypatch.setattr(ffmpeg, "MAX_PIXELS", 100)
-    monkeypatch.setattr(ffmpeg, "_input", lambda path, container: ["-f", "matroska", "-i", f"file:{path}"])
+    monkeypatch.setattr(pixels, "MAX_PIXELS", 100)
+    monkeypatch.setattr(frame_stream, "input_options", lambda path, container: ["-f", "matroska", "-i", f"file:{path}"])
     with pytest.raises(InputError, match="32x24 pixels"):
-        list(ffmpeg.FrameStream(stream))
+        list(frame_stream.FrameStream(stream))
 
 
 # ------------------------------------------------------------------------------------------------ the child process
@@ -233,10 +241,12 @@ def test_a_decoder_that_does_not_end_is_ended(tmp_path, monkeypatch):
         "pipe:1",
     )
     monkeypatch.setattr(
-        ffmpeg.FrameStream, "_command", lambda self, stamps: [process.ffmpeg_path(), "-v", "error", "-re", *endless]
+        frame_stream.FrameStream,
+        "_command",
+        lambda self, stamps: [process.ffmpeg_path(), "-v", "error", "-re", *endless],
     )
     monkeypatch.setattr(decode, "probe", lambda path: stream)
-    monkeypatch.setattr(ffmpeg, "DECODE_SECONDS", 0.3)
+    monkeypatch.setattr(frame_stream, "DECODE_SECONDS", 0.3)
     before = time.monotonic()
     with pytest.raises(InputError, match="no frame came for 0 s"):
         read(path)
@@ -246,7 +256,7 @@ def test_a_decoder_that_does_not_end_is_ended(tmp_path, monkeypatch):
 def test_leaving_early_ends_the_child_and_its_threads(tmp_path):
     stream = ffmpeg.probe(encode(tmp_path / "a.mkv", pattern(200, 64, 64)))
     threads = threading.active_count()
-    frames = iter(ffmpeg.FrameStream(stream))
+    frames = iter(frame_stream.FrameStream(stream))
     next(frames)
     frames.close()
     for _ in range(100):
@@ -269,11 +279,12 @@ def test_the_child_cannot_write_files_or_take_all_memory(tmp_path):
 
 def test_a_talkative_file_does_not_fill_memory():
     log = process.Log()
+    log._take("[info]   Duration: N/A, bitrate: N/A")
     for _ in range(10_000):
         log._take("[mov @ 0x1] [error] broken")
         log._take("[info]   Stream #0:0: Video: h264, yuv420p, 2x2")
     assert len(log.errors) <= 100
-    assert len(log.streams) <= 64
+    assert len(log.streams) == 64
 
 
 def test_report_files_of_ffmpeg_are_not_written(tmp_path, monkeypatch):

@@ -2,20 +2,22 @@
 
 from __future__ import annotations
 
+import io
 import struct
 import zlib
 
 import cv2
 import numpy as np
 import pytest
-from PIL import Image
+from PIL import Image, ImageOps
 
 from everypoint.config.options import FramesOptions
 from everypoint.errors import InputError
 from everypoint.video.decode import read_frames
 from everypoint.video.discover import Entry
-from everypoint.video.images import decode_image, resize_frame
-from everypoint.video.paths import image_files, natural_key
+from everypoint.video.images import decode_image
+from everypoint.video.paths import image_files, natural_key, places_of
+from everypoint.video.pixels import resize_frame
 from tests.unit.video.clips import pattern
 
 AS_IS = FramesOptions(max_side=None, on_cut="ignore")
@@ -73,6 +75,24 @@ def test_jpegs_are_turned_upright(tmp_path):
     frame = decode_image((tmp_path / "a.jpg").read_bytes(), "x")
     assert frame.shape == (48, 16, 3)
     assert frame[:12].mean() > 200 > 60 > frame[20:].mean()
+
+
+@pytest.mark.parametrize("orientation", range(1, 9))
+@pytest.mark.parametrize("kind", ["PNG", "WEBP", "TIFF"])
+def test_other_images_are_turned_upright_too(kind, orientation):
+    exif = Image.Exif()
+    exif[0x0112] = orientation
+    data = io.BytesIO()
+    Image.fromarray(FRAME).save(data, kind, exif=exif, lossless=True)
+    expected = ImageOps.exif_transpose(Image.open(data)).convert("RGB")
+    np.testing.assert_array_equal(decode_image(data.getvalue(), "x"), expected)
+
+
+def test_an_unused_fourth_byte_is_no_transparency():
+    header = struct.pack("<IiiHHIIiiII", 40, 32, -24, 1, 32, 0, 24 * 32 * 4, 0, 0, 0, 0)
+    pixels = np.dstack([FRAME[..., ::-1], np.zeros(FRAME.shape[:2], np.uint8)]).tobytes()
+    data = b"BM" + struct.pack("<IHHI", 54 + len(pixels), 0, 0, 54) + header + pixels
+    np.testing.assert_array_equal(decode_image(data, "x"), FRAME)
 
 
 def chunk(kind, data):
@@ -155,10 +175,53 @@ def test_one_image_is_not_enough(tmp_path):
         read(tmp_path)
 
 
-def test_sixteen_bits_that_use_twelve_are_said(tmp_path):
-    for index in range(2):
-        save(tmp_path / f"{index}.png", FRAME.astype(np.uint16) * 16)
-    assert "brighten" in read(tmp_path)[1].warnings[0]
+@pytest.mark.parametrize(("factor", "offset"), [(16, 0), (4, 21_000)])
+def test_a_narrow_range_of_sixteen_bits_is_spread_evenly(tmp_path, factor, offset):
+    """Cameras with 12 bits and microscopes; division by 257 would leave up to 16 steps of grey."""
+    frames = pattern(9)
+    for index, frame in enumerate(frames):
+        save(tmp_path / f"{index}.png", frame[..., ::-1].astype(np.uint16) * factor + offset)
+    got, _ = read(tmp_path)
+    slope, start = np.polyfit(frames.ravel(), got.ravel(), 1)  # one straight line for all frames and channels
+    assert slope > 0.75
+    assert np.abs(got - (slope * frames + start)).max() < 1
+
+
+def test_the_full_range_of_sixteen_bits_stays(tmp_path):
+    for index, frame in enumerate(pattern(3)):
+        save(tmp_path / f"{index}.png", frame[..., ::-1].astype(np.uint16) * 257)
+    np.testing.assert_array_equal(read(tmp_path)[0], pattern(3))
+
+
+def test_a_gap_in_the_numbers_is_said_and_keeps_its_time(tmp_path):
+    for number in (1001, 1002, 1003, 1005, 1006, 1007):
+        save(tmp_path / f"shot2_{number}.png", FRAME + number % 10)
+    _, meta = read(tmp_path)
+    np.testing.assert_allclose(np.array(meta.timestamps) * 25, [0, 1, 2, 4, 5, 6])
+    assert "images are missing: 1004;" in meta.warnings[0]
+    _, meta = read(tmp_path, FramesOptions(start=2, stride=2, on_cut="ignore"))
+    np.testing.assert_allclose(np.array(meta.timestamps) * 25, [2, 5])
+
+
+def test_places_of_images_by_their_numbers():
+    assert places_of(["a10", "a20", "a40"]) == ([0, 1, 3], "30")
+    assert places_of(["0033", "0066", "0100"]) == ([0, 1, 2], "")  # times in their names, not numbers
+    assert places_of(["x", "y", "z"]) == places_of(["a1b1", "a1b2", "a2b1"]) == ([0, 1, 2], "")
+    assert places_of([f"{n}" for n in range(100) if n not in (3, 4, 5, 6, 7, 9)])[1] == "3, 4, 5, 6, 7 and 1 more"
+
+
+def test_images_that_are_there_in_two_formats_are_read_once(tmp_path):
+    for t, frame in enumerate(pattern(4)):
+        save(tmp_path / f"{t}.png", frame[..., ::-1])
+        save(tmp_path / f"{t}.jpg", frame[..., ::-1] // 2)
+    np.testing.assert_array_equal(read(tmp_path)[0], pattern(4))
+
+
+def test_negative_numbers_come_first(tmp_path):
+    for number, frame in zip(range(-4, 8), pattern(12), strict=True):
+        save(tmp_path / f"frame_{number}.png", frame[..., ::-1])
+    np.testing.assert_array_equal(read(tmp_path)[0], pattern(12))
+    assert sorted(["take-10", "take-2"], key=natural_key) == ["take-2", "take-10"]
 
 
 def test_images_that_are_links_out_of_the_folder_are_left_out(tmp_path):

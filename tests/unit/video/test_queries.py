@@ -11,6 +11,7 @@ import pytest
 from everypoint.errors import InputError
 from everypoint.video.discover import Entry, discover
 from everypoint.video.queries import Place, ids_in, queries_file, read_queries_csv, write_tracks
+from everypoint.video.table import MOST_MB
 from tests.unit.video.clips import encode, pattern
 from tests.unit.video.test_sidecars import META, sequence
 
@@ -48,6 +49,89 @@ def test_usual_ways_to_write_a_table(tmp_path, sequence, text):
     assert ids == ["a"]
 
 
+CLEAN = "t,x,y,id\n2,30.5,20.25,nose\n5,3,4,\u00d6hr\n"
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        CLEAN.replace(",", ";").replace(".", ",").encode(),  # a spreadsheet where the comma is the decimal sign
+        CLEAN.replace(",", "\t").replace(".", ",").encode("utf-16"),  # Excel's "Unicode text"
+        CLEAN.replace(",", "\t").encode("utf-16-le"),
+        CLEAN.replace("30.5", '"30,5"').replace("20.25", '"20,25"').encode(),
+        CLEAN.encode("windows-1252"),  # Excel's plain CSV
+        CLEAN.replace("t,x,y,id", "Frame,X (px),Y [px],Track ID").encode(),
+        CLEAN.replace("id", "name").encode(),
+        f"sep=,\n{CLEAN}".encode(),
+        CLEAN.replace("id\n", "id\nframe,px,px,\n").encode(),
+        f"Points of the left mouse,,,\n,,,\n{CLEAN}".encode(),
+        CLEAN.replace("nose\n", "nose,,\n\n,,,,,\n").encode(),  # more columns, without values
+        CLEAN.replace("\u00d6", "O\u0308").replace("\n", "\r").encode(),
+        CLEAN.replace("30.5", "\uff13\uff10\uff0e\uff15").encode(),  # full-width digits
+    ],
+)
+def test_tables_of_spreadsheets_are_read_as_the_clean_one(tmp_path, sequence, data):
+    queries, ids, _ = read_queries_csv(with_queries(sequence, tmp_path, data), META)
+    assert queries.tolist() == [[0, 30.5, 20.25], [1, 3, 4]]
+    assert ids == ["nose", "\u00d6hr"] == ids_in(tmp_path / "walk.queries.csv")
+
+
+@pytest.mark.parametrize(
+    ("text", "says"),
+    [
+        ("t,x,y,id\n2,3,4,Nose\n5,3,4,nose\n", "'Nose' and 'nose' are two tracks"),
+        ("t,x,y,label\n2,3,4,nose\n", "no column id"),
+        ("t,x,y,id\n2,3,4,\xd6hr\n".encode("cp1252"), "is not Unicode"),
+    ],
+)
+def test_what_may_be_meant_otherwise_is_said(tmp_path, sequence, caplog, text, says):
+    read_queries_csv(with_queries(sequence, tmp_path, text), META)
+    assert says in caplog.text
+
+
+def test_a_workbook_beside_a_video_is_refused_with_the_name_to_use(tmp_path, sequence):
+    entry = dataclasses.replace(sequence, queries=tmp_path / "walk.queries.xlsx")
+    with pytest.raises(InputError, match="is a workbook; save it as 'CSV UTF-8' under the name walk.queries.csv"):
+        read_queries_csv(entry, META)
+
+
+def test_a_table_beyond_the_limit_is_refused_unread(tmp_path, sequence, monkeypatch):
+    entry = with_queries(sequence, tmp_path, CLEAN)
+    with entry.queries.open("r+b") as file:
+        file.truncate(MOST_MB * 10**6 + 1)  # takes no space on the disk
+    monkeypatch.setattr("everypoint.video.table.bytes_of", None)
+    with pytest.raises(InputError, match="walk.queries.csv is too large: a table may have up to 200 MB"):
+        read_queries_csv(entry, META)
+
+
+def test_random_tables_are_read_as_by_a_slow_loop(tmp_path, sequence):
+    """The queries and corrections of many rows in any order, against the definition in docs/conventions.md."""
+    rng = np.random.default_rng(0)
+    for _ in range(20):
+        keys = [(int(t), f"p{n}") for t in range(10) for n in range(6)]
+        rows = [(t, *rng.integers(2, 20, 2), name, int(rng.random() < 0.7)) for t, name in rng.permutation(keys)[:40]]
+        rows = [row for row in rows if any(other[3] == row[3] and other[4] for other in rows)]
+        text = "t,x,y,id,visible\n" + "".join(",".join(map(str, row)) + "\n" for row in rows)
+        tracks: dict[str, list] = {}
+        for t, x, y, name, seen in rows:
+            tracks.setdefault(name, [])
+            if int(t) in (2, 5, 8):
+                tracks[name].append([(int(t) - 2) // 3, x, y, seen])
+        tracks = {name: places for name, places in tracks.items() if any(place[3] for place in places)}
+        first = {name: next(k for k, place in enumerate(places) if place[3]) for name, places in tracks.items()}
+        queries, ids, corrections = read_queries_csv(with_queries(sequence, tmp_path, text), META)
+        assert ids == list(tracks)
+        assert queries.tolist() == [places[first[name]][:3] for name, places in tracks.items()]
+        others = [
+            [column, *place]
+            for column, (name, places) in enumerate(tracks.items())
+            for k, place in enumerate(places)
+            if k != first[name]
+        ]
+        found = np.column_stack([corrections.column, corrections.places, corrections.visible])
+        assert found.tolist() == others
+
+
 def test_rows_without_an_id_are_named_by_their_line(tmp_path, sequence):
     _, ids, _ = read_queries_csv(with_queries(sequence, tmp_path, "t,x,y\n2,1,2\n5,1,2\n"), META)
     assert ids == ["2", "3"]
@@ -64,7 +148,7 @@ def test_no_file_is_no_queries(sequence):
     [
         ("", "no header"),
         ("a,b,c\n1,2,3\n", "no header"),
-        ("t;x;y;id\n2;1;2;a\n", "separated by commas"),
+        ("frame,x,why\n1,2,3\n", "line 1 lacks the column y"),
         ("t,x,y,id\n", "contains no queries"),
         ("t,x,y,id\n2,1,2,a\n2,one,2,b\n", "line 3 .*: x is 'one', which is not a number"),
         ("t,x,y,id\n2,nan,2,b\n", "line 2 .*not a number"),
@@ -79,8 +163,15 @@ def test_no_file_is_no_queries(sequence):
         ("t,x,y,id,visible\n2,1,2,a,maybe\n", "line 2 .*visible is 'maybe', but it must be 1 or 0"),
         ("t,x,y,id,visible\n2,1,,a,0\n5,1,2,a,1\n", "line 2 .*y is '', which is not a number"),
         ("t,x,y,id,visible\n2,,,a,0\n", "shows the track 'a' in no frame"),
-        (b"t,x,y,id\n2,1,2,\xff\xfe\n", "not text in UTF-8"),
-        (b"PK\x03\x04\0\0", "no header|wrong"),
+        (b"t,x,y,id\n2,1,2,\x81\x8d\n", "not text in UTF-8"),
+        (b"PK\x03\x04\0\0", "it is a workbook or an archive.*save it as 'CSV UTF-8'"),
+        ("t,x,y,id\n2,30,5,20,25,a\n", "line 2 .*6 cells, but the header has 4.*30.5 instead of 30,5"),
+        ("t,x,y,id\n2,3.5,2.5,mouse, left\n", "line 2 .*5 cells.*quotation marks"),
+        ("t,x,y,id\n1,3,2,a\n10,3,2,b\n", "line 3 .*t is 10.*last frame of the video is 9; count frames from 0"),
+        ("t,x,y\n2,0.5,0.25\n5,1,0\n", "x and y seem to go from 0 to 1; multiply x by 32 and y by 24"),
+        ('t,x,y,id\n2,3,4,a\n5,3,4,"b\n8,3,4,c\n', "line 3 .*a quotation mark is opened and not closed"),
+        ("t;x;y\n2;1,234;4\n", "line 2 .*'1,234' may mean 1234 or 1.234"),
+        ("t;x;y\n2;1,5;4\n5;1.5;4\n", "line 2 .*'1,5' has a comma, but line 3 has a point"),
         ("t,x,y,id\n2,1,2," + "a" * 200_000 + "\n", "line 2 .*limit"),
     ],
 )
@@ -192,3 +283,14 @@ def test_a_new_file_is_found_by_the_next_run(tmp_path, sequence):
     assert [entry.queries for entry in discover(tmp_path)] == [
         tmp_path / f"{name}.queries.csv" for name in ("nested", "v.x", "walk")
     ]
+
+
+def test_a_spreadsheets_table_keeps_its_form_when_tracks_are_written(tmp_path, sequence):
+    text = "Mice\nframe;x;y;name\n2;30,5;20;\u00d6hr\n"
+    entry = with_queries(sequence, tmp_path, text.encode("cp1252"))
+    write_tracks(entry.queries, META, {"new": [Place(1, 3.25, 4)]})
+    assert entry.queries.read_bytes().decode("cp1252") == (
+        "Mice\nframe;x;y;name;visible\n2;30,5;20;\u00d6hr;\n5;3,25;4;new;1\n"
+    )
+    write_tracks(entry.queries, META, {"\u9f3b": [Place(1, 5, 5)]})  # which Windows-1252 cannot write
+    assert read_queries_csv(entry, META)[1] == ["\u00d6hr", "new", "\u9f3b"]

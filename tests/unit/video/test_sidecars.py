@@ -11,6 +11,7 @@ import pytest
 from everypoint.artifacts.atomic import save_npz
 from everypoint.artifacts.video import VideoMeta
 from everypoint.errors import InputError
+from everypoint.evaluate.files import load_ground_truth
 from everypoint.video.discover import Entry
 from everypoint.video.sidecars import read_annotations, read_mask
 from tests.unit.video.clips import pattern
@@ -131,3 +132,36 @@ def test_a_broken_mask_is_named(tmp_path, sequence):
     (tmp_path / "m.png").write_bytes(b"x")
     with pytest.raises(InputError, match=r"m\.png"):
         read_mask(dataclasses.replace(sequence, mask=tmp_path / "m.png"), 0, (12, 16))
+
+
+@pytest.mark.parametrize("inside", [(255, 255, 255), (0, 0, 0), (0, 0, 128)])
+@pytest.mark.parametrize("outside", [(255, 255, 255), (0, 0, 0), (10, 200, 30)])
+def test_what_is_transparent_lies_outside(tmp_path, sequence, inside, outside):
+    """Painting programs keep any colour where a picture is transparent."""
+    image = np.zeros((24, 32, 4), np.uint8)
+    image[:, :10], image[:, 10:] = (*inside, 255), (*outside, 0)
+    entry = dataclasses.replace(sequence, mask=save_image(tmp_path / "walk.mask.png", image))
+    assert read_mask(entry, 0, (24, 32)).tolist() == [[True] * 10 + [False] * 22] * 24
+
+
+def test_the_noise_of_a_jpeg_is_no_mask(tmp_path, sequence):
+    image = np.zeros((24, 32, 3), np.uint8)
+    image[4:20, 5:21] = 255
+    entry = dataclasses.replace(sequence, mask=save_image(tmp_path / "walk.mask.jpg", image))
+    assert (read_mask(entry, 0, (24, 32)) == (image[..., 0] > 0)).all()
+
+
+def test_ground_truth_in_pixels_is_refused_with_the_cure(tmp_path, sequence):
+    points = np.random.default_rng(0).random((4, 10, 2))
+    occluded = np.zeros((4, 10), bool)
+    save_npz(tmp_path / "a.npz", points=points * (32, 24), occluded=occluded)
+    entry = dataclasses.replace(sequence, annotations=tmp_path / "a.npz")
+    cure = "divide x by the frame's width and y by its height"
+    with pytest.raises(InputError, match=f"visible points go up to .*from 0 to 1; {cure}"):
+        read_annotations(entry, META)
+    with pytest.raises(InputError, match=cure):
+        load_ground_truth(tmp_path / "a.npz")
+    points[0, 0] = 7.0  # a hidden point may be far outside
+    occluded[0, 0] = True
+    save_npz(tmp_path / "a.npz", points=points, occluded=occluded)
+    assert len(read_annotations(entry, META)[0]) == 4

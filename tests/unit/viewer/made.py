@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import functools
+import threading
 from pathlib import Path
 
 import cv2
@@ -10,11 +12,14 @@ import numpy as np
 from everypoint import api
 from everypoint.artifacts import atomic
 from everypoint.artifacts.dense import Dense
-from everypoint.artifacts.queries import NO_CORRECTIONS, load_queries
+from everypoint.artifacts.queries import load_queries
 from everypoint.artifacts.tracks import Tracks, save_tracks
 from everypoint.artifacts.video import VideoMeta
 from everypoint.stages import queries
+from everypoint.tracking.base import TrackArrays, empty_tracks
 from everypoint.tracking.clip import describe
+from everypoint.viewer import improving
+from everypoint.viewer.opened import Opened
 from everypoint.viewer.videos import find_videos
 from tests.unit.artifacts.made import save_video
 
@@ -24,26 +29,37 @@ HOSTILE = "<img src=x onerror=alert(1)>"
 
 
 class Moving(api.Clip):
-    """Every point moves to the right. From the frame of a correction on it continues from there."""
+    """Every point moves to the right; between two given places its track changes over from one to the other."""
 
-    def prepare(self) -> None:
-        """Nothing to prepare."""
+    @functools.cached_property
+    def _whole(self):
+        return functools.partial(follow, step=STEP * self._size[1] / WIDTH)
 
     def dense(self, frame):
         """See :func:`moving`."""
         return moving(frame, describe(self.meta, self.name, self.preset, 0))
 
-    def track(self, queries, ids, corrections=NO_CORRECTIONS):
-        """See the class."""
-        queries = np.array(queries, np.float32)
-        away = np.arange(self.meta.frames)[:, None] - queries[:, 0]
-        xy = queries[None, :, 1:] + np.stack([STEP * away, 0 * away], axis=-1)
-        visible = np.ones(away.shape, bool)
-        for column, (t, *place), seen in sorted(zip(*corrections, strict=True), key=lambda one: one[1][0]):
-            if seen:
-                xy[int(t) :, column] += place - xy[int(t), column]
-            visible[int(t), column] = seen
-        return made_tracks(xy, visible, queries, ids)
+
+def follow(queries, step) -> TrackArrays:
+    """Points that move to the right by ``step`` px per frame."""
+    found = empty_tracks(FRAMES, queries)
+    found.tracks[..., 0] += step * (np.arange(FRAMES)[:, None] - queries[:, 0])
+    found.visible[:], found.confidence[:] = True, 1
+    return found
+
+
+def in_a_thread(video, link) -> None:
+    """Start the exact tracker in this process, where tests can replace its parts."""
+    threading.Thread(target=improving.Improver(video, link, lambda: None).run, daemon=True).start()
+
+
+OPENED: list[Opened] = []  # which a fixture closes after each test
+
+
+def open_here(video) -> Opened:
+    """A video whose exact tracker is :class:`Moving`, of which nothing is kept."""
+    OPENED.append(Opened(video, 0, in_a_thread))
+    return OPENED[-1]
 
 
 def moving(frame: int, meta: dict) -> Dense:

@@ -15,6 +15,7 @@ from everypoint.video.queries import Place
 from everypoint.viewer.opened import Marked, Opened
 from everypoint.viewer.videos import find_videos
 from tests.unit.correspond.weights import random_network
+from tests.unit.viewer import made
 
 
 @pytest.fixture(autouse=True)
@@ -26,7 +27,7 @@ def _network(monkeypatch):
 def test_clicks_get_the_tracks_of_the_python_interface(tmp_path):
     for t, image in enumerate(render(preset("two_planes", (48, 64), 6), samples=1)):
         cv2.imwrite(str(tmp_path / f"{t}.png"), image[..., ::-1])
-    video = Opened(find_videos(tmp_path)[0])
+    video = Opened(find_videos(tmp_path)[0], 0, made.in_a_thread)
     found = video.track([Marked("a", [Place(0, 20, 30)]), Marked("b", [Place(3, 40, 12.5), Place(5, 41, 13)])])
     corrections = Corrections(np.array([1]), np.array([[5, 41, 13]], np.float32), np.array([True]))
     clip = everypoint.open_clip(tmp_path)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from pathlib import Path
 
 import cv2
@@ -10,43 +11,34 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from everypoint import api
-from everypoint.viewer import opened
+from everypoint.viewer import improving
 from everypoint.viewer.server import make_server
 from everypoint.viewer.videos import find_videos
-from tests.browser import browser, serving
+from tests.browser import serving
 from tests.unit.viewer import made
 
 
 @pytest.fixture(autouse=True)
 def _quick(monkeypatch):
-    monkeypatch.setattr(opened, "Clip", made.Moving)
+    monkeypatch.setattr(improving, "Clip", made.Moving)
     monkeypatch.setattr(api, "torch_device", lambda _: "cpu")  # without the import of torch
 
 
-@pytest.fixture(scope="module")
-def chromium():
-    with browser() as found:
-        yield found
-
-
 @pytest.fixture
-def visit(chromium):
-    """Opens the page of a path in a new window; afterwards no script may have failed."""
-    errors, stack = [], []
+def visit(window):
+    """Opens the page of a path; afterwards no script may have failed."""
+    page, errors = window
+    errors.clear()
+    with contextlib.ExitStack() as stack:
 
-    def open_page(path: Path) -> Page:
-        server = serving(make_server(find_videos(path), "token"))
-        page = chromium.new_context(viewport={"width": 900, "height": 700}).new_page()
-        page.on("pageerror", errors.append)
-        page.on("dialog", lambda dialog: errors.append(dialog.message))
-        stack.extend([page.context.close, lambda: server.__exit__(None, None, None)])
-        page.goto(f"{server.__enter__()}/token/")
-        expect(page.locator("#busy")).to_be_hidden()
-        return page
+        def open_page(path: Path) -> Page:
+            server = make_server(find_videos(path), "token", open_video=made.open_here)
+            page.goto(f"{stack.enter_context(serving(server))}/token/")
+            expect(page.locator("#busy")).to_be_hidden()
+            return page
 
-    yield open_page
-    for close in stack:
-        close()
+        yield open_page
+        page.goto("about:blank")  # nothing may wait for this server
     assert errors == []
 
 
@@ -133,7 +125,7 @@ def test_saved_points_show_the_tracks_of_the_presets(visit, tmp_path, monkeypatc
     (tmp_path / "clip.queries.csv").write_text("t,x,y,id\n0,20,10,nose\n0,50,10,ear\n")
     made.track_saved(results, {"chain": 5, "quick": 20})
     with monkeypatch.context() as patched:
-        patched.setattr(opened, "Clip", None)  # nothing is tracked while people look
+        patched.setattr(improving, "Clip", None)  # nothing is tracked while people look
         page = visit(results)
         page.click("#presets button[value=chain]")
         expect(page.locator("#panels canvas")).to_have_count(2)

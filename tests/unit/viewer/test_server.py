@@ -18,7 +18,7 @@ from starlette.testclient import TestClient
 from everypoint import api
 from everypoint.config.exports import FORMATS
 from everypoint.errors import InputError, ResourceError
-from everypoint.viewer import opened
+from everypoint.viewer import improving
 from everypoint.viewer.server import make_server
 from everypoint.viewer.videos import find_videos
 from tests.unit.viewer import made
@@ -29,13 +29,17 @@ CORRECTED = {"id": "nose", "places": [*POINT["places"], {"t": 5, "x": 40, "y": 1
 
 @pytest.fixture(autouse=True)
 def _quick(monkeypatch):
-    monkeypatch.setattr(opened, "Clip", made.Moving)
+    monkeypatch.setattr(improving, "Clip", made.Moving)
     monkeypatch.setattr(api, "torch_device", lambda _: "cpu")  # without the import of torch
 
 
 def client(path, **options) -> TestClient:
     """A browser on this machine that knows the token."""
-    return TestClient(make_server(find_videos(path), "token"), base_url="http://127.0.0.1:1/token/", **options)
+    return TestClient(
+        make_server(find_videos(path), "token", open_video=made.open_here),
+        base_url="http://127.0.0.1:1/token/",
+        **options,
+    )
 
 
 @pytest.fixture
@@ -128,7 +132,7 @@ def test_results_come_with_their_truth(results):
 
 def test_looking_at_results_prepares_no_tracker(results, monkeypatch):
     """It would take minutes, and weights that may not be there."""
-    monkeypatch.setattr(opened, "Clip", None)
+    monkeypatch.setattr(improving, "Clip", None)
     browser = client(results)
     for address in ("frames/0.jpg", "results/quick", "truth", "points", ""):
         assert browser.get(f"videos/0/{address}".rstrip("/")).status_code == 200
@@ -136,15 +140,14 @@ def test_looking_at_results_prepares_no_tracker(results, monkeypatch):
 
 
 def test_a_tracker_that_cannot_be_prepared_is_tried_again(results, monkeypatch):
-    def fail(clip):
+    def fail(*_):
         raise ResourceError("there is no network")
 
     browser = client(results)
     with monkeypatch.context() as broken:
-        broken.setattr(made.Moving, "prepare", fail)
+        broken.setattr(made.Moving, "grow", fail)
         assert browser.post("videos/0/track", json=[POINT]).json() == {"error": "there is no network."}
-        state = browser.get("videos/0").json()
-    assert (state["stage"], state["error"], state["frames"]) == ("failed", "there is no network.", made.FRAMES)
+    assert browser.get("videos/0").json()["stage"] == "ready"
     assert browser.post("videos/0/track", json=[POINT]).status_code == 200
 
 
@@ -162,7 +165,7 @@ def test_dense_tracks_of_results_are_kept(results, monkeypatch):
     first = client(results).get(address).content
     written = file.stat().st_mtime_ns
     with monkeypatch.context() as without:
-        without.setattr(opened, "Clip", None)
+        without.setattr(improving, "Clip", None)
         assert client(results).get(address).content == first
     for damaged in (False, True):
         described = results / "clip" / "frames" / "video.json"
@@ -217,7 +220,7 @@ def test_points_are_written_only_when_they_are_saved(results, tmp_path):
     assert browser.post("videos/0/save", json=[CORRECTED]).json() == str(file)
     assert sorted(tmp_path.rglob("*")) == sorted([*before, file])
     again = client(results)  # a new start
-    assert again.get("videos/0/points").json() == {"points": [CORRECTED], "ids": ["nose"], "made": []}
+    assert again.get("videos/0/points").json() == {"points": [CORRECTED], "ids": ["nose"], "made": [], "kept": None}
     again.post("videos/0/save", json=[{"id": "nose", "places": []}])
     assert not file.exists()
 
@@ -287,7 +290,7 @@ def test_stmaps_of_a_frame_are_exported(results, monkeypatch):
     names = zipfile.ZipFile(io.BytesIO(answer.content)).namelist()
     assert sorted(names) == [f"stmap.{number:04d}.exr" for number in range(1, made.FRAMES + 1)]
     monkeypatch.setitem(sys.modules, "OpenEXR", None)
-    monkeypatch.setattr(opened, "Clip", None)  # it is refused before pixels are tracked
+    monkeypatch.setattr(improving, "Clip", None)  # it is refused before pixels are tracked
     refused = client(results).post("videos/0/dense/4/stmaps")
     assert (refused.status_code, "OpenEXR" in refused.json()["error"]) == (400, True)
 
@@ -300,7 +303,7 @@ def test_tracks_of_a_preset_are_exported(results):
 @pytest.mark.parametrize("point", [POINT, CORRECTED])
 def test_the_python_code_gives_the_same_tracks(tmp_path, point, monkeypatch):
     """The code runs, with the cheap tracker in place of the real one."""
-    monkeypatch.setattr(api.Clip, "track", lambda clip, *given: made.Moving.track(clip, *given))
+    monkeypatch.setattr(api, "Clip", made.Moving)
     video = made.make_video(tmp_path / 'it\'s <a> "clip"')
     browser = client(video)
     names: dict = {}

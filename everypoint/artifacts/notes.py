@@ -1,0 +1,53 @@
+"""What a stage noticed about somebody's files, for the terminal and the report; its log alone is read by nobody."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+from collections.abc import Iterator
+from pathlib import Path
+
+from everypoint.artifacts import atomic
+from everypoint.artifacts.rates import advice
+from everypoint.artifacts.video import load_meta
+from everypoint.errors import ArtifactError
+
+FILE = "notes.json"
+
+
+class _Kept(logging.Handler):
+    def __init__(self) -> None:
+        super().__init__(logging.WARNING)
+        self.texts: list[str] = []
+
+    def emit(self, record: logging.LogRecord) -> None:
+        self.texts.append(record.getMessage())
+
+
+@contextlib.contextmanager
+def noted(folder: Path) -> Iterator[None]:
+    """Write the warnings that everypoint logs in this context into a folder of results."""
+    kept, logger = _Kept(), logging.getLogger("everypoint")
+    logger.addHandler(kept)
+    (folder / FILE).unlink(missing_ok=True)  # of an earlier try
+    try:
+        yield
+    finally:
+        logger.removeHandler(kept)
+    atomic.write_json(folder / FILE, list(dict.fromkeys(kept.texts)))
+
+
+def notes_of(video: Path) -> list[str]:
+    """What was noticed about a video: its file, and the points, ground truth and mask beside it.
+
+    ``video`` is its folder of results. Results of earlier versions have no notes about the latter.
+    """
+    notes: list[str] = []
+    with contextlib.suppress(ArtifactError):
+        meta = load_meta(video / "frames")
+        notes += meta.warnings
+        if (times := meta.uneven_times) and (video / "export").is_dir():
+            notes.append(advice(times))
+    with contextlib.suppress(ArtifactError):
+        notes += map(str, atomic.read_json(video / "queries" / FILE))
+    return list(dict.fromkeys(notes))

@@ -1,0 +1,44 @@
+"""Text files as people save them: with Windows' editors, spreadsheets and tools on other systems."""
+
+from __future__ import annotations
+
+import codecs
+from typing import NamedTuple
+
+from everypoint.errors import EverypointError
+
+_MARKS = {codecs.BOM_UTF8: "utf-8-sig", codecs.BOM_UTF16_LE: "utf-16", codecs.BOM_UTF16_BE: "utf-16"}
+_WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")  # .xlsx, .ods and .numbers; .xls
+WESTERN = "windows-1252"  # what programs on Windows write that do not write Unicode
+_SEEN = 4096  # bytes that decide between the kinds of UTF-16 without a mark
+
+
+class Text(NamedTuple):
+    """The content of a text file."""
+
+    text: str
+    encoding: str
+
+
+def decoded(data: bytes, name: str, error: type[EverypointError], form: str = "text in UTF-8") -> Text:
+    """The text of a file in UTF-8, UTF-16 or Windows-1252; raises ``error`` if it is none. ``form`` is the cure."""
+    if data.startswith(_WORKBOOKS):
+        why = "it is a workbook or an archive, not text"
+        raise error(f"{name} cannot be read", why, f"open it in its program and save it as {form}")
+    encoding = next((encoding for mark, encoding in _MARKS.items() if data.startswith(mark)), _unmarked(data))
+    for known in dict.fromkeys((encoding, WESTERN if encoding == "utf-8" else encoding)):
+        try:
+            return Text(data.decode(known), known)
+        except UnicodeDecodeError:
+            continue
+    raise error(f"{name} is not text in UTF-8", cure=f"save it again as {form}")
+
+
+def _unmarked(data: bytes) -> str:
+    """UTF-16 has a zero beside every Latin letter; everything else is tried as UTF-8."""
+    start = data[:_SEEN]
+    for first, encoding in ((1, "utf-16-le"), (0, "utf-16-be")):
+        half = start[first::2]
+        if len(half) > 1 and half.count(0) > len(half) / 2:
+            return encoding
+    return "utf-8"

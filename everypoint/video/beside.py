@@ -1,0 +1,102 @@
+"""Which files beside a video belong to it: its points, its ground truth and its mask, as people name them.
+
+``clip.queries.csv`` belongs to ``clip.mp4``. So do ``clip.mp4.queries.csv`` and ``Clip.Queries.CSV``, and names whose
+accents are stored in another way, unless another video has exactly that name.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import re
+import unicodedata
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator
+from pathlib import Path
+
+from everypoint.video.paths import IMAGE_SUFFIXES, shown, stays_inside
+
+TABLES = (".csv", ".tsv", ".txt")
+WORKBOOKS = (".xlsx", ".xls", ".ods", ".numbers")  # found, so that their reader can tell how to save them
+NO_VIDEO = (
+    "no video has their name; what belongs to clip.mp4 is called clip.queries.csv, clip.annotations.npz, clip.mask.png"
+)
+KINDS = {  # attribute of Entry -> what follows the name of the video, the best first
+    "annotations": [".annotations.npz"],
+    "queries": [f".queries{suffix}" for suffix in (*TABLES, *WORKBOOKS)],
+    "mask": [".mask", *(f".mask{suffix}" for suffix in sorted(IMAGE_SUFFIXES, key=lambda suffix: suffix != ".png"))],
+}
+
+
+log = logging.getLogger(__name__)
+
+
+class Beside:
+    """The names in one folder, and which of them belong to a video there."""
+
+    def __init__(self, folder: Path, names: Iterable[str] | None = None) -> None:
+        """``names`` are those in the folder if all its videos are looked at, which then reports what is left."""
+        self._folder, self._alone = folder, names is None
+        self._names: dict[str, list[str]] = defaultdict(list)  # by their plain form
+        self._videos: set[str] = set()  # names that other videos may have, with and without a suffix
+        for name in sorted(_listed(folder) if names is None else names):
+            self._names[_plain(name)].append(name)
+            stem, suffix = os.path.splitext(name)
+            if suffix.lower() not in (".npz", *TABLES, *WORKBOOKS, *IMAGE_SUFFIXES):
+                self._videos |= {stem, name}
+        self.used: set[str] = set()  # names that belong to some video
+
+    def of(self, stem: str, name: str) -> dict[str, Path]:
+        """The files of a video by attribute of ``Entry``. ``name`` is ``stem`` with the suffix, if there is one."""
+        found = {}
+        for kind, endings in KINDS.items():
+            files = list(dict.fromkeys(self._candidates(dict.fromkeys((stem, name)), endings)))
+            self.used.update(files)
+            inside = [file for file in files if stays_inside(self._folder / file, self._folder)]
+            if inside:
+                found[kind] = self._folder / inside[0]
+            for file in inside[1:]:
+                if not file.lower().endswith(WORKBOOKS):  # from which the table was saved
+                    log.warning("%s is not read, because there is %s", shown(file), shown(inside[0]))
+        if self._alone and "queries" not in found:
+            self._warn(stem)
+        return found
+
+    def _warn(self, stem: str) -> None:
+        """Name tables that look like the points of a video, whose points are not chosen by any table."""
+        meant = re.compile(rf"({re.escape(_plain(stem))}(\..*|.*(quer|point).*)?|quer[^.]*|points)\.\w+")
+        tables = [plain for plain in self._names if plain.endswith((*TABLES, *WORKBOOKS)) and meant.fullmatch(plain)]
+        for name in [name for plain in tables for name in self._names[plain]]:
+            log.warning("%s is not read; if it lists points to track, call it %s.queries.csv", shown(name), shown(stem))
+
+    def _candidates(self, stems: Collection[str], endings: Iterable[str]) -> Iterator[str]:
+        """Files that may be meant, the best first."""
+        plain = {stem: _plain(stem) for stem in stems}
+        for ending in endings:
+            for stem in stems:
+                names = self._names.get(plain[stem] + ending, [])
+                yield from (name for name in names if name == stem + ending)
+                for name in names:
+                    if (own := name[: -len(ending)]) in stems or own not in self._videos:
+                        yield name
+
+
+def is_meant(name: str) -> bool:
+    """Whether a file that belongs to no video looks as if it should."""
+    endings = (*TABLES, *WORKBOOKS, *IMAGE_SUFFIXES, ".npz")
+    return name.lower().endswith(endings) and re.search("quer|point|annot|mask", name.lower()) is not None
+
+
+def _listed(folder: Path) -> list[str]:
+    """The names in a folder; none where only its owner may list them, as above the users' folders of a cluster."""
+    try:
+        return os.listdir(folder)
+    except OSError:
+        return []
+
+
+def _plain(name: str) -> str:
+    """A name without letter case and ways to store an accent."""
+    if name.isascii():
+        return name.lower()
+    return unicodedata.normalize("NFC", unicodedata.normalize("NFC", name).casefold())

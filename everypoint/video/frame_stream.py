@@ -1,0 +1,176 @@
+"""Decode a video file in a child process, and receive its frames one at a time."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator
+from io import BufferedReader
+from typing import cast
+
+import numpy as np
+
+from everypoint.errors import InputError
+from everypoint.video.ffmpeg import ALPHA_DECODERS, QUIET, Stream, input_options, processors
+from everypoint.video.paths import shown
+from everypoint.video.pixels import check_pixels, over_black, resize_frame
+from everypoint.video.process import Child, Log, ffmpeg_path
+
+DECODE_SECONDS = 3600.0  # without a new frame
+_GIB = 2**30
+
+
+class FrameStream:
+    """Decode the frames of a video file one at a time, in a child process.
+
+    Iterate to get uint8 [H, W, 3] RGB arrays, upright, with alpha composited over black. The next frame reuses the same
+    array. ``stamps`` has the times of the frames so far, and ``log`` is complete after the last one.
+
+    Args:
+        stream: what to read.
+        first: the first frame in use.
+        stride: every n-th frame is used.
+        count: the largest number of frames.
+        size: (H, W) of the frames; by default they stay as they are.
+        seek: jump to the last keyframe before (seconds), and use frames from the time (seconds) on; ``first`` counts
+            from there. ffmpeg may land later than asked for, so compare ``stamps`` with the expected times.
+    """
+
+    def __init__(
+        self,
+        stream: Stream,
+        first: int = 0,
+        stride: int = 1,
+        count: int | None = None,
+        size: tuple[int, int] | None = None,
+        seek: tuple[float, float] | None = None,
+    ) -> None:
+        self.stream, self.first, self.stride, self.count, self.seek = stream, first, stride, count, seek
+        self.size = size
+        self.seconds = DECODE_SECONDS
+        self.log = Log()
+        self.timed_out = False
+        self.stamps: list[int | None] = []  # microseconds, one per frame
+        self._started: tuple[Child, BufferedReader] | None = None  # ffmpeg, and the pipe with the times of frames
+        self._stopped = False
+
+    def start(self) -> tuple[Child, BufferedReader]:
+        """Start ffmpeg before the first frame is needed, unless it has started. Then iterate or :meth:`close`."""
+        if self._started is None:
+            memory = 3 * _GIB + 96 * self.stream.width * self.stream.height
+            stamps_out, stamps_in = os.pipe()
+            times = cast(BufferedReader, os.fdopen(stamps_out, "rb"))
+            try:
+                child = Child(self._command(stamps_in), self.seconds, memory=memory, read=True, keep=(stamps_in,))
+            except BaseException:
+                times.close()
+                raise
+            finally:
+                os.close(stamps_in)  # only the child still has it, so the pipe ends with the child
+            self._started, self.log = (child, times), child.log
+        return self._started
+
+    def __iter__(self) -> Iterator[np.ndarray]:
+        child, times = self.start()
+        name, frames = shown(self.stream.path.name), cast(BufferedReader, child.process.stdout)
+        with times, child:
+            buffer: np.ndarray | None = None
+            while not self._stopped and (shape := _pam_shape(frames, name)) is not None:
+                if buffer is None:
+                    buffer = np.empty(shape, np.uint8)
+                if buffer.shape != shape:
+                    raise InputError(f"{name} cannot be read", "its frames change in size")
+                if not _read_into(frames, buffer):
+                    break
+                self.stamps.append(_stamp(times))
+                frame = over_black(buffer)
+                yield resize_frame(frame, self.size) if self.size else frame
+                child.moved()
+            child.finish()
+            self.timed_out = child.timed_out
+
+    def stop(self) -> None:
+        """End ffmpeg at once, and with it the iteration. Any thread may call this."""
+        self._stopped = True
+        if self._started is not None:
+            self._started[0].process.kill()
+
+    def close(self) -> None:
+        """End ffmpeg if nobody iterates."""
+        self.stop()
+        if self._started is not None:
+            next(iter(self), None)
+
+    def _command(self, stamps: int) -> list[str]:
+        stream = self.stream
+        decoder = ["-c:v", ALPHA_DECODERS[stream.codec]] if stream.alpha and stream.codec in ALPHA_DECODERS else []
+        return [
+            ffmpeg_path(), *QUIET, "-filter_threads", str(processors()), *decoder, "-fflags", "+discardcorrupt",
+            *(["-copyts", "-start_at_zero", "-noaccurate_seek", "-ss", f"{self.seek[0]:.6f}"] if self.seek else []),
+            *input_options(stream.path, stream.container), "-map", f"0:{stream.number}",
+            "-filter:v", ",".join(self._filters(stamps)), "-fps_mode", "passthrough", "-enc_time_base", "filter",
+            *(["-frames:v", str(self.count)] if self.count is not None else []),
+            "-c:v", "pam", "-f", "image2pipe", "pipe:1",
+        ]  # fmt: skip
+
+    def _filters(self, stamps: int) -> Iterator[str]:
+        """What happens to each frame inside ffmpeg."""
+        if self.stream.fields:  # the two halves of a picture were taken one after the other: keep the first
+            yield f"bwdif=mode=send_frame:parity={self.stream.fields}:deint=all"
+        if self.seek:
+            yield f"select='gte(t,{self.seek[1]:.6f})'"
+        yield f"select='gte(n,{self.first})*not(mod(n-{self.first},{self.stride}))'"  # before they are converted
+        matrix = "in_color_matrix=bt709:" if self.stream.untagged_hd else ""
+        yield f"scale={matrix}{self._scale()}accurate_rnd+full_chroma_int+full_chroma_inp+bitexact"  # on any processor
+        yield f"format={'rgba' if self.stream.alpha else 'rgb24'}"
+        # time stamps in microseconds get their own pipe, because threads interleave their lines in the log
+        yield f"settb=AVTB,metadata=add:key=k:value=v,metadata=print:key=k:file='pipe\\:{stamps}':direct=1"
+        yield "settb=1/25,setpts=N"  # the image pipe stores no times, and ffmpeg would complain about equal ones
+
+    def _scale(self) -> str:
+        """Options that let ffmpeg shrink the frames by area average, which is much cheaper before they become RGB."""
+        stored = self.stream.size
+        height, width = self.size or stored
+        shrinks = (height, width) != stored and height <= stored[0] and width <= stored[1]
+        if not shrinks or self.stream.alpha or not self.stream.pixels.startswith(("yuv", "nv", "gray")):
+            return "flags="  # the others do not gain from it
+        return f"w={width}:h={height}:flags=area+"
+
+    def times(self, count: int) -> list[float] | None:
+        """Time stamps of the first ``count`` frames in seconds; None if any is missing."""
+        stamps = [stamp for stamp in self.stamps[:count] if stamp is not None]
+        return [stamp / 1e6 for stamp in stamps] if len(stamps) == count else None
+
+
+def _pam_shape(pipe: BufferedReader, name: str) -> tuple[int, int, int] | None:
+    """(H, W, channels) of the next picture in a PAM stream; None at the end."""
+    fields: dict[bytes, int] = {}
+    while (line := pipe.readline(256)) != b"ENDHDR\n":
+        if not line.endswith(b"\n"):
+            return None  # the end, or an incomplete header
+        key, _, value = line.strip().partition(b" ")
+        if value.isdigit():
+            fields[key] = int(value)
+    shape = fields[b"HEIGHT"], fields[b"WIDTH"], fields[b"DEPTH"]
+    check_pixels(name, shape[0], shape[1])
+    return shape
+
+
+def _stamp(pipe: BufferedReader) -> int | None:
+    """The time of the next frame in microseconds, which ffmpeg has written before the frame; None if it has none."""
+    while line := pipe.readline(4096):
+        if match := re.match(rb"frame:\d+ +pts:(-?\d+|NOPTS)\s", line):
+            return None if match[1] == b"NOPTS" else int(match[1])
+    return None
+
+
+def _read_into(pipe: BufferedReader, array: np.ndarray) -> bool:
+    """Fill ``array`` from the pipe; returns False if the pipe ends early."""
+    view = memoryview(array.data).cast("B")
+    done = 0
+    while done < len(view):
+        got = pipe.readinto(view[done:])
+        if not got:
+            return False
+        done += got
+    return True

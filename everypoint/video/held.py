@@ -1,0 +1,140 @@
+"""Keep the frames around where people look in memory. A thread decodes them."""
+
+from __future__ import annotations
+
+import threading
+import time
+
+import numpy as np
+
+from everypoint.video.seek import Seekable
+
+CHUNK = 32  # frames that come and go together; after a jump so many are decoded before less urgent ones
+JUMP = 0.2  # seconds until ffmpeg has jumped
+
+
+class Held:
+    """The frames of a video, as many as fit into ``memory``. The others leave, and are decoded again when needed.
+
+    These frames are decoded first: the one that is looked at, then those that somebody waits for, then those around the
+    look.
+
+    Args:
+        source: gives the frames.
+        count: number of frames.
+        memory: uint8 [capacity, H, W, 3]. If it has space for all frames, frame t lies at ``memory[t]``.
+        filled: number of frames at the start of ``memory`` that are there already.
+    """
+
+    def __init__(self, source: Seekable, count: int, memory: np.ndarray, filled: int = 0) -> None:
+        self._source, self._count, self.memory = source, count, memory
+        self.whole = len(memory) >= count  # whether all frames fit
+        self._chunk = count if self.whole else max(1, min(CHUNK, len(memory) // 8))
+        self._places = {n: n * self._chunk for n in range(filled // self._chunk)}  # chunk -> place, last used last
+        self._free = list(range(len(self._places) * self._chunk, len(memory) - self._chunk + 1, self._chunk))[::-1]
+        self._here = np.zeros(count, bool)
+        self._here[: len(self._places) * self._chunk] = True
+        self._look = 0
+        self._awaited: list[int] = []
+        self._error: Exception | None = None
+        self._closed = False
+        self._changed = threading.Condition()
+        threading.Thread(target=self._work, daemon=True, name="frames").start()
+
+    def has(self, t: int) -> bool:
+        """Whether frame t is in memory."""
+        return bool(self._here[t])
+
+    def look(self, t: int) -> None:
+        """Decode from frame t on, ahead of everything else."""
+        with self._changed:
+            self._look = t
+            self._changed.notify_all()
+
+    def get(self, t: int) -> np.ndarray:
+        """Frame t, uint8 [H, W, 3], as soon as it is decoded; raises what reading the video raised."""
+        with self._changed:
+            if not self._here[t]:
+                self._awaited.append(t)
+                self._changed.notify_all()
+                try:
+                    self._changed.wait_for(lambda: self._here[t] or self._error or self._closed)
+                finally:
+                    self._awaited.remove(t)
+            if not self._here[t]:
+                raise self._error or ValueError("the video is closed")
+            chunk = t // self._chunk
+            self._places[chunk] = self._places.pop(chunk)  # now the one used last
+            frame = self.memory[self._places[chunk] + t % self._chunk]
+            return frame if self.whole else frame.copy()
+
+    def close(self) -> None:
+        """Stop decoding at once. Frames in memory can still be read."""
+        with self._changed:
+            self._closed = True
+            self._changed.notify_all()
+        self._source.stop()
+
+    # ------------------------------------------------------------------------------------------------ the thread
+
+    def _work(self) -> None:
+        run = self._source.frames(self._count)  # nothing yet
+        at, left = self._count, 0  # the next frame of the run, and how many it gives before less urgent ones elsewhere
+        pace = 0.005  # seconds per frame
+        try:
+            while (wanted := self._wait(at, left)) is not None:
+                jumps = wanted < at or self._source.key(wanted) > at + JUMP / pace
+                if jumps:
+                    run.close()
+                    run, at, left = self._source.frames(wanted), wanted, CHUNK
+                began = time.perf_counter()
+                frame = next(run, None)
+                if frame is None:  # stopped
+                    return
+                self._keep(at, frame)
+                at, left = at + 1, left - 1
+                if not jumps:
+                    pace += 0.05 * (time.perf_counter() - began - pace)
+        except Exception as error:  # noqa: BLE001 (raised where somebody waits for a frame)
+            with self._changed:
+                self._error = error
+                self._changed.notify_all()
+
+    def _wait(self, at: int, left: int) -> int | None:
+        """The frame to decode next, as soon as there is one; None once closed."""
+        with self._changed:
+            while not self._closed:
+                urgent = next((t for t in (self._look, *self._awaited) if not self._here[t]), None)
+                if urgent is not None:
+                    return urgent
+                if left > 0 and at < self._count and not self._here[at]:
+                    return at
+                first, end = self._near()
+                missing = first + np.flatnonzero(~self._here[first:end])
+                if len(missing):
+                    return int(missing[np.searchsorted(missing, self._look) % len(missing)])
+                self._changed.wait()
+            return None
+
+    def _near(self) -> tuple[int, int]:
+        """The frames around the look that are decoded ahead: [first, end)."""
+        if self.whole:
+            return 0, self._count
+        eighth = len(self.memory) // 8  # 5 of 8 parts, so that there is always something else to forget
+        return max(0, self._look - eighth), min(self._count, self._look + 4 * eighth)
+
+    def _keep(self, t: int, frame: np.ndarray) -> None:
+        with self._changed:
+            chunk = t // self._chunk
+            if chunk not in self._places:
+                self._places[chunk] = self._free.pop() if self._free else self._leave()
+            self.memory[self._places[chunk] + t % self._chunk] = frame
+            self._here[t] = True
+            self._changed.notify_all()
+
+    def _leave(self) -> int:
+        """Forget the chunk that was not used for the longest time and is not near the look; returns its place."""
+        first, end = self._near()
+        chunk = next(n for n in self._places if n * self._chunk >= end or (n + 1) * self._chunk <= first)
+        self._here[chunk * self._chunk : (chunk + 1) * self._chunk] = False
+        return self._places.pop(chunk)

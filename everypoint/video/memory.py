@@ -1,0 +1,63 @@
+"""Frames in memory, as long as there is room for them."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import numpy as np
+
+from everypoint.errors import ResourceError
+
+SHARE = 0.8  # of the free memory, for the frames of one video
+SHORTEN = "set max_frames, stride or max_side"
+
+
+class GrowingFrames:
+    """Frames in memory. The array grows with them, because a header may promise any number."""
+
+    def __init__(self, video: str) -> None:
+        self._video, self._count, self._limit = video, 0, 0
+        self._array = np.empty((0, 1, 1, 3), np.uint8)
+
+    def expect(self, count: int, size: tuple[int, int]) -> None:
+        """Raise :class:`ResourceError` if so many frames of this size (H, W) do not fit."""
+        limit = int(free_memory() * SHARE / (3 * size[0] * size[1]))
+        if count > limit:
+            raise self._too_large(f"{count} frames", count, size, limit)
+
+    def _too_large(self, frames: str, count: int, size: tuple[int, ...], limit: int) -> ResourceError:
+        need = count * 3 * size[0] * size[1] / 2**30
+        why = f"{frames} of {size[1]}x{size[0]} pixels need {need:.1f} GiB of memory, but only {limit} of them fit"
+        return ResourceError(f"video {self._video} is too large", why, SHORTEN)
+
+    def add(self, frame: np.ndarray) -> None:
+        """Copy the next frame, uint8 [H, W, 3]; raises :class:`ResourceError` if it does not fit."""
+        if self._count == 0:
+            self._limit = int(free_memory() * SHARE / frame.nbytes)
+            self._array = np.empty((16, *frame.shape), np.uint8)
+        if self._count >= self._limit:
+            raise self._too_large(f"{self._count + 1} or more frames", self._count + 1, frame.shape, self._limit)
+        if self._count == len(self._array):  # grows in place, without a copy
+            longer = min(self._limit, self._count + self._count // 2 + 16)
+            self._array.resize((longer, *self._array.shape[1:]), refcheck=False)
+        self._array[self._count] = frame
+        self._count += 1
+
+    def frames(self) -> np.ndarray:
+        """All of them, uint8 [T, H, W, 3]."""
+        self._array.resize((self._count, *self._array.shape[1:]), refcheck=False)
+        return self._array
+
+
+def free_memory() -> int:
+    """Bytes that this process may still use: the machine's free memory, or what the job's control group leaves."""
+    free = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    try:
+        lines = Path("/proc/meminfo").read_text().splitlines()
+        free = next(int(line.split()[1]) * 1024 for line in lines if line.startswith("MemAvailable:"))
+        group = Path("/sys/fs/cgroup")
+        limit, used = ((group / name).read_text().strip() for name in ("memory.max", "memory.current"))
+        return free if limit == "max" else max(0, min(free, int(limit) - int(used)))
+    except (OSError, StopIteration, ValueError):  # not on Linux, or no control group
+        return free

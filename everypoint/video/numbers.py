@@ -1,0 +1,59 @@
+"""Numbers as people and spreadsheets write them, in one table after another's custom: 30.5 or 30,5."""
+
+from __future__ import annotations
+
+import math
+import re
+import unicodedata
+
+_THOUSANDS = re.compile(r"[+-]?[1-9]\d?,\d{3}")  # 1,234 is 1234 for some and 1.234 for others
+
+
+class Numbers:
+    """Reads the numbers of one table, which must all have the same decimal sign.
+
+    Attributes:
+        point: line and text of the first number with a decimal point.
+        comma: the same with a decimal comma.
+        unclear: the same of the first one whose comma may as well separate thousands.
+    """
+
+    def __init__(self) -> None:
+        self.point: tuple[int, str] | None = None
+        self.comma: tuple[int, str] | None = None
+        self.unclear: tuple[int, str] | None = None
+
+    def read(self, text: str, line: int) -> float:
+        """One number; NaN for any other text."""
+        if not text.isascii():
+            text = unicodedata.normalize("NFKC", text).replace("\N{MINUS SIGN}", "-").strip()
+        if "," in text:
+            if "." in text:
+                return math.nan
+            if _THOUSANDS.fullmatch(text):
+                self.unclear = self.unclear or (line, text)
+            else:
+                self.comma = self.comma or (line, text)
+            text = text.replace(",", ".")
+        elif self.point is None and "." in text:
+            self.point = line, text
+        try:
+            return float(text) if "_" not in text else math.nan
+        except ValueError:
+            return math.nan
+
+    def doubt(self) -> tuple[int, str, str] | None:
+        """Line, cause and cure where the decimal sign cannot be told; asked after the last number."""
+        comma = self.comma or self.unclear
+        if comma and self.point:
+            line, text = comma
+            why = f"{text!r} has a comma, but line {self.point[0]} has a point ({self.point[1]})"
+            return line, why, "write all numbers with a point and without separators of thousands"
+        if self.unclear and not self.comma:
+            line, text = self.unclear
+            return (
+                line,
+                f"{text!r} may mean {text.replace(',', '')} or {text.replace(',', '.')}",
+                "write it without a comma",
+            )
+        return None

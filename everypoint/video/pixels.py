@@ -1,0 +1,42 @@
+"""What applies to all frames, whatever they were read from: a largest size, no transparency, one way to shrink."""
+
+from __future__ import annotations
+
+import cv2
+import numpy as np
+
+from everypoint.errors import InputError
+
+MAX_PIXELS = 65_000_000  # per frame; 8K UHD has 33 million
+
+
+def check_pixels(name: str, height: int, width: int) -> None:
+    """Raise :class:`InputError` if a frame has too many pixels to decode."""
+    if height * width > MAX_PIXELS:
+        raise InputError(
+            f"{name} is refused",
+            f"its frames have {width}x{height} pixels, more than the limit of {MAX_PIXELS // 10**6} million",
+            "scale it down or remove it",
+        )
+
+
+def over_black(image: np.ndarray) -> np.ndarray:
+    """Composite uint8 [H, W, 3 or 4] with straight alpha over black; returns uint8 [H, W, 3]."""
+    if image.shape[2] == 3:
+        return image
+    alpha = image[..., 3:].astype(np.uint16)
+    return ((image[..., :3] * alpha + 127) // 255).astype(np.uint8)
+
+
+def resize_frame(frame: np.ndarray, size: tuple[int, int]) -> np.ndarray:
+    """Resize a frame uint8 [H, W, 3] to ``size`` (H, W): by area average if a side shrinks, bilinearly if it grows.
+
+    Raster coordinates are multiplied by the scale, as in :func:`everypoint.geometry.scale_raster`.
+    """
+    height, width = frame.shape[:2]
+    shrunk = (min(size[0], height), min(size[1], width))
+    if shrunk != (height, width):
+        frame = cv2.resize(frame, shrunk[::-1], interpolation=cv2.INTER_AREA)
+    if shrunk != tuple(size):
+        frame = cv2.resize(frame, (size[1], size[0]), interpolation=cv2.INTER_LINEAR)
+    return frame

@@ -1,0 +1,195 @@
+"""Read the frames of a video where they are asked for, so that long videos open as quickly as short ones."""
+
+from __future__ import annotations
+
+import dataclasses
+import threading
+from collections.abc import Callable
+from typing import Any
+
+import numpy as np
+
+from everypoint.artifacts.folder import sha256_of
+from everypoint.artifacts.video import VideoMeta
+from everypoint.config.sections import FramesOptions
+from everypoint.video import decode
+from everypoint.video.discover import Entry
+from everypoint.video.ffmpeg import Stream, probe
+from everypoint.video.frame_stream import FrameStream
+from everypoint.video.held import Held
+from everypoint.video.memory import SHARE, free_memory
+from everypoint.video.packets import FrameIndex, frame_index
+from everypoint.video.paths import source_name
+from everypoint.video.process import Log
+from everypoint.video.seek import SeekableStills, SeekableVideo
+from everypoint.video.sizes import MAX_FRAMES, chosen_frames, working_size
+from everypoint.video.stills import STILL_FPS, is_stills, open_stills
+
+LEAST = 16  # frames in memory, however large they are
+SOON = 50  # a first frame before this one is decoded while we read the packets,
+SMALL = 100e6  # in files of up to so many bytes: in larger ones that takes longer, and both would compete
+
+
+class Reader:
+    """The frames of a video, read where they are asked for.
+
+    A thread decodes them: all of them if they fit into memory, else those around the frame that people look at.
+    Frames have the pixels and the numbers that :func:`everypoint.video.decode.read_frames` gives them.
+
+    Args:
+        entry: the video.
+        options: which frames are in use, and their size.
+        megabytes: memory for frames.
+
+    Raises:
+        InputError: the video cannot be read, or has fewer than two frames.
+        ResourceError: it has too many frames.
+    """
+
+    def __init__(self, entry: Entry, options: FramesOptions, megabytes: float = 2000) -> None:
+        self._entry, self._options, self._megabytes = entry, options, megabytes
+        self._finishing = threading.Lock()
+        self._whole: VideoMeta | None = None
+        self._source: SeekableVideo | None = None
+        self.meta, self._held = self._open_stills() if is_stills(entry) else self._open_video()
+
+    def __len__(self) -> int:
+        return self.meta.frames
+
+    def __getitem__(self, t: int | slice) -> np.ndarray:
+        """Frame t as uint8 [H, W, 3] RGB, or several as [n, H, W, 3], as soon as they are decoded.
+
+        Do not write into them: they may be the ones that others get, too.
+        """
+        if isinstance(t, slice):
+            chosen = range(*t.indices(len(self)))
+            if self._held.whole:
+                for index in chosen:
+                    self._held.get(index)
+                return self._held.memory[t]
+            return np.stack([self._held.get(index) for index in chosen]) if chosen else self._held.memory[:0]
+        if not -len(self) <= t < len(self):
+            raise IndexError(f"frame {t} of {len(self)}")
+        return self._held.get(t % len(self))
+
+    def has(self, t: int) -> bool:
+        """Whether frame t comes without waiting."""
+        return self._held.has(t)
+
+    def look(self, t: int) -> None:
+        """Say that a person looks at frame t now: it and those after it are decoded first."""
+        self._held.look(t)
+
+    def whole(self) -> tuple[np.ndarray, VideoMeta]:
+        """All frames and their final description, with cuts and warnings, as ``read_frames`` returns them."""
+        with self._finishing:
+            if not self._held.whole:
+                return decode.read_frames(self._entry, self._options)
+            frames = self[:]
+            if self._source and self._source.damaged:  # the warnings need the messages of one decoder for all frames
+                return decode.read_frames(self._entry, self._options)
+            if self._whole is None:
+                known = {item.name: getattr(self.meta, item.name) for item in dataclasses.fields(VideoMeta)}
+                self._whole = decode.find_cuts(VideoMeta(**known), frames, self._options)
+            return frames, self._whole
+
+    def close(self) -> None:
+        """End ffmpeg at once. Frames in memory can still be read."""
+        self._held.close()
+
+    # ------------------------------------------------------------------------------------------------ opening
+
+    def _open_stills(self) -> tuple[VideoMeta, Held]:
+        stills = open_stills(self._entry, self._options)
+        original = stills[0].shape[:2] if len(stills) else (0, 0)
+        meta = self._describe(original, stills.source, STILL_FPS, stills.times, stills.notes, stills.source_hash)
+        return meta, Held(SeekableStills(stills, meta.size), len(stills), self._memory(len(stills), meta.size))
+
+    def _open_video(self) -> tuple[VideoMeta, Held]:
+        stream, options = probe(self._entry.path), self._options
+        size = working_size(*stream.size, options)
+        begun = FrameStream(stream, options.start, options.stride, options.max_frames, size)
+        early = options.start < SOON and stream.path.stat().st_size < SMALL
+        try:
+            if early:
+                begun.start()
+            index = frame_index(stream)
+            if index is not None and (not stream.called_interlaced or _agrees(stream, index)):
+                return self._indexed(stream, index, size, begun if early else None)
+        except BaseException:
+            begun.close()
+            raise
+        begun.close()
+        return self._count(stream)
+
+    def _indexed(
+        self, stream: Stream, index: FrameIndex, size: tuple[int, int], begun: FrameStream | None
+    ) -> tuple[VideoMeta, Held]:
+        """Open a video whose packets name all frames."""
+        options = self._options
+        times = [index.stamps[number] / 1e6 for number in chosen_frames(len(index.stamps), options)]
+        notes = decode.shape_notes(stream) + decode.damage(Log(), stream, times, options)
+        fps = decode.rate_of(times, stream.fps or STILL_FPS, options.stride)
+        name = source_name(self._entry.kind, stream.path)
+        meta = self._describe(stream.size, name, fps, times, notes, lambda: sha256_of(stream.path))
+        self._source = SeekableVideo(stream, options, len(times), size, index, begun)
+        return meta, Held(self._source, len(times), self._memory(len(times), meta.size))
+
+    def _count(self, stream: Stream) -> tuple[VideoMeta, Held]:
+        """Open a video whose packets do not tell how many frames it has: decode it once, and keep what fits."""
+        kept, count = np.empty((0, 1, 1, 3), np.uint8), 0
+
+        def keep(frame: np.ndarray) -> None:
+            nonlocal kept, count
+            if count == 0:
+                kept = self._memory(MAX_FRAMES, frame.shape[:2])
+            if count < len(kept):
+                kept[count] = frame
+            count += 1
+
+        meta = decode.stream_frames(self._entry, self._options.model_copy(update={"on_cut": "ignore"}), keep)
+        self._source = SeekableVideo(stream, self._options, count, meta.size, None)
+        return meta, Held(self._source, count, kept[:count], min(count, len(kept)))
+
+    def _memory(self, count: int, size: tuple[int, int]) -> np.ndarray:
+        """Memory for frames, which the system provides as it is filled."""
+        fitting = int(min(self._megabytes * 1e6, free_memory() * SHARE) // (size[0] * size[1] * 3))
+        return np.empty((min(count, max(LEAST, fitting)), *size, 3), np.uint8)
+
+    def _describe(
+        self,
+        original: tuple[int, int],
+        source: str,
+        fps: float,
+        times: list[float],
+        notes: list[str],
+        hash_source: Callable[[], str],
+    ) -> VideoMeta:
+        if len(times) > MAX_FRAMES:
+            raise decode.too_many(self._entry)
+        known = {"source": source, "source_hash": "", "fps": fps, "timestamps": times, "warnings": notes}
+        return _Unhashed.of(decode.described(self._entry, self._options, len(times), original, **known), hash_source)
+
+
+def _agrees(stream: Stream, index: FrameIndex) -> bool:
+    """Whether the first frames have the times of the first packets. Some camcorders put half a picture into each."""
+    first = FrameStream(stream, count=4, size=(16, 16))
+    return len(list(first)) > 0 and first.stamps == index.stamps[: len(first.stamps)]
+
+
+class _Unhashed(VideoMeta):
+    """A description whose ``source_hash`` is computed when it is first asked for, because that reads the whole file."""
+
+    @classmethod
+    def of(cls, meta: VideoMeta, hash_source: Callable[[], str]) -> _Unhashed:
+        """The same description without its hash."""
+        unhashed = object.__new__(cls)
+        unhashed.__dict__.update(vars(meta), _hash_source=hash_source)
+        del unhashed.__dict__["source_hash"]
+        return unhashed
+
+    def __getattr__(self, name: str) -> Any:
+        if name != "source_hash":
+            raise AttributeError(name)
+        self.__dict__[name] = self.__dict__["_hash_source"]()
+        return self.__dict__[name]

@@ -1,0 +1,150 @@
+"""Read the frames in use of a video from any of them on."""
+
+from __future__ import annotations
+
+from collections.abc import Generator
+from typing import Protocol
+
+import numpy as np
+
+from everypoint.config.sections import FramesOptions
+from everypoint.errors import InputError
+from everypoint.video.ffmpeg import Stream
+from everypoint.video.frame_stream import FrameStream
+from everypoint.video.packets import FrameIndex
+from everypoint.video.paths import shown
+from everypoint.video.pixels import resize_frame
+from everypoint.video.stills import Stills
+
+# ffmpeg starts this much earlier (seconds) in containers that are searched by the time of decoding, not of showing
+_EARLIER = 3 / 23
+LEAD = 2  # frames before it that deinterlacing a frame may look at
+_BACK = (0, 1, 4)  # keyframes before the right one to try, because some containers are searched roughly
+
+
+class Seekable(Protocol):
+    """A video that can be read from any frame on."""
+
+    def frames(self, first: int) -> Generator[np.ndarray, None, None]:
+        """The frames in use from number ``first`` on, uint8 [H, W, 3] at working size. The next may reuse the array."""
+        ...
+
+    def key(self, t: int) -> int:
+        """The frame at which decoding starts if frame t is needed first."""
+        ...
+
+    def stop(self) -> None:
+        """End the present iteration at once. Any thread may call this."""
+        ...
+
+
+class SeekableStills:
+    """A video that is stored picture by picture."""
+
+    def __init__(self, stills: Stills, size: tuple[int, int]) -> None:
+        self._stills, self._size, self._stopped = stills, size, False
+
+    def frames(self, first: int) -> Generator[np.ndarray, None, None]:
+        """See :class:`Seekable`."""
+        for index in range(first, len(self._stills)):
+            if self._stopped:
+                return
+            yield resize_frame(self._stills[index], self._size)
+
+    def key(self, t: int) -> int:
+        """See :class:`Seekable`."""
+        return t
+
+    def stop(self) -> None:
+        """See :class:`Seekable`."""
+        self._stopped = True
+
+
+class SeekableVideo:
+    """A video file. With an ``index`` ffmpeg jumps to the last keyframe; without one it decodes from the start.
+
+    Every jump is checked by the time of its first frame. Where ffmpeg lands too late, we jump further back, and decode
+    from the start if that does not help.
+    """
+
+    def __init__(
+        self,
+        stream: Stream,
+        options: FramesOptions,
+        count: int,
+        size: tuple[int, int],
+        index: FrameIndex | None,
+        begun: FrameStream | None = None,
+    ) -> None:
+        self._stream, self._options, self._count, self._size = stream, options, count, size
+        self._index = index
+        self._tries: tuple[int, ...] = _BACK if index else ()
+        self._early = _EARLIER if index and index.reordered and stream.container == "matroska/webm" else 0.0
+        self._begun, self._run = begun, begun  # at the first frame in use
+        self._stopped = False
+        self._last: np.ndarray | None = None
+        self.damaged = False  # whether ffmpeg has complained, or frames are missing
+
+    def frames(self, first: int) -> Generator[np.ndarray, None, None]:
+        """See :class:`Seekable`."""
+        at = first
+        while at < self._count and not self._stopped:
+            run = self._open(at)
+            before = at
+            decoded = iter(run)
+            for frame in decoded:
+                if run.seek and run.stamps[-1] != self._stamp(at):
+                    break
+                at += 1
+                if at == self._count:  # let ffmpeg finish, so that we have all its messages before the last frame
+                    frame = frame.copy()
+                    next(decoded, None)
+                self.damaged |= bool(run.log.errors or run.log.damaged)
+                self._last = frame
+                yield frame
+            if at == before and not self._stopped:
+                if run.seek:
+                    self._tries = self._tries[1:]
+                    continue
+                if self._last is None:
+                    why = run.log.reason("it ends early")
+                    raise InputError(f"frame {self._number(at)} of {shown(self._stream.path.name)} cannot be read", why)
+                self.damaged = True  # some packets gave no frame, so the last ones are missing
+                while at < self._count:
+                    at += 1
+                    yield self._last
+
+    def key(self, t: int) -> int:
+        """See :class:`Seekable`."""
+        if not self._index or not self._tries:
+            return 0
+        return (self._index.key(self._number(t), self._tries[0]) - self._options.start) // self._options.stride
+
+    def stop(self) -> None:
+        """See :class:`Seekable`."""
+        self._stopped = True
+        for run in (self._begun, self._run):
+            if run is not None:
+                run.stop()
+
+    def _open(self, at: int) -> FrameStream:
+        """Start ffmpeg at a frame in use."""
+        if at == 0 and self._begun:
+            begun, self._begun = self._begun, None
+            return begun
+        number = self._number(at)
+        lead = LEAD if self._stream.fields else 0
+        seek = self._index.seek(number, self._tries[0], self._early, lead) if self._index and self._tries else None
+        self._run = FrameStream(
+            self._stream, 0 if seek else number, self._options.stride, self._count - at, self._size, seek
+        )
+        if self._stopped:
+            self._run.stop()
+        return self._run
+
+    def _number(self, at: int) -> int:
+        """The number of a frame in use in the file."""
+        return self._options.start + at * self._options.stride
+
+    def _stamp(self, at: int) -> int | None:
+        return self._index.stamps[self._number(at)] if self._index else None

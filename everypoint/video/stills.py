@@ -1,0 +1,189 @@
+"""Videos stored picture by picture, so that any frame can be read by itself: images, pages of a TIFF, TAP-Vid."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+from pathlib import Path
+from typing import Protocol
+
+import cv2
+import numpy as np
+
+from everypoint.artifacts.folder import sha256_of
+from everypoint.config.sections import FramesOptions
+from everypoint.errors import InputError
+from everypoint.video import tiff
+from everypoint.video.discover import Entry
+from everypoint.video.images import channels, decode_image, decode_raw, levels_of, to_rgb8
+from everypoint.video.paths import bytes_of, image_files, places_of, shown, source_name
+from everypoint.video.pixels import check_pixels
+from everypoint.video.sizes import chosen_frames
+from everypoint.video.tapvid import load_item
+
+STILL_FPS = 25.0  # of all videos stored like this
+LARGEST = 1 << 31  # bytes that OpenCV decodes from memory
+SAMPLES = 5  # images whose 16-bit values tell the range of all
+
+
+class Stills(Protocol):
+    """The frames in use of such a video."""
+
+    source: str  # its name in results
+    times: list[float]  # seconds, one per frame
+    notes: list[str]  # warnings
+
+    def __len__(self) -> int: ...
+
+    def __getitem__(self, index: int) -> np.ndarray:
+        """Decode a frame, uint8 [H, W, 3] RGB."""
+        ...
+
+    def source_hash(self) -> str:
+        """Hex sha256 of all that the frames were made from."""
+        ...
+
+
+def is_stills(entry: Entry) -> bool:
+    """Whether an entry is stored picture by picture."""
+    return entry.kind != "video" or entry.path.suffix.lower() in tiff.SUFFIXES
+
+
+def open_stills(entry: Entry, options: FramesOptions) -> Stills:
+    """The images, the pages of a TIFF, or the TAP-Vid video of an entry."""
+    if entry.kind == "tapvid":
+        return _TapVid(entry, options)
+    return _Images(entry, options) if entry.kind == "images" else _Pages(entry, options)
+
+
+class _Decoded:
+    """What images in files and on pages have in common: one size, and one range of 16-bit values for all."""
+
+    def __init__(self, name: str, names: list[str]) -> None:
+        self._name, self._names = name, names  # of the video, and of each frame in messages
+        self._size: tuple[int, ...] | None = None
+        self._levels: tuple[float, float] | None = None
+
+    def __len__(self) -> int:
+        return len(self._names)
+
+    def __getitem__(self, index: int) -> np.ndarray:
+        if self._size is None:
+            first = self._raw(0)
+            if first.dtype == np.uint16:
+                chosen = np.linspace(0, len(self) - 1, min(SAMPLES, len(self))).round().astype(int)
+                samples = [first, *(self._raw(int(other)) for other in chosen[1:])]
+                self._levels = levels_of([image for image in samples if image.dtype == np.uint16])
+            self._size = first.shape[:2]
+            if index == 0:
+                return to_rgb8(first, self._levels)
+        raw = self._raw(index)
+        if raw.shape[:2] != self._size:
+            raise InputError(
+                f"the images of {self._name} differ in size",
+                f"{self._names[index]} has {_by(raw.shape)} pixels, the earlier ones {_by(self._size)}",
+                "resize all images to the same size",
+            )
+        return to_rgb8(raw, self._levels)
+
+    def _raw(self, index: int) -> np.ndarray:
+        """The image as it is stored."""
+        raise NotImplementedError
+
+
+class _Images(_Decoded):
+    def __init__(self, entry: Entry, options: FramesOptions) -> None:
+        files = image_files(entry.path)
+        chosen = chosen_frames(len(files), options)
+        self._files = [files[index] for index in chosen]
+        super().__init__(entry.name, [shown(file.name) for file in self._files])
+        self._hashes: dict[int, bytes] = {}  # of the files that have been read
+        self.source = source_name(entry.kind, entry.path)
+        places, missing = places_of([file.stem for file in files])
+        self.times = [places[index] / STILL_FPS for index in chosen]
+        self.notes = (
+            [f"images are missing: {missing}; times and exports keep the numbers of the others"] if missing else []
+        )
+
+    def _raw(self, index: int) -> np.ndarray:
+        data, name = self._read(index), self._names[index]
+        if tiff.is_stack(self._files[index]):
+            why = "it is a TIFF with several pages, which is a video of its own"
+            raise InputError(
+                f"{name} is no frame of {self._name}", why, "put such files directly into the folder of videos"
+            )
+        return decode_raw(data, name)
+
+    def _read(self, index: int) -> bytes:
+        data = bytes_of(self._files[index])
+        self._hashes[index] = hashlib.sha256(data).digest()
+        return data
+
+    def source_hash(self) -> str:
+        digest = hashlib.sha256()
+        for index, file in enumerate(self._files):
+            if index not in self._hashes:
+                self._read(index)
+            digest.update(os.fsencode(file.name) + b"\0" + self._hashes[index])
+        return digest.hexdigest()
+
+
+class _PageFile:
+    """Decodes single pages. OpenCV reads the first page of a file in memory, so we let the file start with another."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        small = path.stat().st_size < LARGEST
+        self._data = np.memmap(path, np.uint8, "c") if small else None  # changes stay in memory
+
+    def read(self, page: tiff.Page, name: str) -> np.ndarray:
+        """A page as it is stored (see :func:`everypoint.video.images.decode_raw`)."""
+        if self._data is None:
+            check_pixels(name, *page.size)
+            _, images = cv2.imreadmulti(str(self._path), page.number, 1, flags=cv2.IMREAD_UNCHANGED)
+            return channels(images[0] if images else None, name)
+        place = len(page.link)  # 4, or 8 in files for 4 GB and more
+        self._data[place : 2 * place] = np.frombuffer(page.link, np.uint8)
+        return decode_raw(self._data, name, page.size)
+
+
+class _Pages(_Decoded):
+    def __init__(self, entry: Entry, options: FramesOptions) -> None:
+        self._path, self.source = entry.path, source_name(entry.kind, entry.path)
+        pages = tiff.pages_of(entry.path)
+        chosen = chosen_frames(len(pages), options)
+        super().__init__(entry.name, [f"page {index + 1} of {self.source}" for index in chosen])
+        self._pages = [pages[index] for index in chosen]
+        self._file = _PageFile(entry.path)
+        self.times = [index / STILL_FPS for index in chosen]
+        self.notes: list[str] = []
+
+    def _raw(self, index: int) -> np.ndarray:
+        return self._file.read(self._pages[index], self._names[index])
+
+    def source_hash(self) -> str:
+        return sha256_of(self._path)
+
+
+class _TapVid:
+    def __init__(self, entry: Entry, options: FramesOptions) -> None:
+        self._item = load_item(entry.path, entry.key)
+        self._chosen = chosen_frames(len(self._item.video), options)
+        self.source = source_name(entry.kind, entry.path, entry.key)
+        self.times = [index / STILL_FPS for index in self._chosen]
+        self.notes: list[str] = []
+
+    def __len__(self) -> int:
+        return len(self._chosen)
+
+    def __getitem__(self, index: int) -> np.ndarray:
+        number = self._chosen[index]
+        frame = self._item.video[number]
+        return frame if isinstance(frame, np.ndarray) else decode_image(frame, f"frame {number} of {self.source}")
+
+    def source_hash(self) -> str:
+        return self._item.source_hash()
+
+
+def _by(size: tuple[int, ...]) -> str:
+    return f"{size[1]}x{size[0]}"

@@ -1,0 +1,188 @@
+"""Points followed by the preset ``draft`` as soon as they are asked for, nearest to the person's frame first."""
+
+from __future__ import annotations
+
+import logging
+import threading
+import time
+from collections.abc import Iterator, Sequence
+
+import numpy as np
+
+from everypoint import geometry
+from everypoint.errors import EverypointError
+from everypoint.tracking.corrections import hidden_from
+from everypoint.tracking.draft import Arrived, Draft
+from everypoint.video.queries import Place
+from everypoint.viewer.board import Board, Found, Rank, Rows, key_of
+
+SLICE = 0.03  # s for which one group of points is followed before others get their turn
+REACH = 1000  # frames around the one on screen to which points are followed
+APART = 16.0  # px between two tracks of one point from which on the nearer in time counts alone
+
+logger = logging.getLogger(__name__)
+
+
+class Walk:
+    """Some points of one frame on their way in one direction of time."""
+
+    def __init__(self, keys: list[str], steps: Iterator[Arrived], start: int, direction: int) -> None:
+        self.keys, self.steps, self.next, self.direction = keys, steps, start + direction, direction
+
+
+class Drafts:
+    """The drafts of one video.
+
+    Args:
+        tracker: follows points.
+        board: where tracks are written.
+        size: (H, W) of the working frames.
+        original: (H, W) of the video.
+    """
+
+    def __init__(self, tracker: Draft, board: Board, size: tuple[int, int], original: tuple[int, int]) -> None:
+        self._tracker, self._board, self._size, self._original = tracker, board, size, original
+        self._walks: list[Walk] = []
+        self._started: set[str] = set()  # places that are followed or have been
+        self._joined: dict[str, list[Place]] = {}  # points with several places, by their keys
+        self._look = 0
+        self._closed = self._busy = False
+        self._asked = threading.Condition()
+        threading.Thread(target=self._run, name="drafts", daemon=True).start()
+
+    def close(self) -> None:
+        """End the thread."""
+        with self._asked:
+            self._closed = True
+            self._asked.notify()
+
+    @property
+    def resting(self) -> bool:
+        """Whether all points have been followed as far as they are for now."""
+        with self._asked:
+            return not self._busy and self._nearest() is None
+
+    def look(self, t: int) -> None:
+        """The person looks at frame t."""
+        with self._asked:
+            self._look = t
+            self._asked.notify()
+
+    def ask(self, points: Sequence[Sequence[Place]]) -> None:
+        """Follow points, each given by its places: its query and its corrections."""
+        with self._asked:
+            several = {key_of(places): list(places) for places in points if len(places) > 1}
+            several = {key: places for key, places in several.items() if key not in self._joined}
+            self._joined |= several
+            new = {key_of([place]): place for places in points for place in places if place.visible}
+            new = {key: place for key, place in new.items() if key not in self._started}
+            self._started |= new.keys()
+            for t in {place.t for place in new.values()}:
+                self._start({key: place for key, place in new.items() if place.t == t}, t)
+            self._asked.notify()
+        for places in several.values():  # as far as its places are known; the rest follows as it comes
+            self._join(places, range(self._board.frames))
+
+    def _start(self, new: dict[str, Place], t: int) -> None:
+        queries = np.array([place[:3] for place in new.values()], np.float32)
+        keys = list(new)
+        here = Rows(queries[None, :, 1:], np.ones((1, len(keys)), bool), np.ones((1, len(keys)), np.float32))
+        self._board.write(keys, t, here, Rank.DRAFT)
+        asked = geometry.queries_to_index(queries, self._original, self._size)
+        self._walks += [Walk(keys, self._tracker.outward(asked, way), t, way) for way in (1, -1)]
+
+    def _run(self) -> None:
+        while not self._closed:
+            with self._asked:
+                self._asked.wait_for(lambda: self._closed or self._nearest() is not None)
+                walk, self._busy = self._nearest(), True
+            if walk is not None:
+                self._advance(walk)
+            self._busy = False
+
+    def _nearest(self) -> Walk | None:
+        """The group whose next frame is nearest to the one on screen."""
+        walk = min(self._walks, key=lambda walk: abs(walk.next - self._look), default=None)
+        return None if walk is None or abs(walk.next - self._look) > REACH else walk
+
+    def _advance(self, walk: Walk) -> None:
+        """Follow a group for a moment, and write where it has been."""
+        until, arrived, ended = time.monotonic() + SLICE, [], True
+        try:
+            for step in walk.steps:
+                arrived.append(step)
+                if time.monotonic() > until:
+                    ended = False
+                    break
+        except EverypointError as error:  # the rest of the video cannot be read
+            logger.warning("%s", error)
+        if ended:
+            with self._asked:
+                self._walks.remove(walk)
+        if not arrived:
+            return
+        walk.next = arrived[-1].t + walk.direction
+        arrived = arrived[:: walk.direction]
+        xy = geometry.tracks_to_original(np.stack([step.xy for step in arrived]), self._size, self._original)
+        seen, sure = (np.stack([getattr(step, name) for step in arrived]) for name in ("visible", "confidence"))
+        self._board.write(walk.keys, arrived[0].t, Rows(xy, seen, sure), Rank.DRAFT)
+        with self._asked:
+            touched = [places for places in self._joined.values() if {key_of([of]) for of in places} & set(walk.keys)]
+        for places in touched:
+            self._join(places, range(arrived[0].t, arrived[-1].t + 1))
+
+    def _join(self, places: Sequence[Place], frames: range) -> None:
+        """Write the draft of a point with corrections from those of its places."""
+        shown = sorted((place for place in places if place.visible), key=lambda place: place.t)
+        marks = np.array([place[:3] for place in places if not place.visible]).reshape(-1, 3)
+        with self._board.changed:
+            paths = [self._board.found(key_of([place])) for place in shown]
+            seen = np.stack([path.rows.visible for path in paths], axis=1)  # [T, K]
+            if len(marks):
+                seen &= ~hidden_from(seen, np.array([place[:3] for place in shown]), marks)
+            known, rows = joined(paths, seen, [place.t for place in shown], frames)
+        for first, last in _runs(known):
+            some = Rows(*(of[first:last, None] for of in rows))
+            self._board.write([key_of(places)], frames.start + first, some, Rank.DRAFT)
+
+
+def joined(paths: Sequence[Found], seen: np.ndarray, times: Sequence[int], frames: range) -> tuple[np.ndarray, Rows]:
+    """One track in some frames, from those of each of its places.
+
+    Between two places both tracks are faded into each other, so it goes exactly through both.
+
+    Args:
+        paths: the track of each place.
+        seen: where they are visible, bool [T, K].
+        times: of the places, in ascending order.
+        frames: that are joined.
+
+    Returns:
+        In which frames it is known, bool [F], and the track.
+    """
+    t = np.arange(frames.start, frames.stop)
+    after = np.searchsorted(times, t, side="right").clip(0, len(times) - 1)  # the place behind each frame
+    before = np.maximum(np.searchsorted(times, t, side="right") - 1, 0)
+    at = np.array(times)
+    share = (t - at[before]) / np.maximum(at[after] - at[before], 1)  # of the way from one to the other
+    cut = slice(frames.start, frames.stop)
+    xy, sure = (np.stack([path.rows[n][cut] for path in paths]) for n in (0, 2))
+    seen = seen[cut].T
+    known = np.stack([path.rank[cut] > Rank.UNKNOWN for path in paths])
+    row = np.arange(len(t))
+    left, right = ((xy[of, row], seen[of, row], sure[of, row], known[of, row]) for of in (before, after))
+    alone = ~(left[3] & right[3]) | (left[1] != right[1]) | (np.linalg.norm(left[0] - right[0], axis=-1) > APART)
+    nearer = np.where(left[3] & right[3], share > 0.5, right[3])
+    weight = np.where(alone, nearer, share).astype(np.float32)
+    mixed = np.where(
+        weight == 0, left[0].T, np.where(weight == 1, right[0].T, (1 - weight) * left[0].T + weight * right[0].T)
+    )
+    visible = np.where(weight > 0.5, right[1], left[1])
+    confidence = np.where(weight > 0.5, right[2], left[2])
+    return left[3] | right[3], Rows(mixed.T.astype(np.float32), visible, confidence)
+
+
+def _runs(known: np.ndarray) -> list[tuple[int, int]]:
+    """The first and last + 1 of all frames in a row that are known, bool [F]."""
+    edges = np.flatnonzero(np.diff(np.pad(known, 1).astype(np.int8)))
+    return [(int(first), int(last)) for first, last in edges.reshape(-1, 2)]

@@ -1,0 +1,243 @@
+"""The points of one video: drafts at once, and the exact tracks as they become final."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import os
+import threading
+import time
+from collections.abc import Callable, Sequence
+from multiprocessing import get_context
+from multiprocessing.connection import Connection
+from pathlib import Path
+from typing import NamedTuple
+
+import numpy as np
+
+from everypoint.errors import InputError
+from everypoint.video.queries import Place
+from everypoint.viewer.board import Board, Piece, Rank, Rows, key_of, places_of
+from everypoint.viewer.drafts import Drafts
+from everypoint.viewer.kept import REST, Kept
+from everypoint.viewer.messages import Failed, Left, Tracked, TrackedDense, Wanted, WantedDense
+from everypoint.viewer.videos import Video
+
+NICE = 10  # of the exact tracker: the page comes first
+SOON = 0.05  # s between two looks whether the drafts are done
+INTEREST = 15.0  # s for which the exact tracker works on points after the page has last asked for them
+
+
+class Asked(NamedTuple):
+    """A point that the page asks for, and how many changes of its track it has."""
+
+    places: Sequence[Place]
+    have: int = 0
+
+
+class News(NamedTuple):
+    """What is new of one point."""
+
+    have: int  # changes so far
+    since: int  # the first change that is included; 0 if the page has to start over
+    pieces: list[Piece]
+    final: bool  # in all frames between the in and out points
+
+
+Start = Callable[[Video, Connection], None]
+
+
+def in_a_process(video: Video, link: Connection) -> None:
+    """Start the exact tracker in a process of its own, which ends with this one."""
+    get_context("spawn").Process(target=improve, args=(video, link), daemon=True).start()
+    link.close()  # only the new process has this end now, so that both notice when the other one ends
+
+
+def improve(video: Video, link: Connection) -> None:
+    """The main function of the exact tracker's process."""
+    with contextlib.suppress(OSError, AttributeError):
+        os.nice(NICE)
+    from everypoint.viewer.improving import Improver  # takes seconds to load, so only that process does
+
+    Improver(video, link, lambda: os._exit(0)).run()  # it ends at once, whatever is being computed
+
+
+class Followed:
+    """The tracks of one video that people ask for.
+
+    Args:
+        video: whose points are followed.
+        board: of its tracks.
+        drafts: that answer at once.
+        kept: where the tracks are kept for the next time.
+        start: starts the exact tracker.
+    """
+
+    def __init__(self, video: Video, board: Board, drafts: Drafts, kept: Kept, start: Start = in_a_process) -> None:
+        self._video, self._board, self._drafts, self._kept, self._start = video, board, drafts, kept, start
+        self._new = threading.Event()  # tracks that are not kept yet
+        self._loaded = threading.Event()  # those that were kept the last time
+        self._look, self._within = 0, range(0)
+        self._closed = False
+        self._turn = 0  # requests for news so far
+        self._asked: dict[str, tuple[float, Sequence[Place]]] = {}  # when, and its places
+        self._lock = threading.Lock()
+        self._link: Connection | None = None
+        self._sent: Wanted | None = None
+        self._dense: dict[int, TrackedDense] = {}  # by frame
+        self.left: float | None = None  # seconds until all is final
+        self.error = ""  # why there will be no exact tracks
+        threading.Thread(target=self._keep, name="kept", daemon=True).start()
+
+    def close(self) -> None:
+        """End what is at work. The exact tracker ends with the connection to it."""
+        self._drafts.close()
+        self._closed = True
+        self._new.set()
+        with self._lock:
+            if self._link is not None:
+                self._link.close()
+        self._kept.keep_tracks(self._board)
+
+    def news(self, asked: Sequence[Asked], look: int, within: range, wait: float) -> list[News]:
+        """What is new of some points as soon as there is anything, after ``wait`` seconds in any case."""
+        self.want([point.places for point in asked], look, within)
+        until, keys = time.monotonic() + wait, [key_of(point.places) for point in asked]
+        with self._board.changed:
+            self._turn = turn = self._turn + 1
+            self._board.changed.notify_all()  # whoever asked before does not wait any longer
+            while True:
+                found = [self._board.found(key) for key in keys]
+                since = [n if n <= len(of.changes) else 0 for of, (_, n) in zip(found, asked, strict=True)]
+                final = [bool((of.rank[within.start : within.stop] == Rank.FINAL).all()) for of in found]
+                new = any(len(of.changes) > n for of, n in zip(found, since, strict=True))
+                ended = new or all(final) or turn != self._turn
+                if ended or not self._board.changed.wait(until - time.monotonic()):
+                    answers = zip(found, since, final, strict=True)
+                    return [News(len(of.changes), n, of.since(n), whole) for of, n, whole in answers]
+
+    def want(self, points: Sequence[Sequence[Place]], look: int, within: range) -> None:
+        """Follow points, each given by its places, and tell the exact tracker what is looked at."""
+        self._drafts.look(look)
+        self._drafts.ask(points)
+        now = time.monotonic()
+        with self._lock:
+            self._asked |= {key_of(places): (now, places) for places in points}
+            self._forget()
+            if self._loaded.is_set():  # else the exact tracker would begin with what is kept
+                self._send(look, within)
+            self._look, self._within = look, within
+
+    def _send(self, look: int, within: range) -> None:
+        """Tell the exact tracker what is wanted, if that has changed."""
+        wanted = Wanted(self._unfinished(within), look, within)
+        if wanted != self._sent and (wanted.points or self._link):
+            self._sent, self.error = wanted, ""
+            self._say(wanted)
+
+    def _unfinished(self, within: range) -> dict[str, list[Place]]:
+        """The points that were asked for lately and whose tracks are not final."""
+        with self._board.changed:
+            ranks = {key: self._board.found(key).rank[within.start : within.stop] for key in self._asked}
+            return {key: list(self._asked[key][1]) for key, rank in ranks.items() if (rank < Rank.FINAL).any()}
+
+    def dense(self, frame: int, files: Sequence[Path]) -> Path:
+        """Track every pixel of a frame into the first of these files that can be written, and return its path.
+
+        Raises :class:`InputError` where that fails.
+        """
+        with self._lock:
+            self._dense.pop(frame, None)
+            self.error = ""
+            self._say(WantedDense(frame, list(files)))
+        with self._board.changed:
+            self._board.changed.wait_for(lambda: frame in self._dense or self.error)
+            found = self._dense.get(frame, TrackedDense(frame, None, self.error))
+        if found.file is None:
+            raise InputError(found.error)
+        return found.file
+
+    def rows(self, points: Sequence[Sequence[Place]], *, final: bool) -> Rows:
+        """The tracks [T, N] of points: when they are final, or now, with drafts as far as these go."""
+        keys, whole = [key_of(places) for places in points], range(self._board.frames)
+        self._sent = None  # what has failed is tried again
+        while True:
+            self.want(points, self._look, whole if final else self._within)
+            with self._board.changed:
+                if self.error and final:
+                    raise InputError(self.error)
+                found = [self._board.found(key) for key in keys]
+                known = all((of.rank == Rank.FINAL).all() for of in found)
+                if known or (not final and self._drafts.resting):
+                    rows = Rows(*(np.stack(of, axis=1) for of in zip(*(of.rows for of in found), strict=True)))
+                    queries = np.array([places[0][1:3] for places in points], np.float32)
+                    return rows._replace(xy=np.where(np.isnan(rows.xy), queries, rows.xy))  # hidden there
+                self._board.changed.wait(INTEREST / 3 if final else SOON)
+
+    def _say(self, message: Wanted | WantedDense) -> None:
+        """Tell the exact tracker something. It is started when it is first needed."""
+        if self._closed:
+            return
+        if self._link is None:
+            self._link, other = get_context("spawn").Pipe()
+            threading.Thread(target=self._listen, args=(self._link,), name="news", daemon=True).start()
+            threading.Thread(target=self._start, args=(self._video, other), name="exact", daemon=True).start()
+        with contextlib.suppress(OSError):  # it has just ended, as _listen notices, too
+            self._link.send(message)
+
+    def _listen(self, link: Connection) -> None:
+        """Take what the exact tracker says, until it ends."""
+        with contextlib.suppress(EOFError, OSError):
+            while True:
+                self._take(link.recv())
+        with self._lock, self._board.changed:
+            self._link = self._sent = None  # it is started again when it is needed
+            self.error = self.error or "the exact tracker has ended; click again to restart it"
+            self._board.changed.notify_all()
+
+    def _take(self, said: Tracked | TrackedDense | Left | Failed) -> None:
+        if isinstance(said, Tracked):
+            self._board.write(said.keys, said.first, self._pinned(said), said.rank)
+            self._new.set()
+            return
+        with self._board.changed:
+            if isinstance(said, Left):
+                self.left = said.seconds
+            elif isinstance(said, TrackedDense):
+                self._dense[said.frame] = said
+            else:
+                self.error = said.error
+            self._board.changed.notify_all()
+
+    def _keep(self) -> None:
+        """Take over the tracks that were kept the last time, and keep those that come."""
+        self._kept.load(self._board)
+        with self._lock:
+            self._loaded.set()
+            self._send(self._look, self._within)
+        while not self._closed:
+            if self._new.wait(INTEREST):
+                self._new.clear()
+                began = time.monotonic()
+                self._kept.keep_tracks(self._board)
+                time.sleep(REST * (time.monotonic() - began))
+            with self._lock:  # the page may have been closed
+                self._forget()
+                self._send(self._look, self._within)
+
+    def _forget(self) -> None:
+        """Drop the points that the page has not asked for lately."""
+        now = time.monotonic()
+        self._asked = {key: asked for key, asked in self._asked.items() if now - asked[0] < INTEREST}
+
+    def _pinned(self, said: Tracked) -> Rows:
+        """Tracks that go exactly through all places that were given."""
+        frames = range(said.first, said.first + len(said.rows.visible))
+        for n, key in enumerate(said.keys):
+            for place in places_of(key):
+                if place.t in frames:
+                    row = place.t - said.first
+                    if not math.isnan(place.x):
+                        said.rows.xy[row, n] = place[1:3]
+                    said.rows.visible[row, n] = said.rows.confidence[row, n] = place.visible
+        return said.rows

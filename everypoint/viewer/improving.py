@@ -1,0 +1,167 @@
+"""The exact tracker at work beside the page: in a process of its own, so that clicks never wait for it.
+
+The page's process tells it which points are wanted and which frame is on screen. It answers with tracks part by part.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+import time
+from collections.abc import Callable, Sequence
+from multiprocessing.connection import Connection
+from pathlib import Path
+from typing import NamedTuple
+
+import numpy as np
+
+from everypoint import progress
+from everypoint.api import Clip
+from everypoint.artifacts.dense import Dense, save_dense
+from everypoint.artifacts.queries import Corrections
+from everypoint.config.presets import load_preset
+from everypoint.correspond.kept_flows import KeptFlows
+from everypoint.errors import EverypointError, ResourceError
+from everypoint.tracking.growing import GrowingPoints
+from everypoint.video.queries import Place
+from everypoint.viewer.board import Rank, Rows
+from everypoint.viewer.frames import as_array, open_frames
+from everypoint.viewer.kept import PRESET
+from everypoint.viewer.messages import Failed, Left, Tracked, TrackedDense, Wanted, WantedDense
+from everypoint.viewer.videos import Video
+
+TELL = 0.5  # s between two notes of how long it will take
+
+
+class Improver:
+    """Tracks what is wanted, always the part nearest to the frame on screen.
+
+    Args:
+        video: whose points are tracked.
+        link: to the page's process.
+        gone: is called when that has ended.
+    """
+
+    def __init__(self, video: Video, link: Connection, gone: Callable[[], None]) -> None:
+        self._video, self._link, self._gone = video, link, gone
+        self._wanted = Wanted({}, 0, range(0))
+        self._dense: list[WantedDense] = []
+        self._changed = threading.Condition()
+        self._ended = False
+        self._growing: dict[tuple[str, ...], GrowingPoints] = {}  # points that were asked for together
+        self._started = self._told = 0.0  # of the present part
+        self._parts = 0  # that are left
+
+    def run(self) -> None:
+        """See the class."""
+        threading.Thread(target=self._listen, daemon=True).start()
+        try:
+            frames = open_frames(self._video)
+            clip = Clip(as_array(frames), frames.meta, load_preset(PRESET), PRESET)
+            clip.kept_flows = KeptFlows(*self._video.cache) if self._video.cache else None
+        except EverypointError as error:
+            self._tell(Failed(str(error)))
+            return
+        worker = threading.get_ident()
+        progress.listeners.append(lambda share: self._note(share) if threading.get_ident() == worker else None)
+        while not self._ended:
+            with self._changed:
+                wanted, dense = self._wanted, self._dense.pop(0) if self._dense else None
+                if dense is None and not self._step_left(wanted):
+                    self._changed.wait()
+                    continue
+            if dense is not None:
+                self._track_dense(clip, dense)
+            else:
+                self._track(clip, wanted)
+
+    def _listen(self) -> None:
+        """Take what the page's process says."""
+        while True:
+            try:
+                said = self._link.recv()
+            except (EOFError, OSError):
+                self._ended = True
+                self._gone()
+                said = None
+            with self._changed:
+                if isinstance(said, Wanted):
+                    self._wanted = said
+                elif isinstance(said, WantedDense):
+                    self._dense.append(said)
+                self._changed.notify()
+            if said is None:
+                return
+
+    def _tell(self, news: NamedTuple) -> None:
+        with contextlib.suppress(BrokenPipeError, ConnectionResetError):  # _listen notices it, too
+            self._link.send(news)
+
+    def _step_left(self, wanted: Wanted) -> bool:
+        """Whether points are wanted whose tracks are not final."""
+        known = {key for keys in self._growing for key in keys}
+        return bool(wanted.points.keys() - known) or any(away is not None for away, _ in self._distances(wanted))
+
+    def _distances(self, wanted: Wanted) -> list[tuple[int | None, tuple[str, ...]]]:
+        """How far the next part of each group of wanted points is from the frame on screen."""
+        groups = [(keys, group) for keys, group in self._growing.items() if wanted.points.keys() & set(keys)]
+        return [(group.distance(wanted.look, wanted.within), keys) for keys, group in groups]
+
+    def _track(self, clip: Clip, wanted: Wanted) -> None:
+        """Track the next part of the points that are nearest to done at the frame on screen."""
+        known = {key for keys in self._growing for key in keys}
+        new = [key for key in wanted.points if key not in known]
+        try:
+            if new:
+                queries, corrections = arrays_of([wanted.points[key] for key in new])
+                self._growing[tuple(new)] = clip.grow(queries, corrections)
+            keys = min((away, keys) for away, keys in self._distances(wanted) if away is not None)[1]
+            self._started = time.monotonic()
+            self._parts = self._growing[keys].parts_left(wanted.within)
+            for piece in self._growing[keys].extend(wanted.look, wanted.within):
+                rows = Rows(clip.to_original(piece.tracks.tracks), piece.tracks.visible, piece.tracks.confidence)
+                own = [keys[n] for n in piece.columns]
+                self._tell(Tracked(own, piece.first, rows, Rank.FINAL if piece.final else Rank.BETTER))
+        except EverypointError as error:
+            self._tell(Failed(str(error)))
+            with self._changed:  # try again when something else is wanted
+                self._growing = {keys: group for keys, group in self._growing.items() if not set(keys) & set(new)}
+                if self._wanted is wanted:
+                    self._wanted = wanted._replace(points={})
+
+    def _track_dense(self, clip: Clip, asked: WantedDense) -> None:
+        try:
+            dense = clip.dense(asked.frame)
+            self._tell(TrackedDense(asked.frame, _written(dense, asked.files)))
+        except EverypointError as error:
+            self._tell(TrackedDense(asked.frame, None, str(error)))
+
+    def _note(self, share: float) -> None:
+        """Tell how long it will take: the present part is done to this share, and the others take as long."""
+        now = time.monotonic()
+        if share > 0 and now - self._told > TELL:
+            self._told, part = now, (now - self._started) / share
+            self._tell(Left(part * (1 - share) + part * (self._parts - 1)))
+
+
+def _written(dense: Dense, files: Sequence[Path]) -> Path:
+    """The first of these files that could be written, with dense tracks."""
+    for file in files[:-1]:
+        with contextlib.suppress(ResourceError, OSError):
+            file.parent.mkdir(parents=True, exist_ok=True)
+            save_dense(file, dense)
+            return file
+    save_dense(files[-1], dense)
+    return files[-1]
+
+
+def arrays_of(points: Sequence[Sequence[Place]]) -> tuple[np.ndarray, Corrections]:
+    """The queries [N, 3] and corrections of points, each given by its places: the query, then the corrections."""
+    queries = np.array([places[0][:3] for places in points], np.float32).reshape(-1, 3)
+    others = [(n, place) for n, places in enumerate(points) for place in places[1:]]
+    corrections = Corrections(
+        np.array([n for n, _ in others], int),
+        np.array([place[:3] for _, place in others], np.float32).reshape(-1, 3),
+        np.array([place.visible for _, place in others], bool),
+    )
+    return queries, corrections

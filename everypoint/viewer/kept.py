@@ -1,0 +1,141 @@
+"""What the viewer keeps in the cache folder: a video that is opened again shows its points and tracks at once.
+
+Layout: ``<cache>/view/<video and options>/``. A changed video has another folder. When all together exceed the limit,
+those that were used longest ago are deleted.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import logging
+import os
+import shutil
+import threading
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from everypoint.artifacts import atomic
+from everypoint.assets.cache import cache_folder
+from everypoint.errors import ArtifactError, ResourceError
+from everypoint.viewer.board import Board, Rows
+
+PRESET = "quick"  # follows points exactly
+GIGABYTES = 5.0  # default limit
+PAGE, TRACKS = "page.json", "tracks.npz"
+FLOWS = 0.5  # share of the limit that the flows of one video may take
+REST = 5.0  # times as long as writing tracks takes is the pause until they are written again
+
+logger = logging.getLogger(__name__)
+
+
+class Kept:
+    """The files of one video.
+
+    Args:
+        source: what identifies the video, its content and the options with which it is read.
+        gigabytes: of all videos together. 0: nothing is kept.
+    """
+
+    def __init__(self, source: Sequence[object], gigabytes: float = GIGABYTES) -> None:
+        self._limit = gigabytes * 1e9
+        digest = hashlib.sha256("\0".join(map(str, source)).encode("utf-8", "surrogateescape")).hexdigest()
+        self.folder = cache_folder() / "view" / digest[:24]
+        self._writing = threading.Lock()
+        if self._limit:
+            _drop_old(self.folder.parent, self.folder, self._limit)
+
+    @property
+    def flows(self) -> tuple[Path, float] | None:
+        """The folder for the flows of the exact tracker, and how many bytes they may take; None: none are kept."""
+        return (self.folder, self._limit * FLOWS) if self._limit else None
+
+    @property
+    def page(self) -> Any:
+        """The state of the page as it was kept last; None if there is none."""
+        path = self.folder / PAGE
+        try:
+            return atomic.read_json(path) if self._limit and path.is_file() else None
+        except ArtifactError as error:
+            logger.warning("%s", error)
+            return None
+
+    def keep_page(self, state: Any) -> bool:
+        """Keep the state of the page, any JSON value. Returns False if nothing can be kept."""
+        self._write(lambda: atomic.write_json(self.folder / PAGE, state))
+        return self._limit > 0
+
+    def load(self, board: Board) -> None:
+        """Put the kept tracks on the board if tracks are still made in the same way."""
+        path = self.folder / TRACKS
+        if not self._limit or not path.is_file():
+            return
+        try:
+            data = atomic.load_npz(path)
+            if str(data["made"]) != _made() or data["rank"].shape[0] != board.frames:
+                return
+            rows = Rows(data["xy"], data["visible"], data["confidence"])
+            with board.changed:
+                for n, key in enumerate(data["keys"].tolist()):
+                    board.found(key).write(0, Rows(*(of[:, n] for of in rows)), data["rank"][:, n])
+        except (ArtifactError, KeyError) as error:
+            logger.warning("%s", error)
+
+    def keep_tracks(self, board: Board) -> None:
+        """Keep the exact tracks, as far as they are known."""
+        with board.changed:
+            keys, found = board.exact()
+            if not found:
+                return
+            xy, visible, confidence = (np.stack(of, axis=1) for of in zip(*(one.rows for one in found), strict=True))
+            arrays = {"xy": xy, "visible": visible, "confidence": confidence}
+            arrays |= {"rank": np.stack([one.rank for one in found], axis=1), "keys": np.array(keys)}
+        self._write(lambda: atomic.save_npz(self.folder / TRACKS, compressed=False, **arrays, made=np.array(_made())))
+
+    def _write(self, write: Any) -> None:
+        """Write a file if anything is to be kept. The page works without it."""
+        if not self._limit:
+            return
+        try:
+            with self._writing:
+                self.folder.mkdir(parents=True, exist_ok=True)
+                write()
+        except (ResourceError, OSError) as error:
+            logger.warning("nothing is kept for the next time: %s", error)
+            self._limit = 0.0
+
+
+def identity(path: Path) -> list[object]:
+    """What changes when a video does: its path, size and times; for a folder those of its files."""
+    try:
+        paths = sorted(path.iterdir()) if path.is_dir() else [path]
+        stats = [(item.name, status.st_size, status.st_mtime_ns) for item in paths for status in [item.stat()]]
+    except OSError:
+        stats = []
+    return [os.path.abspath(path), stats]
+
+
+def _made() -> str:
+    """What tracks depend on besides the video."""
+    from everypoint.config.presets import load_preset  # takes longer to load than people wait for their first track
+    from everypoint.stages.tracks import VERSION
+
+    return json.dumps([VERSION, load_preset(PRESET).depends()])
+
+
+def _drop_old(root: Path, present: Path, limit: float) -> None:
+    """Delete the folders that were used longest ago until all others fit into ``limit`` bytes."""
+    try:
+        if present.is_dir():
+            os.utime(present)
+        folders = sorted((item for item in root.iterdir() if item.is_dir()), key=lambda item: -item.stat().st_mtime)
+        left = limit
+        for folder in folders:
+            left -= sum(item.stat().st_size for item in folder.rglob("*") if item.is_file())
+            if left < 0 and folder != present:
+                shutil.rmtree(folder, ignore_errors=True)
+    except OSError:  # there is none yet, or another viewer is deleting it
+        return

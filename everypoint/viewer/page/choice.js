@@ -1,0 +1,72 @@
+// The line under the picture: what is chosen, where it is, and what can be done with it.
+
+import { placeOf } from "./player.js";
+
+const $ = (id) => document.getElementById(id);
+
+// Let the user type another name in the place of an element that shows it.
+export const rename = (app, id, element) => {
+  const name = app.name(id);
+  const input = Object.assign(document.createElement("input"), { className: "rename", value: name, maxLength: 200, spellcheck: false });
+  input.setAttribute("aria-label", `New name of ${name}`);
+  let ended = false; // removing the input also ends it
+  const end = (kept) => {
+    if (ended) return;
+    ended = true;
+    const text = input.value.trim();
+    input.replaceWith(element);
+    if (kept && text && text !== name && !app.points.rename(id, text)) app.say(`Another point is called ${text}.`, true);
+  };
+  input.addEventListener("keydown", (event) => {
+    if (event.key === "Enter" || event.key === "Escape") end(event.key === "Enter");
+  });
+  input.addEventListener("blur", () => end(true));
+  element.replaceWith(input);
+  input.select();
+};
+
+export class Choice {
+  constructor(root, app) {
+    Object.assign(this, { root, app, id: null });
+    [this.text, this.name] = [root.querySelector("p span"), root.querySelector("p button")];
+    this.name.addEventListener("click", () => this.rename());
+  }
+
+  rename() {
+    if (!this.name.hidden && !this.name.disabled && this.name.isConnected) rename(this.app, this.id, this.name);
+  }
+
+  draw() {
+    const { app } = this;
+    const found = app.marked.size === 1 ? app.find([...app.marked][0]) : null;
+    const own = found !== null && app.points.list.some((point) => point.id === found.id);
+    this.id = found?.id ?? null;
+    this.name.hidden = !found;
+    this.name.disabled = !own;
+    this.name.textContent = found ? app.name(found.id) : "";
+    this.text.textContent = found ? this.place(found) : this.hint();
+    $("remove").hidden = !app.points.list.some((point) => app.marked.has(point.id));
+  }
+
+  // Where the chosen point is in this frame.
+  place(found) {
+    const { app } = this;
+    const [x, y, visible] = placeOf(found.tracks, found.n, app.t);
+    const unknown = Number.isNaN(x);
+    $("hide").hidden = unknown;
+    $("alone").hidden = unknown || !visible;
+    if (unknown) return app.t < app.first || app.t > app.last ? "  not tracked outside of the in and out points" : "  not tracked here yet";
+    $("hide").textContent = !visible ? "Visible here" : app.t < app.start(found) ? "Hidden up to here" : "Hidden from here on";
+    return `  ${x.toFixed(1)}, ${y.toFixed(1)}  ${visible ? "visible" : "hidden"}`;
+  }
+
+  // What to do next, as soon as there is a picture.
+  hint() {
+    const { app } = this;
+    $("hide").hidden = $("alone").hidden = true;
+    if (app.marked.size) return `${app.marked.size} tracks`;
+    if (!app.frames.at(app.t)) return "";
+    if (app.boxing) return "Drag a box over the picture for a grid of points.";
+    return "Click a point of the picture to track it. Drag it where its track is wrong.";
+  }
+}

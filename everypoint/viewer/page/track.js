@@ -1,0 +1,42 @@
+// Where one point of the user is, over the whole video. Parts arrive in any order: a draft at once, then final ones.
+
+import { readPlaces } from "./player.js";
+
+export const [UNKNOWN, DRAFT, FINAL] = [0, 1, 2]; // what is known of a frame
+
+export class Track {
+  // Until parts arrive, the point is where the user has put it, and elsewhere where another path (see readTracks) has it.
+  constructor(frames, places, before = null) {
+    Object.assign(this, { frames, first: 0, step: 1, have: 0, truth: -1 });
+    this.xy = new Float32Array(2 * frames).fill(NaN);
+    this.seen = new Uint8Array(frames);
+    this.state = new Uint8Array(frames);
+    for (let [t, k] = [0, before?.first]; before && t < frames; t += 1, k += before.step) {
+      this.xy.set(before.xy.subarray(2 * k, 2 * k + 2), 2 * t);
+      this.seen[t] = before.seen[k];
+      this.state[t] = Number.isNaN(this.xy[2 * t]) ? UNKNOWN : DRAFT;
+    }
+    for (const { t, x, y, visible } of places) {
+      if (visible) this.xy.set([x, y], 2 * t);
+      this.seen[t] = Number(visible);
+      if (!Number.isNaN(this.xy[2 * t])) this.state[t] = DRAFT;
+    }
+  }
+
+  // Take in what the server knows more: its changes from number `from` on, `have` in all. size: [height, width] of the frame.
+  add({ from, have, truth, pieces }, size) {
+    if (from < this.have) this.state = this.state.map((known) => Math.min(known, DRAFT)); // the server has started over
+    for (const piece of pieces) this.merge(piece, readPlaces(piece, size));
+    Object.assign(this, { have, truth });
+  }
+
+  merge({ first, count, final }, { xy, seen }) {
+    for (let k = 0; k < count; k += 1) {
+      const t = first + k;
+      if (!final && this.state[t] === FINAL) continue;
+      this.xy.set(xy.subarray(2 * k, 2 * k + 2), 2 * t);
+      this.seen[t] = seen[k];
+      this.state[t] = final ? FINAL : DRAFT;
+    }
+  }
+}

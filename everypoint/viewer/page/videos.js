@@ -1,0 +1,222 @@
+// Opens videos, and the presets that are shown with them. What is done in the page is kept by the server, so that it can be
+// closed at any time.
+
+import { Follower } from "./follow.js";
+import { Camera, Panel } from "./panel.js";
+import { Frames, readTracks } from "./player.js";
+import { Points, same } from "./points.js";
+import { get, post } from "./server.js";
+
+const STILL = 300; // ms without a change before it is kept
+
+const $ = (id) => document.getElementById(id);
+
+const pause = (milliseconds) => new Promise((done) => { setTimeout(done, milliseconds); });
+
+export class Videos {
+  // cleared() is called before another video is shown.
+  constructor(app, cleared) {
+    Object.assign(this, { app, cleared, opening: 0, pending: null, kept: null, safe: true });
+    this.opened = new Map(); // number of a video -> what it needs to be shown again as it was
+    addEventListener("pagehide", () => this.flush({ keepalive: true }));
+    addEventListener("beforeunload", (event) => { if (this.unsafe) event.preventDefault(); });
+    addEventListener("resize", () => { if (app.about) this.arrange(); });
+  }
+
+  async list() {
+    const { videos, formats } = await get("videos");
+    const choice = $("video");
+    choice.replaceChildren(...videos.map((name, number) => new Option(name, number)));
+    choice.classList.toggle("alone", videos.length < 2);
+    choice.disabled = videos.length < 2;
+    $("format").replaceChildren(...formats.map((name) => new Option(name, name)));
+    choice.addEventListener("change", () => {
+      location.hash = choice.value;
+      choice.blur(); // the arrow keys step through frames again
+    });
+    const choose = () => {
+      const number = Number(location.hash.slice(1)) || 0;
+      choice.selectedIndex = Math.min(number, videos.length - 1);
+      document.title = `${videos[choice.selectedIndex]} · everypoint`;
+      this.open(choice.selectedIndex);
+    };
+    addEventListener("hashchange", choose);
+    choose();
+  }
+
+  // Show a video as soon as its first frame is there; until then the last one stays.
+  async open(number) {
+    const { app } = this;
+    this.opening = number;
+    app.busy("Reading the video …");
+    try {
+      let about = await get(`videos/${number}`);
+      for (; about.stage === "reading" && this.opening === number; about = await get(`videos/${number}`)) await pause(50);
+      if (this.opening !== number) return;
+      if (about.stage === "failed") this.close();
+      else await this.start(number, about);
+      if (this.opening === number) app.busy(about.error, false);
+    } catch (error) {
+      if (this.opening === number) app.busy();
+      app.failed(error);
+    }
+  }
+
+  // Show no video.
+  close() {
+    this.leave();
+    Object.assign(this.app, { about: null, frames: null, panels: [] });
+    $("panels").replaceChildren();
+    document.body.classList.add("empty");
+  }
+
+  async start(number, about) {
+    const { app } = this;
+    const unreadable = (error) => app.failed(error) ?? { points: [], ids: [], made: [], unreadable: true };
+    const [truth, saved] = await Promise.all([
+      get(`videos/${number}/truth`), this.opened.has(number) ? null : get(`videos/${number}/points`).catch(unreadable),
+    ]);
+    if (this.opening !== number) return;
+    this.leave();
+    const images = (suffix) => new Frames(about.frames, (t) => `videos/${number}/frames/${t}.${suffix}`, app.draw);
+    const last = about.frames - 1;
+    const { points, t, between } = this.opened.get(number) ?? {
+      points: new Points(about.frames, app.edited), t: saved.kept?.t ?? 0, between: saved.kept?.between ?? [0, last],
+    };
+    Object.assign(app, {
+      video: number, about, t, first: between[0], last: between[1], camera: new Camera(about.size), frames: images("jpg"), exact: images("png"),
+      shown: [], results: new Map(), truth: truth && readTracks(truth), marked: new Set(), points, left: null, stuck: null,
+      follower: new Follower((signal) => this.ask(signal), (answer) => this.hear(answer), app.failed),
+    });
+    points.beside = about.presets.length > 0;
+    this.cleared();
+    document.body.classList.remove("empty");
+    $("frame").max = last;
+    $("mask").hidden = !about.mask;
+    $("save").title = about.file ? `Keep the points in ${about.file} (Ctrl+S)` : "The source of this video is not there, so its points cannot be kept beside it";
+    this.listPresets();
+    if (saved) points.load(saved);
+    else app.edited();
+    app.show(t);
+    this.kept = this.state;
+    const preset = about.presets.find(({ name }) => name === "quick") ?? about.presets[0];
+    await this.showPresets(preset ? [preset.name] : []);
+  }
+
+  // Remember the video that was shown until now.
+  leave() {
+    const { app } = this;
+    if (!app.frames) return;
+    app.play(false);
+    this.flush();
+    app.follower.stop();
+    this.opened.set(app.video, { points: app.points, t: app.t, between: [app.first, app.last] });
+  }
+
+  // ------------------------------------------------------------------------------------------------- tracks
+
+  // Ask for news of the user's tracks.
+  async ask(signal) {
+    const { app } = this;
+    const { t, first, last, points } = app;
+    const asked = points.own.map((point) => ({ point, path: points.path(point) }));
+    if (!asked.length) return null;
+    const sent = asked.map(({ point, path }) => ({ id: point.id, places: point.places, have: path.have }));
+    const answer = await (await post(app.address("/follow"), { t, first, last, points: sent }, { signal })).json();
+    const paths = new Map(asked.map(({ point, path }) => [point.id, path]));
+    for (const news of signal.aborted ? [] : answer.points) paths.get(news.id).add(news, app.about.size);
+    return answer;
+  }
+
+  hear(answer) {
+    const { app } = this;
+    if (answer?.error && answer.error !== app.stuck) app.failed(new Error(answer.error));
+    app.stuck = answer?.error ?? null;
+    app.left = answer?.left ?? null;
+    app.heard();
+  }
+
+  // ------------------------------------------------------------------------------------------------ keeping
+
+  // Let the server keep the page as it is, when nothing has changed for a while.
+  keep() {
+    clearTimeout(this.pending);
+    this.pending = setTimeout(() => this.flush(), STILL);
+  }
+
+  flush(options) {
+    const { app } = this;
+    if (this.pending === null) return;
+    clearTimeout(this.pending);
+    this.pending = null;
+    if (same(this.kept, this.state)) return; // who only looks leaves nothing
+    if (app.points.unreadable) { // what was kept before is still needed
+      this.safe = false;
+      return;
+    }
+    this.kept = this.state;
+    post(app.address("/kept"), this.kept, options).then((response) => response.json()).catch(() => false).then((done) => {
+      this.safe = done;
+      if (!done) this.kept = null; // it is sent again after the next change
+    });
+  }
+
+  // Whether closing the page would lose points.
+  get unsafe() {
+    return !this.safe && [this.app, ...this.opened.values()].some(({ points }) => points?.unsaved);
+  }
+
+  get state() {
+    const { points, t, first, last } = this.app;
+    return { ...points.kept, t, between: [first, last] };
+  }
+
+  // ------------------------------------------------------------------------------------------------ presets
+
+  // As many columns as make the pictures largest.
+  arrange() {
+    const { app } = this;
+    const [root, count, [height, width]] = [$("panels"), app.panels.length, app.about.size];
+    const size = (columns) => Math.min(root.clientWidth / columns / width, root.clientHeight / Math.ceil(count / columns) / height);
+    const best = Array.from({ length: count }, (_, k) => k + 1).reduce((a, b) => (size(b) > size(a) ? b : a));
+    root.style.gridTemplateColumns = `repeat(${best}, minmax(0, 1fr))`;
+    app.draw();
+  }
+
+  async showPresets(names) {
+    const { app } = this;
+    const presets = app.about.presets.map(({ name }) => name).filter((name) => names.includes(name));
+    app.shown = presets;
+    for (const button of $("presets").children) button.setAttribute("aria-pressed", String(presets.includes(button.value)));
+    app.panels = (presets.length ? presets : [null]).map((preset) => new Panel(app, preset));
+    for (const panel of app.panels) panel.caption.textContent = presets.length > 1 ? panel.preset : "";
+    $("panels").replaceChildren(...app.panels.map((panel) => panel.element));
+    this.arrange();
+    app.points.beside = presets.length > 0;
+    app.edited(); // the page tracks other points
+    const number = app.video;
+    for (const preset of presets.filter((name) => !app.results.has(name))) {
+      const tracks = readTracks(await get(app.address(`/results/${encodeURIComponent(preset)}`)));
+      if (app.video !== number) return;
+      app.results.set(preset, tracks);
+      for (const id of tracks.ids) app.points.taken.add(id);
+      app.update();
+    }
+  }
+
+  listPresets() {
+    const { app } = this;
+    $("presets").replaceChildren(...app.about.presets.map(({ name, score }) => {
+      const button = Object.assign(document.createElement("button"), { value: name, textContent: name });
+      if (score !== null) {
+        button.append(Object.assign(document.createElement("small"), { textContent: (100 * score).toFixed(1) }));
+        button.title = "average Jaccard, %";
+      }
+      button.addEventListener("click", () => {
+        const shown = app.shown.includes(name) ? app.shown.filter((other) => other !== name) : [...app.shown, name];
+        this.showPresets(shown).catch(app.failed);
+      });
+      return button;
+    }));
+  }
+}

@@ -1,0 +1,79 @@
+"""Files beside a video belong to it however people spell their names, and never to another video."""
+
+from __future__ import annotations
+
+import pytest
+
+from everypoint.video.beside import Beside
+from everypoint.video.discover import discover, left_out
+
+
+@pytest.mark.parametrize(
+    ("video", "file", "kind"),
+    [
+        ("clip.mp4", "clip.queries.csv", "queries"),
+        ("clip.mp4", "clip.mp4.queries.csv", "queries"),
+        ("clip.mp4", "clip.queries.CSV", "queries"),
+        ("clip.mp4", "clip.queries.txt", "queries"),  # Excel's "Unicode text"
+        ("clip.mp4", "clip.queries.xlsx", "queries"),  # refused with the cure by its reader
+        ("Clip.mp4", "clip.queries.csv", "queries"),
+        ("U\u0308bung.mp4", "\u00dcbung.queries.csv", "queries"),
+        ("\u00dcbung.mp4", "U\u0308bung.Mask.png", "mask"),
+        ("clip.mp4", "clip.mask.jpg", "mask"),
+        ("clip.mp4", "clip.Annotations.npz", "annotations"),
+    ],
+)
+@pytest.mark.parametrize("alone", [True, False])
+def test_spellings(tmp_path, video, file, kind, alone, caplog):
+    for name in (video, file):
+        (tmp_path / name).touch()
+    (entry,) = discover(tmp_path / video if alone else tmp_path)
+    assert getattr(entry, kind) == tmp_path / file
+    assert caplog.text == ""
+
+
+def test_a_file_belongs_to_the_video_of_exactly_its_name(tmp_path):
+    names = ["clip.mp4", "Clip.mp4", "clip.queries.csv", "walk.v2", "walk.queries.csv"]
+    beside = Beside(tmp_path, names)
+    assert beside.of("clip", "clip.mp4") == {"queries": tmp_path / "clip.queries.csv"}
+    assert beside.of("Clip", "Clip.mp4") == {}
+    assert beside.of("walk.v2", "walk.v2") == {}  # a folder, whose name has no suffix
+
+
+def test_of_several_the_plain_name_counts_and_the_other_is_named(tmp_path, caplog):
+    names = ["clip.mp4", "clip.mp4.queries.csv", "clip.queries.csv", "clip.queries.xlsx"]
+    assert Beside(tmp_path, names).of("clip", "clip.mp4") == {"queries": tmp_path / "clip.queries.csv"}
+    assert caplog.messages == ["clip.mp4.queries.csv is not read, because there is clip.queries.csv"]
+
+
+@pytest.mark.parametrize(
+    ("name", "named"),
+    [
+        ("clip_queries.csv", True),
+        ("clip.queries (1).csv", True),  # downloaded twice
+        ("Clip.query.csv", True),
+        ("clip-points.xlsx", True),
+        ("queries.csv", True),
+        ("clip.csv", True),
+        ("other.queries.csv", False),
+        ("budget.csv", False),
+        ("clipart.csv", False),
+    ],
+)
+def test_tables_that_may_be_meant_are_named(tmp_path, caplog, name, named):
+    for file in ("clip.mp4", name):
+        (tmp_path / file).touch()
+    assert Beside(tmp_path).of("clip", "clip.mp4") == {}
+    says = f"{name} is not read; if it lists points to track, call it clip.queries.csv"
+    assert caplog.messages == ([says] if named else [])
+
+
+def test_in_a_folder_files_without_a_video_are_left_out_with_the_reason(tmp_path):
+    for name in ("clip.mp4", "clip.queries.csv", "clip_queries.csv", "lost.mask.png", "notes.txt"):
+        (tmp_path / name).touch()
+    found = left_out(tmp_path)
+    assert [name for name, why in found.items() if "is called clip.queries.csv" in why] == [
+        "clip_queries.csv",
+        "lost.mask.png",
+    ]
+    assert list(found) == ["clip_queries.csv", "lost.mask.png", "notes.txt"]

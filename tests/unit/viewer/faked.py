@@ -1,0 +1,151 @@
+"""A server for the page whose tracks are known and become final when a test says so."""
+
+from __future__ import annotations
+
+import base64
+import threading
+from typing import Any
+
+import cv2
+import numpy as np
+from starlette.applications import Starlette
+from starlette.concurrency import run_in_threadpool
+from starlette.requests import Request
+from starlette.responses import FileResponse, JSONResponse, Response
+from starlette.routing import Route
+
+from everypoint.report.player import STEPS
+from everypoint.viewer.server import FILES
+
+HEIGHT, WIDTH = 48, 64
+STEP = 2.0  # px per frame to the right
+DRAFT = 4.0  # px below the true place
+
+
+class Faked:
+    """One video in which every point moves to the right, or stays on the spot in a long one.
+
+    A point is known at once as a draft, unless the server is ``quiet``. ``finish`` makes frames final. ``asked`` has
+    the requests for tracks, ``kept`` what the page has kept, if the server is ``keeping`` anything. An export waits for
+    ``exporting``, frames for ``decoded``.
+    """
+
+    def __init__(self, frames: int = 12, **state: Any) -> None:
+        self.frames, self.speed = frames, STEP if frames < WIDTH else 0.0
+        self.state = {"stage": "ready", "frames": frames, "size": [HEIGHT, WIDTH], "fps": 25.0, "presets": []}
+        self.state |= {"file": "clip.queries.csv", "mask": False} | state
+        self.asked: list[dict[str, Any]] = []
+        self.kept: Any = None
+        self.saved: list[dict[str, Any]] = []
+        self.keeping, self.damaged = True, False  # its file of points
+        self.quiet, self.exporting, self.decoded = False, threading.Event(), threading.Event()
+        self.decoded.set()
+        self._final: list[tuple[int, int]] = []
+        self._news, self._closed = threading.Condition(), False
+
+    def finish(self, first: int, last: int) -> None:
+        """Make the frames from ``first`` to ``last`` final."""
+        with self._news:
+            self._final.append((first, last))
+            self._news.notify_all()
+
+    def close(self) -> None:
+        """Answer the requests that wait."""
+        with self._news:
+            self._closed = True
+            self.exporting.set()
+            self.decoded.set()
+            self._news.notify_all()
+
+    # -------------------------------------------------------------------------------------------------- tracks
+
+    def _piece(self, places: list[dict[str, Any]], first: int, last: int, final: bool) -> dict[str, Any]:
+        """A part of the track through these places."""
+        t = np.arange(first, last + 1)
+        ordered = sorted((place for place in places if place["visible"]), key=lambda place: place["t"])
+        xy = np.zeros((len(t), 2))
+        for place in [ordered[0] | {"t": -1, "x": ordered[0]["x"] - self.speed * (ordered[0]["t"] + 1)}, *ordered]:
+            away = t - place["t"]
+            below = 0 if final else DRAFT * (away != 0)
+            moved = np.column_stack([place["x"] + self.speed * away, place["y"] + below + 0 * away])
+            xy = np.where(away[:, None] >= 0, moved, xy)
+        steps = np.round((xy / [WIDTH, HEIGHT] + 1) * (STEPS / 3)).astype("<u2")
+        hidden = [place["t"] for place in places if not place["visible"]]
+        visible = np.packbits(~np.isin(t, hidden))
+        positions, seen = (base64.b64encode(part.tobytes()).decode() for part in (steps, visible))
+        return {"first": first, "count": len(t), "final": final, "positions": positions, "visible": seen}
+
+    def _missing(self, asked: dict[str, Any]) -> set[int]:
+        """The frames between the in and out points that are not final."""
+        final = {t for first, last in self._final for t in range(first, last + 1)}
+        return set(range(asked["first"], asked["last"] + 1)) - final
+
+    def _has_news(self, asked: dict[str, Any]) -> bool:
+        new = any(point["have"] <= len(self._final) for point in asked["points"])
+        return not self.quiet and (new or not self._missing(asked))
+
+    def _answer(self, asked: dict[str, Any]) -> dict[str, Any]:
+        """News of the points, as soon as there are any."""
+        parts = [(0, self.frames - 1, False)]
+        with self._news:
+            self._news.wait_for(lambda: self._closed or self._has_news(asked), timeout=10)
+            parts = [] if self.quiet else [*parts, *((*part, True) for part in self._final)]
+        points = [
+            {"id": point["id"], "from": have, "have": len(parts), "final": False, "truth": -1}
+            | {"pieces": [self._piece(point["places"], *part) for part in parts[have:]]}
+            for point in asked["points"]
+            if (have := point["have"]) < len(parts)
+        ]
+        missing = self._missing(asked)
+        return {"points": points, "left": len(missing) * 2.0, "done": not missing}
+
+    # -------------------------------------------------------------------------------------------------- routes
+
+    async def _follow(self, request: Request) -> Response:
+        asked = await request.json()
+        self.asked.append(asked)
+        return JSONResponse(await run_in_threadpool(self._answer, asked))
+
+    async def _keep(self, request: Request) -> Response:
+        self.kept = await request.json() if self.keeping else None
+        return JSONResponse(self.keeping)
+
+    async def _save(self, request: Request) -> Response:
+        self.saved = [point for point in await request.json() if point["places"]]
+        return JSONResponse("clip.queries.csv")
+
+    def _export(self, _: Request) -> Response:
+        self.exporting.wait()
+        return Response("t,x,y", headers={"X-File-Name": "clip.csv"})
+
+    def _frame(self, request: Request) -> Response:
+        self.decoded.wait()
+        picture = np.full((HEIGHT, WIDTH, 3), 40, np.uint8)
+        picture[:, : 1 + request.path_params["t"] * WIDTH // self.frames] = 60
+        return Response(cv2.imencode(".png", picture)[1].tobytes(), media_type="image/png")
+
+    def _points(self, _: Request) -> Response:
+        if self.damaged:
+            return JSONResponse({"error": "clip.queries.csv has no header."}, 400)
+        ids = [point["id"] for point in self.saved]
+        return JSONResponse({"points": self.saved, "ids": ids, "made": [], "kept": self.kept})
+
+    def application(self) -> Starlette:
+        """The server."""
+        one = "/token/videos/0"
+        names = {"videos": ["clip"], "formats": ["csv"]}
+        return Starlette(
+            routes=[
+                Route("/token/", lambda _: FileResponse(FILES["index.html"])),
+                Route("/token/page/{file}", lambda request: FileResponse(FILES[request.path_params["file"]])),
+                Route("/token/videos", lambda _: JSONResponse(names)),
+                Route(one, lambda _: JSONResponse(self.state)),
+                Route(one + "/frames/{t:int}.{suffix}", self._frame),
+                Route(one + "/truth", lambda _: JSONResponse(None)),
+                Route(one + "/points", self._points),
+                Route(one + "/follow", self._follow, methods=["POST"]),
+                Route(one + "/kept", self._keep, methods=["POST"]),
+                Route(one + "/save", self._save, methods=["POST"]),
+                Route(one + "/export", self._export, methods=["POST"]),
+            ]
+        )
