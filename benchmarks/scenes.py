@@ -30,7 +30,7 @@ from runs import (
 )
 
 from everypoint.artifacts import atomic
-from everypoint.scenes.cli import NAMES
+from everypoint.scenes.presets import PRESETS
 
 
 def measure(
@@ -41,7 +41,7 @@ def measure(
     *,
     size: int = 256,
     frames: int = 24,
-    scenes: Sequence[str] = NAMES,
+    scenes: Sequence[str] = tuple(PRESETS),
 ) -> str:
     """Render the scenes, track them, and return the table."""
     keep_only(work / "videos", scenes)
@@ -74,7 +74,7 @@ def main() -> None:
     parser.add_argument("--methods", nargs="+", default=["chain", "quick", "best"])
     parser.add_argument("--work", type=Path, default=None, help="folder for inputs and results")
     parser.add_argument("--cores", type=int, default=2)
-    parser.add_argument("--scenes", nargs="+", default=list(NAMES))
+    parser.add_argument("--scenes", nargs="+", default=list(PRESETS))
     add_overrides(parser)
     given = parser.parse_args()
     work = (given.work or ROOT / "benchmarks" / "out" / f"scenes-{given.size}").resolve()

@@ -17,7 +17,8 @@ NAMES = (
     "parallax",
     "rotation",
     "plain_wall",
-)  # the keys of everypoint.scenes.presets.PRESETS, whose module would import OpenCV
+    *("rods4", "rods8", "rods16", "foot", "hand"),
+)  # the keys of PRESETS and THIN, whose modules would import OpenCV
 
 
 def register(subparsers: argparse._SubParsersAction) -> None:

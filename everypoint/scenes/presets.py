@@ -12,6 +12,7 @@ from everypoint.scenes.motion import Curve, Pose
 from everypoint.scenes.scene import Camera, Layer, Scene, at, box
 from everypoint.scenes.shapes import Disc, Plane, Polygon, Rectangle, star
 from everypoint.scenes.textures import make_plaster, make_texture
+from everypoint.scenes.thin import THIN
 
 
 def two_planes(seed: int) -> Scene:
@@ -141,7 +142,7 @@ def preset(name: str, size: tuple[int, int] = (256, 256), frames: int = 24, seed
     (2, 32, 48, 3)
     """
     try:
-        make = PRESETS[name.replace("-", "_")]
+        make = (PRESETS | THIN)[name.replace("-", "_")]
     except KeyError:
-        raise InputError(f"there is no scene {name!r}", cure=f"choose one of {', '.join(PRESETS)}") from None
+        raise InputError(f"there is no scene {name!r}", cure=f"choose one of {', '.join(PRESETS | THIN)}") from None
     return replace(make(seed), size=size, frames=frames)

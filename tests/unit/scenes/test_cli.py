@@ -12,6 +12,7 @@ from everypoint.evaluate.protocol import evaluate_tracks, queries_from_annotatio
 from everypoint.scenes import cli
 from everypoint.scenes.presets import PRESETS, preset
 from everypoint.scenes.render import render
+from everypoint.scenes.thin import THIN
 from everypoint.scenes.truth import annotations, ground_truth
 
 ARGUMENTS = ("--size", "48x64", "--frames", "4", "--seed", "7", "--points", "9")
@@ -78,7 +79,7 @@ def test_a_folder_of_another_video_is_left_alone(tmp_path, capsys):
 
 
 def test_the_help_names_all_scenes():
-    assert tuple(PRESETS) == cli.NAMES
+    assert tuple(PRESETS | THIN) == cli.NAMES
 
 
 def test_exact_tracks_of_a_scene_score_perfectly():
