@@ -12,7 +12,7 @@ UV := $(BIN)/uv pip install -q --python $(BIN)/python
 # The files with the longest tests come first, so that all processes end at about the same time.
 PARALLEL = tests/workflow tests/unit tests/gpu tests/slurm -n $(THREADS) --dist loadfile --no-loadscope-reorder
 # Types are checked in files that are younger than this check; renamed ones count as old.
-TYPED = $(shell git diff --name-only --diff-filter=A --find-renames b5fb520 -- 'everypoint/*.py' 2>/dev/null || ls everypoint/viewer/board.py)
+TYPED = $(or $(shell git diff --name-only --diff-filter=A --find-renames b5fb520 -- 'everypoint/*.py' 2>/dev/null),everypoint/viewer/board.py)
 ITSELF := --no-deps --no-build-isolation --editable .
 
 # THREADS tests at once, each on one thread: their arrays are tiny, and two threads on one of them wait for each other.
