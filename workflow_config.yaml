@@ -28,7 +28,8 @@ frames:
   stride: 1
   # Shrink frames whose longer side has more pixels than this. null: never.
   max_side: 854
-  # Exact frame size [height, width] instead, such as [256, 256] as in TAP-Vid's paper.
+  # Exact frame size [height, width] instead, such as [256, 256] as in TAP-Vid's paper. Trackers then
+  # never see the original frames.
   resize: null
   # If the video has cuts. warn: track across them and warn; split: track each shot alone.
   on_cut: warn

@@ -37,6 +37,7 @@ from everypoint.video.discover import Entry, discover
 from everypoint.video.ffmpeg import processors
 from everypoint.video.images import read_image
 from everypoint.video.memory import free_memory
+from everypoint.video.originals import originals_of
 from everypoint.video.paths import shown
 
 logger = logging.getLogger(__name__)
@@ -50,9 +51,9 @@ Video = str | os.PathLike[str] | np.ndarray
 class Tracks(files.Tracks):
     """Tracks of N points over T frames, with the frames on which they can be drawn.
 
-    ``xy`` float32 [T, N, 2], ``visible`` bool [T, N] and ``confidence`` float32 [T, N] are the results. ``frames`` are
-    uint8 [T, H, W, 3] at working size; None for tracks that were loaded from a file. ``final`` bool [T] tells for which
-    frames :meth:`Clip.follow` will bring no better tracks; None where all are final.
+    ``xy`` float32 [T, N, 2], ``visible`` bool [T, N], ``confidence`` and ``error`` float32 [T, N] are the results.
+    ``frames`` are uint8 [T, H, W, 3] at working size; None for tracks that were loaded from a file. ``final`` bool [T]
+    tells for which frames :meth:`Clip.follow` will bring no better tracks; None where all are final.
     """
 
     frames: np.ndarray | None = field(default=None, repr=False)
@@ -126,7 +127,7 @@ class Dense(dense_files.Dense):
 class Clip(tracking.Clip):
     """A video held open, in which each call of :meth:`track` reuses what the earlier ones have computed.
 
-    Videos of more than 256 frames need several GB for this. Where these are not free, each call computes all again.
+    Long videos need several GB for this. Where these are not free, each call computes all again.
 
     Args:
         frames: uint8 [T, H, W, 3] RGB.
@@ -134,12 +135,22 @@ class Clip(tracking.Clip):
         preset: the options of the tracker.
         name: of the preset.
         device: ``auto``, ``cpu`` or ``cuda``.
+        source: what the frames were read from. If they were shrunk, each call reads it again at its own size.
     """
 
-    def __init__(self, frames: np.ndarray, meta: VideoMeta, preset: Preset, name: str, device: str = "auto") -> None:
+    def __init__(
+        self,
+        frames: np.ndarray,
+        meta: VideoMeta,
+        preset: Preset,
+        name: str,
+        device: str = "auto",
+        source: Entry | np.ndarray | None = None,
+    ) -> None:
         place = torch_device(device) if preset.needs_device else "cpu"
         keep = _parts_that_fit(frames, preset)
-        super().__init__(TrackInputs(frames), meta, preset, name, device=place, threads=processors(), keep=keep)
+        inputs = TrackInputs(frames, originals=originals_of(source, meta))
+        super().__init__(inputs, meta, preset, name, device=place, threads=processors(), keep=keep)
 
     def track(
         self,
@@ -288,14 +299,16 @@ def open_clip(
     if device not in DEVICES:
         raise ConfigError(f"there is no device {device!r}", cure=nearest(device, DEVICES))
     if isinstance(video, (str, os.PathLike)):
-        images, meta = read_frames(_only_entry(Path(video)), options)
+        source = _only_entry(Path(video))
+        images, meta = read_frames(source, options)
     else:
         if not 0 < fps < math.inf:
             raise InputError(f"fps is {fps}", cure="pass the frames per second of the array")
-        images, meta = read_array(_checked_frames(video), options, fps)
+        source = _checked_frames(video)
+        images, meta = read_array(source, options, fps)
     for warning in meta.warnings:
         logger.warning("%s: %s", meta.name, warning)
-    return Clip(images, meta, chosen, preset, device)
+    return Clip(images, meta, chosen, preset, device, None if options.resize else source)
 
 
 def load_tracks(path: str | os.PathLike[str]) -> Tracks:

@@ -49,6 +49,7 @@ rule tracks:
         mem_mb=needs.megabytes("tracks"),
         runtime=needs.minutes("tracks"),
     params:
+        original=plan.original,
         options=plan.tracks_options,
         seed=plan.config.seed,
         version=VERSIONS["tracks"],

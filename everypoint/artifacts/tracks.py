@@ -15,7 +15,8 @@ import numpy as np
 from everypoint.artifacts import atomic
 from everypoint.errors import ArtifactError
 
-SCHEMA_VERSION = 1
+SCHEMA_VERSION = 2  # 1 has no error
+DOUBTFUL = 0.7  # confidence below which pictures show that a visible point may be wrong
 ROWS_AT_ONCE = 2**18  # of the table: 50 MB
 _COMMA, _NEWLINE, _ZERO = (np.frombuffer(sign, np.uint8) for sign in (b",", b"\n", b"0"))
 
@@ -27,13 +28,16 @@ class Tracks:
     Attributes:
         xy: float32 [T, N, 2], raster coordinates (x, y) in pixels of the original frames.
         visible: bool [T, N].
-        confidence: float32 [T, N], 0..1.
+        confidence: float32 [T, N], 0..1. With ``quick`` and ``best`` it is the probability that the point is in sight
+            and within 8 px of its place, in a frame whose longer side has 854.
         queries: float32 [N, 3], (t, x, y); each track is visible there and passes exactly through the point.
         query_ids: str [N].
         frame_size: (H, W) of the original frames.
         fps: frames per second of the tracked frames.
         meta: how the tracks were made (preset, hash of the options, versions, coordinate system), and ``times`` if
             these are uneven.
+        error: float32 [T, N], the expected distance of a visible point from its place, in pixels of the original
+            frames; NaN where it is hidden, and with presets that do not know it.
     """
 
     xy: np.ndarray
@@ -44,9 +48,12 @@ class Tracks:
     frame_size: tuple[int, int]
     fps: float
     meta: dict[str, Any] = field(default_factory=dict)
+    error: np.ndarray = field(default_factory=lambda: np.empty(0, np.float32), kw_only=True)
 
     def __post_init__(self) -> None:
         frames, points = self.visible.shape
+        if self.error.shape != self.visible.shape:  # not given, or left over where the other arrays were replaced
+            object.__setattr__(self, "error", np.full((frames, points), np.nan, np.float32))
         expected = {"xy": (frames, points, 2), "confidence": (frames, points), "queries": (points, 3)}
         for name, shape in expected.items():
             if getattr(self, name).shape != shape:
@@ -76,6 +83,7 @@ class Tracks:
             xy=self.xy[:, columns],
             visible=self.visible[:, columns],
             confidence=self.confidence[:, columns],
+            error=self.error[:, columns],
             queries=self.queries[columns],
             query_ids=np.asarray(self.query_ids)[columns],
         )
@@ -96,6 +104,7 @@ def save_tracks(path: str | os.PathLike[str], tracks: Tracks) -> None:
         tracks=tracks.xy.astype(np.float32),
         visibility=tracks.visible.astype(bool),
         confidence=tracks.confidence.astype(np.float32),
+        error=tracks.error.astype(np.float32),
         queries=tracks.queries.astype(np.float32),
         query_ids=np.asarray(tracks.query_ids, dtype=np.str_),
         frame_size=np.array(tracks.frame_size, np.int64),
@@ -121,6 +130,7 @@ def load_tracks(path: str | os.PathLike[str]) -> Tracks:
             xy=data["tracks"],
             visible=data["visibility"],
             **{name: data[name] for name in ("confidence", "queries", "query_ids")},
+            error=data.get("error", np.empty(0)),
             frame_size=(height, width),
             fps=float(data["fps"]),
             meta=json.loads(str(data["meta"])),

@@ -54,6 +54,11 @@ class VideoMeta:
         return self.original_height, self.original_width
 
     @property
+    def shrunk(self) -> bool:
+        """Whether the source has details that the working size has lost; a few pixels more are none."""
+        return max(self.original_height / self.height, self.original_width / self.width) > 1.1
+
+    @property
     def uneven_times(self) -> list[float] | None:
         """Seconds from the first frame to each where they do not follow each other evenly; else None."""
         times = np.subtract(self.timestamps, self.timestamps[:1] or 0.0)

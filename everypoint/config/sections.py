@@ -19,7 +19,9 @@ class FramesOptions(Options):
         854, description="Shrink frames whose longer side has more pixels than this. null: never."
     )
     resize: tuple[PositiveInt, PositiveInt] | None = Field(
-        None, description="Exact frame size [height, width] instead, such as [256, 256] as in TAP-Vid's paper."
+        None,
+        description="Exact frame size [height, width] instead, such as [256, 256] as in TAP-Vid's paper. "
+        "Trackers then never see the original frames.",
     )
     on_cut: Literal["warn", "split", "ignore"] = Field(
         "warn", description="If the video has cuts. warn: track across them and warn; split: track each shot alone."

@@ -114,6 +114,11 @@ class WalkPreset(FlowPreset):
     alltracker: AllTrackerOptions | None = Field(
         None, description="AllTracker, whose tracks join those of the flows as further evidence. Null: none."
     )
+    patches: bool = Field(
+        True,
+        description="With `points`: patches hold thin things, place points at the video's own size, and calibrate "
+        "confidence and error. False saves time with very many points.",
+    )
     walk: WalkOptions = WalkOptions()
     readout: ReadoutOptions = ReadoutOptions()
 

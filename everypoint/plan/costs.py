@@ -34,7 +34,7 @@ PART, SHARED, POINTS = 96, 32, 16384  # of everypoint.tracking.parts, likewise
 SWEEPS = 6  # of a walk and its refinement over all flows; flows that were dropped are computed again
 CONTEXTS = 100  # CONTEXTS_HELD of everypoint.correspond.raft_frames, likewise
 ROW = 11  # bytes of one match: two points of 2 x uint16, flags uint8, score float16
-IN_TABLE, IN_CSV, IN_EXPORT = 13, 41, 22  # bytes per point and frame of tracks.npz, tracks.csv and other formats
+IN_TABLE, IN_CSV, IN_EXPORT = 17, 41, 22  # bytes per point and frame of tracks.npz, tracks.csv and other formats
 OVERLAY = 0.22  # bytes per pixel of a drawn frame, both videos together
 PAGE, POSTER, EMBEDDED = 30e3, 35e3, 200e6  # bytes of the report, of a clip's still, and of all clips in it at most
 
@@ -175,6 +175,8 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
     by_network = _composed_pairs(size, preset) if preset.points.flows else 0
     seconds = flows + 2.1 * size.frames * size.megapixels + 7e-4 * carried + 6.0 * size.megapixels * by_network
     memory += TORCH_MB + 300 + video + held + encoded + by_network * size.megapixels
+    if preset.patches:
+        seconds, memory = seconds + 3e-4 * carried, memory + (0.09 + 0.003 * size.frames) * min(points, 1600)
     if preset.looks is not None:
         seconds += preset.looks.cost(size).seconds
         memory += 2 * (256 + preset.looks.map_size(size)[2]) * size.pixels / 64 * size.frames / 2**20  # joined maps

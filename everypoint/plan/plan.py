@@ -63,6 +63,10 @@ class Plan:
         """
         return dataclasses.replace(self.videos.entry(wildcards.video), name=wildcards.video)
 
+    def original(self, wildcards: Any) -> Entry | None:
+        """The same for trackers, which look at the original frames unless an exact size is set."""
+        return None if self.videos.frames_of(wildcards.video).resize else self.entry(wildcards)
+
     def source(self, wildcards: Any) -> list[str]:
         """The name of the source and a digest of its content."""
         entry = self.videos.entry(wildcards.video)

@@ -13,8 +13,9 @@ from everypoint.artifacts.tracks import save_tracks, save_tracks_csv
 from everypoint.artifacts.video import load_frames, load_meta
 from everypoint.config.trackers import parse_preset
 from everypoint.jobs.device import prepare
+from everypoint.video.discover import Entry
 
-VERSION = 13
+VERSION = 14
 
 logger = logging.getLogger(__name__)
 
@@ -34,12 +35,14 @@ def run(
     rival: Sequence[str] = (),
     features: str | None = None,
     model: str | None = None,
+    original: Entry | None = None,
 ) -> None:
     """Write ``tracks.npz`` (``output``) and ``tracks.csv`` (``table``) of one video and preset."""
     from everypoint.artifacts.flows import FlowStore
     from everypoint.features.run import load_features
     from everypoint.tracking.base import TrackInputs
     from everypoint.tracking.clip import Clip
+    from everypoint.video.originals import originals_of
 
     folder = Path(frames).parent
     meta, chosen = load_meta(folder), parse_preset(options)
@@ -50,6 +53,7 @@ def run(
         rival=FlowStore([Path(item) for item in rival]) if rival else None,
         features=load_features(features) if features else None,
         model=Path(model) if model else None,
+        originals=originals_of(original, meta),
     )
     if meta.cuts:
         logger.warning("%s has a cut at frame %s; tracks cross it", meta.name, ", ".join(map(str, meta.cuts)))

@@ -83,6 +83,28 @@ class Looks:
             self._need(np.full(x.shape, t + self._first), y, x)
         return self._features[t + self._first][y, x].astype(np.float32)
 
+    def most_alike(self, t: int, looks: np.ndarray, count: int) -> tuple[np.ndarray, np.ndarray]:
+        """The places [n, count, 2] of frame t that are most like unit features [n, C], and their cosines [n, count].
+
+        They are the middles of cells, with two cells or more between them.
+        """
+        import torch
+
+        (w, h), t = self._cells, t + self._first
+        if self._need is not None:
+            self._need(np.full((h, w), t), *np.indices((h, w)))
+        cells = self._rows[t * h * w : (t + 1) * h * w].float().T
+        places, cosines = np.empty((len(looks), count, 2), np.float32), np.empty((len(looks), count), np.float32)
+        down, across = np.mgrid[-2:3, -2:3].reshape(2, -1, 1)
+        for part in (slice(n, n + POINTS_AT_ONCE) for n in range(0, len(looks), POINTS_AT_ONCE)):
+            alike = (torch.from_numpy(looks[part]) @ cells).numpy()
+            rows = np.arange(len(alike))
+            for k in range(count):
+                y, x = divmod(alike.argmax(1), w)
+                places[part, k], cosines[part, k] = np.column_stack([x, y]), alike[rows, y * w + x]
+                alike[rows, (y + down).clip(0, h - 1) * w + (x + across).clip(0, w - 1)] = -1
+        return (places + 0.5) * (self._size / self._cells) - 0.5, cosines
+
 
 class Appearance:
     """Compares points with their queries' own features. Without features everything is alike.
@@ -101,7 +123,7 @@ class Appearance:
         """Whether there are features to compare."""
         return self._looks is not None
 
-    def similarity(self, rows: np.ndarray, xy: np.ndarray, t: int) -> np.ndarray:
+    def similarity(self, rows: np.ndarray, xy: np.ndarray, t: int | np.ndarray) -> np.ndarray:
         """Cosine similarity [n] of index points ``xy`` [n, 2] in frame t with the queries ``rows`` [n]; 1 without."""
         if self._looks is None:
             return np.ones(len(xy), np.float32)

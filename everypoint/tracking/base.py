@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import importlib
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from everypoint.correspond.point_tracks import PointTracks
     from everypoint.correspond.raft_frames import EncodedFrames
     from everypoint.correspond.raft_maps import FeatureMaps
+    from everypoint.video.originals import Originals
 
 Value = TypeVar("Value")
 
@@ -37,6 +38,8 @@ class TrackInputs:
     encoded: EncodedFrames | None = None  # for presets that match points
     model: Path | None = None
     at_once: bool = True  # whether what only some points need is computed when the tracker opens
+    originals: Originals | None = None  # reads the frames at the video's own size, if they were shrunk
+    threads: int = 1
 
 
 class TrackArrays(NamedTuple):
@@ -47,7 +50,26 @@ class TrackArrays(NamedTuple):
     confidence: np.ndarray  # float32 [T, N], 0..1
 
 
+class Rated(NamedTuple):
+    """The same with their expected errors, which a tracker may return instead."""
+
+    tracks: np.ndarray
+    visible: np.ndarray
+    confidence: np.ndarray
+    error: np.ndarray  # float32 [T, N], px; NaN where it is unknown
+
+    @classmethod
+    def of(cls, found: TrackArrays | Rated) -> Rated:
+        """The result of any tracker."""
+        return found if isinstance(found, Rated) else cls(*found, np.full(found.visible.shape, np.nan, np.float32))
+
+
 Follow = Callable[[np.ndarray], TrackArrays]  # queries [N, 3] (t, x, y index) -> their tracks
+
+
+def beside(parts: Iterable[TrackArrays | Rated]) -> Rated:
+    """The tracks of several groups of points as one."""
+    return Rated(*(np.concatenate(of, axis=1) for of in zip(*map(Rated.of, parts), strict=True)))
 
 
 def empty_tracks(frames: int, queries: np.ndarray) -> TrackArrays:

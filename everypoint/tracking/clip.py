@@ -23,7 +23,7 @@ from everypoint.artifacts.video import VideoMeta
 from everypoint.config.options import Preset, WalkPreset
 from everypoint.errors import InputError, TrainingError
 from everypoint.geometry import queries_to_index, tracks_to_original
-from everypoint.tracking.base import Follow, TrackInputs, open_tracker
+from everypoint.tracking.base import Follow, Rated, TrackInputs, open_tracker
 from everypoint.tracking.corrections import NO_CORRECTIONS, Corrections, correct
 from everypoint.tracking.dense import dense_tracks, followed
 from everypoint.tracking.enlarged import EnlargedFrames
@@ -110,17 +110,15 @@ class Clip:
         found = open_and_follow(lambda: self._follow, asked, self._size) if at_once else self._follow(asked)
         if corrections is not None and len(corrections.column):
             found = correct(found, asked, self._to_index(corrections), self._follow, self._images)
-        positions = self.to_original(np.asarray(found.tracks, np.float32))
-        visible, confidence = np.array(found.visible, bool), np.array(found.confidence, np.float32)
-        pin_queries(positions, visible, confidence, queries)
-        if corrections is not None:
-            pin_corrections(positions, visible, confidence, corrections)
+        positions, visible, confidence, error = found = self._in_original(Rated.of(found))
+        _pin(found, queries, corrections or NO_CORRECTIONS)
         if not np.isfinite(positions).all():
             raise TrainingError(f"preset {self.name} gave positions of {self.meta.name} that are not numbers")
         return Tracks(
             xy=positions,
             visible=visible,
             confidence=confidence,
+            error=error,
             queries=queries,
             query_ids=np.asarray(ids, np.str_),
             frame_size=self.meta.original_size,
@@ -150,29 +148,32 @@ class Clip:
         """
         whole = range(len(self.frames))
         look = int(draft.queries[0, 0])
-        xy, visible, confidence = draft.xy.copy(), draft.visible.copy(), draft.confidence.copy()
-        final = np.zeros(visible.shape, bool)
+        fields = "xy", "visible", "confidence", "error"
+        known = Rated(*(getattr(draft, name).copy() for name in fields))
+        final = np.zeros(known.visible.shape, bool)
         while growing.distance(look, whole) is not None:
             for piece in growing.extend(look, whole):
                 at = np.ix_(range(piece.first, piece.first + len(piece.tracks.visible)), piece.columns)
                 new = ~final[at] | piece.final
-                places = self.to_original(piece.tracks.tracks)
-                for mine, theirs in (
-                    (xy, places),
-                    (visible, piece.tracks.visible),
-                    (confidence, piece.tracks.confidence),
-                ):
+                for mine, theirs in zip(known, self._in_original(piece.tracks), strict=True):
                     mine[at] = np.where(new[..., None] if theirs.ndim == 3 else new, theirs, mine[at])
                 final[at] |= piece.final
-            pin_queries(xy, visible, confidence, draft.queries)
-            pin_corrections(xy, visible, confidence, corrections)
+            _pin(known, draft.queries, corrections)
             made = describe(self.meta, self.name, self.preset, self._seed)
-            found = replace(draft, xy=xy.copy(), visible=visible.copy(), confidence=confidence.copy(), meta=made)
+            found = replace(draft, **{name: of.copy() for name, of in zip(fields, known, strict=True)}, meta=made)
             yield found, final.all(axis=1)
 
     def to_original(self, positions: np.ndarray) -> np.ndarray:
         """Positions [..., 2] of :meth:`grow` in raster pixels of the original frames."""
         return tracks_to_original(positions, self._size, self.meta.original_size)
+
+    def _in_original(self, found: Rated) -> Rated:
+        """A copy of tracks in pixels of the original frames. The errors of hidden points are unknown."""
+        error = np.where(found.visible, found.error, np.nan) * max(np.divide(self.meta.original_size, self._size))
+        positions = self.to_original(np.asarray(found.tracks, np.float32))
+        return Rated(
+            positions, np.array(found.visible, bool), np.array(found.confidence, np.float32), error.astype(np.float32)
+        )
 
     def _to_index(self, corrections: Corrections) -> Corrections:
         places = queries_to_index(corrections.places, self.meta.original_size, self._size)
@@ -278,7 +279,19 @@ class Clip:
                 _ = encoded.features
         atomic.release(frames)  # what follows reads few of them
         found = {"frames": frames, "encoded": encoded, "flows": self._inputs.flows or live, "at_once": self._at_once}
-        return replace(self._inputs, **found, features=self._inputs.features if looks is None else looks)
+        if (originals := self._inputs.originals) is not None:
+            found["originals"] = lambda numbers: originals([first + t for t in numbers])
+        return replace(
+            self._inputs, **found, threads=self._threads, features=self._inputs.features if looks is None else looks
+        )
+
+
+def _pin(found: Rated, queries: np.ndarray, corrections: Corrections) -> None:
+    """Make tracks agree with all that a person has given (in place)."""
+    pin_queries(*found[:3], queries)
+    pin_corrections(*found[:3], corrections)
+    found.error[queries[:, 0].astype(int), np.arange(len(queries))] = 0
+    found.error[corrections.places[:, 0].astype(int), corrections.column] = np.where(corrections.visible, 0, np.nan)
 
 
 def pin_queries(tracks: np.ndarray, visible: np.ndarray, confidence: np.ndarray, queries: np.ndarray) -> None:

@@ -8,11 +8,12 @@ time, with confidence, look like the given places, and do not jump. Where others
 from __future__ import annotations
 
 import itertools
+from collections.abc import Callable
 
 import numpy as np
 
 from everypoint.artifacts.queries import NO_CORRECTIONS, Corrections
-from everypoint.tracking.base import Follow, TrackArrays
+from everypoint.tracking.base import Rated, TrackArrays
 from everypoint.tracking.boundary import difference, patches
 
 __all__ = ["NO_CORRECTIONS", "Corrections", "correct"]
@@ -27,8 +28,12 @@ WRONG = 1e4  # price of passing a given place by
 
 
 def correct(
-    found: TrackArrays, queries: np.ndarray, corrections: Corrections, follow: Follow, images: np.ndarray
-) -> TrackArrays:
+    found: TrackArrays | Rated,
+    queries: np.ndarray,
+    corrections: Corrections,
+    follow: Callable[[np.ndarray], TrackArrays | Rated],
+    images: np.ndarray,
+) -> Rated:
     """Put the tracks of queries [N, 3] right.
 
     Args:
@@ -38,14 +43,15 @@ def correct(
         follow: tracks further queries.
         images: uint8 [T, H, W, 3].
     """
-    out = TrackArrays(*(np.array(of) for of in found))
+    found = Rated.of(found)
+    out = Rated(*(np.array(of) for of in found))
     shown = corrections.visible
-    again = follow(corrections.places[shown]) if shown.any() else TrackArrays(*(of[:, :0] for of in found))
+    again = Rated.of(follow(corrections.places[shown])) if shown.any() else Rated(*(of[:, :0] for of in found))
     for n in np.unique(corrections.column):
         own = corrections.column == n
         places = np.concatenate([queries[n : n + 1], corrections.places[own & shown]])
         parts = zip(found, again, strict=True)
-        paths = TrackArrays(*(np.concatenate([a[:, [n]], b[:, own[shown]]], axis=1) for a, b in parts))
+        paths = Rated(*(np.concatenate([a[:, [n]], b[:, own[shown]]], axis=1) for a, b in parts))
         hidden = hidden_from(paths.visible, places, corrections.places[own & ~shown])
         paths = paths._replace(visible=paths.visible & ~hidden)
         for one, joined in zip(out, join(paths, places, images, hidden), strict=True):
@@ -75,10 +81,8 @@ def hidden_from(visible: np.ndarray, places: np.ndarray, marks: np.ndarray) -> n
     return hidden
 
 
-def join(
-    paths: TrackArrays, places: np.ndarray, images: np.ndarray, lost: np.ndarray
-) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
-    """One track of the K paths of one point: positions [T, 2], visible [T], confidence [T].
+def join(paths: Rated, places: np.ndarray, images: np.ndarray, lost: np.ndarray) -> tuple[np.ndarray, ...]:
+    """One track of the K paths of one point: positions [T, 2], visible [T], confidence [T], error [T].
 
     Args:
         paths: [T, K], from each given place.
@@ -94,10 +98,15 @@ def join(
     weight = agree / np.maximum(away, 1e-6)
     weight /= weight.sum(1, keepdims=True)
     xy = (weight[..., None] * paths.tracks).sum(1)
-    return xy, paths.visible[frames, chosen], (weight * paths.confidence).sum(1)
+    return (
+        xy,
+        paths.visible[frames, chosen],
+        (weight * paths.confidence).sum(1),
+        np.where(agree, weight * paths.error, 0).sum(1),
+    )
 
 
-def _prices(paths: TrackArrays, places: np.ndarray, images: np.ndarray) -> np.ndarray:
+def _prices(paths: Rated, places: np.ndarray, images: np.ndarray) -> np.ndarray:
     """The price of each path in every frame, float64 [T, K], but for its distance in time."""
     own = places[:, 0].astype(int)
     looks = patches(images, own, places[:, 1:])

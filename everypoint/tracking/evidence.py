@@ -56,7 +56,7 @@ class Evidence:
             raise ValueError("flows that compete, and slips, can only be judged by the frames")
         self.store, self.options, self.images = store, options, images
         self.size: tuple[int, int] = store.size
-        self._looks = features if features is None or isinstance(features, Looks) else Looks(features, self.size)
+        self.looks = features if features is None or isinstance(features, Looks) else Looks(features, self.size)
         self._known: np.ndarray | None = None  # bool [T, gaps]
         self._pairs: dict[int, tuple[np.ndarray, np.ndarray]] = {}
         self.rival = None if rival is None else Evidence(rival, options, None, images)
@@ -89,7 +89,7 @@ class Evidence:
     def between(self, first: int, last: int) -> Evidence:
         """What is said of the frames ``first`` to ``last`` (exclusive) alone, counted from the first."""
         images = None if self.images is None else self.images[first:last]
-        looks = None if self._looks is None else self._looks.since(first)
+        looks = None if self.looks is None else self.looks.since(first)
         rival = None if self.rival is None else Cut(self.rival.store, first)
         return Evidence(Cut(self.store, first), self.options, looks, images, rival)
 
@@ -119,4 +119,4 @@ class Evidence:
 
     def appearance(self, queries: np.ndarray) -> Appearance:
         """Compares points with queries [N, 3] (t, x, y index)."""
-        return Appearance(self._looks, queries)
+        return Appearance(self.looks, queries)

@@ -11,7 +11,7 @@ from typing import NamedTuple
 import numpy as np
 
 from everypoint.artifacts.queries import Corrections
-from everypoint.tracking.base import TrackArrays, empty_tracks
+from everypoint.tracking.base import Rated, beside, empty_tracks
 from everypoint.tracking.corrections import correct
 from everypoint.tracking.parts import InParts
 
@@ -29,7 +29,7 @@ class Growing:
         self._home = parts.home(queries)
         if len(np.unique(self._home)) != 1:
             raise ValueError("these queries begin in different parts")
-        self.tracks: TrackArrays = empty_tracks(parts.frames, queries)
+        self.tracks = Rated.of(empty_tracks(parts.frames, queries))
         self._done = range(int(self._home[0]), int(self._home[0]))  # parts that have been tracked
 
     @property
@@ -82,7 +82,7 @@ class Piece(NamedTuple):
 
     columns: np.ndarray  # int [n], which points
     first: int  # frame
-    tracks: TrackArrays  # [F, n], in index coordinates of the working frame
+    tracks: Rated  # [F, n], in index coordinates of the working frame
     final: bool  # whether no better ones will come
 
 
@@ -148,16 +148,13 @@ class GrowingPoints:
         """The corrected points, joined from the tracks of all their places."""
         count, columns = len(self._queries), np.unique(self._corrections.column)
         order = np.argsort(np.concatenate(self._rows))
-        every = (
-            np.concatenate(of, axis=1)[:, order] for of in zip(*(group.tracks for group in self._groups), strict=True)
-        )
-        paths = TrackArrays(*every)
-        own, others = (TrackArrays(*(of[:, part] for of in paths)) for part in (slice(count), slice(count, None)))
+        paths = beside(group.tracks for group in self._groups)
+        own, others = (Rated(*(of[:, part] for of in paths)) for part in (order[:count], order[count:]))
         found = correct(own, self._queries, self._corrections, lambda _: others, self._images)
         self._joined = self._common
         return Piece(columns, self._joined.start, _cut(found, self._joined, columns), final=True)
 
 
-def _cut(tracks: TrackArrays, frames: range, columns: np.ndarray) -> TrackArrays:
+def _cut(tracks: Rated, frames: range, columns: np.ndarray) -> Rated:
     """Some frames and columns of tracks [T, N]."""
-    return TrackArrays(*(of[frames.start : frames.stop][:, columns] for of in tracks))
+    return Rated(*(of[frames.start : frames.stop][:, columns] for of in tracks))

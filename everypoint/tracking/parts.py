@@ -20,7 +20,7 @@ import numpy as np
 from everypoint.artifacts import atomic
 from everypoint.errors import ArtifactError
 from everypoint.progress import Progress, within
-from everypoint.tracking.base import Follow, TrackArrays, empty_tracks
+from everypoint.tracking.base import Follow, Rated, TrackArrays, beside, empty_tracks
 from everypoint.tracking.returns import EVERY, Seeker
 
 PART = 96  # frames; videos of up to so many are tracked whole
@@ -41,8 +41,8 @@ Search = Callable[[range, np.ndarray, np.ndarray], np.ndarray]  # see compare
 def parts_of(frames: int) -> list[range]:
     """Equally long parts of up to ``PART`` frames that cover a video; neighbours share ``SHARED`` frames or more.
 
-    >>> parts_of(200), parts_of(500)
-    ([range(0, 200)], [range(0, 188), range(156, 344), range(312, 500)])
+    >>> parts_of(90), parts_of(200)
+    ([range(0, 90)], [range(0, 88), range(56, 144), range(112, 200)])
     """
     count = max(1, -(-(frames - SHARED) // (PART - SHARED)))
     length = frames if count == 1 else SHARED - (SHARED - frames) // count
@@ -61,7 +61,7 @@ def in_blocks(follow: Follow) -> Follow:
             for start in starts:
                 found.append(follow(queries[start : start + POINTS_AT_ONCE]))
                 progress.advance()
-        return TrackArrays(*(np.concatenate(of, axis=1) for of in zip(*found, strict=True)))
+        return beside(found)
 
     return blocks
 
@@ -118,12 +118,12 @@ class InParts:
         middles = np.array([(part.start + part.stop) / 2 for part in self.parts])
         return np.abs(queries[:, :1] - middles).argmin(1)
 
-    def track(self, queries: np.ndarray) -> TrackArrays:
+    def track(self, queries: np.ndarray) -> Rated:
         """Follow queries [N, 3] (t, x, y index) from the part around each outwards, both ways in time."""
         home = self.home(queries)
         steps = [(number, 1) for number in range(home.min(initial=len(self.parts)), len(self.parts))]
         steps += [(number, -1) for number in range(home.max(initial=0))[::-1]]
-        out, done = empty_tracks(len(self._images), queries), 0
+        out, done = Rated.of(empty_tracks(len(self._images), queries)), 0
         if self._notes is not None:
             out, done = self._notes.load(queries, out)
         with Progress(len(steps), "tracks", unit="parts", skipped=done, logger=logger) as progress:
@@ -134,7 +134,7 @@ class InParts:
                     self._notes.save(queries, out, progress.done)
         return out
 
-    def extend(self, out: TrackArrays, queries: np.ndarray, number: int, home: np.ndarray, direction: int) -> None:
+    def extend(self, out: Rated, queries: np.ndarray, number: int, home: np.ndarray, direction: int) -> None:
         """Write one part of the tracks that come from the part before it in this direction of time, or start in it."""
         part, own = self.parts[number], direction * (number - home)
         rows = np.flatnonzero(own >= 0 if direction == 1 else own > 0)
@@ -142,11 +142,13 @@ class InParts:
         start = queries[rows].copy()
         after = np.full(len(rows), -np.inf)  # frame, times direction, from which on the part is written
         trust = np.ones(len(rows), np.float32)  # no track is surer than where it comes from
+        off = np.zeros(len(rows), np.float32)  # ... or more exact
         come = np.flatnonzero(own[rows] > 0)
         if len(come):
             start[come], after[come] = self._handed(out, queries, rows[come], number, direction)
-            before = out.confidence[np.abs(after[come]).astype(int), rows[come]]
-            trust[come] = np.where(before > 0, before, FOUND_AGAIN)
+            before = np.abs(after[come]).astype(int), rows[come]
+            trust[come] = np.where(out.visible[before], out.confidence[before], FOUND_AGAIN)
+            off[come] = np.where(out.visible[before], out.error[before], DRIFT)
         known = np.isfinite(start).all(-1)
         if known.any():
             found = open_and_follow(
@@ -154,7 +156,8 @@ class InParts:
                 start[known] - np.float32([part.start, 0, 0]),
                 self._images.shape[1:3],
             )
-            found = found._replace(confidence=np.minimum(found.confidence, trust[known]))
+            error = np.hypot(Rated.of(found).error, off[known])
+            found = Rated(found.tracks, found.visible, np.minimum(found.confidence, trust[known]), error)
             new = direction * np.arange(part.start, part.stop)[:, None] > after[known]
             for whole, piece in zip(out, found, strict=True):
                 here = whole[part.start : part.stop]  # a view
@@ -163,7 +166,7 @@ class InParts:
         atomic.release(self._images)
 
     def _handed(
-        self, out: TrackArrays, queries: np.ndarray, rows: np.ndarray, number: int, direction: int
+        self, out: Rated, queries: np.ndarray, rows: np.ndarray, number: int, direction: int
     ) -> tuple[np.ndarray, np.ndarray]:
         """Where points enter a part: places [n, 3], NaN where they are lost, and the frames [n] times direction.
 
@@ -195,21 +198,21 @@ class Notes(NamedTuple):
     folder: Path
     key: str
 
-    def load(self, queries: np.ndarray, new: TrackArrays) -> tuple[TrackArrays, int]:
+    def load(self, queries: np.ndarray, new: Rated) -> tuple[Rated, int]:
         """The tracks so far and how many steps they took; ``new`` and 0 if there are none."""
         path = self._path(queries)
         if not path.exists():
             return new, 0
         try:
             found = atomic.load_npz(path)
-            tracks, done = TrackArrays(*(found[name] for name in TrackArrays._fields)), int(found["done"])
+            tracks, done = Rated(*(found[name] for name in Rated._fields)), int(found["done"])
         except (ArtifactError, KeyError) as error:
             logger.warning("starting from the first part: %s", error)
             return new, 0
         logger.info("continuing after step %d", done)
         return tracks, done
 
-    def save(self, queries: np.ndarray, tracks: TrackArrays, done: int) -> None:
+    def save(self, queries: np.ndarray, tracks: Rated, done: int) -> None:
         """Keep the tracks after so many steps."""
         atomic.save_npz(self._path(queries), **tracks._asdict(), done=np.int64(done))
 

@@ -10,9 +10,11 @@ import numpy as np
 from everypoint.config.options import CompanionOptions, ModelPreset, WalkPreset
 from everypoint.progress import Progress
 from everypoint.tracking.base import Follow, TrackArrays, TrackInputs, needed
+from everypoint.tracking.by_looks import found_by_looks
 from everypoint.tracking.companions import Block, Later, blocks, starts
 from everypoint.tracking.direct import judge
 from everypoint.tracking.evidence import Evidence
+from everypoint.tracking.finish import Finished
 from everypoint.tracking.fuse import fuse
 from everypoint.tracking.multi import chain_multi_tracks
 from everypoint.tracking.returns import Returning, Seeker
@@ -36,7 +38,8 @@ def open_tracker(preset: WalkPreset, inputs: TrackInputs, device: torch.device |
 
             looks = joined(encoded.features, inputs.features)
         inputs = replace(inputs, features=looks)
-    follow = walk = Walk(preset, inputs, matcher).track
+    walker = Walk(preset, inputs, matcher)
+    follow = walk = walker.track
     if preset.alltracker is not None:
         from everypoint.tracking import alltracker
 
@@ -46,7 +49,17 @@ def open_tracker(preset: WalkPreset, inputs: TrackInputs, device: torch.device |
             return walk(queries, direct=directly(queries))
 
         follow = guided
-    return follow if matcher is None else Returning(follow, walk, Seeker(encoded, matcher)).track
+    if matcher is None:
+        return follow
+    returning = Returning(follow, walk, Seeker(encoded, matcher)).track
+
+    def recognising(queries: np.ndarray) -> TrackArrays:
+        return found_by_looks(returning(queries), queries, walker.evidence.looks, matcher, walk)
+
+    follow, kind = (returning, "raft") if preset.looks is None else (recognising, "joined")
+    if not preset.patches:
+        return follow
+    return Finished(follow, inputs.frames, walker.evidence, kind, inputs.originals, inputs.threads).track
 
 
 class Walk:
@@ -63,10 +76,10 @@ class Walk:
     ) -> None:
         self._frames, self._readout, self._matcher = len(inputs.frames), preset.readout, matcher
         given = inputs.features, inputs.frames, inputs.rival
-        self._evidence = Evidence(needed(inputs.flows, "flows"), preset.walk, *given)
+        self.evidence = Evidence(needed(inputs.flows, "flows"), preset.walk, *given)
         self._companions: Later | None = None
         if preset.readout.companions.every:
-            plain = Evidence(self._evidence.store, preset.walk.model_copy(update={"boundary_radius": 0.0}), *given)
+            plain = Evidence(self.evidence.store, preset.walk.model_copy(update={"boundary_radius": 0.0}), *given)
             self._companions = Later(lambda: walk_companions(plain, self._frames, preset.readout.companions))
             if inputs.at_once:
                 len(self._companions)
@@ -81,9 +94,9 @@ class Walk:
             proposed: their tracks by a motion model, or None.
             direct: their tracks by a trained tracker, or None.
         """
-        judged = None if direct is None else judge(direct, self._evidence)
-        walked = chain_multi_tracks(self._evidence, queries, self._frames, judged)
-        return fuse(walked, proposed, self._evidence, queries, self._readout, self._companions, self._matcher, judged)
+        judged = None if direct is None else judge(direct, self.evidence)
+        walked = chain_multi_tracks(self.evidence, queries, self._frames, judged)
+        return fuse(walked, proposed, self.evidence, queries, self._readout, self._companions, self._matcher, judged)
 
 
 def walk_companions(evidence: Evidence, frames: int, options: CompanionOptions) -> list[Block]:

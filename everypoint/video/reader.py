@@ -114,7 +114,7 @@ class Reader:
             if early:
                 begun.start()
             index = frame_index(stream)
-            if index is not None and (not stream.called_interlaced or _agrees(stream, index)):
+            if index is not None and agrees(stream, index):
                 return self._indexed(stream, index, size, begun if early else None)
         except BaseException:
             begun.close()
@@ -171,8 +171,10 @@ class Reader:
         return _Unhashed.of(decode.described(self._entry, self._options, len(times), original, **known), hash_source)
 
 
-def _agrees(stream: Stream, index: FrameIndex) -> bool:
+def agrees(stream: Stream, index: FrameIndex) -> bool:
     """Whether the first frames have the times of the first packets. Some camcorders put half a picture into each."""
+    if not stream.called_interlaced:
+        return True
     first = FrameStream(stream, count=4, size=(16, 16))
     return len(list(first)) > 0 and first.stamps == index.stamps[: len(first.stamps)]
 

@@ -57,7 +57,7 @@ class Improver:
         threading.Thread(target=self._listen, daemon=True).start()
         try:
             frames = open_frames(self._video)
-            clip = Clip(as_array(frames), frames.meta, load_preset(PRESET), PRESET)
+            clip = Clip(as_array(frames), frames.meta, load_preset(PRESET), PRESET, source=self._video.entry)
             clip.kept_flows = KeptFlows(*self._video.cache) if self._video.cache else None
         except EverypointError as error:
             self._tell(Failed(str(error)))

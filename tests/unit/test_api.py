@@ -18,9 +18,12 @@ from everypoint.correspond.raft_frames import EncodedFrames
 from everypoint.errors import EverypointError
 from everypoint.scenes import presets
 from everypoint.scenes.render import render
+from everypoint.scenes.truth import ground_truth
 from everypoint.stages import frames as frames_stage
 from everypoint.stages import queries as queries_stage
 from everypoint.stages import tracks as tracks_stage
+from everypoint.tracking import clip as tracking
+from everypoint.tracking import parts
 from everypoint.video.discover import Entry
 from tests.unit.correspond.weights import random_network
 
@@ -58,7 +61,7 @@ def test_tracks_equal_those_of_the_workflow_byte_for_byte(video, tmp_path):
     """The stages frames, queries and tracks, called as their jobs call them, with the default preset."""
     entry = Entry("clip", "images", video)
     frames, queries, made = (str(tmp_path / name / "a.npz") for name in ("frames", "queries", "tracks"))
-    frames_stage.run(entry=entry, options={"start": 1}, output=frames)
+    frames_stage.run(entry=entry, options={"start": 1, "max_side": 48}, output=frames)
     queries_stage.run(entry=entry, options={"grid": 3}, evaluate={}, frames=frames, output=queries)
     tracks_stage.run(
         frames=frames,
@@ -70,11 +73,34 @@ def test_tracks_equal_those_of_the_workflow_byte_for_byte(video, tmp_path):
         table=str(tmp_path / "tracks.csv"),
         device="cpu",
         threads=1,
+        original=entry,
     )
-    found = everypoint.track(video, grid=3, start=1)
+    found = everypoint.track(video, grid=3, start=1, max_side=48)
     found.save(tmp_path / "mine.npz")
     assert (tmp_path / "mine.npz").read_bytes() == (tmp_path / "tracks" / "a.npz").read_bytes()
     np.testing.assert_array_equal(found.frames, load_frames(tmp_path / "frames"))
+
+
+def test_a_shrunk_video_is_tracked_at_its_own_size_in_all_its_parts(monkeypatch):
+    for module, name, frames in ((parts, "PART", 5), (parts, "SHARED", 2), (tracking, "PART", 5)):
+        monkeypatch.setattr(module, name, frames)
+    monkeypatch.setattr(tracking, "_search", lambda *_, **__: None)  # random weights find nothing
+    scene = presets.preset("two_planes", (384, 384), 40)
+    large, points = render(scene, range(8), samples=1), [(1, x, y) for x in (80, 190, 300) for y in (50, 90, 230)]
+    true = ground_truth(scene, points)[0][:8]
+    exact, resized = (everypoint.track(large, points, **size) for size in ({"max_side": 64}, {"resize": (64, 64)}))
+    off = [np.median(np.linalg.norm(of.xy - true, axis=-1)[5:]) for of in (exact, resized)]
+    assert off[0] < 0.06 < off[1] / 2
+    assert off[0] / 4 < np.nanmedian(exact.error[5:]) < 4 * off[0]
+    assert np.median(exact.confidence) > 0.95
+    assert not exact.error[1].any()
+
+
+def test_an_open_clip_still_tracks_when_its_source_is_gone(video, tmp_path, caplog):
+    clip = everypoint.open_clip(shutil.copytree(video, tmp_path / "clip"), max_side=32, max_frames=2)
+    shutil.rmtree(tmp_path / "clip")
+    assert clip.track([(0, 30, 20)]).xy.shape == (2, 1, 2)
+    assert "only as exact as the shrunk frames" in caplog.text
 
 
 def test_an_array_gives_the_tracks_of_its_video(video, images):

@@ -108,11 +108,11 @@ def test_tracks_round_trip(tmp_path):
     save_tracks(tmp_path / "t.npz", tracks())
     loaded = load_tracks(tmp_path / "t.npz")
     for field in dataclasses.fields(Tracks):
-        assert np.array_equal(getattr(loaded, field.name), getattr(tracks(), field.name)), field.name
+        np.testing.assert_equal(getattr(loaded, field.name), getattr(tracks(), field.name), field.name)
     assert loaded.visible.dtype == bool
     assert loaded.xy.dtype == np.float32
     with np.load(tmp_path / "t.npz", allow_pickle=False) as file:
-        assert file["schema_version"] == 1
+        assert file["schema_version"] == 2
 
 
 def test_equal_tracks_are_equal_bytes(tmp_path):

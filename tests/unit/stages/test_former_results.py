@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import numpy as np
+import pytest
 
 from everypoint.artifacts.atomic import load_npz
 from everypoint.artifacts.queries import load_queries
+from everypoint.artifacts.tracks import load_tracks, save_tracks
 from everypoint.artifacts.video import load_meta
 from everypoint.config.load import load_config
 from everypoint.config.options import EvaluateOptions, QueryOptions
@@ -36,6 +38,17 @@ def test_a_table_that_the_viewer_saved(tmp_path):
     assert corrections.visible.tolist() == [True, False]
     write_tracks(file, used, {})
     assert file.read_text() == TABLE
+
+
+@pytest.mark.parametrize(("version", "more"), [(1, {}), (2, {"error": [[0.0], [0.25]]})])
+def test_every_format_of_tracks_opens(tmp_path, version, more):
+    arrays = {"tracks": [[[1.5, 2]], [[3, 4]]], "visibility": [[True], [True]], "confidence": [[1], [0.5]]}
+    about = {"queries": [[0, 1.5, 2]], "query_ids": ["nose"], "frame_size": [8, 8], "fps": 25.0, "meta": "{}"}
+    np.savez(tmp_path / "old.npz", schema_version=version, **arrays, **about, **more)
+    save_tracks(tmp_path / "new.npz", load_tracks(tmp_path / "old.npz").select(np.array([0])))
+    found = load_tracks(tmp_path / "new.npz")
+    assert [of.tolist() for of in (found.xy, found.visible, found.confidence)] == list(arrays.values())
+    np.testing.assert_array_equal(found.error, more.get("error", [[np.nan], [np.nan]]))
 
 
 def test_a_run_of_an_earlier_release():

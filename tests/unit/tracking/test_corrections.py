@@ -64,7 +64,7 @@ def test_tracks_without_corrections_stay():
     one = Corrections(*(of[3:4] for of in shown(queries, truth, 9)))
     corrected = correct(found, queries, one, slipping, images())
     others = np.arange(len(queries)) != 3
-    assert all(np.array_equal(a[:, others], b[:, others]) for a, b in zip(found, corrected, strict=True))
+    assert all(np.array_equal(a[:, others], b[:, others]) for a, b in zip(found, corrected[:3], strict=True))
     assert not np.array_equal(found.tracks[:, 3], corrected.tracks[:, 3])
 
 

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from everypoint.artifacts.queries import NO_CORRECTIONS, Corrections
-from everypoint.tracking.base import TrackArrays
+from everypoint.tracking.base import Rated
 from everypoint.tracking.corrections import correct
 from everypoint.tracking.growing import GrowingPoints
 from everypoint.tracking.parts import InParts
@@ -15,7 +15,7 @@ from tests.unit.tracking.test_parts import FRAMES, numbered, open_exact, short_p
 WHOLE = range(FRAMES)
 
 
-def grown(growing: GrowingPoints, looks, within: range = WHOLE) -> tuple[TrackArrays, np.ndarray]:
+def grown(growing: GrowingPoints, looks, within: range = WHOLE) -> tuple[Rated, np.ndarray]:
     """All pieces put together, and which frames are final. No piece may change what is final."""
     out, final = None, None
     for look in looks:
@@ -24,7 +24,7 @@ def grown(growing: GrowingPoints, looks, within: range = WHOLE) -> tuple[TrackAr
         for piece in growing.extend(look, within):
             if out is None:
                 count = 4  # queries of every test
-                out = TrackArrays(np.full((FRAMES, count, 2), np.nan), *np.zeros((2, FRAMES, count)))
+                out = Rated(np.full((FRAMES, count, 2), np.nan), *np.zeros((3, FRAMES, count)))
                 final = np.zeros((FRAMES, count), bool)
             at = np.ix_(range(piece.first, piece.first + len(piece.tracks.visible)), piece.columns)
             np.testing.assert_allclose(out.tracks[at][final[at]], piece.tracks.tracks[final[at]], atol=1e-4)

@@ -12,7 +12,7 @@ from everypoint.config.options import PointOptions
 from everypoint.correspond.raft_frames import EncodedFrames
 from everypoint.correspond.raft_points import PointMatcher
 from everypoint.tracking import parts
-from everypoint.tracking.base import TrackArrays, empty_tracks
+from everypoint.tracking.base import Rated, TrackArrays, empty_tracks
 from everypoint.tracking.parts import InParts, Notes, compare, in_blocks, parts_of
 from everypoint.tracking.returns import Seeker
 from tests.unit.correspond.weights import things
@@ -79,7 +79,7 @@ def test_parts_cover_the_video_and_overlap():
 def test_tracks_are_those_of_the_whole_video():
     queries = some_queries([0, 49, 25, 7, 0, 33, 13, 14])
     found = InParts(numbered(), open_exact()).track(queries)
-    for mine, theirs in zip(found, truth(queries), strict=True):
+    for mine, theirs in zip(found, Rated.of(truth(queries)), strict=True):
         np.testing.assert_allclose(mine, theirs, atol=1e-4)
 
 
@@ -94,7 +94,7 @@ def test_parts_that_are_kept_are_opened_once():
     kept = InParts(numbered(), open_exact(opened=opened), keep=len(parts_of(FRAMES)))
     kept.prepare()
     assert opened == parts_of(FRAMES)
-    for mine, theirs in zip(kept.track(queries), truth(queries), strict=True):
+    for mine, theirs in zip(kept.track(queries), Rated.of(truth(queries)), strict=True):
         np.testing.assert_allclose(mine, theirs, atol=1e-4)
     assert opened == parts_of(FRAMES)
 
@@ -153,7 +153,7 @@ def test_a_stopped_job_continues_after_its_last_part(tmp_path):
     found = InParts(numbered(), exact, notes=Notes(tmp_path, "a")).track(queries)
     steps = 2 * len(parts_of(FRAMES)) - 1  # both ways in time
     assert len(opened) == steps
-    for mine, theirs in zip(found, truth(queries), strict=True):
+    for mine, theirs in zip(found, Rated.of(truth(queries)), strict=True):
         np.testing.assert_allclose(mine, theirs, atol=1e-4)
     InParts(numbered(), exact, notes=Notes(tmp_path, "b")).track(queries)  # of other options
     assert len(opened) == 2 * steps
@@ -186,7 +186,7 @@ def test_blocks_of_points_change_nothing(monkeypatch):
         sizes.append(len(some))
         return truth(some)
 
-    for mine, theirs in zip(in_blocks(follow)(queries), truth(queries), strict=True):
+    for mine, theirs in zip(in_blocks(follow)(queries), Rated.of(truth(queries)), strict=True):
         np.testing.assert_array_equal(mine, theirs)
     assert sizes == [3, 3, 2]
     assert in_blocks(lambda some: empty_tracks(5, some))(queries[:0]).visible.shape == (5, 0)

@@ -1,0 +1,56 @@
+"""Videos in memory with queries and their true tracks: the annotated clips, and rendered scenes."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import numpy as np
+from tracking import ANNOTATIONS, CLIPS
+
+from everypoint.artifacts.pickles import load_arrays_pickle
+from everypoint.evaluate.queries import sample_queries
+from everypoint.evaluate.tapvid import SCORED_SIZE, tapvid_metrics
+from everypoint.geometry import scale_raster
+from everypoint.scenes import truth
+from everypoint.scenes.presets import preset
+from everypoint.scenes.render import render
+from everypoint.video.images import read_image
+
+POINTS = 72  # of a scene, equally many on each object
+
+
+class Case(NamedTuple):
+    """A video with the truth of N points, in raster pixels."""
+
+    frames: np.ndarray  # uint8 [T, H, W, 3]
+    queries: np.ndarray  # [N, 3] (t, x, y)
+    xy: np.ndarray  # [T, N, 2]
+    visible: np.ndarray  # bool [T, N]
+
+    @property
+    def asked(self) -> np.ndarray:
+        """All frames but those of the queries, bool [T, N]."""
+        return np.arange(len(self.xy))[:, None] != self.queries[:, 0]
+
+    def scores(self, xy: np.ndarray, visible: np.ndarray) -> dict[str, float]:
+        """TAP-Vid's scores of tracks, 0..1."""
+        true, found = (scale_raster(of, self.frames.shape[1:3], SCORED_SIZE).swapaxes(0, 1) for of in (self.xy, xy))
+        return tapvid_metrics(self.queries, true, ~self.visible.T, found, ~visible.T, "strided")
+
+
+def real(name: str) -> Case:
+    """The first 32 frames of an annotated clip, with strided queries."""
+    frames = np.stack([read_image(path)[..., :3] for path in sorted((CLIPS / name / "color").iterdir())])
+    known, size = load_arrays_pickle(ANNOTATIONS)[name], np.array(frames.shape[2:0:-1])
+    asked = sample_queries(np.asarray(known["points"]) * size, np.asarray(known["occluded"], bool), "strided")
+    return Case(frames, asked.query_points[:, [0, 2, 1]], asked.gt_tracks.swapaxes(0, 1), ~asked.gt_occluded.T)
+
+
+def rendered(name: str, size: tuple[int, int], frames: int, seed: int = 0) -> Case:
+    """A scene with queries in all frames. Those of rods lie on the rods alone."""
+    scene = preset(name, size, frames, seed)
+    queries = truth.sample_points(scene, POINTS, seed)
+    if name.startswith("rods"):
+        queries = queries[truth.surface_points(scene, queries)[0] > 0]
+    samples = 3 - size[0] // 1080  # large frames are smooth anyway
+    return Case(render(scene, samples=samples), queries, *truth.ground_truth(scene, queries))

@@ -1,0 +1,134 @@
+"""A last look at the original frames, which brings back the detail that shrinking them has lost.
+
+Each visible point is aligned with its query's patch at the video's own size. Where that no longer fits, it is aligned
+with its patch in the frame before. A track is then the compromise between these measurements and its old places. What
+no patch confirms stays where it is.
+
+The frames are decoded once, one at a time. Of those before a query, small windows wait until its frame comes.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+from scipy.linalg import solveh_banded
+
+from everypoint.geometry import index_to_raster, raster_to_index
+from everypoint.tracking.base import Rated, beside
+from everypoint.tracking.patches import Patches, align, cut, warps, windows
+
+if TYPE_CHECKING:
+    from everypoint.video.originals import Originals
+
+# Lengths are in px of the working frame, so patches show the same in every size of video.
+RADIUS, SPACING = 14, 0.6  # samples on each side of a point, and the length between them
+CONFIRMS = 0.35  # largest misfit of a measurement ...
+PLACED = 0.2  # ... its largest deviation ...
+FARTHEST = 2.0  # ... and how far it may move a point
+UNDERRATED = (
+    2.0  # mean error of a measurement in deviations: the misfits of neighbouring pixels are no independent noise
+)
+TRACKED = 0.5  # error of the old places
+TOGETHER = 128  # points that are aligned at once: more would leave the processor's cache
+
+Map = Callable[..., Iterable[Any]]  # like map, maybe on several threads
+
+
+def last_look(
+    found: Rated, queries: np.ndarray, shapes: np.ndarray, size: tuple[int, int], originals: Originals, each: Map = map
+) -> Rated:
+    """Tracks [T, N] of queries [N, 3] (t, x, y index), as exact as the original frames allow.
+
+    Args:
+        found: the tracks, in frames of ``size`` (H, W).
+        queries: their points.
+        shapes: [T, N, 2, 2], how the patches of the queries are deformed.
+        size: of the working frames.
+        originals: reads the same frames at their own size.
+        each: calls a function for each group of points.
+    """
+    own = queries[:, 0].astype(int)
+    parts = [slice(n, n + TOGETHER) for n in range(0, len(own), TOGETHER)]
+    groups = [_Group(Rated(*(of[:, part] for of in found)), own[part], shapes[:, part], size) for part in parts]
+    frames = np.flatnonzero(found.visible.any(1)).tolist()
+    for t, image in zip(frames, originals(frames), strict=True):
+        list(each(_Group.measure, groups, [t] * len(groups), [image] * len(groups)))
+    return beside(group.adjusted() for group in groups)
+
+
+class _Group:
+    """What the original frames say of some tracks."""
+
+    def __init__(self, found: Rated, own: np.ndarray, shapes: np.ndarray, size: tuple[int, int]) -> None:
+        self._found, self._own, self._shapes, self._size = found, own, shapes, size
+        self._queries: Patches | None = None  # valid for those that have passed
+        self._waiting: dict[int, list[tuple[int, int, np.ndarray]]] = defaultdict(list)  # frame, row and window
+        self._before: tuple[np.ndarray, Patches] | None = None  # unconfirmed points of the last frame
+        # By how much a place should move [T, N, 2], and by how much more than that before; the errors [T, N] of both.
+        self._move, self._step = np.zeros((2, *found.tracks.shape))
+        self._move_error, self._step_error = np.full((2, *found.visible.shape), np.inf)
+
+    def measure(self, t: int, image: np.ndarray) -> None:
+        """Align the points that frame t shows. Frames come in rising order."""
+        visible = self._found.visible
+        if len(rows := np.flatnonzero(visible[t] & (self._own > t))):
+            start = self._warps(t, rows, image, self._shapes[t, rows])
+            for row, window in zip(rows, windows(image, start, RADIUS), strict=True):
+                self._waiting[self._own[row]].append((t, row, window))
+        if len(rows := np.flatnonzero(self._own == t)):
+            self._begin(t, rows, image)
+        if self._queries is not None and len(rows := np.flatnonzero(visible[t] & (self._own <= t))):
+            start = self._warps(t, rows, image, self._shapes[t, rows])
+            self._move[t, rows], self._move_error[t, rows] = self._aligned(self._queries.of(rows), image, start)
+        if self._before is not None:
+            rows, patches = self._before
+            self._step[t, rows], self._step_error[t, rows] = self._aligned(patches, image, self._warps(t, rows, image))
+        rows = np.flatnonzero(visible[t] & visible[t + 1 : t + 2].any(0) & (self._move_error[t] > PLACED / 2))
+        self._before = (rows, cut(image, self._warps(t, rows, image), RADIUS)) if len(rows) else None
+
+    def _begin(self, t: int, rows: np.ndarray, image: np.ndarray) -> None:
+        """Cut out the queries of frame t, and align with it the windows that have waited for them."""
+        new = cut(image, self._warps(t, rows, image), RADIUS)
+        self._queries = self._queries or new.of(np.zeros(len(self._own), int))
+        for whole, part in zip(self._queries, new, strict=True):
+            whole[rows] = part
+        waiting = self._waiting.pop(t, [])
+        for first in range(0, len(waiting), TOGETHER):
+            s, n, kept = map(np.array, zip(*waiting[first : first + TOGETHER], strict=True))
+            patches = cut(image, self._warps(s, n, image, self._shapes[s, n]), RADIUS, kept)
+            beside_query, self._move_error[s, n] = self._aligned(patches, image, self._warps(t, n, image))
+            self._move[s, n] = -np.matvec(self._shapes[s, n], beside_query)
+
+    def adjusted(self) -> Rated:
+        """The tracks that agree best with all measurements: least squares, one band matrix for all of them."""
+        self._step_error[1:][self._move_error[:-1] <= PLACED / 2] = np.inf  # taken before the query confirmed them
+        placed, linked = (error.T.reshape(-1, 1) ** -2 for error in (self._move_error, self._step_error))
+        move, step = (of.swapaxes(0, 1).reshape(-1, 2) for of in (self._move, self._step))
+        diagonal = TRACKED**-2 + placed + linked + np.roll(linked, -1)  # no step leads to a track's first frame
+        target = placed * move + linked * step - np.roll(linked * step, -1, axis=0)
+        moved = solveh_banded(np.hstack([-linked, diagonal]).T, target).reshape(len(self._own), -1, 2).swapaxes(0, 1)
+        error = np.minimum(self._found.error, self._move_error + (1 - self._found.confidence) * self._found.error)
+        return self._found._replace(
+            tracks=(self._found.tracks + moved).astype(np.float32), error=error.astype(np.float32)
+        )
+
+    def _scale(self, image: np.ndarray) -> np.ndarray:
+        return np.divide(image.shape[:2], self._size)[::-1]
+
+    def _warps(
+        self, t: int | np.ndarray, rows: np.ndarray, image: np.ndarray, shapes: np.ndarray | None = None
+    ) -> np.ndarray:
+        """Warps [n, 2, 3] to where some points are tracked in an original frame."""
+        scale = self._scale(image)
+        xy = raster_to_index(index_to_raster(self._found.tracks[t, rows]) * scale)
+        return warps(xy, SPACING * scale[:, None] * (np.eye(2) if shapes is None else shapes))
+
+    def _aligned(self, patches: Patches, image: np.ndarray, start: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        """How far an alignment moves points [n, 2], and its error [n]; inf where it does not confirm them."""
+        found = align(patches, image, start)
+        moved, deviation = (found.xy - start[..., 2]) / self._scale(image), SPACING * found.deviation
+        counts = (found.relit < CONFIRMS) & (deviation < PLACED) & (np.linalg.norm(moved, axis=-1) < FARTHEST)
+        return np.where(counts[:, None], moved, 0), np.where(counts, UNDERRATED * deviation, np.inf)

@@ -1,0 +1,64 @@
+"""The frames of a video at its own size, read again from the source when a tracker takes its last look."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+
+import numpy as np
+
+from everypoint.artifacts.video import VideoMeta
+from everypoint.config.sections import FramesOptions
+from everypoint.errors import InputError
+from everypoint.video.discover import Entry
+from everypoint.video.ffmpeg import probe
+from everypoint.video.packets import frame_index
+from everypoint.video.reader import agrees
+from everypoint.video.seek import Seekable, SeekableStills, SeekableVideo
+from everypoint.video.stills import is_stills, open_stills
+
+# Rising numbers among the frames in use -> these frames, uint8 [H, W, 3] RGB. The next one may reuse the array.
+Originals = Callable[[Sequence[int]], Iterator[np.ndarray]]
+
+
+def originals_of(source: Entry | np.ndarray | None, meta: VideoMeta) -> Originals | None:
+    """Reads the frames that ``meta`` describes from a video or an array; None where that would show nothing new."""
+    if source is None or not meta.shrunk:
+        return None
+    if isinstance(source, np.ndarray):
+        return lambda numbers: (np.ascontiguousarray(source[meta.start + t * meta.stride]) for t in numbers)
+    entry = replace(source, path=source.path.absolute())  # the working directory may change
+    return functools.partial(_read, functools.cache(lambda: _open(entry, meta)))
+
+
+def unshrunk(meta: VideoMeta) -> FramesOptions:
+    """The options that read the frames of ``meta`` at their own size."""
+    chosen = {"start": meta.start, "stride": meta.stride, "max_frames": meta.frames}
+    return FramesOptions.model_validate(chosen | {"max_side": None, "on_cut": "ignore"})
+
+
+def _open(entry: Entry, meta: VideoMeta) -> Seekable:
+    if is_stills(entry):
+        return SeekableStills(open_stills(entry, unshrunk(meta)), meta.original_size)
+    stream = probe(entry.path)
+    index = frame_index(stream)
+    if index and (len(index.stamps) <= meta.start + (meta.frames - 1) * meta.stride or not agrees(stream, index)):
+        index = None
+    return SeekableVideo(stream, unshrunk(meta), meta.frames, meta.original_size, index)
+
+
+def _read(opened: Callable[[], Seekable], numbers: Sequence[int]) -> Iterator[np.ndarray]:
+    """Decode on from frame to frame, and jump where a keyframe lies on the way."""
+    source, left = opened(), list(numbers)[::-1]
+    while left:
+        with contextlib.closing(source.frames(left[-1])) as run:
+            for t, frame in enumerate(run, left[-1]):
+                if t == left[-1]:
+                    left.pop()
+                    yield frame
+                if not left or source.key(left[-1]) > t + 1:
+                    break
+            else:
+                raise InputError(f"frame {left[-1]} cannot be read again", "the video has become shorter")
