@@ -110,6 +110,7 @@ def waits(chromium: Browser, clip: Path, count: int) -> tuple[float, float, list
         whole = math.nan
         if count <= 1000:  # drafts do not reach the end of longer clips
             page.keyboard.press("End")
+            page.evaluate("new Promise(requestAnimationFrame)")  # until then the page shows the frame before
             page.wait_for_function(NEAR, arg=[0, 0, 1e6], polling=10)
             whole = time.perf_counter() - began
         page.keyboard.press("Home")

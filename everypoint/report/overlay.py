@@ -16,7 +16,7 @@ import numpy as np
 
 from everypoint import geometry
 from everypoint.artifacts.atomic import release
-from everypoint.artifacts.tracks import Tracks
+from everypoint.artifacts.tracks import DOUBTFUL, Tracks
 from everypoint.config.options import OverlayOptions
 from everypoint.errors import InputError
 from everypoint.report.camera import camera_path
@@ -152,6 +152,7 @@ class _Scene:
         raster = geometry.scale_raster(chosen.xy, tracks.frame_size, self.size)
         self.xy = geometry.raster_to_index(raster).astype(np.float64)  # [T, N, 2]
         self.visible = chosen.visible.astype(bool)
+        self.doubted = chosen.confidence < DOUBTFUL
         self.colours = query_colours(chosen.queries, tracks.frame_size)  # uint8 [N, 3]
         self.style = style_for(self.size, len(self.colours))
 
@@ -167,7 +168,7 @@ class _Scene:
         return cv2.resize(frame, (width, height), interpolation=cv2.INTER_AREA if shrink else cv2.INTER_CUBIC)
 
     def points(self, picture: np.ndarray, t: int, scale: float = 1.0) -> np.ndarray:
-        """Draw the points of frame t: occluded ones as faint rings, visible ones as discs over them."""
+        """Draw the points of frame t: occluded ones as faint rings, visible ones as discs, half dark if in doubt."""
         where = self.xy[t]
         margin = 4 * self.style.radius
         drawn = np.isfinite(where).all(axis=-1) & (where > -margin).all(axis=-1)
@@ -176,7 +177,9 @@ class _Scene:
         hidden, seen = drawn & ~self.visible[t], drawn & self.visible[t]
         width = max(1.0, 0.4 * radius)
         draw_rings(picture, where[hidden], self.colours[hidden], max(radius, 2.2), width, OCCLUDED_STRENGTH)
-        draw_discs(picture, where[seen], self.colours[seen], radius, rim)
+        for doubted in (True, False):
+            some = seen & (self.doubted[t] == doubted)
+            draw_discs(picture, where[some], self.colours[some], radius, rim, half=doubted)
         return picture
 
     def extend(self, canvas: _TrailCanvas, t: int, camera: np.ndarray) -> None:

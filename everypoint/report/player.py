@@ -16,7 +16,7 @@ import numpy as np
 from markupsafe import Markup
 
 from everypoint.artifacts.atomic import load_npy
-from everypoint.artifacts.tracks import Tracks, load_tracks
+from everypoint.artifacts.tracks import DOUBTFUL, Tracks, load_tracks
 from everypoint.errors import ArtifactError
 from everypoint.report.colours import choose_points, query_colours
 from everypoint.report.data import VideoReport
@@ -38,7 +38,7 @@ def track_data(tracks: Tracks) -> dict[str, Any]:
 
     Returns:
         ``ids`` and ``colours`` (``#rrggbb``), lists of N; ``frames``, T; ``size``, [H, W]; ``positions``, base64 of
-        uint16 [T, N, 2]; ``visible``, base64 of bits [T, N].
+        uint16 [T, N, 2]; ``visible`` and ``doubtful``, base64 of bits [T, N].
     """
     height, width = tracks.frame_size
     return {
@@ -46,14 +46,15 @@ def track_data(tracks: Tracks) -> dict[str, Any]:
         "colours": [f"#{r:02x}{g:02x}{b:02x}" for r, g, b in query_colours(tracks.queries, tracks.frame_size)],
         "frames": len(tracks.xy),
         "size": [int(height), int(width)],
-    } | packed(tracks.xy, tracks.visible, tracks.frame_size)
+    } | packed(tracks.xy, tracks.visible, tracks.confidence, tracks.frame_size)
 
 
-def packed(xy: np.ndarray, visible: np.ndarray, size: tuple[int, int]) -> dict[str, str]:
-    """``positions`` and ``visible`` of :func:`track_data` for frames of ``size`` (H, W)."""
+def packed(xy: np.ndarray, visible: np.ndarray, confidence: np.ndarray, size: tuple[int, int]) -> dict[str, str]:
+    """``positions``, ``visible`` and ``doubtful`` of :func:`track_data` for frames of ``size`` (H, W)."""
     share = np.nan_to_num(xy / np.array(size[::-1]), nan=-1.0)
     steps = np.clip(np.round((share + 1) * (STEPS / 3)), 0, STEPS).astype("<u2")
-    return {"positions": _text(steps.tobytes()), "visible": _text(np.packbits(visible).tobytes())}
+    parts = {"positions": steps, "visible": np.packbits(visible), "doubtful": np.packbits(confidence < DOUBTFUL)}
+    return {name: _text(part.tobytes()) for name, part in parts.items()}
 
 
 @dataclass(frozen=True)

@@ -11,7 +11,9 @@ import numpy as np
 RIM = (16, 16, 20)
 
 
-def draw_discs(picture: np.ndarray, centres: np.ndarray, colours: np.ndarray, radius: float, rim: float) -> None:
+def draw_discs(
+    picture: np.ndarray, centres: np.ndarray, colours: np.ndarray, radius: float, rim: float, *, half: bool = False
+) -> None:
     """Draw discs with a dark rim into ``picture`` uint8 [H, W, 3], later ones over earlier ones.
 
     Args:
@@ -20,9 +22,13 @@ def draw_discs(picture: np.ndarray, centres: np.ndarray, colours: np.ndarray, ra
         colours: uint8 [N, 3].
         radius: radius of the coloured part in pixels.
         rim: width of the rim around it in pixels.
+        half: the lower half is as dark as the rim.
     """
     corners, distance = _patches(centres, radius + rim + 1)
     outer, inner = (np.clip(edge + 0.5 - distance, 0, 1)[..., None] for edge in (radius + rim, radius))
+    if half:
+        below = corners[:, 1:] + np.arange(distance.shape[1]) - centres[:, 1:]
+        inner = inner * np.clip(0.5 - below, 0, 1)[:, :, None, None]
     colour = inner * colours[:, None, None].astype(np.float32) + (outer - inner) * np.array(RIM, np.float32)
     _blend(picture, corners, outer, colour)
 

@@ -10,7 +10,7 @@ import numpy as np
 
 from everypoint.artifacts import atomic
 from everypoint.artifacts.video import VideoMeta, load_meta
-from everypoint.errors import ArtifactError
+from everypoint.errors import ArtifactError, InputError
 from everypoint.viewer.videos import Video
 
 
@@ -62,6 +62,23 @@ def open_frames(video: Video) -> Frames:
     from everypoint.video.reader import Reader
 
     return Reader(video.entry, video.frames)
+
+
+def open_originals(video: Video, meta: VideoMeta) -> Frames | None:
+    """The frames of ``meta`` at the video's own size; None if its source is not there, or is another video by now."""
+    from everypoint.video.originals import unshrunk
+    from everypoint.video.reader import Reader
+
+    if video.entry is None:
+        return None
+    try:
+        reader = Reader(video.entry, unshrunk(meta), megabytes=200)
+    except InputError:
+        return None
+    if (len(reader), reader.meta.size) != (meta.frames, meta.original_size):
+        reader.close()
+        return None
+    return reader
 
 
 class _AsArray:

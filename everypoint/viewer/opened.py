@@ -32,7 +32,7 @@ from everypoint.viewer.board import Board
 from everypoint.viewer.colours import Colours
 from everypoint.viewer.drafts import Drafts
 from everypoint.viewer.followed import Followed, Start, in_a_process
-from everypoint.viewer.frames import Frames, open_frames
+from everypoint.viewer.frames import Frames, open_frames, open_originals
 from everypoint.viewer.kept import GIGABYTES, PRESET, Kept, identity
 from everypoint.viewer.videos import Video
 
@@ -80,8 +80,8 @@ class Opened:
 
     def close(self) -> None:
         """End everything that is at work for this video."""
-        if "_followed" in vars(self):
-            self._followed.close()
+        for name in vars(self).keys() & {"_followed", "_originals"}:
+            getattr(self, name).close()
         if self._reading.done() and self._reading.exception() is None:
             self.frames.close()
 
@@ -110,6 +110,7 @@ class Opened:
         return {
             "frames": meta.frames,
             "size": list(meta.original_size),
+            "shrunk": meta.shrunk,
             "fps": meta.fps / meta.stride,
             "presets": [{"name": name, "score": self._score(name)} for name in self.presets],
             "file": self.file and shown(self.file),
@@ -124,11 +125,19 @@ class Opened:
 
     # ------------------------------------------------------------------------------------------------ looking
 
-    def frame(self, t: int, suffix: str) -> bytes:
+    def frame(self, t: int, suffix: str, original: bool = False) -> bytes:
         """Frame t as an image file: ``.png`` has the exact pixels, ``.jpg`` is smaller."""
-        picture = cv2.cvtColor(self.frames[t], cv2.COLOR_RGB2BGR)
+        frames = self.frames
+        if original:
+            frames = self._opening.submit(lambda: self._originals).result()  # on one thread, so they are opened once
+            frames.look(t)
+        picture = cv2.cvtColor(frames[t], cv2.COLOR_RGB2BGR)
         options = [cv2.IMWRITE_JPEG_QUALITY, 92] if suffix == ".jpg" else [cv2.IMWRITE_PNG_COMPRESSION, 1]
         return cv2.imencode(suffix, picture, options)[1].tobytes()
+
+    @functools.cached_property
+    def _originals(self) -> Frames:
+        return open_originals(self.video, self.meta) or self.frames
 
     @functools.cached_property
     def presets(self) -> dict[str, Path]:

@@ -97,9 +97,7 @@ def news_data(video: Opened, asked: SentFollow) -> dict[str, Any]:
 def _piece_data(piece: Piece, size: tuple[int, int]) -> dict[str, Any]:
     """Successive frames of one track; see :func:`everypoint.report.player.track_data`."""
     count = len(piece.rows.visible)
-    return {"first": piece.first, "count": count, "final": piece.final} | packed(
-        piece.rows.xy, piece.rows.visible, size
-    )
+    return {"first": piece.first, "count": count, "final": piece.final} | packed(*piece.rows, size)
 
 
 def points_data(points: list[Marked]) -> list[dict[str, Any]]:

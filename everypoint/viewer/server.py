@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import json
 import threading
 import urllib.parse
@@ -69,6 +70,7 @@ def make_server(
         Route("/videos", pages.names),
         Route(one, pages.state),
         Route(one + "/frames/{t:int}.{suffix}", pages.frame),
+        Route(one + "/originals/{t:int}.{suffix}", functools.partial(pages.frame, original=True)),
         Route(one + "/results/{preset}", pages.results),
         Route(one + "/truth", pages.truth),
         Route(one + "/mask/{t:int}", pages.masked),
@@ -134,12 +136,13 @@ class Pages:
         """How far a video is opened and, as soon as its frames are there, what the page can show."""
         return JSONResponse(self._video(request).state())
 
-    def frame(self, request: Request) -> Response:
-        """One frame as an image."""
+    def frame(self, request: Request, original: bool = False) -> Response:
+        """One frame as an image, at working size or at the video's own."""
         video, t, suffix = self._video(request), request.path_params["t"], request.path_params["suffix"]
         if t >= video.meta.frames or suffix not in ("jpg", "png"):
             raise HTTPException(404)
-        return Response(video.frame(t, f".{suffix}"), media_type=f"image/{suffix}".replace("jpg", "jpeg"), headers=KEEP)
+        image = video.frame(t, f".{suffix}", original)
+        return Response(image, media_type=f"image/{suffix}".replace("jpg", "jpeg"), headers=KEEP)
 
     def results(self, request: Request) -> Response:
         """The tracks that the workflow has made with a preset."""

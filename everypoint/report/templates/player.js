@@ -2,6 +2,7 @@
 // Positions are pixels of the original frames. A view { scale, x, y } places them on a canvas: x * scale + view.x.
 
 const STEPS = 65535 / 3; // see everypoint/report/player.py
+export const DOUBTED = 2;
 const HELD = 600; // images kept; the browser drops their pixels when it needs memory
 
 // Plain loops, because from() with a function takes seconds for millions of numbers.
@@ -12,13 +13,14 @@ const bytes = (text) => {
   return found;
 };
 
-// The positions and visibility of everypoint/report/player.py as numbers: xy [K, 2] and seen [K].
-export const readPlaces = ({ positions, visible }, [height, width]) => {
-  const bits = bytes(visible);
+// The positions and visibility of everypoint/report/player.py as numbers: xy [K, 2] and seen [K], 0: hidden, 1: visible, DOUBTED.
+export const readPlaces = ({ positions, visible, doubtful = "" }, [height, width]) => {
+  const [shown, unsure] = [bytes(visible), bytes(doubtful)];
+  const bit = (bits, k) => (bits[k >> 3] >> (7 - (k & 7))) & 1;
   const steps = new Uint16Array(bytes(positions).buffer);
   const [xy, seen] = [new Float32Array(steps.length), new Uint8Array(steps.length / 2)];
   for (let k = 0; k < xy.length; k += 1) xy[k] = (steps[k] / STEPS - 1) * (k % 2 ? height : width);
-  for (let k = 0; k < seen.length; k += 1) seen[k] = (bits[k >> 3] >> (7 - (k & 7))) & 1;
+  for (let k = 0; k < seen.length; k += 1) seen[k] = bit(shown, k) << bit(unsure, k);
   return { xy, seen };
 };
 
@@ -32,13 +34,19 @@ export const readTracks = (data) => {
 export const placeOf = (tracks, n, t) => {
   const { xy, seen, first, step } = tracks.paths[n];
   const k = first + t * step;
-  return [xy[2 * k], xy[2 * k + 1], seen[k] === 1];
+  return [xy[2 * k], xy[2 * k + 1], seen[k] > 0];
+};
+
+// Whether track n is visible in frame t, but may be wrong.
+export const doubted = (tracks, n, t) => {
+  const { seen, first, step } = tracks.paths[n];
+  return seen[first + t * step] === DOUBTED;
 };
 
 // The frames as images. `address` gives the URL of a frame, `arrived` is called whenever an image is ready to be drawn.
 export class Frames {
-  constructor(count, address, arrived) {
-    Object.assign(this, { count, address, arrived });
+  constructor(count, address, arrived, held = HELD) {
+    Object.assign(this, { count, address, arrived, held });
     this.images = new Map(); // in the order of their last use
   }
 
@@ -48,7 +56,7 @@ export class Frames {
     if (entry) this.images.delete(t);
     else entry = this.load(t);
     this.images.set(t, entry);
-    if (this.images.size > HELD) this.images.delete(this.images.keys().next().value);
+    if (this.images.size > this.held) this.images.delete(this.images.keys().next().value);
     return entry.ready ? entry.image : null;
   }
 
@@ -74,7 +82,7 @@ export class Frames {
 // The frame after t, when those from `first` to `last` are repeated.
 export const after = (t, first, last) => (t < first || t >= last ? first : t + 1);
 
-// Draw the tracks in frame t: discs where points are visible, rings where they are hidden.
+// Draw the tracks in frame t: discs where points are visible, half dark ones where that is doubtful, rings where they are hidden.
 // look: trail (frames), radius (px), chosen (ids that stand out, if there are any), others (how strong the rest is then),
 // without (ids that are not drawn).
 export const drawTracks = (context, tracks, t, view, { trail = 12, radius = 4, chosen = new Set(), others = 0.22, without = new Set() } = {}) => {
@@ -103,6 +111,11 @@ export const drawTracks = (context, tracks, t, view, { trail = 12, radius = 4, c
     context.stroke();
     if (visible) {
       context.fillStyle = tracks.colours[n];
+      context.fill();
+      if (!doubted(tracks, n, t)) continue;
+      context.fillStyle = "rgb(0 0 0 / .85)";
+      context.beginPath();
+      context.arc(x * view.scale + view.x, y * view.scale + view.y, first ? radius * 1.4 : radius, 0, Math.PI);
       context.fill();
     } else {
       context.lineWidth = 1.5;

@@ -1,5 +1,6 @@
 // What people can do: with the pointer, the buttons and the keys.
 
+import { following, stretches } from "./doubt.js";
 import { Frames, placeOf } from "./player.js";
 import { named } from "./points.js";
 import { get, post } from "./server.js";
@@ -116,6 +117,24 @@ export class Actions {
     }
     const hidden = { t: app.t, x: alone ? x : null, y: alone ? y : null, visible: false }; // see docs/conventions.md
     this.correct(found, visible ? hidden : this.place(x, y));
+  };
+
+  // Go to where a correction helps most, among the user's points and the chosen tracks.
+  doubt = () => {
+    const { app } = this;
+    const tracks = [...new Set([...app.own.ids, ...app.marked])].map(app.find).filter(Boolean);
+    const all = tracks.flatMap((found) => stretches(found, app.placed(found), app.first, app.last));
+    const next = following(all, ({ id, t }) => t === app.t && app.marked.has(id));
+    if (!next) {
+      app.say("No frame is doubtful.");
+      return;
+    }
+    const { tracks: of, n } = app.find(next.id);
+    const [x, y] = placeOf(of, n, next.t);
+    app.camera.move(x - app.camera.x, y - app.camera.y);
+    app.play(false);
+    app.show(next.t);
+    this.choose(next.id, false, app.preset);
   };
 
   remove = () => {
@@ -260,7 +279,7 @@ export class Actions {
       home: () => app.show(0), end: () => app.show(app.frames.count - 1),
       " ": () => app.play(), h: () => this.hide(event.shiftKey), f2: () => this.choice.rename(), delete: this.remove, backspace: this.remove,
       i: () => app.between(app.t, app.t > app.last ? undefined : app.last), o: () => app.between(app.t < app.first ? 0 : app.first, app.t),
-      b: () => this.box(), t: this.trails, d: this.dense, e: this.export, "?": () => this.ask($("help-dialog")),
+      b: () => this.box(), n: this.doubt, t: this.trails, d: this.dense, e: this.export, "?": () => this.ask($("help-dialog")),
       "+": () => this.zoom(1.5), "=": () => this.zoom(1.5), "-": () => this.zoom(1 / 1.5), 0: () => this.zoom(0),
       escape: this.escape,
     };
@@ -280,7 +299,7 @@ export class Actions {
     const buttons = {
       back: () => app.show(app.t - 1), on: () => app.show(app.t + 1), play: () => app.play(), hide: () => this.hide(), alone: () => this.hide(true), remove: this.remove,
       box: () => this.box(), mask: this.mask, trails: this.trails, dense: this.dense, undo: () => app.points.undo(), redo: () => app.points.redo(),
-      python: this.python, export: this.export, save: this.save, help: () => this.ask($("help-dialog")),
+      doubt: this.doubt, python: this.python, export: this.export, save: this.save, help: () => this.ask($("help-dialog")),
     };
     for (const [id, act] of Object.entries(buttons)) $(id).addEventListener("click", guarded(act));
     addEventListener("click", (event) => {

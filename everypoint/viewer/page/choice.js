@@ -1,6 +1,6 @@
 // The line under the picture: what is chosen, where it is, and what can be done with it.
 
-import { placeOf } from "./player.js";
+import { doubted, placeOf } from "./player.js";
 
 const $ = (id) => document.getElementById(id);
 
@@ -45,6 +45,7 @@ export class Choice {
     this.name.disabled = !own;
     this.name.textContent = found ? app.name(found.id) : "";
     this.text.textContent = found ? this.place(found) : this.hint();
+    $("doubt").hidden = !app.own.count && !app.marked.size;
     $("remove").hidden = !app.points.list.some((point) => app.marked.has(point.id));
   }
 
@@ -56,8 +57,8 @@ export class Choice {
     $("hide").hidden = unknown;
     $("alone").hidden = unknown || !visible;
     if (unknown) return app.t < app.first || app.t > app.last ? "  not tracked outside of the in and out points" : "  not tracked here yet";
-    $("hide").textContent = !visible ? "Visible here" : app.t < app.start(found) ? "Hidden up to here" : "Hidden from here on";
-    return `  ${x.toFixed(1)}, ${y.toFixed(1)}  ${visible ? "visible" : "hidden"}`;
+    $("hide").textContent = !visible ? "Visible here" : app.t < Math.min(...app.placed(found)) ? "Hidden up to here" : "Hidden from here on";
+    return `  ${x.toFixed(1)}, ${y.toFixed(1)}  ${visible ? "visible" : "hidden"}${doubted(found.tracks, found.n, app.t) ? ", doubtful" : ""}`;
   }
 
   // What to do next, as soon as there is a picture.
@@ -67,6 +68,6 @@ export class Choice {
     if (app.marked.size) return `${app.marked.size} tracks`;
     if (!app.frames.at(app.t)) return "";
     if (app.boxing) return "Drag a box over the picture for a grid of points.";
-    return "Click a point of the picture to track it. Drag it where its track is wrong.";
+    return "Click a point of the picture to track it; hold for a magnifier. Drag it where its track is wrong.";
   }
 }

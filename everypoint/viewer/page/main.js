@@ -8,7 +8,7 @@ import { Timeline } from "./timeline.js";
 import { Videos } from "./videos.js";
 
 const $ = (id) => document.getElementById(id);
-const SHARP = 6; // from this scale on the still frame is shown with its exact pixels
+const STEP = 120; // ms on a frame before its exact pixels are fetched: they would hold up the next frames
 const [AHEAD, NEAR] = [24, 4]; // frames loaded ahead while the video plays, and while it does not: tracking needs the processor, too
 const REST = 400; // ms on a frame, or with new in and out points, before tracks continue from there
 
@@ -22,7 +22,7 @@ const app = {
   boxing: false,
   trail: 12,
   frames: null,
-  exact: null, // the same frames without loss
+  exact: null, // the same frames without loss, at the video's own size
   camera: null,
   shown: [], // presets, one panel each
   panels: [],
@@ -44,13 +44,19 @@ const app = {
 
   // ------------------------------------------------------------------------------------------------- frames
 
-  picture(scale) {
-    const fine = scale * devicePixelRatio >= SHARP && !app.playing && app.exact.at(app.t);
+  // The frame on screen. Its exact pixels are fetched if it stands still and someone looks closely.
+  picture(close) {
+    const fine = close && !app.playing && !app.stepping && app.exact.at(app.t);
     return fine || app.frames.at(app.t);
   },
 
   show(t) {
     app.t = Math.min(Math.max(t, 0), app.frames.count - 1);
+    clearTimeout(app.stepping);
+    app.stepping = !app.exact.images.has(app.t) && setTimeout(() => {
+      app.stepping = false;
+      app.draw();
+    }, STEP);
     app.frames.prefetch(app.t, app.playing ? AHEAD : NEAR, app.first, app.last);
     app.dense?.prefetch(app.t, NEAR, app.first, app.last);
     app.follower.turn(REST);
@@ -154,10 +160,10 @@ const app = {
   // What the user calls a track.
   name: (id) => app.points.list.find((point) => point.id === id)?.name ?? id,
 
-  // The first frame in which a person has placed a track.
-  start({ tracks, n, id }) {
+  // The frames in which a person has placed a track.
+  placed({ tracks, n, id }) {
     const places = app.points.list.find((point) => point.id === id)?.places ?? [{ t: tracks.queries[n][0], visible: true }];
-    return Math.min(...places.filter(({ visible }) => visible).map(({ t }) => t));
+    return places.filter(({ visible }) => visible).map(({ t }) => t);
   },
 
   say(text, bad = false) {

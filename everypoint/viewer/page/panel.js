@@ -1,10 +1,13 @@
 // One canvas with the video and the tracks of one preset. All panels show the same part of the frame.
 
+import { drawMagnifier } from "./magnifier.js";
 import { drawTracks, nearest, placeOf } from "./player.js";
 
 const MOST = 64; // canvas pixels per pixel of the video
 const FINE = 6; // from this scale on single pixels have sharp edges
 const MANY = 12; // from this number of points on they get smaller with the picture
+const HOLD = 300; // ms after which a press places a point under the magnifier
+const SLOW = 4; // times as far as the point moves the pointer then
 const STILL = 4; // px that a hand may move during a click
 
 // What all panels show: the middle of the view in pixels of the video, and the zoom; 1 shows the whole frame.
@@ -97,6 +100,14 @@ export class Panel {
     const found = event.button === 0 ? this.hit(at, event.pointerType === "touch") : null;
     const box = event.button === 0 && (event.shiftKey || this.app.boxing);
     this.press = { kind: box ? "box" : found ? "point" : "pan", button: event.button, found, from: at, to: at, moved: false };
+    const { press } = this;
+    if (press.kind === "pan" && event.button === 0 && this.inside(at)) setTimeout(() => this.hold(press), HOLD);
+  }
+
+  hold(press) {
+    if (this.press !== press || press.moved) return;
+    Object.assign(press, { kind: "place", moved: true });
+    this.app.draw();
   }
 
   move(event) {
@@ -140,6 +151,7 @@ export class Panel {
       else if (this.inside(press.to)) app.click(...to);
     } else if (press.kind === "box") app.grid(from, to);
     else if (press.kind === "point") app.drag(press.found, ...this.dragged(press));
+    else if (press.kind === "place") app.click(...this.dragged(press));
   }
 
   cancel(event) {
@@ -148,8 +160,9 @@ export class Panel {
     this.app.draw();
   }
 
-  // Where a dragged point is now: it keeps its distance from the pointer.
+  // Where a dragged point is now: it keeps its distance from the pointer. A new one follows it slowly.
   dragged({ found, from, to }) {
+    if (!found) return this.pixel(from.map((start, axis) => start + (to[axis] - start) / SLOW));
     const [x, y] = placeOf(found.tracks, found.n, this.app.t);
     const view = this.app.camera.view(this.canvas);
     return this.pixel([x * view.scale + view.x + to[0] - from[0], y * view.scale + view.y + to[1] - from[1]]);
@@ -167,7 +180,8 @@ export class Panel {
     context.setTransform(dots, 0, 0, dots, 0, 0);
     context.clearRect(0, 0, canvas.clientWidth, canvas.clientHeight);
     context.imageSmoothingEnabled = view.scale * dots < FINE;
-    const picture = app.picture(view.scale);
+    const placing = this.press?.moved && ["point", "place"].includes(this.press.kind);
+    const picture = app.picture(placing || app.camera.zoom > 1 || view.scale * dots >= FINE);
     const frame = [view.x, view.y, app.camera.width * view.scale, app.camera.height * view.scale];
     if (picture) context.drawImage(picture, ...frame);
     if (app.colours) {
@@ -184,6 +198,7 @@ export class Panel {
     for (const tracks of [results, app.own]) if (tracks) this.drawTruth(context, view, tracks);
     if (this.press?.moved) this.drawPress(context, view);
     for (const point of app.waiting) this.drawWaiting(context, view, point);
+    if (placing && picture) drawMagnifier(context, picture, app.camera, view, this.dragged(this.press));
   }
 
   // A cross where the chosen tracks should be, and a line from where they are.

@@ -1,7 +1,7 @@
-// One row per point of the user and per chosen track: in which frames it is visible, where it was corrected, how wrong it is.
+// One row per point of the user and per chosen track: in which frames it is visible or doubtful, where it was corrected, how wrong it is.
 
 import { rename } from "./choice.js";
-import { placeOf } from "./player.js";
+import { doubted, placeOf } from "./player.js";
 import { across, bars, fresh, scrub } from "./timeline.js";
 import { DRAFT, FINAL } from "./track.js";
 
@@ -89,7 +89,9 @@ export class Rows {
     const [width, height, context] = [canvas.clientWidth, canvas.clientHeight, fresh(canvas)];
     const { xy, seen, state, first, step } = tracks.paths[n];
     const look = (value) => ({ thick: value & 1 ? 6 : 1.5, alpha: value & 1 ? 0.9 : 0.5, dashed: value >> 1 === DRAFT });
-    const value = (t) => 2 * (state ? state[t] : FINAL) + seen[first + t * step];
+    const value = (t) => 2 * (state ? state[t] : FINAL) + Math.sign(seen[first + t * step]);
+    context.fillStyle = "#ffb020";
+    bars(context, tracks.frames, [width, height], (t) => doubted(tracks, n, t), (unsure) => (unsure ? { thick: height - 4, alpha: 0.4 } : null));
     context.fillStyle = tracks.colours[n];
     bars(context, tracks.frames, [width, height], value, (known) => (known >> 1 ? look(known) : null));
     this.paintError(context, tracks, n, width, height);

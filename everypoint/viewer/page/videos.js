@@ -7,6 +7,7 @@ import { Frames, readTracks } from "./player.js";
 import { Points, same } from "./points.js";
 import { get, post } from "./server.js";
 
+const EXACT = 24; // frames that are held without loss; one of 4K takes 33 MB
 const STILL = 300; // ms without a change before it is kept
 
 const $ = (id) => document.getElementById(id);
@@ -78,13 +79,14 @@ export class Videos {
     ]);
     if (this.opening !== number) return;
     this.leave();
-    const images = (suffix) => new Frames(about.frames, (t) => `videos/${number}/frames/${t}.${suffix}`, app.draw);
+    const images = (kind, suffix, held) => new Frames(about.frames, (t) => `videos/${number}/${kind}/${t}.${suffix}`, app.draw, held);
     const last = about.frames - 1;
     const { points, t, between } = this.opened.get(number) ?? {
       points: new Points(about.frames, app.edited), t: saved.kept?.t ?? 0, between: saved.kept?.between ?? [0, last],
     };
     Object.assign(app, {
-      video: number, about, t, first: between[0], last: between[1], camera: new Camera(about.size), frames: images("jpg"), exact: images("png"),
+      video: number, about, t, first: between[0], last: between[1], camera: new Camera(about.size),
+      frames: images("frames", "jpg"), exact: images(about.shrunk ? "originals" : "frames", "png", EXACT),
       shown: [], results: new Map(), truth: truth && readTracks(truth), marked: new Set(), points, left: null, stuck: null,
       follower: new Follower((signal) => this.ask(signal), (answer) => this.hear(answer), app.failed),
     });

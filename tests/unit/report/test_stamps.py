@@ -39,6 +39,12 @@ def test_a_ring_is_hollow_lies_where_it_should_and_is_as_faint_as_said() -> None
         assert weight.max() == pytest.approx(127, abs=1)
 
 
+def test_the_lower_half_of_a_doubted_disc_is_dark() -> None:
+    picture = np.full((41, 41, 3), 200, np.uint8)
+    draw_discs(picture, np.array([[12.0, 20.5]]), WHITE, 6.0, 1.0, half=True)
+    assert picture[[16, 20, 21, 25], 12].tolist() == [[255] * 3] * 2 + [list(RIM)] * 2
+
+
 def test_the_rim_is_dark_and_outside() -> None:
     picture = np.full((41, 41, 3), 200, np.uint8)
     draw_discs(picture, np.array([[20.0, 20.0]]), np.array([[10, 250, 30]], np.uint8), 6.0, 3.0)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 import threading
 from typing import Any
 
@@ -14,7 +13,7 @@ from starlette.requests import Request
 from starlette.responses import FileResponse, JSONResponse, Response
 from starlette.routing import Route
 
-from everypoint.report.player import STEPS
+from everypoint.report.player import packed
 from everypoint.viewer.server import FILES
 
 HEIGHT, WIDTH = 48, 64
@@ -35,6 +34,7 @@ class Faked:
         self.state = {"stage": "ready", "frames": frames, "size": [HEIGHT, WIDTH], "fps": 25.0, "presets": []}
         self.state |= {"file": "clip.queries.csv", "mask": False} | state
         self.asked: list[dict[str, Any]] = []
+        self.doubtful: list[int] = []  # frames
         self.kept: Any = None
         self.saved: list[dict[str, Any]] = []
         self.keeping, self.damaged = True, False  # its file of points
@@ -69,11 +69,9 @@ class Faked:
             below = 0 if final else DRAFT * (away != 0)
             moved = np.column_stack([place["x"] + self.speed * away, place["y"] + below + 0 * away])
             xy = np.where(away[:, None] >= 0, moved, xy)
-        steps = np.round((xy / [WIDTH, HEIGHT] + 1) * (STEPS / 3)).astype("<u2")
         hidden = [place["t"] for place in places if not place["visible"]]
-        visible = np.packbits(~np.isin(t, hidden))
-        positions, seen = (base64.b64encode(part.tobytes()).decode() for part in (steps, visible))
-        return {"first": first, "count": len(t), "final": final, "positions": positions, "visible": seen}
+        rows = packed(xy, ~np.isin(t, hidden), np.where(np.isin(t, self.doubtful), 0.6, 0.8), (HEIGHT, WIDTH))
+        return {"first": first, "count": len(t), "final": final} | rows
 
     def _missing(self, asked: dict[str, Any]) -> set[int]:
         """The frames between the in and out points that are not final."""

@@ -97,6 +97,20 @@ def expect_place(page: Page, name: str, x: float, y: float) -> None:
     expect(page.locator("#chosen p")).to_have_text(re.compile(rf"{name}\s+{digits[0]}, {digits[1]}\s+visible"))
 
 
+def test_zooming_in_shows_the_pixels_of_the_original(window, tmp_path, monkeypatch):
+    monkeypatch.setenv("EVERYPOINT_ASSETS", str(tmp_path / "cache"))
+    frames = np.random.default_rng(0).integers(0, 256, (2, 60, 1200, 3), np.uint8)
+    (tmp_path / "clip").mkdir()
+    for t, frame in enumerate(frames):
+        cv2.imwrite(str(tmp_path / "clip" / f"{t}.png"), frame)
+    with page_of(window[0].context.browser, tmp_path / "clip") as page:
+        page.keyboard.press("ArrowRight")
+        with page.expect_response("**/originals/1.png") as answer:
+            page.keyboard.press("+")
+        shown = cv2.imdecode(np.frombuffer(answer.value.body(), np.uint8), cv2.IMREAD_COLOR)
+    np.testing.assert_array_equal(shown, frames[1])
+
+
 def test_from_the_first_click_to_the_next_start(exact, window, tmp_path, monkeypatch):
     monkeypatch.setenv("EVERYPOINT_ASSETS", str(tmp_path / "cache"))
     video = make_video(tmp_path / "clip")

@@ -81,6 +81,32 @@ def test_a_click_shows_a_draft_that_becomes_final(visit):
     assert [point["have"] for point in server.asked[-1]["points"]] == [3, 0]  # nothing is sent twice
 
 
+def test_the_longest_doubt_comes_first_at_its_end_towards_the_query(visit):
+    server = faked.Faked()
+    server.doubtful = [2, 5, 6, 7]
+    page = visit(server)
+    page.keyboard.press("End")
+    page.mouse.click(*at(page, 40, 24))
+    expect(page.locator("#left")).to_have_text("Draft, final in 24 s")
+    for x in (32, 22, 32):  # frames 7, 2, 7
+        page.get_by_role("button", name="Next doubtful frame").click()
+        expect(page.locator("#chosen p")).to_have_text(f"point-1  {x}.0, 28.0  visible, doubtful")
+    assert max(colour(page, 32, 28.3)[:3]) < 60 < max(colour(page, 32, 27.7)[:3])  # its lower half is dark
+
+
+def test_holding_places_a_point_slowly_under_a_magnifier(visit):
+    page = visit(faked.Faked())
+    picture = "document.querySelector('#panels canvas').toDataURL()"
+    expect(page.locator("#chosen p")).to_contain_text("hold for a magnifier")
+    before = page.evaluate(picture)
+    page.mouse.move(*at(page, 20, 24))
+    page.mouse.down()
+    page.wait_for_function(f"before => {picture} !== before", arg=before)
+    page.mouse.move(*at(page, 28, 20))
+    page.mouse.up()
+    expect(page.locator("#chosen p")).to_have_text("point-1  22.0, 23.0  visible")
+
+
 def test_a_dragged_point_stays_where_it_was_put(visit):
     server = faked.Faked()
     page = visit(server)
