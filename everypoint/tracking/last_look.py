@@ -76,7 +76,7 @@ class _Group:
         visible = self._found.visible
         if len(rows := np.flatnonzero(visible[t] & (self._own > t))):
             start = self._warps(t, rows, image, self._shapes[t, rows])
-            for row, window in zip(rows, windows(image, start, RADIUS), strict=True):
+            for row, window in zip(rows.tolist(), windows(image, start, RADIUS), strict=True):
                 self._waiting[self._own[row]].append((t, row, window))
         if len(rows := np.flatnonzero(self._own == t)):
             self._begin(t, rows, image)
