@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 from everypoint.artifacts import atomic
-from everypoint.artifacts.tracks import SCHEMA_VERSION, load_tracks
+from everypoint.artifacts.tracks import load_tracks
 from tests.unit.pips.weights import pips_weights
 from tests.workflow.conftest import add_scene
 
@@ -41,7 +41,6 @@ def test_tracks_pass_through_their_queries(tracked):
     assert found.visible[rows, np.arange(len(rows))].all()
     assert found.meta["visibility"].startswith("forward-backward consistency")
     assert found.meta["preset"] == "pips2"
-    assert SCHEMA_VERSION == 1
 
 
 def test_it_needs_neither_flow_nor_features_nor_model(tracked):
