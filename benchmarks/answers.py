@@ -40,6 +40,8 @@ CLICKS, CORRECTIONS = 9, 5
 PLACES = np.random.default_rng(0).uniform(0.2, 0.8, (CLICKS, 2))
 AWAY = 160.0  # px of the video by which corrections drag a point
 OPEN = """() => document.querySelector("#panels canvas") && document.querySelector("#busy").hidden"""
+SLIDE = """(value) => Object.assign(document.querySelector("#frame"), { value }).dispatchEvent(new Event("input"))"""
+SHOWN = """(t) => performance.getEntriesByType("resource").some(({ name }) => name.endsWith(`/${t}.jpg`))"""
 NEAR = """([x, y, near, t]) => {
     if (parseInt(document.querySelector("#number").textContent) !== t) return false;
     const found = document.querySelector("#chosen p").textContent.match(/([0-9.-]+), ([0-9.-]+) +(visible|hidden)/);
@@ -74,6 +76,13 @@ class Visit:
         self.t += 1
         self.page.wait_for_function(NEAR, arg=[x, y, AWAY / 2, self.t], polling=10)
 
+    def go(self, t: int) -> None:
+        """Move the slider to frame t, and wait for its picture."""
+        self.page.evaluate("performance.setResourceTimingBufferSize(1e6)")
+        self.page.evaluate(SLIDE, t)
+        self.page.wait_for_function(SHOWN, arg=t, polling=50)
+        self.t = t
+
     def click(self, x: float, y: float) -> float:
         """Seconds until a new point is answered."""
         self.page.keyboard.press("Escape")
@@ -99,8 +108,8 @@ class Visit:
         return time.perf_counter() - began
 
 
-def waits(chromium: Browser, clip: Path, count: int) -> tuple[float, float, list[float], list[float]]:
-    """Seconds to the first answer, to its last frame, and for each later click and correction."""
+def waits(chromium: Browser, clip: Path, count: int) -> tuple[float, float, list[float], list[float], list[float]]:
+    """Seconds to the first answer, to its last frame, for each later click, correction, and click in the middle."""
     page = chromium.new_context(viewport={"width": 1200, "height": 800}).new_page()
     page.wait_for_timeout(3000)  # a new window keeps both cores busy for about a second
     command = [sys.executable, "-m", "everypoint", "view", str(clip), "--no-browser", "--cache", "0"]
@@ -122,8 +131,10 @@ def waits(chromium: Browser, clip: Path, count: int) -> tuple[float, float, list
         visit.t = 0
         clicks = [visit.click(*place) for place in places[1:]]
         corrections = [visit.correct() for _ in range(CORRECTIONS)]
+        visit.go(count // 2)
+        middle = [visit.click(*place) for place in places + AWAY / 3]
     page.context.close()
-    return first, whole, clicks, corrections
+    return first, whole, clicks, corrections, middle
 
 
 def write(clip: Path, count: int) -> None:
@@ -145,17 +156,17 @@ def table(counts: Sequence[int]) -> str:
             began = time.perf_counter()
             subprocess.run([*FFMPEG, str(clip), "-f", "null", "-"], check=True)
             decoding = time.perf_counter() - began
-            first, whole, clicks, corrections = waits(chromium, clip, count)
+            first, whole, clicks, corrections, middle = waits(chromium, clip, count)
             seconds = [
                 decoding,
                 first,
                 whole,
-                *map(statistics.median, (clicks, corrections)),
-                max(clicks + corrections),
+                *map(statistics.median, (clicks, corrections, middle)),
+                max(clicks + corrections + middle),
             ]
             rows.append([str(count), *(f"{value:.2f} s" for value in seconds)])
     header = ["frames", "ffmpeg decodes the clip", "command to first answer", "to its last frame"]
-    header += ["later click, median", "correction, median", "slowest"]
+    header += ["later click, median", "correction, median", "click in the middle, median", "slowest"]
     return markdown(header, rows)
 
 

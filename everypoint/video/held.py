@@ -10,6 +10,7 @@ import numpy as np
 from everypoint.video.seek import Seekable
 
 CHUNK = 32  # frames that come and go together; after a jump so many are decoded before less urgent ones
+BESIDE = 8  # frames on each side of the look that people step to next
 JUMP = 0.2  # seconds until ffmpeg has jumped
 
 
@@ -35,6 +36,7 @@ class Held:
         self._here = np.zeros(count, bool)
         self._here[: len(self._places) * self._chunk] = True
         self._look = 0
+        self._paused_until = 0.0
         self._awaited: list[int] = []
         self._error: Exception | None = None
         self._closed = False
@@ -49,6 +51,12 @@ class Held:
         """Decode from frame t on, ahead of everything else."""
         with self._changed:
             self._look = t
+            self._changed.notify_all()
+
+    def pause(self, seconds: float) -> None:
+        """Leave the processor to others: for so long only frames beside the look are decoded, if they are needed."""
+        with self._changed:
+            self._paused_until = time.monotonic() + seconds
             self._changed.notify_all()
 
     def get(self, t: int) -> np.ndarray:
@@ -102,17 +110,21 @@ class Held:
                 self._changed.notify_all()
 
     def _landing(self, t: int) -> int:
-        """Where a jump for frame t ends. Who reads backwards needs the frames before, which are decoded anyway."""
-        backwards = t + 1 < self._count and self._here[t + 1]
-        return max(0, self._source.key(t), t + 1 - min(CHUNK, self._chunk)) if backwards else t
+        """Where a jump for frame t ends. The frames before it are decoded anyway; who reads backwards needs many."""
+        backwards, most = t + 1 < self._count and self._here[t + 1], max(1, len(self.memory) // 8)
+        return max(0, self._source.key(t), t + 1 - (most if backwards else min(most, BESIDE)))
 
     def _wait(self, at: int, left: int) -> int | None:
         """The frame to decode next, as soon as there is one; None once closed."""
         with self._changed:
             while not self._closed:
-                urgent = next((t for t in (self._look, *self._awaited) if not self._here[t]), None)
-                if urgent is not None:
-                    return urgent
+                pause = self._paused_until - time.monotonic()
+                for t in (self._look, *sorted(self._awaited, key=lambda t: abs(t - self._look))):
+                    if not self._here[t] and (pause <= 0 or abs(t - self._look) <= BESIDE):
+                        return t
+                if pause > 0:
+                    self._changed.wait(pause)
+                    continue
                 if left > 0 and at < self._count and not self._here[at]:
                     return at
                 first, end = self._near()

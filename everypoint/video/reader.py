@@ -76,6 +76,10 @@ class Reader:
         """Say that a person looks at frame t now: it and those after it are decoded first."""
         self._held.look(t)
 
+    def pause(self, seconds: float) -> None:
+        """Decode no frames far from the look for so long."""
+        self._held.pause(seconds)
+
     def close(self) -> None:
         """End ffmpeg at once. Frames in memory can still be read."""
         self._held.close()

@@ -6,7 +6,6 @@ import json
 import threading
 from collections.abc import Sequence
 from enum import IntEnum
-from itertools import groupby
 from typing import NamedTuple
 
 import numpy as np
@@ -74,16 +73,17 @@ class Found:
         for frames in self.changes[change:]:
             changed[frames.start : frames.stop] = True
         changed &= self.rank > Rank.UNKNOWN
-        pieces = []
-        kinds = np.where(changed, 1 + (self.rank == Rank.FINAL), 0)
-        first = 0
-        for kind, of in groupby(kinds.tolist()):
-            last = first + sum(1 for _ in of)
-            if kind:
-                rows = Rows(*(part[first:last].copy() for part in self.rows))
-                pieces.append(Piece(first, rows, kind == 2))
-            first = last
-        return pieces
+        final = self.rank == Rank.FINAL
+        return [
+            Piece(first, Rows(*(part[first:last].copy() for part in self.rows)), bool(final[first]))
+            for first, last in sorted(runs(changed & final) + runs(changed & ~final))
+        ]
+
+
+def runs(known: np.ndarray) -> list[tuple[int, int]]:
+    """The first and last + 1 of all frames in a row that are known, bool [F]."""
+    edges = np.flatnonzero(np.diff(np.pad(known, 1).astype(np.int8)))
+    return [(int(first), int(last)) for first, last in edges.reshape(-1, 2)]
 
 
 def key_of(places: Sequence[Place]) -> str:

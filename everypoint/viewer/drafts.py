@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import logging
 import threading
 import time
@@ -14,10 +15,13 @@ from everypoint.errors import EverypointError
 from everypoint.tracking.corrections import hidden_from
 from everypoint.tracking.draft import Arrived, Draft
 from everypoint.video.queries_csv import Place
-from everypoint.viewer.board import Board, Found, Rank, Rows, draft_rows, key_of
+from everypoint.viewer.board import Board, Found, Rank, Rows, draft_rows, key_of, runs
+from everypoint.viewer.frames import Frames
 
 SLICE = 0.01  # s for which one group of points is followed before others get their turn
+SOON = 0.05  # s between two looks whether frames have come
 REACH = 1000  # frames around the one on screen to which points are followed
+CALM = 0.25  # s after a click in which distant frames are not decoded: that takes two cores
 APART = 16.0  # px between two tracks of one point from which on the nearer in time counts alone
 
 logger = logging.getLogger(__name__)
@@ -28,6 +32,7 @@ class Walk:
 
     def __init__(self, keys: list[str], steps: Iterator[Arrived], start: int, direction: int) -> None:
         self.keys, self.steps, self.next, self.direction = keys, steps, start + direction, direction
+        self.fetched: int | None = None  # the frame for which it has waited last
 
 
 class Drafts:
@@ -38,10 +43,19 @@ class Drafts:
         board: where tracks are written.
         size: (H, W) of the working frames.
         original: (H, W) of the video.
+        frames: those of the tracker, if they have to be decoded first.
     """
 
-    def __init__(self, tracker: Draft, board: Board, size: tuple[int, int], original: tuple[int, int]) -> None:
+    def __init__(
+        self,
+        tracker: Draft,
+        board: Board,
+        size: tuple[int, int],
+        original: tuple[int, int],
+        frames: Frames | None = None,
+    ) -> None:
         self._tracker, self._board, self._size, self._original = tracker, board, size, original
+        self._frames = frames
         self._walks: list[Walk] = []
         self._started: set[str] = set()  # places that are followed or have been
         self._joined: dict[str, list[Place]] = {}  # points with several places, by their keys
@@ -49,24 +63,28 @@ class Drafts:
         self._closed = self._busy = False
         self._asked = threading.Condition()
         threading.Thread(target=self._run, name="drafts", daemon=True).start()
+        if frames is not None:
+            threading.Thread(target=self._fetch, args=(frames,), name="frames of drafts", daemon=True).start()
 
     def close(self) -> None:
-        """End the thread."""
+        """End the threads."""
         with self._asked:
             self._closed = True
-            self._asked.notify()
+            self._asked.notify_all()
 
     @property
     def resting(self) -> bool:
         """Whether all points have been followed as far as they are for now."""
         with self._asked:
-            return not self._busy and self._nearest() is None
+            return not self._busy and self._nearest(self._walks) is None
 
     def look(self, t: int) -> None:
         """The person looks at frame t."""
         with self._asked:
             self._look = t
-            self._asked.notify()
+            if self._frames is not None:
+                self._frames.look(t)
+            self._asked.notify_all()
 
     def ask(self, points: Sequence[Sequence[Place]]) -> None:
         """Follow points, each given by its places: its query and its corrections."""
@@ -79,30 +97,53 @@ class Drafts:
             self._started |= new.keys()
             for t in {place.t for place in new.values()}:
                 self._start({key: place for key, place in new.items() if place.t == t}, t)
-            self._asked.notify()
+            self._asked.notify_all()
         for places in several.values():  # as far as its places are known; the rest follows as it comes
             self._join(places, range(self._board.frames))
 
     def _start(self, new: dict[str, Place], t: int) -> None:
         queries = np.array([place[:3] for place in new.values()], np.float32)
         keys = list(new)
+        if self._frames is not None:
+            self._frames.pause(CALM)
         here = draft_rows(queries[None, :, 1:], np.ones((1, len(keys)), bool), np.ones((1, len(keys)), np.float32))
         self._board.write(keys, t, here, Rank.DRAFT)
         asked = geometry.queries_to_index(queries, self._original, self._size)
         self._walks += [Walk(keys, self._tracker.outward(asked, way), t, way) for way in (1, -1)]
 
     def _run(self) -> None:
-        while not self._closed:
-            with self._asked:
-                self._asked.wait_for(lambda: self._closed or self._nearest() is not None)
-                walk, self._busy = self._nearest(), True
-            if walk is not None:
-                self._advance(walk)
-            self._busy = False
+        while walk := self._wait(ready=True):
+            self._advance(walk)
 
-    def _nearest(self) -> Walk | None:
+    def _fetch(self, frames: Frames) -> None:
+        """Wait for frames, which takes seconds after a jump, while the other groups go on."""
+        while walk := self._wait(ready=False):
+            t = walk.next
+            with contextlib.suppress(Exception):  # it is raised again when the group goes there
+                frames[t]
+            walk.fetched = t
+
+    def _wait(self, ready: bool) -> Walk | None:
+        """The nearest group whose next frame is there, or is not; None once closed."""
+        with self._asked:
+            self._asked.notify_all()  # what this thread has done may give work to the other
+            while not self._closed:
+                walk = self._nearest(
+                    [of for of in self._walks if ready == (of.fetched == of.next or self._there(of.next))]
+                )
+                if ready:
+                    self._busy = walk is not None
+                if walk is not None:
+                    return walk
+                self._asked.wait(SOON if self._nearest(self._walks) else None)  # frames come and go unasked, too
+        return None
+
+    def _there(self, t: int) -> bool:
+        return self._frames is None or not 0 <= t < len(self._frames) or self._frames.has(t)
+
+    def _nearest(self, walks: Sequence[Walk]) -> Walk | None:
         """The group whose next frame is nearest to the one on screen."""
-        walk = min(self._walks, key=lambda walk: abs(walk.next - self._look), default=None)
+        walk = min(walks, key=lambda walk: abs(walk.next - self._look), default=None)
         return None if walk is None or abs(walk.next - self._look) > REACH else walk
 
     def _advance(self, walk: Walk) -> None:
@@ -111,7 +152,7 @@ class Drafts:
         try:
             for step in walk.steps:
                 arrived.append(step)
-                if time.monotonic() > until:
+                if time.monotonic() > until or not self._there(step.t + walk.direction):
                     ended = False
                     break
         except EverypointError as error:  # the rest of the video cannot be read
@@ -141,7 +182,7 @@ class Drafts:
             if len(marks):
                 seen &= ~hidden_from(seen, np.array([place[:3] for place in shown]), marks)
             known, rows = joined(paths, seen, [place.t for place in shown], frames)
-        for first, last in _runs(known):
+        for first, last in runs(known):
             some = Rows(*(of[first:last, None] for of in rows))
             self._board.write([key_of(places)], frames.start + first, some, Rank.DRAFT)
 
@@ -180,9 +221,3 @@ def joined(paths: Sequence[Found], seen: np.ndarray, times: Sequence[int], frame
     visible = np.where(weight > 0.5, right[1], left[1])
     confidence = np.where(weight > 0.5, right[2], left[2])
     return left[3] | right[3], draft_rows(mixed.T.astype(np.float32), visible, confidence)
-
-
-def _runs(known: np.ndarray) -> list[tuple[int, int]]:
-    """The first and last + 1 of all frames in a row that are known, bool [F]."""
-    edges = np.flatnonzero(np.diff(np.pad(known, 1).astype(np.int8)))
-    return [(int(first), int(last)) for first, last in edges.reshape(-1, 2)]

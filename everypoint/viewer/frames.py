@@ -26,6 +26,12 @@ class Frames(Protocol):
     def look(self, t: int) -> None:
         """The person looks at frame t."""
 
+    def has(self, t: int) -> bool:
+        """Whether frame t comes without waiting."""
+
+    def pause(self, seconds: float) -> None:
+        """Leave the processor to others for so long."""
+
     def close(self) -> None:
         """End what is at work."""
 
@@ -48,6 +54,13 @@ class Stored:
 
     def look(self, t: int) -> None:
         """Nothing to prepare."""
+
+    def has(self, t: int) -> bool:
+        """All are there."""
+        return True
+
+    def pause(self, seconds: float) -> None:
+        """Nothing is at work."""
 
     def close(self) -> None:
         """Nothing is at work."""

@@ -70,6 +70,7 @@ class Improver:
             if dense is not None:
                 self._track_dense(clip, dense)
             else:
+                frames.look(wanted.look)
                 self._track(clip, wanted)
 
     def _listen(self) -> None:

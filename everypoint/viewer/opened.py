@@ -132,7 +132,7 @@ class Opened:
         frames = self.frames
         if original:
             frames = self._opening.submit(lambda: self._originals).result()  # on one thread, so they are opened once
-            frames.look(t)
+        frames.look(t)
         picture = cv2.cvtColor(frames[t], cv2.COLOR_RGB2BGR)
         options = [cv2.IMWRITE_JPEG_QUALITY, 92] if suffix == ".jpg" else [cv2.IMWRITE_PNG_COMPRESSION, 1]
         return cv2.imencode(suffix, picture, options)[1].tobytes()
@@ -208,7 +208,7 @@ class Opened:
     @functools.cached_property
     def _followed(self) -> Followed:
         frames, board = self.frames, Board(self.meta.frames)
-        drafts = Drafts(Draft(frames, DraftOptions()), board, self.meta.size, self.meta.original_size)
+        drafts = Drafts(Draft(frames, DraftOptions()), board, self.meta.size, self.meta.original_size, frames)
         video = dataclasses.replace(self.video, cache=self.kept.flows)
         return Followed(video, board, drafts, self.kept, self._start)
 

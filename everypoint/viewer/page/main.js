@@ -61,6 +61,7 @@ const app = {
       app.stepping = false;
       app.draw();
     }, STEP);
+    app.frames.at(app.t); // is asked for before those that follow
     app.frames.prefetch(app.t, app.playing ? AHEAD : NEAR, app.first, app.last);
     app.dense?.prefetch(app.t, NEAR, app.first, app.last);
     app.follower.turn(REST);

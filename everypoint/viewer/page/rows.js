@@ -22,6 +22,7 @@ export class Rows {
     Object.assign(this, { root, app });
     this.rows = [];
     this.lines = new Map(); // what a row is about -> its elements, which stay while it is there
+    this.drawn = new WeakMap(); // canvas -> what it shows
     this.playhead = element("i", "playhead");
     new ResizeObserver(() => this.paint()).observe(root);
     root.addEventListener("scroll", () => this.paint());
@@ -81,8 +82,16 @@ export class Rows {
     const { scrollTop, clientHeight } = this.root;
     for (const row of this.rows) {
       const { offsetTop, offsetHeight } = row.line;
-      if (offsetTop + offsetHeight > scrollTop && offsetTop < scrollTop + clientHeight) this.paintRow(row);
+      if (offsetTop + offsetHeight > scrollTop && offsetTop < scrollTop + clientHeight && this.outdated(row)) this.paintRow(row);
     }
+  }
+
+  // Whether a row would look different than at the last call. Drawing it goes through all frames.
+  outdated({ canvas, tracks, n, places }) {
+    const [path, before] = [tracks.paths[n], this.drawn.get(canvas)];
+    const now = [path, path.changes, JSON.stringify(places), tracks.colours[n], canvas.clientWidth, canvas.clientHeight, devicePixelRatio];
+    this.drawn.set(canvas, now);
+    return now.some((value, k) => value !== before?.[k]);
   }
 
   paintRow({ canvas, tracks, n, places }) {

@@ -7,12 +7,13 @@ export const [UNKNOWN, DRAFT, FINAL] = [0, 1, 2]; // what is known of a frame
 export class Track {
   // Until parts arrive, the point is where the user has put it, and elsewhere where another path (see readTracks) has it.
   constructor(frames, places, before = null) {
-    Object.assign(this, { frames, first: 0, step: 1, have: 0, truth: -1 });
+    Object.assign(this, { frames, first: 0, step: 1, have: 0, changes: 0, truth: -1 });
     this.xy = new Float32Array(2 * frames).fill(NaN);
     this.seen = new Uint8Array(frames);
     this.state = new Uint8Array(frames);
     for (let [t, k] = [0, before?.first]; before && t < frames; t += 1, k += before.step) {
-      this.xy.set(before.xy.subarray(2 * k, 2 * k + 2), 2 * t);
+      this.xy[2 * t] = before.xy[2 * k];
+      this.xy[2 * t + 1] = before.xy[2 * k + 1];
       this.seen[t] = before.seen[k];
       this.state[t] = Number.isNaN(this.xy[2 * t]) ? UNKNOWN : DRAFT;
     }
@@ -27,6 +28,7 @@ export class Track {
   add({ from, have, truth, pieces }, size) {
     if (from < this.have) this.state = this.state.map((known) => Math.min(known, DRAFT)); // the server has started over
     for (const piece of pieces) this.merge(piece, readPlaces(piece, size));
+    if (pieces.length || have !== this.have || truth !== this.truth) this.changes += 1;
     Object.assign(this, { have, truth });
   }
 

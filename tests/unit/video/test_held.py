@@ -1,6 +1,7 @@
 """Frames of a video that does not fit into memory."""
 
 import contextlib
+from concurrent.futures import ThreadPoolExecutor
 
 import numpy as np
 
@@ -29,3 +30,18 @@ def test_reading_backwards_jumps_once_per_chunk():
     with contextlib.closing(Held(source, 5000, np.zeros((8 * CHUNK, 1, 1, 3), np.uint8))) as held:
         assert [held.get(t)[0, 0, 0] for t in back] == [t % 251 for t in back]
     assert len(source.jumps) < 2 * len(back) / CHUNK
+
+
+def test_a_pause_holds_back_distant_frames_but_not_those_beside_the_look():
+    source = Counted()
+    source.key = lambda t: t
+    with (
+        contextlib.closing(Held(source, 5000, np.zeros((8 * CHUNK, 1, 1, 3), np.uint8))) as held,
+        ThreadPoolExecutor() as pool,
+    ):
+        held.pause(3600)
+        far = pool.submit(held.get, 1000)
+        held.look(3000)
+        near, early = held.get(3001), held.has(1000) or held.has(3002)
+        held.pause(0)
+        assert (near[0, 0, 0], far.result()[0, 0, 0], early) == (3001 % 251, 1000 % 251, False)

@@ -1,6 +1,8 @@
-"""Drafts of points with corrections."""
+"""Drafts of points with corrections, and of videos whose frames come late."""
 
 from __future__ import annotations
+
+import threading
 
 import numpy as np
 
@@ -33,4 +35,39 @@ def test_asking_again_writes_nothing():
     changes = len(found.changes)
     drafts.ask([point])
     assert len(found.changes) == changes
+    drafts.close()
+
+
+class Jumping(Still):
+    """A tracker and its frames, of which those before frame 5 come only when ffmpeg has ``landed``."""
+
+    def __init__(self):
+        self.landed, self.looks = threading.Event(), []
+        self.look, self.pause = self.looks.append, lambda seconds: None
+
+    def __len__(self):
+        return FRAMES
+
+    def __getitem__(self, t):
+        return self.has(t) or self.landed.wait()
+
+    def has(self, t):
+        return t >= 5 or self.landed.is_set()
+
+    def outward(self, queries, direction):
+        return (step for step in super().outward(queries, direction) if self[step.t])
+
+
+def test_points_go_on_where_frames_are_while_others_are_decoded():
+    board, video, point = Board(FRAMES), Jumping(), [Place(6, 10, 10)]
+    drafts = Drafts(video, board, (48, 64), (48, 64), video)
+    drafts.look(6)
+    drafts.ask([point])
+    with board.changed:
+        rank = board.found(key_of(point)).rank
+        assert board.changed.wait_for(rank[5:].all, 60)
+        assert not rank[:5].any()
+        video.landed.set()
+        assert board.changed.wait_for(rank.all, 60)
+    assert video.looks == [6]
     drafts.close()
