@@ -100,10 +100,11 @@ def join_tables(tables: Sequence[Matches], size: tuple[int, int], frames: int) -
 def alike_rows(table: Matches, maps: Callable[[int], FeatureMap], threshold: float) -> np.ndarray:
     """Which rows of a table have similar features at both ends (cosine above ``threshold``), bool [M]."""
     alike = np.zeros(len(table), bool)
+    points = table.xy_i, table.xy_j  # each access decodes the whole table
     for pair, (i, j) in enumerate(table.pairs.tolist()):
         rows = slice(*table.offsets[pair : pair + 2])
         first, second = maps(i), maps(j)
-        ends = [torch.from_numpy(xy[rows]).to(first.rows.device) for xy in (table.xy_i, table.xy_j)]
+        ends = [torch.from_numpy(xy[rows]).to(first.rows.device) for xy in points]
         alike[rows] = (similarity(first, ends[0], second, ends[1]) > threshold).cpu().numpy()
     return alike
 
