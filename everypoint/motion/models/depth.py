@@ -63,7 +63,3 @@ class DepthCells(nn.Module):
     def forward(self, xy: Tensor, frame: Tensor) -> Tensor:
         """Depth [N] at index points [N, 2] of frames [N]."""
         return self.map.reshape(-1).index_select(0, self.cells(xy, frame)[0])
-
-    def maps(self) -> Tensor:
-        """All depth maps [T, h, w]."""
-        return self.map

@@ -14,6 +14,7 @@ import logging
 import math
 from typing import NamedTuple
 
+import numpy as np
 import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
@@ -42,7 +43,7 @@ NETWORK = {
 INSTALL = "pip install --no-build-isolation git+https://github.com/NVlabs/tiny-cuda-nn/#subdirectory=bindings/torch"
 _PRIMES = (1, 2654435761, 805459861, 3674653429)
 _BITS32 = 0xFFFFFFFF
-_PADDING = 16  # widths are padded to multiples of this
+_PADDING = 16  # the outputs are padded to a multiple of this
 
 
 class Level(NamedTuple):
@@ -60,10 +61,10 @@ def grid_levels(inputs: int) -> list[Level]:
     The scale is computed in float32 as in tiny-cuda-nn, because its last bit can change a resolution by one.
     """
     levels = []
-    step = _float32(math.log2(_float32(GROWTH)))
+    step = np.float32(math.log2(GROWTH))
     for index in range(LEVELS):
-        grown = _float32(2.0 ** _float32(index * step))
-        scale = _float32(_float32(grown * BASE_RESOLUTION) - 1.0)
+        grown = np.float32(math.pow(2, index * step))  # unlike numpy's power, the same on every machine
+        scale = float(grown * BASE_RESOLUTION - 1)
         resolution = math.ceil(scale) + 1
         dense = resolution**inputs
         entries = min(-(-dense // 8) * 8, TABLE_ROWS)
@@ -87,11 +88,15 @@ class HashNet(nn.Module):
         self._backend = backend
         self._natives: dict[torch.device, nn.Module | None] = {}  # no submodules: their parameters are never used
         self.levels = grid_levels(inputs)
-        self._shapes = _matrix_shapes(len(self.levels) * FEATURES, outputs)
-        matrices = [_xavier(shape, generator) for shape in self._shapes]
+        widths = [LEVELS * FEATURES, *[NEURONS] * HIDDEN_LAYERS, math.ceil(outputs / _PADDING) * _PADDING]
+        matrices = [
+            nn.init.xavier_uniform_(torch.empty(after, before), generator=generator)
+            for before, after in itertools.pairwise(widths)
+        ]
         rows = sum(level.entries for level in self.levels)
-        table = torch.empty(rows * FEATURES).uniform_(-1e-4, 1e-4, generator=generator)
-        self.params = nn.Parameter(torch.cat([*matrices, table]))
+        table = torch.empty(rows, FEATURES).uniform_(-1e-4, 1e-4, generator=generator)
+        self._shapes = [part.shape for part in (*matrices, table)]
+        self.params = nn.Parameter(nn.utils.parameters_to_vector([*matrices, table]))
         self._register_levels()
 
     def _register_levels(self) -> None:
@@ -114,14 +119,12 @@ class HashNet(nn.Module):
             self._natives[x.device] = self._native(x.device)
         if (native := self._natives[x.device]) is not None:
             return torch.func.functional_call(native, {"params": self.params}, (x,)).float()
-        *matrices, table = self.params.split(
-            [*(rows * columns for rows, columns in self._shapes), sum(FEATURES * lv.entries for lv in self.levels)]
-        )
-        hidden = self._encode(x, table.view(-1, FEATURES))
-        hidden = F.pad(hidden, (0, self._shapes[0][1] - hidden.shape[-1]))
-        for flat, shape in zip(matrices[:-1], self._shapes[:-1], strict=True):
-            hidden = F.linear(hidden, flat.view(shape)).relu_()
-        return F.linear(hidden, matrices[-1].view(self._shapes[-1])[: self.outputs])
+        parts = self.params.split([math.prod(shape) for shape in self._shapes])
+        *matrices, last, table = (part.view(shape) for part, shape in zip(parts, self._shapes, strict=True))
+        hidden = self._encode(x, table)
+        for matrix in matrices:
+            hidden = F.linear(hidden, matrix).relu_()
+        return F.linear(hidden, last[: self.outputs])
 
     def _native(self, device: torch.device) -> nn.Module | None:
         """The same network of tiny-cuda-nn; None where torch computes it."""
@@ -163,23 +166,3 @@ class HashNet(nn.Module):
             dense = (dense[..., None] + both * self.strides[:, axis, None, None]).flatten(-2)
             hashed = (hashed[..., None] ^ (both * _PRIMES[axis] & _BITS32)).flatten(-2)
         return torch.where(self.hashed, hashed, dense & _BITS32) % self.sizes + self.starts
-
-
-def _matrix_shapes(width: int, outputs: int) -> list[tuple[int, int]]:
-    """Shapes [out, in] of the network's matrices; input and output padded to multiples of 16."""
-    widths = [_padded(width), *[NEURONS] * HIDDEN_LAYERS, _padded(outputs)]
-    return [(after, before) for before, after in itertools.pairwise(widths)]
-
-
-def _padded(width: int) -> int:
-    return -(-width // _PADDING) * _PADDING
-
-
-def _xavier(shape: tuple[int, int], generator: torch.Generator) -> Tensor:
-    bound = math.sqrt(6 / sum(shape))
-    return torch.empty(shape[0] * shape[1]).uniform_(-bound, bound, generator=generator)
-
-
-def _float32(value: float) -> float:
-    """``value`` rounded to float32; unlike vectorised float32 functions, the same on every machine."""
-    return torch.tensor(value, dtype=torch.float64).float().item()

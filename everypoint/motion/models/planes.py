@@ -104,17 +104,15 @@ class FractionGrid(nn.Module):
         )
         self.channels = channels * len(sizes)
         time = torch.arange(frames, dtype=torch.float64) / frames
-        for number, size in enumerate(sizes):
-            where = time * (size - 1)
-            low = where.floor().clamp(max=max(size - 2, 0))
-            self.register_buffer(f"low_{number}", low.long(), persistent=False)
-            self.register_buffer(f"inside_{number}", (where - low).float()[:, None], persistent=False)
+        last = torch.tensor(sizes)[:, None] - 1  # node of each grid
+        where = time * last  # [grids, T]
+        self.register_buffer("low", where.long(), persistent=False)
+        self.register_buffer("inside", where.frac().float()[..., None], persistent=False)
 
     def forward(self) -> Tensor:
         """Features of all frames [T, channels]."""
         found = []
-        for number, grid in enumerate(self.grids):
-            low, inside = self.get_buffer(f"low_{number}"), self.get_buffer(f"inside_{number}")
+        for grid, low, inside in zip(self.grids, self.low, self.inside, strict=True):
             high = (low + 1).clamp(max=len(grid) - 1)
             found.append(torch.lerp(grid.index_select(0, low), grid.index_select(0, high), inside))
         return torch.cat(found, -1)

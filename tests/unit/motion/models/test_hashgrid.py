@@ -12,7 +12,7 @@ import torch
 from everypoint.motion.models import hashgrid
 from everypoint.motion.models.hashgrid import FEATURES, HashNet, grid_levels
 
-SMALL = {"LEVELS": 5, "TABLE_ROWS": 64, "BASE_RESOLUTION": 3, "NEURONS": 16}
+SMALL = {"LEVELS": 8, "TABLE_ROWS": 64, "BASE_RESOLUTION": 3, "NEURONS": 16}
 PRIMES = (1, 2654435761, 805459861, 3674653429)
 
 
@@ -56,7 +56,6 @@ def net_by_loop(net: HashNet, widths: list[int], x: list[float]) -> list[float]:
         matrices.append([[flat.pop(0) for _ in range(before)] for _ in range(after)])
     table = [flat[at : at + FEATURES] for at in range(0, len(flat), FEATURES)]
     hidden = encode_by_loop(net, table, x)
-    hidden += [0.0] * (widths[0] - len(hidden))
     for index, matrix in enumerate(matrices):
         hidden = [sum(w * v for w, v in zip(row, hidden, strict=True)) for row in matrix]
         if index < len(matrices) - 1:

@@ -263,7 +263,7 @@ def test_long_range_matches_hold_frames_together_that_flows_do_not_join():
 def test_what_moves_starts_in_front_of_a_prior_that_knows_nothing(prior):
     matches = camera_matches(FRAMES, per_pair=1500, square=(2.0, 1.0))
     flat, made = (
-        run.prepare(matches, nearer(preset(), share), "cpu", 0, None, prior).model.depth.maps() for share in (0.0, 0.2)
+        run.prepare(matches, nearer(preset(), share), "cpu", 0, None, prior).model.depth.map for share in (0.0, 0.2)
     )
     far = 1.0 if prior is None else 2.0
     assert (flat == far).all()
@@ -274,7 +274,7 @@ def test_what_moves_starts_in_front_of_a_prior_that_knows_nothing(prior):
 def test_a_run_keeps_to_the_prior_with_what_moves_in_front():
     matches, depth = camera_matches(FRAMES, per_pair=1500, square=(2.0, 1.0)), world()[1]
     made = run.prepare(matches, nearer(preset(), 0.2), "cpu", 0, None, depth)
-    assert torch.equal(made.prior, made.model.depth.maps())
+    assert torch.equal(made.prior, made.model.depth.map)
     assert not torch.equal(made.prior, run.prepare(matches, preset(), "cpu", 0, None, depth).prior)
 
 
