@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import os
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import numpy as np
 
@@ -73,7 +73,10 @@ def compute_depth(
             _remove_outliers(depth, mask, frame_size)
         kept = float(mask.mean())
     logger.info("%s: %.1f %% of the depth is known, %.1f %% is kept", meta.name, 100 * known, 100 * kept)
-    _describe(out_path, backend.describe(), depth.shape, frame_size, kept)
+    made_by = backend.describe()
+    about = {"made_by": made_by, "unit": made_by.get("unit"), "shape": depth.shape, "frame_size": frame_size}
+    hashes = {"sha256": sha256_of(out_path), "mask_sha256": sha256_of(mask_path(out_path))}
+    atomic.write_json(out_path.with_suffix(".json"), about | {"kept": kept} | hashes)
 
 
 def fill(depth: np.ndarray, valid: np.ndarray, name: str = "the video") -> float:
@@ -109,15 +112,6 @@ def _remove_outliers(depth: np.ndarray, mask: np.ndarray, frame_size: tuple[int,
         for t in range(len(depth)):
             mask[t] = outlier_mask(depth[t], mask[t], frame_size, workers=torch.get_num_threads())
             progress.advance()
-
-
-def _describe(
-    out_path: Path, made_by: dict[str, Any], shape: tuple[int, ...], frame_size: tuple[int, int], kept: float
-) -> None:
-    """Write the settings and the hashes of the two files."""
-    hashes = {"sha256": sha256_of(out_path), "mask_sha256": sha256_of(mask_path(out_path))}
-    about = {"made_by": made_by, "unit": made_by.get("unit"), "shape": shape, "frame_size": frame_size, "kept": kept}
-    atomic.write_json(out_path.with_suffix(".json"), about | hashes)
 
 
 def load_depth(path: str | os.PathLike[str]) -> tuple[np.ndarray, np.ndarray]:

@@ -70,7 +70,8 @@ def build_matches(
     Returns:
         The table, with pairs ordered by (i, j), and the statistics (see :func:`statistics`).
     """
-    video = MatchVideo(store, features, options, device, images, depth_mask if options.depth_mask else None)
+    depth_mask = depth_mask if options.depth_mask else None
+    video = MatchVideo(store, features, options, device, images, depth_mask)
     pairs = {i: sorted(j for j in store.targets(i) if store.has(j, i)) for i in store.sources()}
     known = [(i, j) for i in store.sources() for j in store.targets(i)]
     total = sum(map(len, pairs.values()))
@@ -87,7 +88,7 @@ def build_matches(
         frames = 1 + max((max(pair) for pair in known), default=0)
     matches = grouped(rows, {pair: mask.cycle + mask.occluded for pair, mask in masks.items()}, store.size, frames)
     report = statistics(masks, matches, len(known) - len(masks), options)
-    return matches, report | {"per_pair": limit, "depth_kept": video.depth_kept}
+    return matches, report | {"per_pair": limit, "depth_kept": None if depth_mask is None else float(depth_mask.mean())}
 
 
 def _source_rows(
@@ -139,7 +140,9 @@ def _rows(video: MatchVideo, i: int, j: int, pixels: np.ndarray, chained: np.nda
         summed = points + torch.from_numpy(decode_flow(chained)).to(points.device)
         other = ~(classes.cycle | classes.occluded)
         target, flags = torch.where(other[:, None], summed, target), torch.where(other, CYCLE, flags)
-        trust = torch.where(other, CHAINED_TRUST * _appearance(video, i, j, points, summed), trust)
+        first, second = video.map(i), video.map(j)
+        alike = 1.0 if first is None else similarity(first, points, second, summed).clamp(0, 1)
+        trust = torch.where(other, CHAINED_TRUST * alike, trust)
     size = video.store.size
     return PairRows(
         to_fixed(points.cpu().numpy(), size),
@@ -147,13 +150,6 @@ def _rows(video: MatchVideo, i: int, j: int, pixels: np.ndarray, chained: np.nda
         flags.to(torch.uint8).cpu().numpy(),
         trust.to(torch.float16).cpu().numpy(),
     )
-
-
-def _appearance(video: MatchVideo, i: int, j: int, points: torch.Tensor, targets: torch.Tensor) -> torch.Tensor:
-    first, second = video.map(i), video.map(j)
-    if first is None:
-        return points.new_ones(len(points))
-    return similarity(first, points, second, targets).clamp(0, 1)
 
 
 def statistics(
@@ -170,18 +166,10 @@ def statistics(
         by_gap.setdefault(abs(i - j), []).append(mask)
 
     def shares(masks: list[_PairMask]) -> dict[str, Any]:
-        cycle, occluded, vetoed, chained = (
-            sum(getattr(mask, name) for mask in masks) / (pixels * max(len(masks), 1))
-            for name in ("cycle", "occluded", "vetoed", "chained")
-        )
-        return {
-            "pairs": len(masks),
-            "kept": cycle + occluded,
-            "cycle": cycle,
-            "occluded": occluded,
-            "appearance_vetoed": vetoed,
-            "chained": chained,
-        }
+        fields = {"cycle": "cycle", "occluded": "occluded", "appearance_vetoed": "vetoed", "chained": "chained"}
+        total = pixels * max(len(masks), 1)
+        share = {key: sum(getattr(mask, field) for mask in masks) / total for key, field in fields.items()}
+        return {"pairs": len(masks), "kept": share["cycle"] + share["occluded"], **share}
 
     return {
         "by_gap": {gap: shares(by_gap[gap]) for gap in sorted(by_gap)},

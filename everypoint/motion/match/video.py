@@ -93,11 +93,6 @@ class MatchVideo:
         mask = torch.from_numpy(np.array(self._depth_mask[i])).to(self._device)
         return mask[y.clamp(max=h - 1), x.clamp(max=w - 1)]
 
-    @property
-    def depth_kept(self) -> float | None:
-        """Share of pixels that the depth mask allows; None without a mask."""
-        return None if self._depth_mask is None else float(np.mean(self._depth_mask))
-
     def image(self, frame: int) -> Tensor:
         """Colours of a frame, float32 [3, H, W] in 0..1."""
         return torch.from_numpy(np.array(self._images[frame])).to(self._device).permute(2, 0, 1).float() / 255

@@ -42,8 +42,6 @@ class Adam:
         """Move the parameters that have a gradient, with one learning rate per group."""
         for group, rate in zip(self.groups, rates, strict=True):
             moved = [parameter for parameter in group if parameter.grad is not None]
-            if not moved:
-                continue
             self._moments |= {parameter: _begin(parameter) for parameter in moved if parameter not in self._moments}
             steps, averages, squares = ([self._moments[parameter][name] for parameter in moved] for name in MOMENTS)
             adam(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from pathlib import Path
 
 import numpy as np
@@ -33,7 +32,6 @@ from everypoint.motion.optimize.trainer import Trainer
 from everypoint.motion.optimize.warmstart import depth_from_motion, nearer_by_motion, warm_start
 from everypoint.numerics import products_in
 
-logger = logging.getLogger(__name__)
 LEAST_MATCHES = 64
 HOLDOUT = 0.02  # share of matches that measure the error and are never trained on
 

@@ -48,7 +48,7 @@ def colour(rendered: Tensor, truth: Tensor, inside: Tensor) -> Tensor:
 
 def colour_difference(rendered: Tensor, truth: Tensor, inside: Tensor) -> Tensor:
     """Consecutive differences of rendered against those of true colours [B, P, 3], where both ends are ``inside``."""
-    residual = (_differences(rendered) - _differences(truth)).abs().mean(-1)
+    residual = (rendered.diff(dim=1) - truth.diff(dim=1)).abs().mean(-1)
     return _trimmed_mean(residual, inside[:, 1:] & inside[:, :-1])
 
 
@@ -57,7 +57,7 @@ def flow_difference(predicted: Tensor, target: Tensor, omega: Tensor) -> Tensor:
 
     Weighted by the product of both omegas [B, P] and divided by the sum of these products. No residual is dropped.
     """
-    residual = (_differences(predicted) - _differences(target)).abs().mean(-1)
+    residual = (predicted.diff(dim=1) - target.diff(dim=1)).abs().mean(-1)
     weight = omega[:, 1:] * omega[:, :-1]
     return (weight * residual).sum() / weight.sum().clamp(min=torch.finfo(weight.dtype).tiny)
 
@@ -131,11 +131,6 @@ def depth_prior(depth: Tensor, prior: Tensor) -> Tensor:
 
 
 # ------------------------------------------------------------------------------------------------ parts
-
-
-def _differences(values: Tensor) -> Tensor:
-    """[B, P, C] -> [B, P - 1, C]."""
-    return values[:, 1:] - values[:, :-1]
 
 
 def _trimmed_mean(residual: Tensor, counts: Tensor, weight: Tensor | None = None) -> Tensor:

@@ -33,17 +33,17 @@ def step_of(share: float, steps: int) -> int:
 
 def colour(step: int, scale: float = 1.0, weight: float = 10.0) -> float:
     """Weight of the colour terms: step / 5000, at most 10 (from step 50,000); ``weight`` replaces that 10."""
-    return _clip(step / scale / 5000, 10) * weight / 10
+    return min(step / scale / 5000, 10) * weight / 10
 
 
 def flow_difference(step: int, scale: float = 1.0, weight: float = 0.1) -> float:
     """Weight of the flow differences: step / 500,000, at most 0.1 (from step 50,000)."""
-    return _clip(step / scale / 500_000, 0.1) * weight / 0.1
+    return min(step / scale / 500_000, 0.1) * weight / 0.1
 
 
 def distortion(step: int, scale: float = 1.0, weight: float = 10.0) -> float:
     """Weight of the distortion: nothing before step 40,000, then evenly up to 10 at step 60,000."""
-    return _clip((step / scale - 40_000) / 2000, 10) * weight / 10
+    return min(max(step / scale - 40_000, 0) / 2000, 10) * weight / 10
 
 
 def loss_weights(step: int, steps: int, options: FieldLosses | PixelLosses) -> dict[str, float]:
@@ -107,10 +107,6 @@ def near_masked(step: int, steps: int, share: float) -> bool:
 def code_frozen(step: int, steps: int, share: float | None) -> bool:
     """Whether the frames' codes are frozen, after ``share`` of a run (omnimotion-lite: 0.4); None: never."""
     return share is not None and step >= step_of(share, steps)
-
-
-def _clip(value: float, top: float) -> float:
-    return min(max(value, 0.0), top)
 
 
 def _periods(step: int, scale: float, every: int) -> int:

@@ -27,7 +27,7 @@ from everypoint.artifacts import atomic
 from everypoint.artifacts.matches import CYCLE, LONG_RANGE, OCCLUDED, Matches, MatchRows, save_matches, to_fixed
 from everypoint.config.matches import MatchOptions
 from everypoint.errors import ArtifactError, InputError
-from everypoint.geometry import inside_index, raster_to_index
+from everypoint.geometry import inside_index, pixel_grid, raster_to_index
 from everypoint.motion.match.reservoir import count_weights, draw, rows_per_pair
 from everypoint.motion.match.rows import PairRows, grouped, join_tables, table_of
 from everypoint.progress import Progress
@@ -120,7 +120,7 @@ def _pair_files(folder: Path, names: Sequence[str], suffix: str) -> dict[tuple[i
 def _dense(pairs: dict[tuple[int, int], _Pair], size: tuple[int, int], frames: int, options: MatchOptions) -> Matches:
     """The table of the flows: of each pair an even draw from the pixels of its mask whose target lies inside."""
     limit = rows_per_pair(options, len(pairs))
-    pixels = np.stack(np.meshgrid(np.arange(size[1]), np.arange(size[0])), axis=-1).reshape(-1, 2).astype(np.float32)
+    pixels = pixel_grid(*size).reshape(-1, 2).numpy()
     rows, found = {}, {}
     with Progress(len(pairs), "matches", unit="pairs", logger=logger) as progress:
         for i, group in itertools.groupby(pairs, key=lambda pair: pair[0]):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import dataclasses
 from pathlib import Path
 
 import numpy as np
@@ -42,8 +41,7 @@ def read_table(place: Path, meta: VideoMeta) -> Matches:
         return to_fixed(raster_to_index(scale_raster(index_to_raster(xy[rows]), table.size, meta.size)), meta.size)
 
     area = np.prod(meta.size) / np.prod(table.size)  # samplers compare valid_count with the pixels of the frame
-    return dataclasses.replace(
-        table,
+    return Matches(
         pairs=pairs[keep],
         offsets=np.concatenate([[0], np.cumsum(np.diff(table.offsets)[keep])]).astype(np.int64),
         fixed_i=placed(table.xy_i),
