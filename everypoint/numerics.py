@@ -55,12 +55,12 @@ class Rows(nn.Module):
 
 def replace_linear(module: nn.Module) -> None:
     """Replace every linear layer of ``module`` by :class:`Rows`."""
-    _replace(module, lambda child: type(child) is nn.Linear, Rows)  # a subclass may compute something else
+    replace_layers(module, lambda child: type(child) is nn.Linear, Rows)  # a subclass may compute something else
 
 
 def replace_pointwise(module: nn.Module) -> None:
     """Replace every plain 1x1 convolution of ``module`` by :class:`Pointwise`."""
-    _replace(module, _is_pointwise, Pointwise)
+    replace_layers(module, _is_pointwise, Pointwise)
 
 
 def _is_pointwise(module: nn.Module) -> bool:
@@ -68,12 +68,13 @@ def _is_pointwise(module: nn.Module) -> bool:
     return plain and module.padding in ((0, 0), "valid")
 
 
-def _replace(module: nn.Module, fits: Callable[[nn.Module], bool], convert: Callable[[Any], nn.Module]) -> None:
+def replace_layers(module: nn.Module, fits: Callable[[Any], bool], convert: Callable[[Any], nn.Module]) -> None:
+    """Replace every layer of ``module`` that ``fits`` by what ``convert`` makes of it."""
     for name, child in module.named_children():
         if fits(child):
             setattr(module, name, convert(child))
         else:
-            _replace(child, fits, convert)
+            replace_layers(child, fits, convert)
 
 
 _PRODUCT = getattr(torch.ops.mkldnn, "_linear_pointwise", None) if torch.backends.mkldnn.is_available() else None

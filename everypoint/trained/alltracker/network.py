@@ -110,9 +110,7 @@ class Window:
     @torch.inference_mode()
     def step(self) -> None:
         """Refine the estimates of all frames once."""
-        found = [self._gathered(number) for number in range(len(self._groups))]
-        self.hidden = torch.cat(found)
-        del found
+        self.hidden = torch.cat([self._gathered(number) for number in range(len(self._groups))])
         for number, block in enumerate(self._parts.update_block.refine):
             if number % 2:
                 for group in self._groups:

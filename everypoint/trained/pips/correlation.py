@@ -17,6 +17,8 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
+from everypoint.bilinear import tensor_corners
+
 LEVELS = 4
 RADIUS = 3
 SIDE = 2 * RADIUS + 1
@@ -49,12 +51,9 @@ class Pyramid:
         """Finest-level features [..., C] at ``xy`` [..., 2] in ``frames`` [...]. Positions outside use the border."""
         h, w = self.sizes[0]
         xy = xy.nan_to_num()  # of a diverging training; on CUDA a wrong index would end the process
-        x, y = xy[..., 0].clamp(0, w - 1), xy[..., 1].clamp(0, h - 1)
-        left, top = x.floor().clamp(max=w - 2), y.floor().clamp(max=h - 2)
-        fx, fy = (x - left)[..., None], (y - top)[..., None]
-        first = (frames * h + top.long()) * w + left.long()
-        corner = [self._rows(first + step) for step in (0, 1, w, w + 1)]
-        return torch.lerp(torch.lerp(corner[0], corner[1], fx), torch.lerp(corner[2], corner[3], fx), fy)
+        cells, across, down = tensor_corners(xy[..., 0], xy[..., 1], h, w)
+        a, b, c, d = (self._rows(frames * (h * w) + cell) for cell in cells)
+        return torch.lerp(torch.lerp(a, b, across[..., None]), torch.lerp(c, d, across[..., None]), down[..., None])
 
     def _rows(self, index: Tensor) -> Tensor:
         return self.rows[0].index_select(0, index.flatten()).view(*index.shape, -1).float()

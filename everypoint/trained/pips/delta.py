@@ -1,13 +1,11 @@
 """The delta block of PIPs++: a one-dimensional residual network over the frames of each point.
 
 All arrays are rows [P, S, C] (points, frames, channels). Training and half precision use torch's convolutions.
-:class:`FastDelta` computes the same for float32 inference with half as many multiplications
+:meth:`TimeConv.fast` computes the same for float32 inference with half as many multiplications
 (:mod:`everypoint.trained.pips.winograd`).
 """
 
 from __future__ import annotations
-
-from collections.abc import Callable
 
 import torch
 import torch.nn.functional as F
@@ -19,8 +17,6 @@ from everypoint.trained.pips.winograd import WinogradConv
 INPUTS = 718  # 4 x 49 correlations for each of three templates, 128 motion codes, the motion
 HIDDEN = 128
 WIDTHS = (128, 128, 256, 256, 512, 512, 1024, 1024)
-
-Conv = Callable[[Tensor], Tensor]
 
 
 def normalise_time(x: Tensor) -> Tensor:
@@ -49,6 +45,10 @@ class TimeConv(nn.Module):
         weight = self.conv.weight[:, :, None].contiguous(memory_format=torch.channels_last)
         return F.conv2d(picture, weight, self.conv.bias, padding=(0, 1))[:, :, 0].transpose(1, 2)
 
+    def fast(self) -> WinogradConv:
+        """A fast copy with the current weights, for float32 inference."""
+        return WinogradConv(self.conv.weight, self.conv.bias)
+
 
 class TimeBlock(nn.Module):
     """Two convolutions and a skip connection. All blocks except the first start with norm and ReLU."""
@@ -57,6 +57,12 @@ class TimeBlock(nn.Module):
         super().__init__()
         self.conv1 = TimeConv(inputs, outputs)
         self.conv2 = TimeConv(outputs, outputs)
+
+    def forward(self, x: Tensor, *, first: bool) -> Tensor:
+        """Rows [P, S, inputs] to [P, S, outputs]."""
+        y = self.conv2(normalise_time(self.conv1(x if first else normalise_time(x))))
+        more = y.shape[-1] - x.shape[-1]
+        return y + (F.pad(x, (more // 2, more - more // 2)) if more else x)
 
 
 class DeltaBlock(nn.Module):
@@ -69,37 +75,12 @@ class DeltaBlock(nn.Module):
         self.basicblock_list = nn.ModuleList(TimeBlock(i, o) for i, o in zip(inputs, WIDTHS, strict=True))
         self.dense = nn.Linear(WIDTHS[-1], 2)
 
-    def convolutions(self) -> list[TimeConv]:
-        """All convolutions, in the order in which they run."""
-        blocks = [conv for block in self.basicblock_list for conv in (block.conv1, block.conv2)]
-        return [self.first_block_conv, *blocks]
-
     def forward(self, x: Tensor) -> Tensor:
         """See the class."""
-        return run(x, self.convolutions(), self.dense)
-
-
-class FastDelta:
-    """A fast copy of ``delta`` with its current weights, for float32 inference."""
-
-    def __init__(self, delta: DeltaBlock) -> None:
-        self._convolutions = [WinogradConv(conv.conv.weight, conv.conv.bias) for conv in delta.convolutions()]
-        self._dense = delta.dense
-
-    def __call__(self, x: Tensor) -> Tensor:
-        """Rows [P, S, 718] to position updates [P, S, 2]."""
-        return run(x, self._convolutions, self._dense)
-
-
-def run(x: Tensor, convolutions: list[Conv], dense: Conv) -> Tensor:
-    """Run the network with the given convolutions, in the order of :meth:`DeltaBlock.convolutions`."""
-    x = F.relu(convolutions[0](x))
-    pairs = zip(convolutions[1::2], convolutions[2::2], strict=True)
-    for number, (conv1, conv2) in enumerate(pairs):
-        y = conv2(normalise_time(conv1(x if number == 0 else normalise_time(x))))
-        more = y.shape[-1] - x.shape[-1]
-        x = y + (F.pad(x, (more // 2, more - more // 2)) if more else x)
-    return dense(F.relu(x)).float()
+        x = F.relu(self.first_block_conv(x))
+        for number, block in enumerate(self.basicblock_list):
+            x = block(x, first=number == 0)
+        return self.dense(F.relu(x)).float()
 
 
 def point_bytes(frames: int, element: int = 4) -> int:

@@ -21,8 +21,9 @@ from torch.utils.checkpoint import checkpoint
 
 from everypoint.artifacts.weights import check_fit, load_tensors
 from everypoint.networks.raft_encoder import shapes_of
+from everypoint.numerics import replace_layers
 from everypoint.trained.pips.correlation import BLOCKS, LATTICE, Pyramid, windows
-from everypoint.trained.pips.delta import INPUTS, DeltaBlock, FastDelta, point_bytes
+from everypoint.trained.pips.delta import INPUTS, DeltaBlock, TimeConv, point_bytes
 from everypoint.trained.pips.encoder import CHANNELS, STRIDE, Encoder, frame_bytes
 
 LEAST_SIDE = 128  # smaller frames would have a single row at the coarsest level
@@ -176,10 +177,11 @@ class PipsInference:
         self._encoder = Encoder().to(self.device, self.dtype, memory_format=torch.channels_last)
         self._encoder.load_state_dict(network.fnet.state_dict())
         self._encoder.requires_grad_(False).eval()
-        block = DeltaBlock().to(self.device, self.dtype)
-        block.load_state_dict(network.delta_block.state_dict())
-        block.requires_grad_(False).eval()
-        self._delta = FastDelta(block) if self.dtype == torch.float32 else block
+        self._delta = DeltaBlock().to(self.device, self.dtype)
+        self._delta.load_state_dict(network.delta_block.state_dict())
+        self._delta.requires_grad_(False).eval()
+        if self.dtype == torch.float32:
+            replace_layers(self._delta, lambda layer: isinstance(layer, TimeConv), TimeConv.fast)
 
     @torch.no_grad()
     def features(self, rgb: Tensor) -> Tensor:

@@ -55,7 +55,7 @@ class PipsTrainer:
     ) -> None:
         self.options, self.device, self.ranks = options, device, ranks or Ranks()
         self.network = network.to(device).train()
-        self._wrapped: nn.Module = self.ranks.wrap(_Training(self.network, options.precision), device)
+        self._wrapped: nn.Module = self.ranks.wrap(self.network, device)
         self.optimizer = torch.optim.AdamW(
             self.network.parameters(), lr=options.learning_rate, weight_decay=options.weight_decay, eps=EPSILON
         )
@@ -100,7 +100,8 @@ class PipsTrainer:
     def _loss(self, batch: Batch) -> tuple[Tensor, Tensor]:
         """Loss divided by ``options.accumulate``, and predictions [K + 1, B, S, N, 2]."""
         rgb, truth, _, valids, start = (part.to(self.device, non_blocking=True) for part in batch)
-        predictions = self._wrapped(rgb, start, self.options.iterations)
+        with torch.autocast(rgb.device.type, torch.bfloat16, enabled=self.options.precision == "bfloat16"):
+            predictions = self._wrapped(rgb, start, self.options.iterations)
         total = self.ranks.sum(valids.sum())
         # Gradients are averaged over processes, but the loss is one mean over their shared batch; hence the factor.
         loss = sequence_loss(predictions[:-1], truth, valids, total) * self.ranks.world
@@ -149,18 +150,6 @@ class PipsTrainer:
     def is_finite(self) -> bool:
         """Whether all weights are finite."""
         return bool(torch.stack([value.isfinite().all() for value in self.network.state_dict().values()]).all())
-
-
-class _Training(nn.Module):
-    """The forward pass of a step, in the precision of the training."""
-
-    def __init__(self, network: PipsNetwork, precision: str) -> None:
-        super().__init__()
-        self.network, self._precision = network, precision
-
-    def forward(self, rgb: Tensor, start: Tensor, iterations: int) -> Tensor:
-        with torch.autocast(rgb.device.type, torch.bfloat16, enabled=self._precision == "bfloat16"):
-            return self.network(rgb, start, iterations)
 
 
 def _side_by_side(batch: Batch) -> Sample:

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import torch
 import torch.nn.functional as F
-from torch import Tensor
+from torch import Tensor, nn
 
 from everypoint.numerics import linear
 
@@ -26,16 +26,17 @@ _KERNEL = (
 )  # G
 
 
-class WinogradConv:
+class WinogradConv(nn.Module):
     """Zero-padded convolution with weights [outputs, inputs, 3] over rows [P, S, inputs] (points, frames, channels)."""
 
     def __init__(self, weight: Tensor, bias: Tensor) -> None:
+        super().__init__()
         kernel = torch.tensor(_KERNEL, dtype=torch.float64, device=weight.device)
         made = torch.einsum("ik,ock->ioc", kernel, weight.detach().double())
         self.weight = made.to(weight.dtype).contiguous()  # [6, outputs, inputs]
         self.bias = bias.detach()
 
-    def __call__(self, x: Tensor) -> Tensor:
+    def forward(self, x: Tensor) -> Tensor:
         """Rows [P, S, inputs] to [P, S, outputs]."""
         points, frames, _ = x.shape
         tiles = -(-frames // TILE)

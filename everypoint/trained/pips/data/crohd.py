@@ -59,7 +59,7 @@ def sequences(
             if frames.stop - start < least:
                 continue
             part = Heads(*(array[frames] for array in heads))
-            trajs, visibs, valids = (_corrected if corrected else _published)(part, size)
+            trajs, visibs, valids = _tracks(part, size, corrected)
             name = f"{folder.name}_{start:06d}"
             if not trajs.shape[1]:
                 log.warning("%s: no head moves enough, skipping this clip", name)
@@ -97,29 +97,19 @@ def read_heads(path: Path) -> Heads:
     return heads
 
 
-def _inner(xy: np.ndarray, size: tuple[int, int]) -> np.ndarray:
-    return ((xy >= BORDER) & (xy <= np.float32([size[1], size[0]]) - BORDER)).all(axis=-1)
-
-
-def _published(heads: Heads, size: tuple[int, int]) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
-    """Positions, visibility and validity as published. Heads without a row are at (0, 0), too close to the border."""
-    known = _inner(heads.xy, size)
-    seen = heads.seen & known
+def _tracks(heads: Heads, size: tuple[int, int], corrected: bool) -> tuple[np.ndarray, ...]:
+    """Positions, visibility and validity in one clip. Heads without a row are at (0, 0), too close to the border."""
+    inner = ((heads.xy >= BORDER) & (heads.xy <= np.float32([size[1], size[0]]) - BORDER)).all(axis=-1)
+    seen = heads.seen & inner
     steps = np.linalg.norm(np.diff(heads.xy, axis=0), axis=-1)
-    kept = _starts(seen, known) & (steps.sum(axis=0) > LEAST_PATH)
-    return _held(heads.xy[:, kept], seen[:, kept]), _float(seen[:, kept]), _float(known[:, kept])
-
-
-def _corrected(heads: Heads, size: tuple[int, int]) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
-    seen = heads.seen & heads.annotated & _inner(heads.xy, size)
-    steps = np.linalg.norm(np.diff(heads.xy, axis=0), axis=-1)
-    steps[~(heads.annotated[1:] & heads.annotated[:-1])] = 0
-    kept = _starts(seen, seen) & (steps.sum(axis=0) > LEAST_PATH)
-    return _held(heads.xy[:, kept], heads.annotated[:, kept]), _float(seen[:, kept]), _float(seen[:, kept])
-
-
-def _starts(seen: np.ndarray, known: np.ndarray) -> np.ndarray:
-    return (seen & known)[:2].all(axis=0)
+    if corrected:
+        steps[~(heads.annotated[1:] & heads.annotated[:-1])] = 0
+        placed, valid = heads.annotated, seen
+    else:
+        placed, valid = seen, inner
+    kept = seen[:2].all(axis=0) & (steps.sum(axis=0) > LEAST_PATH)
+    xy = _held(heads.xy[:, kept], placed[:, kept])
+    return xy, seen[:, kept].astype(np.float32), valid[:, kept].astype(np.float32)
 
 
 def _held(xy: np.ndarray, good: np.ndarray) -> np.ndarray:
@@ -127,10 +117,6 @@ def _held(xy: np.ndarray, good: np.ndarray) -> np.ndarray:
     number = np.arange(len(xy))[:, None]
     last = np.maximum.accumulate(np.where(good, number, 0), axis=0)
     return np.take_along_axis(xy, last[..., None], axis=0)
-
-
-def _float(array: np.ndarray) -> np.ndarray:
-    return array.astype(np.float32)
 
 
 def _frame(folder: Path, start: int, t: int) -> np.ndarray:

@@ -111,7 +111,7 @@ def open_export(folder: str | Path) -> Export:
 
 
 def export_clips(export: Export, chosen: range) -> dict[str, Any]:
-    """Make all missing clips of a range. Returns the result of :func:`count_clips` for the range.
+    """Make all missing clips of a range. Returns ``{"total", "clips", "failed": {reason: count}}`` of its files.
 
     Errors of unreadable files are listed under ``unreadable``; the next run tries their clips again. Raises
     :class:`everypoint.errors.ResourceError` if the disk is full and :class:`MissingPackageError` without
@@ -136,7 +136,10 @@ def export_clips(export: Export, chosen: range) -> dict[str, Any]:
                 times = f"rtime {read:.2f}; itime {time.monotonic() - start:.2f}"
                 log.info("%s; step %06d/%d; this_step %06d; %s", export.label, step, len(chosen), index, times)
             progress.advance()
-    return count_clips(export, chosen) | {"unreadable": unreadable}
+    reasons = Counter(_reason(export, index) for index in chosen)
+    failed = {name: reasons[name] for name in REASONS}
+    there = sum(os.path.exists(clip_files.clip_folder(export.folder, i) / clip_files.TRACKS) for i in chosen)
+    return {"total": len(chosen), "clips": there, "failed": failed, "unreadable": unreadable}
 
 
 def _drawn(export: Export, index: int) -> Drawn:
@@ -175,10 +178,3 @@ def _reason(export: Export, index: int) -> str | None:
     except (ArtifactError, KeyError, TypeError):
         return None
     return reason if reason in REASONS else None
-
-
-def count_clips(export: Export, chosen: range) -> dict[str, Any]:
-    """``{"total", "clips", "failed": {reason: count}}`` of a range, counted from the files in the folder."""
-    reasons = Counter(reason for index in chosen if (reason := _reason(export, index)))
-    there = sum(os.path.exists(clip_files.clip_folder(export.folder, i) / clip_files.TRACKS) for i in chosen)
-    return {"total": len(chosen), "clips": there, "failed": {name: reasons[name] for name in REASONS}}

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from everypoint.artifacts import atomic
 from everypoint.config.pips_training import PipsTrainOptions
-from everypoint.errors import EXIT_TRY_AGAIN, ConfigError, EverypointError, TrainingError
+from everypoint.errors import EXIT_TRY_AGAIN, ConfigError, TrainingError, ends_with_a_sentence
 from everypoint.jobs.devices import claim
 
 if TYPE_CHECKING:
@@ -173,7 +173,5 @@ def _forwarded_signals(child: subprocess.Popen) -> Iterator[list[int]]:
 
 if __name__ == "__main__":  # one of the processes that torchrun starts
     logging.basicConfig(level=logging.INFO, format="%(message)s")
-    try:
+    with ends_with_a_sentence():
         work(atomic.read_json(sys.argv[1]))
-    except EverypointError as error:
-        sys.exit(f"everypoint: {error}")
