@@ -33,18 +33,17 @@ class KeptFlows(NamedTuple):
         if not path.is_file():
             return
         try:
-            flows.restore(atomic.load_npz(path))
+            flows.held.restore(atomic.load_npz(path))
         except ArtifactError as error:
             logger.warning("flows are computed again: %s", error)
 
     def save(self, flows: LiveFlows, first: int) -> None:
         """Keep the flows of a part, if there is space."""
-        path, arrays = self._path(flows, first), flows.arrays()
-        taken = sum(file.stat().st_size for file in self.folder.glob("flows-*.npz")) if self.folder.is_dir() else 0
+        path, arrays = self._path(flows, first), flows.held.arrays()
+        taken = sum(file.stat().st_size for file in self.folder.glob("flows-*.npz"))
         if path.is_file() or taken + sum(array.nbytes for array in arrays.values()) > self.most:
             return
         try:
-            self.folder.mkdir(parents=True, exist_ok=True)
             atomic.save_npz(path, nodes=arrays["nodes"], held=arrays["held"], unit=arrays["unit"])
         except (ResourceError, OSError) as error:
             logger.warning("flows are not kept for the next time: %s", error)

@@ -48,8 +48,9 @@ class LiveFlows:
     ) -> None:
         cv2.setNumThreads(1)  # for good: DIS promises equal flows for equal numbers of threads only
         self.size: tuple[int, int] = tuple(frames.shape[1:3])
+        self.frames = len(frames)
         self.computed = 0  # flows, also those computed again
-        self._frames, self._options, self._network = frames, options, network
+        self._frames, self.options, self._network = frames, options, network
         self._session = DisSession(frames, options)
         pairs = [(i, j) for i, targets in plan.items() for j in targets]
         self._pairs = sorted(pairs, key=lambda pair: (not self._of_network(pair), _gap(pair), pair))
@@ -60,11 +61,11 @@ class LiveFlows:
         grids = by_network * [network and network.grid] + [
             self._session.grid(_gap(of)) for of in self._pairs[by_network:]
         ]
-        self._held = HeldFlows(self.size, np.array(grids), megabytes, by_network)
+        self.held = HeldFlows(self.size, np.array(grids), megabytes, by_network)
 
     def _code(self, source: int | np.ndarray, target: int | np.ndarray) -> int | np.ndarray:
         """One integer for a pair of frames."""
-        return source * len(self._frames) + target
+        return source * self.frames + target
 
     def has(self, source: int, target: int) -> bool:
         """Whether the plan contains the flow source -> target."""
@@ -82,16 +83,16 @@ class LiveFlows:
         if not len(xy):
             return np.zeros((0, 2), np.float32)
         number = self._numbers(source, target)
-        held = self._held.has(number)
+        held = self.held.has(number)
         if held.all():
-            return self._held.sample(number, xy)
+            return self.held.sample(number, xy)
         number, held = (np.broadcast_to(of, len(xy)) for of in (number, held))
         found = np.empty((len(xy), 2), np.float32)
-        found[held] = self._held.sample(number[held], xy[held])
+        found[held] = self.held.sample(number[held], xy[held])
         for missing in np.unique(number[~held]):  # read at once: the next one may take its place in memory
             rows = number == missing
             self._coarse(*self._pairs[missing])
-            found[rows] = self._held.sample(missing, xy[rows])
+            found[rows] = self.held.sample(missing, xy[rows])
         return found
 
     def _numbers(self, source: int | np.ndarray, target: int | np.ndarray) -> np.ndarray:
@@ -100,40 +101,22 @@ class LiveFlows:
         place = np.minimum(np.searchsorted(self._codes, code), len(self._codes) - 1)
         unknown = self._codes[place] != code
         if unknown.any():
-            source, target = divmod(int(code[unknown][0]), len(self._frames))
+            source, target = divmod(int(code[unknown][0]), self.frames)
             raise ArtifactError(f"there is no flow {source} -> {target}", "the pair plan does not hold it")
         return self._order[place]
 
-    @property
-    def options(self) -> Dis:
-        """Of DIS."""
-        return self._options
-
-    @property
-    def frames(self) -> int:
-        """How many frames there are."""
-        return len(self._frames)
-
-    def arrays(self) -> dict[str, np.ndarray]:
-        """All flows that are held, for :meth:`restore`."""
-        return self._held.arrays()
-
-    def restore(self, arrays: Mapping[str, np.ndarray]) -> None:
-        """Take over flows of the same frames, options and plan; raises :class:`ArtifactError` if they do not fit."""
-        self._held.restore(arrays)
-
     def adopt(self, other: LiveFlows, shift: int) -> None:
         """Take over the flows that another part of the same video holds, whose frame t + shift is frame t here."""
-        for number, (source, target) in enumerate(self._pairs[: self._held.staying]):
+        for number, (source, target) in enumerate(self._pairs[: self.held.staying]):
             theirs = other._number.get((source + shift, target + shift))
             if other._holds(theirs) and not self._holds(number):
-                self._held.put(number, other._held.flow(theirs))
+                self.held.put(number, other.held.flow(theirs))
 
     def prepare(self, threads: int) -> None:
         """Compute the flows of DIS that stay in memory, on several threads."""
-        missing = np.flatnonzero(~self._held.has(np.arange(self._held.staying)))
+        missing = np.flatnonzero(~self.held.has(np.arange(self.held.staying)))
         pairs = [pair for pair in (self._pairs[number] for number in missing) if not self._of_network(pair)]
-        sessions = [DisSession(self._frames, self._options) for _ in range(threads)]  # a search serves one thread
+        sessions = [DisSession(self._frames, self.options) for _ in range(threads)]  # a search serves one thread
         with ThreadPoolExecutor(threads) as pool, Progress(len(pairs), "flows", unit="pairs") as progress:
             for _, same in groupby(pairs, key=_gap):  # longer flows start from shorter ones
                 waiting = list(same)
@@ -150,23 +133,23 @@ class LiveFlows:
         def read(source: int, target: int) -> CoarseFlow:
             # not with this function again: what refers to itself, and to a session's buffers, is freed late
             number = self._number.get((source, target))
-            return self._held.flow(number) if self._holds(number) else session.coarse(source, target)
+            return self.held.flow(number) if self._holds(number) else session.coarse(source, target)
 
         return [session.coarse(*pair, read) for pair in pairs]
 
     def _of_network(self, pair: tuple[int, int]) -> bool:
         """Whether the network computes this flow."""
-        return self._network is not None and self._options.is_composed(_gap(pair))
+        return self._network is not None and self.options.is_composed(_gap(pair))
 
     def _holds(self, number: int | None) -> bool:
         """Whether a flow is in memory; None stands for a pair that is not planned, but on the way to one that is."""
-        return number is not None and bool(self._held.has(number))
+        return number is not None and bool(self.held.has(number))
 
     def _coarse(self, source: int, target: int) -> CoarseFlow:
         """The flow on the grid of its search, from memory or computed."""
         number = self._number.get((source, target))
         if self._holds(number):
-            return self._held.flow(number)
+            return self.held.flow(number)
         if self._of_network((source, target)):
             middle = (source + target) // 2
             found = self._network.flow((source, target), self._coarse(source, middle), self._coarse(middle, target))
@@ -178,4 +161,4 @@ class LiveFlows:
 
     def _hold(self, number: int, flow: CoarseFlow) -> None:
         self.computed += 1
-        self._held.put(number, flow)
+        self.held.put(number, flow)

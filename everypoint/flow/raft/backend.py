@@ -106,7 +106,6 @@ class RaftSession:
         self._contexts: dict[int, Context] = {}
         self._last: dict[tuple[int, int], Tensor] = {}  # (source, target) -> low-resolution flow, of open chains
         self._at_once = options.batch  # pairs that go through the network together: less where they did not fit
-        self.encoded = 0  # feature maps made so far
         estimate = self.call_bytes(options.batch) / 2**30
         logger.info("RAFT at %d x %d, %d pairs per call: about %.2f GiB", width, height, options.batch, estimate)
 
@@ -230,11 +229,7 @@ class RaftSession:
         return F.pad(image[None], self._padding, mode="replicate")[0]
 
     def _features(self, index: int) -> Tensor:
-        def make() -> Tensor:
-            self.encoded += 1
-            return self._network.encode_features(self._image(index))
-
-        return recent(self._cache, index, make, self._cached)
+        return recent(self._cache, index, lambda: self._network.encode_features(self._image(index)), self._cached)
 
 
 class RaftBackend(Pretrained):

@@ -9,7 +9,6 @@ import functools
 import math
 from collections import Counter, OrderedDict
 from collections.abc import Sequence
-from typing import Any
 
 import numpy as np
 import torch
@@ -18,16 +17,15 @@ from torch import Tensor
 
 from everypoint.assets.fetch import locate
 from everypoint.flow.raft.backend import recent, resize_image, to_network_range
-from everypoint.flow.raft.maps import FeatureMaps
+from everypoint.flow.raft.maps import SEEN, FeatureMaps
 from everypoint.flow.raft.network import VOLUME, Context, FrameCode, LookupPlan, RaftNetwork
+from everypoint.flow.raft.parts import LEVELS
 from everypoint.flow.raft.weights import load_weights
 from everypoint.numerics import full_precision, side_by_side
 from everypoint.progress import Progress
 
 CELL = 8  # pixels of the encoded image
 SMALLEST_CELLS = 16  # of a side of the encoded image: the coarsest level then has two
-LEVELS = 4  # of the pyramid in which a point is looked for
-SEEN = 7  # cells on each side that the context of a cell depends on
 CONTEXTS_HELD = 100  # frames with queries: a context takes half a second to make, and 3 MB at 854x480
 MOST_PARTS = 12  # squares of a frame whose contexts are made one by one; more take as long as the whole frame
 PARTS_HELD = 2000  # squares, of 20 kB
@@ -55,7 +53,7 @@ class EncodedFrames:
         device: torch.device | str = "cpu",
         resolution: int | None = None,
         known: dict[int, tuple[np.ndarray, np.ndarray]] | None = None,
-        numbers: Sequence[int] | None = None,
+        numbers: Sequence[int] = (),
         *,
         norms_every: int = 1,
     ) -> None:
@@ -64,8 +62,7 @@ class EncodedFrames:
         self.cells: tuple[int, int] = tuple(max(SMALLEST_CELLS, math.ceil(side / cell)) for side in self.size)  # (h, w)
         self.device = torch.device(device)
         self._frames, self._weights = frames, weights
-        self._norms_every = norms_every
-        self._shared: dict[str, Any] = {} if numbers is None else {"held": known, "numbers": numbers}
+        self._known, self._numbers, self._norms_every = known, numbers, norms_every
         self._contexts: OrderedDict[int, Tensor] = OrderedDict()
         self._parts: OrderedDict[tuple[int, int, int, int], Tensor] = OrderedDict()
         self._pyramids: OrderedDict[int, list[Tensor]] = OrderedDict()
@@ -86,7 +83,8 @@ class EncodedFrames:
             self.network.feature_encoder,
             self._image,
             norms_every=self._norms_every,
-            **self._shared,
+            held=self._known,
+            numbers=self._numbers,
         )
 
     @functools.cached_property

@@ -19,7 +19,7 @@ from everypoint.numerics import Item, full_precision, side_by_side
 
 ALIKE = 0.05  # largest difference between the colours of two frames that share norms; 1 is from black to white
 TILE = 8  # cells of a side: the smallest part that is encoded
-SEEN = 7  # cells on each side that the features of a cell depend on
+SEEN = 7  # cells on each side that the features and the context of a cell depend on
 MOST_TILES = 8  # of a frame that are encoded one by one; more take as long as the whole frame
 
 
@@ -87,22 +87,20 @@ class FeatureMaps:
         corners, (h, w) = (some * [1, TILE, TILE]).tolist(), self._cells
         self._run(self._encode, [Part(t, y, x, min(y + TILE, h), min(x + TILE, w)) for t, y, x in corners])
 
-    def need_frames(self, frames: Iterable[int], advance: Callable[[], None] | None = None) -> None:
+    def need_frames(self, frames: Iterable[int], advance: Callable[[], None] = lambda: None) -> None:
         """Encode whole frames where they are unknown. ``advance`` is called after each."""
         wanted = sorted({int(t) for t in frames})
         self._prepare_norms(wanted)
         missing = [t for t in wanted if not self._known[t].all()]
-        if advance:
-            for _ in range(len(wanted) - len(missing)):
-                advance()
+        for _ in range(len(wanted) - len(missing)):
+            advance()
         self._run(self._encode, [Part(t, 0, 0, *self._cells) for t in missing], advance)
         self._complete = bool(self._known.all())
 
-    def _run(self, work: Callable[[Item], None], items: list[Item], advance: Callable[[], None] | None = None) -> None:
+    def _run(self, work: Callable[[Item], None], items: list[Item], advance: Callable[[], None] = lambda: None) -> None:
         with full_precision():
             for _ in side_by_side(work, items, self._encoder.conv.weight.device):
-                if advance:
-                    advance()
+                advance()
 
     def _prepare_norms(self, frames: list[int]) -> None:
         """Encode the frames whose norms some frames need."""

@@ -127,7 +127,8 @@ class RaftNetwork(nn.Module):
         self.radius, self.levels = sizes.radius, LEVELS
         self.hidden_size, self.context_size = sizes.hidden, sizes.context
         self.feature_size = net.feature_encoder.conv.out_channels
-        self.grus = nn.ModuleList(_SplitGru(gru, sizes.hidden, sizes.context) for gru in net.update_block.grus)
+        grus = net.update_block.recurrent_block.values()
+        self.grus = nn.ModuleList(_SplitGru(gru, sizes.hidden, sizes.context) for gru in grus)
         fold_norms(self.context_encoder)
         replace_pointwise(self)
         self.dtype, self.lookup = PRECISIONS[precision], lookup

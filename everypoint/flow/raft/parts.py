@@ -5,6 +5,7 @@ Source: Teed and Deng, RAFT, ECCV 2020; the appendix has the sizes of both netwo
 
 from __future__ import annotations
 
+from collections import OrderedDict
 from typing import NamedTuple
 
 import torch
@@ -66,18 +67,6 @@ class ConvGru(nn.Module):
             setattr(self, gate, nn.Conv2d(hidden + inputs, hidden, kernel, padding=padding))
 
 
-class FlowHead(nn.Module):
-    """Compute the change of the flow [B, 2, h, w] from the recurrent state [B, hidden, h, w]."""
-
-    def __init__(self, sizes: Sizes) -> None:
-        super().__init__()
-        self.conv1 = nn.Conv2d(sizes.hidden, sizes.head, 3, padding=1)
-        self.conv2 = nn.Conv2d(sizes.head, 2, 3, padding=1)
-
-    def forward(self, hidden: Tensor) -> Tensor:
-        return self.conv2(self.conv1(hidden).relu_())
-
-
 class MaskPredictor(nn.Module):
     """Compute the upsampling weights [B, UPSAMPLED, h, w] from the recurrent state [B, hidden, h, w]."""
 
@@ -96,16 +85,15 @@ class UpdateBlock(nn.Module):
     def __init__(self, sizes: Sizes) -> None:
         super().__init__()
         self.motion_encoder = MotionEncoder(sizes)
-        self.recurrent_block = nn.Module()
+        self.recurrent_block = nn.ModuleDict()
         for k, kernel in enumerate(sizes.gates, 1):
-            gru = ConvGru(sizes.hidden, sizes.context + sizes.motion, kernel)
-            self.recurrent_block.add_module(f"convgru{k}", gru)
-        self.flow_head = FlowHead(sizes)
-
-    @property
-    def grus(self) -> list[ConvGru]:
-        """The passes of the recurrent block."""
-        return list(self.recurrent_block.children())
+            self.recurrent_block[f"convgru{k}"] = ConvGru(sizes.hidden, sizes.context + sizes.motion, kernel)
+        head = OrderedDict(  # from the recurrent state [B, hidden, h, w] to the change of the flow [B, 2, h, w]
+            conv1=nn.Conv2d(sizes.hidden, sizes.head, 3, padding=1),
+            relu=nn.ReLU(inplace=True),
+            conv2=nn.Conv2d(sizes.head, 2, 3, padding=1),
+        )
+        self.flow_head = nn.Sequential(head)
 
 
 class RaftParts(nn.Module):

@@ -10,15 +10,13 @@ Frames are encoded once. The weights are RAFT's own; source: Teed and Deng, RAFT
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
 import numpy as np
 import torch
 import torch.nn.functional as F
 from torch import Tensor
 
 from everypoint.config.walk import PointOptions
-from everypoint.flow.raft.frames import CELL, LEVELS, EncodedFrames
+from everypoint.flow.raft.frames import CELL, EncodedFrames
 from everypoint.flow.raft.lookup import HeldLevel, Lookup
 from everypoint.geometry import index_to_raster, pixel_grid, raster_to_index, scale_raster
 from everypoint.numerics import full_precision, side_by_side
@@ -94,11 +92,12 @@ class PointMatcher:
         """Correlations of regions [B, side, side, C] with the cells of their targets around ``centre`` [B, 2]."""
         rows = sources.flatten(1, 2) / sources.shape[-1] ** 0.5  # [B, side^2, C]
         levels = []
-        for level, side in zip(range(LEVELS), SIDES, strict=True):
+        for level, side in enumerate(SIDES):
             corner = (centre / 2**level - (side - 1) / 2).round().long()
-            around = _regions([self._encoded.pyramid(t)[level] for t in j.tolist()], corner, side)
+            places = zip(j.tolist(), corner.tolist(), strict=True)
+            around = torch.stack([_square(self._encoded.pyramid(t)[level], x, y, side) for t, (x, y) in places]).float()
             volume = rows @ around.flatten(1, 2).transpose(1, 2)  # [B, side^2 of the source, side^2 of the target]
-            levels.append(_Window(volume.reshape(-1, 1, side, side), self._encoded.network.radius, corner))
+            levels.append(HeldLevel(volume.reshape(-1, 1, side, side), self._encoded.network.radius, corner=corner))
         return Lookup(levels)
 
     def _to_cells(self, xy: np.ndarray) -> Tensor:
@@ -111,25 +110,8 @@ class PointMatcher:
         return raster_to_index(scale_raster(index_to_raster(xy.cpu().numpy()), self._cells, self.size))
 
 
-class _Window(HeldLevel):
-    """The correlations of a region with a part of one level of its target."""
-
-    def __init__(self, volume: Tensor, radius: int, corner: Tensor) -> None:
-        super().__init__(volume, radius)
-        self._corner = corner[:, None, None]  # [B, 1, 1, 2] in cells of the level
-
-    def windows(self, centres: Tensor) -> Tensor:
-        """See :class:`everypoint.flow.raft.lookup.Level`."""
-        return super().windows(centres - self._corner)
-
-
-def _regions(maps: Sequence[Tensor], corner: Tensor, side: int) -> Tensor:
-    """A square of each map [h, w, C] from ``corner`` [B, 2] on, float32 [B, side, side, C]; zero outside of it."""
-    return torch.stack([_square(each, x, y, side) for each, (x, y) in zip(maps, corner.tolist(), strict=True)]).float()
-
-
 def _square(maps: Tensor, x: int, y: int, side: int) -> Tensor:
-    """Cells [side, side, C] of [h, w, C] from column x and row y on, which may lie outside."""
+    """Cells [side, side, C] of [h, w, C] from column x and row y on; zero outside the map."""
     part = maps[max(0, y) : max(0, y + side), max(0, x) : max(0, x + side)]
     if part.shape[:2] == (side, side):
         return part

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
@@ -17,7 +18,7 @@ from everypoint.flow.base import GroupedFlows
 from everypoint.flow.dis import DisBackend
 from everypoint.flow.raft import backend as raft
 from everypoint.flow.raft.backend import USED, RaftBackend, RaftSession, padding, resize_image
-from everypoint.flow.raft.network import FrameCode
+from everypoint.flow.raft.network import FrameCode, RaftNetwork
 from everypoint.flow.raft.readback import encode, one_ahead
 from tests.shared import ROOT, shared
 from tests.unit.flow.scenes import SHIFT, interior, shifted_texture
@@ -118,22 +119,30 @@ def raft_session(frames: np.ndarray, **options) -> RaftSession:
     return RaftSession(network, frames, Raft(iterations=2, **options), torch.device("cpu"))
 
 
-def test_raft_encodes_each_frame_once():
+@pytest.fixture
+def encoded(monkeypatch) -> Mock:
+    """Is called whenever a network encodes the features of a frame."""
+    noted, real = Mock(return_value=None), RaftNetwork.encode_features
+    monkeypatch.setattr(RaftNetwork, "encode_features", lambda *given: noted() or real(*given))
+    return noted
+
+
+def test_raft_encodes_each_frame_once(encoded):
     frames = shifted_texture(4, (64, 72))
     session = raft_session(frames)
     for source in range(4):
         session.flows(source, [j for j in range(4) if j != source])
-    assert session.encoded == 4
+    assert encoded.call_count == 4
 
 
-def test_raft_with_a_small_cache_is_slower_and_equal(monkeypatch):
+def test_raft_with_a_small_cache_is_slower_and_equal(monkeypatch, encoded):
     frames = shifted_texture(4, (64, 72))
     large = raft_session(frames)
     monkeypatch.setattr(raft, "CACHE_BYTES", 0)
     none = raft_session(frames)
     for source, targets in ((0, [1, 2, 3]), (2, [0, 1])):
         assert np.array_equal(large.flows(source, targets), none.flows(source, targets))
-    assert none.encoded > large.encoded
+    assert encoded.call_count == 4 + 2 * 5  # each frame once with the cache, both frames of each pair without
     assert len(none._cache) == 1
 
 
@@ -253,10 +262,10 @@ def test_the_next_item_is_asked_for_before_one_is_used():
     assert list(one_ahead([])) == []
 
 
-def test_raft_without_targets_computes_nothing():
+def test_raft_without_targets_computes_nothing(encoded):
     session = raft_session(shifted_texture(2, (64, 72)))
     assert session.flows(0, []).shape == (0, 64, 72, 2)
-    assert session.encoded == 0
+    assert encoded.call_count == 0
 
 
 def test_raft_reads_read_only_frames():
