@@ -59,10 +59,7 @@ def join_features(parts: Sequence[str | os.PathLike[str]], out_path: str | os.Pa
             raise ArtifactError(f"{part} does not fit {parts[0]}", "their settings differ", "delete both and run again")
     shape = (sum(len(one) for one in maps), *maps[0].shape[1:])
     with atomic.mapped_npy(out_path) as allocate:
-        whole, start = allocate(shape, np.float16), 0
-        for part_maps in maps:
-            whole[start : start + len(part_maps)] = part_maps
-            start += len(part_maps)
+        np.concatenate(maps, out=allocate(shape, np.float16))
     description = {**described[0], "shape": shape, "sha256": sha256_of(out_path)}
     atomic.write_json(out_path.with_suffix(".json"), description)
 

@@ -12,14 +12,14 @@ import os
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
+
+import torch
+import torch.nn.functional as F
+from torch import Tensor
 
 from everypoint.artifacts.weights import check_fit, load_tensors, rename_keys
 from everypoint.assets.fetch import is_offline, locate
 from everypoint.errors import AssetError, require
-
-if TYPE_CHECKING:
-    from torch import Tensor
 
 logger = logging.getLogger(__name__)
 
@@ -138,8 +138,6 @@ def _backbone(state: Mapping[str, Tensor]) -> dict[str, Tensor]:
 
 def _from_transformers(state: Mapping[str, Tensor]) -> dict[str, Tensor]:
     """The authors' keys for those of a DINOv2 of transformers, which splits the attention's first layer in three."""
-    import torch
-
     renamed = rename_keys(state, _TRANSFORMERS)
     for key in [key for key in renamed if ".query." in key]:
         parts = (renamed.pop(key.replace("query", part)) for part in ("query", "key", "value"))
@@ -154,9 +152,6 @@ def position_table(table: Tensor, model: str, grid: tuple[int, int]) -> Tensor:
     and no antialiasing; those with registers use the exact size and antialiasing. timm does the latter for all of them,
     which shifts positions by up to 0.1 patches and blurs small tables.
     """
-    import torch
-    import torch.nn.functional as F
-
     net = ARCHITECTURES[model]
     if grid == (net.side, net.side):
         return table

@@ -7,6 +7,8 @@ import re
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from everypoint.errors import ArtifactError, InputError
+
 if TYPE_CHECKING:
     import numpy as np
 
@@ -117,8 +119,6 @@ def run(arguments: argparse.Namespace) -> int:
 
 def _refuse_others(folder: Path, ours: set[str]) -> None:
     """Refuse a folder with other files, because they would be read as frames of this video."""
-    from everypoint.errors import InputError
-
     others = sorted(path.name for path in folder.glob("*") if path.name not in ours and path.name[0] != ".")
     if others:
         raise InputError(
@@ -143,7 +143,6 @@ def _write_npz(path: Path, **arrays: np.ndarray) -> bool:
     import numpy as np
 
     from everypoint.artifacts.atomic import load_npz, save_npz
-    from everypoint.errors import ArtifactError
 
     try:
         existing = load_npz(path)
@@ -162,8 +161,6 @@ def _png(picture: np.ndarray) -> bytes:
 
 
 def _size(text: str) -> tuple[int, int]:
-    from everypoint.errors import InputError
-
     match = re.fullmatch(r"([0-9]{1,9})x([0-9]{1,9})", text.lower())
     if match is None:
         raise InputError(f"--size {text} is not a frame size", cure="use HEIGHTxWIDTH, for example 256x256")
@@ -175,8 +172,6 @@ def _size(text: str) -> tuple[int, int]:
 
 
 def _at_least(value: int, least: int, option: str) -> int:
-    from everypoint.errors import InputError
-
     if value < least:
         raise InputError(f"{option} must be {least} or more, not {value}")
     return value
