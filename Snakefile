@@ -34,6 +34,7 @@ if not workflow.overwrite_configfiles:
 
 
 include: "rules/common.smk"
+include: "rules/templates.smk"
 include: "rules/frames.smk"
 include: "rules/correspond.smk"
 include: "rules/track.smk"

@@ -1,85 +1,63 @@
 # Correspondences: stages that presets with equal options share.
 
 
-rule flow:
+use rule torch_stage as flow with:
     input:
         **plan.frames("{video}"),
     output:
         directory("<results>/{video}/flow/{key}/{shard}"),
-    log:
-        "<results>/{video}/logs/flow.{key}.{shard}.log",
-    benchmark:
-        "<results>/{video}/logs/flow.{key}.{shard}.jsonl"
-    conda:
-        "../envs/torch.yaml"
+    pathvars:
+        job="flow.{key}.{shard}",
     threads: 4
     resources:
         **needs.of("flow"),
     params:
         options=plan.method_options("flow"),
         version=VERSIONS["flow"],
-    script:
-        "../scripts/stage.py"
 
 
-rule features_part:
+use rule torch_stage as features_part with:
     # Only of long videos, see jobs.minutes: their parts are joined by the rule features.
     input:
         **plan.frames("{video}"),
     output:
         features=temp("<results>/{video}/features/{key}/{shard}/features.npy"),
         meta=temp("<results>/{video}/features/{key}/{shard}/features.json"),
-    log:
-        "<results>/{video}/logs/features_part.{key}.{shard}.log",
-    benchmark:
-        "<results>/{video}/logs/features_part.{key}.{shard}.jsonl"
-    conda:
-        "../envs/torch.yaml"
+    pathvars:
+        job="features_part.{key}.{shard}",
     threads: 2
     resources:
         **needs.of("features"),
     params:
         options=plan.method_options("features"),
         version=VERSIONS["features"],
-    script:
-        "../scripts/stage.py"
 
 
-rule features:
+use rule torch_stage as features with:
     input:
         unpack(plan.features_inputs),
     output:
         features="<results>/{video}/features/{key}/features.npy",
         meta="<results>/{video}/features/{key}/features.json",
-    log:
-        "<results>/{video}/logs/features.{key}.log",
-    benchmark:
-        "<results>/{video}/logs/features.{key}.jsonl"
-    conda:
-        "../envs/torch.yaml"
+    pathvars:
+        job="features.{key}",
     threads: 2
     resources:
         **needs.of("features"),
     params:
         options=plan.method_options("features"),
         version=VERSIONS["features"],
-    script:
-        "../scripts/stage.py"
 
 
-rule depth:
+use rule torch_stage as depth with:
     input:
         **plan.frames("{video}"),
     output:
         depth="<results>/{video}/depth/{key}/depth.npy",
         mask="<results>/{video}/depth/{key}/depth.mask.npy",
         meta="<results>/{video}/depth/{key}/depth.json",
-    log:
-        "<results>/{video}/logs/depth.{key}.log",
-    benchmark:
-        "<results>/{video}/logs/depth.{key}.jsonl"
-    conda:
-        "../envs/torch.yaml"
+    pathvars:
+        job="depth.{key}",
     threads: 2
     resources:
         **needs.of("depth"),
@@ -88,22 +66,16 @@ rule depth:
         folder=plan.depth_folder,
         content=plan.depth_content,
         version=VERSIONS["depth"],
-    script:
-        "../scripts/stage.py"
 
 
-rule sparse:
+use rule torch_stage as sparse with:
     input:
         unpack(plan.sparse_inputs),
     output:
         matches="<results>/{video}/sparse/{key}/matches.npz",
         statistics="<results>/{video}/sparse/{key}/sparse.json",
-    log:
-        "<results>/{video}/logs/sparse.{key}.log",
-    benchmark:
-        "<results>/{video}/logs/sparse.{key}.jsonl"
-    conda:
-        "../envs/torch.yaml"
+    pathvars:
+        job="sparse.{key}",
     threads: 2
     resources:
         **needs.of("sparse"),
@@ -113,22 +85,16 @@ rule sparse:
         content=plan.track_content,
         seed=plan.config.seed,
         version=VERSIONS["sparse"],
-    script:
-        "../scripts/stage.py"
 
 
-rule matches:
+use rule torch_stage as matches with:
     input:
         unpack(plan.matches_inputs),
     output:
         matches="<results>/{video}/matches/{key}/matches.npz",
         statistics="<results>/{video}/matches/{key}/filter.json",
-    log:
-        "<results>/{video}/logs/matches.{key}.log",
-    benchmark:
-        "<results>/{video}/logs/matches.{key}.jsonl"
-    conda:
-        "../envs/torch.yaml"
+    pathvars:
+        job="matches.{key}",
     threads: 2
     resources:
         **needs.of("matches"),
@@ -136,5 +102,3 @@ rule matches:
         options=plan.matches_options,
         seed=plan.config.seed,
         version=VERSIONS["matches"],
-    script:
-        "../scripts/stage.py"

@@ -23,18 +23,14 @@ checkpoint shots:
         "../scripts/stage.py"
 
 
-rule frames:
+use rule stage as frames with:
     input:
         unpack(plan.shots_file),
     output:
         frames="<results>/{video}/frames/frames.npy",
         meta="<results>/{video}/frames/video.json",
-    log:
-        "<results>/{video}/logs/frames.log",
-    benchmark:
-        "<results>/{video}/logs/frames.jsonl"
-    conda:
-        "../envs/base.yaml"
+    pathvars:
+        job="frames",
     resources:
         **needs.of("frames"),
     params:
@@ -43,24 +39,18 @@ rule frames:
         shot=plan.shot,
         options=plan.frames_options,
         version=VERSIONS["frames"],
-    script:
-        "../scripts/stage.py"
 
 
-rule queries:
+use rule stage as queries with:
     input:
         **plan.frames("{video}"),
     output:
         queries="<results>/{video}/queries/queries.npz",
         annotations="<results>/{video}/queries/annotations.npz",
         query_frames="<results>/{video}/queries/query_frames.json",
-    log:
-        "<results>/{video}/logs/queries.log",
-    benchmark:
-        "<results>/{video}/logs/queries.jsonl"
+    pathvars:
+        job="queries",
     localrule: True
-    conda:
-        "../envs/base.yaml"
     params:
         entry=plan.entry,
         source=plan.source,
@@ -69,5 +59,3 @@ rule queries:
         options=plan.query_options,
         evaluate=plan.sampling_options,
         version=VERSIONS["queries"],
-    script:
-        "../scripts/stage.py"

@@ -1,7 +1,7 @@
 # What people look at: overlays, measures, one page.
 
 
-rule overlay:
+use rule stage as overlay with:
     input:
         unpack(plan.overlay_inputs),
     output:
@@ -17,61 +17,43 @@ rule overlay:
             category="Overlays",
             labels={"video": "{video}", "preset": "{preset}", "kind": "trails"},
         ),
-    log:
-        "<results>/{video}/logs/overlay.{preset}.log",
-    benchmark:
-        "<results>/{video}/logs/overlay.{preset}.jsonl"
-    conda:
-        "../envs/base.yaml"
+    pathvars:
+        job="overlay.{preset}",
     resources:
         **needs.of("overlay"),
     params:
         options=plan.overlay_options,
         version=VERSIONS["overlay"],
-    script:
-        "../scripts/stage.py"
 
 
-rule export:
+use rule stage as export with:
     input:
         tracks="<results>/{video}/tracks/{preset}/tracks.npz",
     output:
         directory("<results>/{video}/export/{preset}/{kind}"),
-    log:
-        "<results>/{video}/logs/export.{preset}.{kind}.log",
-    benchmark:
-        "<results>/{video}/logs/export.{preset}.{kind}.jsonl"
+    pathvars:
+        job="export.{preset}.{kind}",
     localrule: True
-    conda:
-        "../envs/base.yaml"
     params:
         version=VERSIONS["export"],
-    script:
-        "../scripts/stage.py"
 
 
-rule measure:
+use rule stage as measure with:
     input:
         tracks="<results>/{video}/tracks/{preset}/tracks.npz",
     output:
         "<results>/{video}/measure/{preset}/measures.csv",
-    log:
-        "<results>/{video}/logs/measure.{preset}.log",
-    benchmark:
-        "<results>/{video}/logs/measure.{preset}.jsonl"
+    pathvars:
+        job="measure.{preset}",
     localrule: True
-    conda:
-        "../envs/base.yaml"
     params:
         version=VERSIONS["measure"],
         entry=plan.entry,
         options=plan.measure_options,
         beside=plan.measure_content,
-    script:
-        "../scripts/stage.py"
 
 
-rule evaluate:
+use rule stage as evaluate with:
     input:
         frames="<results>/{video}/frames/video.json",
         annotations="<results>/{video}/queries/annotations.npz",
@@ -83,18 +65,12 @@ rule evaluate:
             category="Metrics",
             labels={"video": "{video}", "preset": "{preset}"},
         ),
-    log:
-        "<results>/{video}/logs/evaluate.{preset}.log",
-    benchmark:
-        "<results>/{video}/logs/evaluate.{preset}.jsonl"
+    pathvars:
+        job="evaluate.{preset}",
     localrule: True
-    conda:
-        "../envs/base.yaml"
     params:
         options=plan.sampling_options,
         version=VERSIONS["evaluate"],
-    script:
-        "../scripts/stage.py"
 
 
 rule report:
@@ -116,7 +92,7 @@ rule report:
     params:
         made=plan.all_made,
         presets=plan.report_presets(),
-        options=plan.report_options(),
+        options=plan.config.report.depends(),
         version=VERSIONS["report"],
     script:
         "../scripts/stage.py"

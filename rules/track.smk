@@ -1,18 +1,14 @@
 # From correspondences to tracks, one preset at a time.
 
 
-rule optimize:
+use rule torch_stage as optimize with:
     input:
         unpack(plan.optimize_inputs),
     output:
         model="<results>/{video}/optimize/{preset}/model.pt",
         training="<results>/{video}/optimize/{preset}/train.jsonl",
-    log:
-        "<results>/{video}/logs/optimize.{preset}.log",
-    benchmark:
-        "<results>/{video}/logs/optimize.{preset}.jsonl"
-    conda:
-        "../envs/torch.yaml"
+    pathvars:
+        job="optimize.{preset}",
     threads: 1
     resources:
         **needs.of("optimize"),
@@ -20,11 +16,9 @@ rule optimize:
         options=plan.optimize_options,
         seed=plan.config.seed,
         version=VERSIONS["optimize"],
-    script:
-        "../scripts/stage.py"
 
 
-rule tracks:
+use rule torch_stage as tracks with:
     input:
         unpack(plan.tracks_inputs),
     output:
@@ -35,12 +29,8 @@ rule tracks:
             labels={"video": "{video}", "preset": "{preset}"},
         ),
         table="<results>/{video}/tracks/{preset}/tracks.csv",
-    log:
-        "<results>/{video}/logs/tracks.{preset}.log",
-    benchmark:
-        "<results>/{video}/logs/tracks.{preset}.jsonl"
-    conda:
-        "../envs/torch.yaml"
+    pathvars:
+        job="tracks.{preset}",
     threads: 4
     resources:
         **needs.of("tracks"),
@@ -49,5 +39,3 @@ rule tracks:
         options=plan.tracks_options,
         seed=plan.config.seed,
         version=VERSIONS["tracks"],
-    script:
-        "../scripts/stage.py"

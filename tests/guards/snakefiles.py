@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-RULE = re.compile(r"^(?:rule|checkpoint)\s+(\w+)\s*:")
+RULE = re.compile(r"^(?:rule|checkpoint|use rule \w+ as)\s+(\w+)(?: with)?\s*:")
 
 
 def rules(text: str) -> Iterator[tuple[int, str, str]]:

@@ -15,7 +15,9 @@ PROFILE = ROOT / "profiles" / "slurm" / "profile.v9+.yaml"
 RULES = {
     match[1]: match[0]
     for path in (*sorted((ROOT / "rules").glob("*.smk")), ROOT / "pips_training" / "Snakefile")
-    for match in re.finditer(r"^(?:rule|checkpoint) (\w+):\n(?:(?: .*)?\n)*", path.read_text(), re.MULTILINE)
+    for match in re.finditer(
+        r"^(?:rule|checkpoint|use rule \w+ as) (\w+)(?: with)?:\n(?:(?: .*)?\n)*", path.read_text(), re.MULTILINE
+    )
 }
 
 

@@ -98,7 +98,7 @@ def test_other_errors_stay_defects(error):
 def test_every_rule_with_a_job_has_a_cure_whose_keys_exist():
     page = (ROOT / "docs/config.md").read_text()
     files = [*(ROOT / "rules").glob("*.smk"), ROOT / "pips_training" / "Snakefile"]
-    trivial = {"all", "index", "clips", "test"}
+    trivial = {"all", "index", "clips", "test", "stage", "torch_stage"}
     assert {name for file in files for _, name, _ in rules(file.read_text())} - trivial == set(LOWER)
     for rule, cure in LOWER.items():
         for key in re.findall(r"\b[a-z]\w*(?:\.[a-z]\w*)+", cure):

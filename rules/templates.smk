@@ -1,0 +1,20 @@
+# Two templates, which never run. The rules of a video inherit from them, and name their log by the path variable job.
+# The rules shots and report do not: a checkpoint cannot inherit, and the report belongs to no video.
+
+
+rule stage:
+    log:
+        "<results>/{video}/logs/<job>.log",
+    benchmark:
+        "<results>/{video}/logs/<job>.jsonl"
+    pathvars:
+        job="stage",
+    conda:
+        "../envs/base.yaml"
+    script:
+        "../scripts/stage.py"
+
+
+use rule stage as torch_stage with:
+    conda:
+        "../envs/torch.yaml"
