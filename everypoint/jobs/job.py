@@ -12,7 +12,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import Any
 
 from everypoint import __version__, progress
 from everypoint.artifacts import atomic, events
@@ -52,36 +52,35 @@ def run(snakemake: Any, stage: Callable[..., None], **arguments: Any) -> None:
         )
         try:
             done = waited and all(map(os.path.exists, snakemake.output))
-            failure = None if done else _failure_of(_cleaning(snakemake, stage), arguments, rule)
+            failure = None if done else _failure_of(snakemake, stage, arguments)
         finally:
             record_path(log).unlink(missing_ok=True)
         if failure:
-            _fail(log, name, rule, failure)
+            _note(log, rule, failure)
+            print(f"\n{name}: {failure} (log: {log})", file=sys.stderr)  # noqa: T201 - the one line for the terminal
+            sys.exit(1)
         logger.info("done by the process that this one has waited for" if done else "done")
 
 
-def _cleaning(snakemake: Any, stage: Callable[..., None]) -> Callable[..., None]:
-    """``stage``, which first removes old temporary files beside its outputs.
+@contextlib.contextmanager
+def _cleaning(snakemake: Any) -> Iterator[None]:
+    """Remove old temporary files beside the outputs before a stage runs.
 
-    It also deletes results among its inputs that it refuses as damaged: the next run makes them again.
+    Also delete results among its inputs that it refuses as damaged: the next run makes them again.
     """
-    results = Path(snakemake.log[0]).parents[1]
-    ours = [path for path in map(Path, snakemake.input) if path.is_relative_to(results)]
-
-    def checked(**arguments: Any) -> None:
-        for folder in {Path(path).parent for path in snakemake.output}:
-            atomic.sweep_stale(folder)
-        try:
-            stage(**arguments)
-        except ArtifactError as error:
-            refused = [path for path in ours if str(path) in error.what and path.exists()]
-            for path in refused:
-                shutil.rmtree(path) if path.is_dir() else path.unlink()
-            if not refused:
-                raise
-            raise ArtifactError(error.what, error.why, "it was deleted, so run again to make a new one") from error
-
-    return checked
+    for folder in {Path(path).parent for path in snakemake.output}:
+        atomic.sweep_stale(folder)
+    try:
+        yield
+    except ArtifactError as error:
+        results = Path(snakemake.log[0]).parents[1]
+        ours = [path for path in map(Path, snakemake.input) if path.is_relative_to(results)]
+        refused = [path for path in ours if str(path) in error.what and path.exists()]
+        for path in refused:
+            shutil.rmtree(path) if path.is_dir() else path.unlink()
+        if not refused:
+            raise
+        raise ArtifactError(error.what, error.why, "it was deleted, so run again to make a new one") from error
 
 
 def arguments_of(snakemake: Any, stage: Callable[..., None], runtime: Mapping[str, Any]) -> dict[str, Any]:
@@ -100,16 +99,16 @@ def arguments_of(snakemake: Any, stage: Callable[..., None], runtime: Mapping[st
     return {name: values[name] for name in inspect.signature(stage).parameters if name in values}
 
 
-def _failure_of(stage: Callable[..., None], arguments: dict[str, Any], rule: str) -> str | None:
+def _failure_of(snakemake: Any, stage: Callable[..., None], arguments: dict[str, Any]) -> str | None:
     """Run the stage; returns the sentence for the user if it fails."""
     try:
-        with slurm.back_into_the_queue():
+        with slurm.back_into_the_queue(), _cleaning(snakemake):
             stage(**arguments)
     except KeyboardInterrupt:
         logger.warning("interrupted")
         sys.exit(EXIT_INTERRUPTED)
     except Exception as error:  # the last stop of a job: a defect is logged in full and told in one line
-        expected = error if isinstance(error, EverypointError) else memory.shortage(error, rule)
+        expected = error if isinstance(error, EverypointError) else memory.shortage(error, snakemake.rule)
         if expected is None:
             logger.exception("a defect of everypoint, please report it with this log")
             return f"a defect of everypoint ({type(error).__name__}: {_one_line(error)})."
@@ -164,7 +163,7 @@ def _alone(log: Path, name: str, fingerprint: str) -> Iterator[bool]:
     if file is None:
         sentence = f"another process is still at work on this, see {log}"
         if not slurm.is_job():
-            print(f"\n{name}: {sentence}; wait for it or stop it, then run again.", file=sys.stderr)  # noqa: T201 - as in _fail
+            print(f"\n{name}: {sentence}; wait for it or stop it, then run again.", file=sys.stderr)  # noqa: T201 - as in run
             sys.exit(EXIT_TRY_AGAIN)
         print(f"\n{name}: {sentence}; waiting for it.", file=sys.stderr, flush=True)  # noqa: T201
         waited = path.exists() and path.read_text() == fingerprint
@@ -183,12 +182,6 @@ def _fingerprint(snakemake: Any) -> str:
     """Of what a job makes and from what: its parameters, and path, size and time of each input."""
     inputs = [(str(path), os.stat(path).st_size, os.stat(path).st_mtime_ns) for path in snakemake.input]
     return hashlib.sha256(repr([list(snakemake.params.items()), inputs]).encode()).hexdigest()
-
-
-def _fail(log: Path, name: str, rule: str, sentence: str) -> NoReturn:
-    _note(log, rule, sentence)
-    print(f"\n{name}: {sentence} (log: {log})", file=sys.stderr)  # noqa: T201 - the one line for the terminal
-    sys.exit(1)
 
 
 def _note(log: Path, rule: str, sentence: str) -> None:

@@ -127,7 +127,7 @@ def warning(needed: float, free: float, folder: str) -> str:
 
 
 def _table(plan: Plan, jobs: Mapping[str, list[Job]], whole: Work) -> list[str]:
-    width = min(40, max(5, *map(len, [*list(jobs)[:SHOWN], "all 0000 videos"])))
+    width = min(40, max(map(len, [*list(jobs)[:SHOWN], "all 0000 videos"])))
     lines = [f"{'video':<{width}} {'frames':>6} {'size':>10} {'pairs':>7} {'disk':>9}  time"]
     for video in list(jobs)[:SHOWN]:
         size, one = plan.videos.size(video), total(jobs[video])

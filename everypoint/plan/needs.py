@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from everypoint.config.cost import START, Cost
@@ -39,37 +40,27 @@ class Needs:
             return plan.methods[stage][wildcards.key].needs_device and not joins
         return stage != "tracks" or plan.presets[wildcards.preset].needs_device
 
+    def _cores(self, stage: str, wildcards: Any, threads: int) -> float:
+        return costs.GPU_SPEED[stage] if self.on_gpu(stage, wildcards) else max(1, threads)
+
     def seconds(self, stage: str, wildcards: Any, threads: int = 1) -> float:
         """How long a job probably takes, without any reserve."""
-        cores = costs.GPU_SPEED[stage] if self.on_gpu(stage, wildcards) else threads
-        return self.cost(stage, wildcards).elapsed(cores) / self.plan.config.jobs.speed
+        return self.cost(stage, wildcards).elapsed(self._cores(stage, wildcards, threads)) / self.plan.config.jobs.speed
 
     def of(self, stage: str) -> dict[str, Ask]:
         """The resources of a rule."""
-        gpu = {"gpu": self.gpus(stage)} if stage in costs.GPU_SPEED else {}
-        return gpu | {"mem_mb": self.megabytes(stage), "runtime": self.minutes(stage)}
+        gpu = {"gpu": lambda wildcards: int(self.on_gpu(stage, wildcards))} if stage in costs.GPU_SPEED else {}
+        return gpu | {"mem_mb": partial(self.megabytes, stage), "runtime": partial(self.minutes, stage)}
 
-    def gpus(self, stage: str) -> Ask:
-        """The function for a rule's ``gpu``."""
-        return lambda wildcards: int(self.on_gpu(stage, wildcards))
+    def minutes(self, stage: str, wildcards: Any, attempt: int = 1, threads: int = 1) -> int:
+        """A job's ``runtime``."""
+        cores = self._cores(stage, wildcards, threads)
+        return costs.minutes(self.cost(stage, wildcards), cores, self.plan.config.jobs.speed, attempt)
 
-    def minutes(self, stage: str) -> Ask:
-        """The function for a rule's ``runtime``."""
-
-        def ask(wildcards: Any, attempt: int = 1, threads: int = 1) -> int:
-            cores = costs.GPU_SPEED[stage] if self.on_gpu(stage, wildcards) else max(1, threads)
-            return costs.minutes(self.cost(stage, wildcards), cores, self.plan.config.jobs.speed, attempt)
-
-        return ask
-
-    def megabytes(self, stage: str) -> Ask:
-        """The function for a rule's ``mem_mb``."""
-
-        def ask(wildcards: Any, attempt: int = 1) -> int:
-            on_gpu = self.on_gpu(stage, wildcards)
-            return costs.megabytes(self.cost(stage, wildcards), self.plan.config.jobs.memory, attempt, on_gpu=on_gpu)
-
-        return ask
+    def megabytes(self, stage: str, wildcards: Any, attempt: int = 1) -> int:
+        """A job's ``mem_mb``."""
+        on_gpu = self.on_gpu(stage, wildcards)
+        return costs.megabytes(self.cost(stage, wildcards), self.plan.config.jobs.memory, attempt, on_gpu=on_gpu)
 
     def cost(self, stage: str, wildcards: Any) -> Cost:
         """What one job of a stage costs."""

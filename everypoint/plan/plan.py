@@ -19,6 +19,7 @@ from everypoint.artifacts.result import Result
 from everypoint.config.base import Method
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.user import Config
+from everypoint.plan import costs
 from everypoint.plan.keys import matches_key, matches_options, method_key, source_key, source_options
 from everypoint.plan.videos import Videos
 from everypoint.video.discover import Entry
@@ -161,11 +162,9 @@ class Plan:
 
         It depends on the speed of a GPU wherever the jobs run, because other shards would compute finished work again.
         """
-        from everypoint.plan import costs
-
         size, method = self.videos.size(video), self.methods[stage][key]
         wanted = costs.pieces(method.cost(size).seconds / costs.GPU_SPEED[stage], self.config.jobs.minutes)
-        return max(1, min(wanted, costs.power_of_two(size.frames // 2)))
+        return min(wanted, costs.power_of_two(size.frames // 2))
 
     def _maps(self, video: str, stage: str, method: Method | None) -> dict[str, str]:
         return {stage: self.videos.path(video, stage, method_key(method), file=f"{stage}.npy")} if method else {}
@@ -281,9 +280,6 @@ class Plan:
         """A digest of the ``NAME.measure.yaml`` beside a video."""
         file = self.videos.entry(wildcards.video).measure
         return self.videos.content(file) if file else ""
-
-    def report_options(self) -> dict[str, Any]:
-        return self.config.report.depends()
 
     def products(self, names: Iterable[str]) -> list[str]:
         """Every file of these videos that the report shows."""

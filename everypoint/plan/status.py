@@ -118,12 +118,9 @@ def progress(jobs: Iterable[Job], now: float, paces: Mapping[str, float]) -> tup
 
 def _pace(jobs: Iterable[Job], now: float, before: float) -> float:
     """Measured by estimated seconds of some jobs; as long as these are few, ``before`` counts as well."""
-    seconds = [
-        (part * job.expected(now, 1.0), part * job.seconds)
-        for job in jobs
-        if job.state != "failed" and (part := 1.0 if job.state == "finished" else job.share)
-    ]
-    took, estimated = (sum(column) for column in zip(*seconds, strict=True)) if seconds else (0.0, 0.0)
+    parts = [(job, 1.0 if job.state == "finished" else job.share) for job in jobs if job.state != "failed"]
+    took = sum(part * job.expected(now, 1.0) for job, part in parts)
+    estimated = sum(part * job.seconds for job, part in parts)
     return (TRUSTED * before + took) / (TRUSTED + estimated)
 
 

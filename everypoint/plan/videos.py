@@ -6,7 +6,7 @@ import functools
 import os
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -36,6 +36,7 @@ class Videos:
     config: Config
     entries: Mapping[str, Entry]
     cache: Path | None = None
+    _contents: dict[tuple[Path, ...], str] = field(default_factory=dict, init=False, compare=False)
 
     @functools.cached_property
     def results(self) -> str:
@@ -87,7 +88,7 @@ class Videos:
     def _section(self, section: str, name: str) -> Any:
         own = [self.config.per_video.get(key, VideoOptions()) for key in (self.parent(name)[0], name)]
         changes = getattr(own[0], section) | getattr(own[1], section)
-        return part(self.config, section, changes, f"per_video.{name}") if changes else getattr(self.config, section)
+        return part(self.config, section, changes, f"per_video.{name}")
 
     def is_annotated(self, name: str) -> bool:
         """Whether there is ground truth to measure against."""
@@ -111,10 +112,6 @@ class Videos:
         if paths not in self._contents:
             self._contents[paths] = content_of(paths, self.cache)
         return self._contents[paths]
-
-    @functools.cached_property
-    def _contents(self) -> dict[tuple[Path, ...], str]:
-        return {}
 
     def own_folder(self, name: str) -> Path | None:
         """The folder of a video of images: the one that contains ``color``, or the images themselves."""

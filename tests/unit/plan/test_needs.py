@@ -62,7 +62,7 @@ def test_a_long_video_is_split_into_jobs_and_a_short_one_is_not(videos):
     assert len(parts) > 1
     assert parts[0] == f"results/long/features/{features}/1of{len(parts)}/features.npy"
     assert "parts" not in plan.features_inputs(of(plan, "short", "features"))
-    gpus = Needs(plan_of(jobs={"minutes": 0.02}, device="cuda")).gpus("features")
+    gpus = Needs(plan_of(jobs={"minutes": 0.02}, device="cuda")).of("features")["gpu"]
     assert gpus(of(plan, "long", "features")) == 0  # joining them needs none
     assert gpus(of(plan, "long", "features", shard="1of2")) == gpus(of(plan, "short", "features")) == 1
 
@@ -77,12 +77,12 @@ def test_every_try_requests_more_and_a_gpu_less_time_than_cores(videos):
     gpu, cpu = Needs(plan_of()), Needs(plan_of(device="cpu"))
     for stage in ("frames", "shots", "flow", "features", "optimize", "tracks", "overlay"):
         wildcards = of(gpu.plan, "long", stage, **({"shard": "1of1"} if stage == "flow" else {}))
-        minutes = [gpu.minutes(stage)(wildcards, attempt) for attempt in (1, 2)]
-        memory = [gpu.megabytes(stage)(wildcards, attempt) for attempt in (1, 2)]
+        minutes = [gpu.of(stage)["runtime"](wildcards, attempt) for attempt in (1, 2)]
+        memory = [gpu.of(stage)["mem_mb"](wildcards, attempt) for attempt in (1, 2)]
         assert costs.LEAST_MINUTES <= minutes[0] < minutes[1], stage
         assert costs.LEAST_MB <= memory[0] < memory[1], stage
-        assert cpu.minutes(stage)(wildcards) >= gpu.minutes(stage)(wildcards)
-        assert cpu.megabytes(stage)(wildcards) <= gpu.megabytes(stage)(wildcards)
+        assert cpu.of(stage)["runtime"](wildcards) >= gpu.of(stage)["runtime"](wildcards)
+        assert cpu.of(stage)["mem_mb"](wildcards) <= gpu.of(stage)["mem_mb"](wildcards)
 
 
 def test_only_methods_with_a_network_request_a_gpu(videos):
@@ -90,9 +90,16 @@ def test_only_methods_with_a_network_request_a_gpu(videos):
         methods=["chain", "quick", "motion-model"], device="cuda", overrides={"all": {"flow": {"kind": "dis"}}}
     )
     needs = Needs(plan)
-    assert [needs.gpus("tracks")(SimpleNamespace(video="short", preset=name)) for name in plan.presets] == [0, 1, 1]
+    assert [needs.of("tracks")["gpu"](SimpleNamespace(video="short", preset=name)) for name in plan.presets] == [
+        0,
+        1,
+        1,
+    ]
     keys = {method.kind: key for key, method in plan.methods["flow"].items()}  # DIS, and RAFT of the rival
-    assert [needs.gpus("flow")(SimpleNamespace(video="short", key=keys[kind])) for kind in ("dis", "raft")] == [0, 1]
+    assert [needs.of("flow")["gpu"](SimpleNamespace(video="short", key=keys[kind])) for kind in ("dis", "raft")] == [
+        0,
+        1,
+    ]
 
 
 def test_a_shard_requests_its_part(videos):
@@ -105,6 +112,6 @@ def test_a_shard_requests_its_part(videos):
 def test_threads_speed_and_memory_are_factors(videos):
     needs, fast = Needs(plan_of(device="cpu")), Needs(plan_of(device="cpu", jobs={"speed": 2.0, "memory": 3.0}))
     wildcards = of(needs.plan, "long", "flow", shard="1of1")
-    assert needs.minutes("flow")(wildcards) > needs.minutes("flow")(wildcards, threads=4)
-    assert needs.minutes("flow")(wildcards) == pytest.approx(2 * fast.minutes("flow")(wildcards), abs=1)
-    assert 3 * needs.megabytes("flow")(wildcards) == pytest.approx(fast.megabytes("flow")(wildcards), abs=3)
+    assert needs.of("flow")["runtime"](wildcards) > needs.of("flow")["runtime"](wildcards, threads=4)
+    assert needs.of("flow")["runtime"](wildcards) == pytest.approx(2 * fast.of("flow")["runtime"](wildcards), abs=1)
+    assert 3 * needs.of("flow")["mem_mb"](wildcards) == pytest.approx(fast.of("flow")["mem_mb"](wildcards), abs=3)
