@@ -17,6 +17,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import imageio_ffmpeg
 import numpy as np
 
 from everypoint.artifacts.atomic import atomic_path, load_npz, save_npz
@@ -171,11 +172,10 @@ def _build_clip(clip: KineticsClip, source: Path, output: Path) -> Path:
         return video
     _resample(source, video)
     frames, (width, height) = _count(video)
-    used = min(frames, clip.points.shape[1])
-    if used < frames:
+    if frames > clip.points.shape[1]:
         raise InputError(f"{source} has {frames} frames at {FPS} fps", f"the table has {clip.points.shape[1]}")
-    points = clip.points[:, :used] - np.array([0.5 / width, 0.5 / height], np.float32)
-    save_npz(annotations, compressed=True, points=points.astype(np.float32), occluded=clip.occluded[:, :used])
+    points = clip.points[:, :frames] - np.array([0.5 / width, 0.5 / height], np.float32)
+    save_npz(annotations, compressed=True, points=points.astype(np.float32), occluded=clip.occluded[:, :frames])
     return video
 
 
@@ -189,8 +189,6 @@ def _finished(annotations: Path) -> bool:
 def _resample(source: Path, video: Path) -> None:
     """Convert to 25 frames per second and at most 250 frames, without sound and with an even width and height."""
     filters = f"fps={FPS},scale=trunc(iw/2)*2:trunc(ih/2)*2"
-    import imageio_ffmpeg
-
     arguments = ["-nostdin", "-y", "-loglevel", "error", "-protocol_whitelist", "file"]
     arguments += ["-format_whitelist", "mov,mp4,m4a,3gp,3g2,mj2", "-max_pixels", str(MAX_PIXELS), "-f", "mov"]
     arguments += ["-i", f"file:{source.resolve()}", "-map", "0:v:0", "-an", "-sn", "-dn", "-vf", filters]
@@ -209,8 +207,6 @@ def _resample(source: Path, video: Path) -> None:
 
 def _count(video: Path) -> tuple[int, tuple[int, int]]:
     """(frames, (width, height)) of a finished video."""
-    import imageio_ffmpeg
-
     reader = imageio_ffmpeg.read_frames(str(video))
     try:
         size = next(reader)["size"]

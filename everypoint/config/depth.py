@@ -14,6 +14,7 @@ class DepthMethod(Method):
     """A depth map of every frame."""
 
     has_outliers: ClassVar[bool] = True  # whether single points of its maps may be far off
+    network_cost: ClassVar[Cost] = Cost(0.0, 0.0)  # of one frame
 
     def cells(self, size: Size) -> float:
         """Cells of one map."""
@@ -23,11 +24,11 @@ class DepthMethod(Method):
         """Bytes of all maps: float16, and one byte of the mask."""
         return 3 * size.frames * self.cells(size) + NOTES
 
-    def _cost(self, size: Size, seconds: float, megabytes: float) -> Cost:
-        """``seconds`` per frame and ``megabytes`` of a network, besides reading, masking and writing."""
+    def cost(self, size: Size) -> Cost:
+        """What the network takes, and reading, masking and writing."""
         masking = 2.0 if self.has_outliers else 0.05
-        seconds = size.frames * (seconds + masking * size.megapixels)
-        return Cost(seconds, TORCH_MB + megabytes + 400 * size.megapixels, disk=self.disk(size))
+        seconds = size.frames * (self.network_cost.seconds + masking * size.megapixels)
+        return Cost(seconds, TORCH_MB + self.network_cost.megabytes + 400 * size.megapixels, disk=self.disk(size))
 
 
 class ConstantDepth(DepthMethod):
@@ -42,9 +43,6 @@ class ConstantDepth(DepthMethod):
 
     def cells(self, size: Size) -> float:
         return 1.0
-
-    def cost(self, size: Size) -> Cost:
-        return self._cost(size, 0.0, 0.0)
 
 
 class DepthFiles(DepthMethod):
@@ -61,15 +59,13 @@ class DepthFiles(DepthMethod):
     unit: PositiveFloat = Field(0.001, description="Metres per step of 16-bit images. Other files hold metres.")
     inverse: bool = Field(False, description="The values are inverse depth (disparity).")
 
-    def cost(self, size: Size) -> Cost:
-        return self._cost(size, 0.0, 0.0)
-
 
 class DepthAnything(DepthMethod):
     """Depth Anything V2 small: relative depth, one scale per video. Needs the package transformers."""
 
     kind: Literal["depth-anything"] = "depth-anything"
     implementation: ClassVar[str] = "everypoint.motion.depth.depth_anything"
+    network_cost: ClassVar[Cost] = Cost(seconds=4.0, megabytes=800.0)
 
     weights: Weights = Field(
         "depth-anything-v2-small", description="An asset's name, a weight file or a model's folder."
@@ -79,23 +75,18 @@ class DepthAnything(DepthMethod):
         """Cells of one map, whose shorter side has 518."""
         return 518**2 * max(size.height, size.width) / min(size.height, size.width)
 
-    def cost(self, size: Size) -> Cost:
-        return self._cost(size, 4.0, 800.0)
-
 
 class ZoeDepth(DepthMethod):
     """ZoeDepth K: metric depth, as OmniTrackFast uses it. Needs the package transformers."""
 
     kind: Literal["zoedepth"] = "zoedepth"
     implementation: ClassVar[str] = "everypoint.motion.depth.zoedepth"
+    network_cost: ClassVar[Cost] = Cost(seconds=30.0, megabytes=3000.0)
 
     weights: Weights = Field("zoedepth-kitti", description="An asset's name, a weight file or a model's folder.")
 
     def cells(self, size: Size) -> float:
         return 384 * 512
-
-    def cost(self, size: Size) -> Cost:
-        return self._cost(size, 30.0, 3000.0)
 
 
 Depth = choice(DepthMethod)

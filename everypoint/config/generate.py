@@ -103,6 +103,7 @@ def schema_json() -> str:
 
 def reference_markdown() -> str:
     """``docs/config.md``: every key of the file and of presets with type, default and meaning, and every preset."""
+    sections = {path: section for tracker in TRACKERS.values() for path, section in _sections(tracker)}
     parts = [
         "# Configuration\n\n"
         f"Made from the option models by `{CURE}`; edits by hand are lost.\n\n"
@@ -130,7 +131,7 @@ def reference_markdown() -> str:
         "## Trackers\n\nThe key `tracker` of a preset decides which other keys it has.\n",
         *(f"### `tracker: {name}`\n\n{tracker.__doc__}\n\n{_table(tracker)}" for name, tracker in TRACKERS.items()),
         "## Sections of presets\n",
-        *(f"### `{path}`\n\n{section.__doc__}\n\n{_table(section)}" for path, section in _sections().items()),
+        *(f"### `{path}`\n\n{section.__doc__}\n\n{_table(section)}" for path, section in sorted(sections.items())),
         *(text for title, base in STAGES.items() for text in _methods(title, base)),
         "## Training of PIPs++\n\n`snakemake -s pips_training/Snakefile` reads its own file: the one given with "
         "`--configfile`, else `pips_training/config.yaml`. [methods.md](methods.md) explains the targets.\n\n"
@@ -139,17 +140,12 @@ def reference_markdown() -> str:
     return "\n".join(parts)
 
 
-def _sections() -> dict[str, type[Options]]:
-    """Every section of every tracker, by the path of keys that leads to it."""
-    found: dict[str, type[Options]] = {}
-    waiting = [("", tracker) for tracker in TRACKERS.values()]
-    while waiting:
-        path, model = waiting.pop(0)
-        inner = {f"{path}{key}": section_of(field) for key, field in model.model_fields.items()}
-        new = {key: section for key, section in inner.items() if section and key not in found}
-        found |= new
-        waiting += [(f"{key}.", section) for key, section in new.items()]
-    return dict(sorted(found.items()))
+def _sections(model: type[Options], prefix: str = "") -> Iterator[tuple[str, type[Options]]]:
+    """Every section of a tracker, with the path of keys that leads to it."""
+    for key, field in model.model_fields.items():
+        if section := section_of(field):
+            yield f"{prefix}{key}", section
+            yield from _sections(section, f"{prefix}{key}.")
 
 
 def section_of(field: FieldInfo) -> type[Options] | None:
@@ -185,7 +181,7 @@ def _differences(value: Mapping[str, Any], base: Mapping[str, Any], prefix: str 
 
 def _table(model: type[BaseModel]) -> str:
     rows = ["| key | value | default | meaning |", "|---|---|---|---|"]
-    for path, allowed, default, meaning in _rows(model, model.model_json_schema(), ""):
+    for path, allowed, default, meaning in _rows(model, ""):
         rows.append(f"| `{path}` | {_cell(allowed)} | {_cell(default)} | {_cell(meaning)} |")
     return "\n".join(rows) + "\n"
 
@@ -194,10 +190,9 @@ def _cell(text: str) -> str:
     return text.replace("|", "\\|").replace("\n", " ")
 
 
-def _rows(
-    model: type[BaseModel], schema: Mapping[str, Any], prefix: str, values: BaseModel | None = None
-) -> Iterator[tuple[str, str, str, str]]:
+def _rows(model: type[BaseModel], prefix: str, values: BaseModel | None = None) -> Iterator[tuple[str, str, str, str]]:
     """Key, type, default and meaning of every option; ``values`` replaces the model's own defaults."""
+    schema = model.model_json_schema()
     for key, field in model.model_fields.items():
         default = getattr(values, key) if values else field.default
         meaning, section = field.description or "", section_of(field)
@@ -207,7 +202,7 @@ def _rows(
             shown = "`null`" if default is None else ""
             yield f"{prefix}{key}", "section" if whole else "section, see below", shown, meaning
             if whole:
-                yield from _rows(section, section.model_json_schema(), f"{prefix}{key}.", default)
+                yield from _rows(section, f"{prefix}{key}.", default)
         elif isinstance(default, Method) or "oneOf" in json.dumps(schema["properties"][key]):
             yield f"{prefix}{key}", "method, see below", f"`{default.kind}`" if default else "`null`", meaning
         elif key not in ("kind", "tracker"):
