@@ -12,11 +12,9 @@ These rules apply to all sources:
 
 from __future__ import annotations
 
-import dataclasses
 import hashlib
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
-from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -31,20 +29,12 @@ from everypoint.video.frame_stream import FrameStream
 from everypoint.video.memory import SHORTEN, GrowingFrames
 from everypoint.video.packets import frame_index
 from everypoint.video.paths import shown, source_name
-from everypoint.video.pixels import resize_frame
+from everypoint.video.pixels import resize_frame, size_text
 from everypoint.video.process import Log
 from everypoint.video.sizes import MAX_FRAMES, chosen_frames, working_size
 from everypoint.video.stills import STILL_FPS, is_stills, open_stills
 
 LONG = 5000  # frames from which on counting them first is worth its time, which is that of reading the file
-
-
-class Source(NamedTuple):
-    """What is being read."""
-
-    frames: Iterable[np.ndarray]  # uint8 [H, W, 3]
-    describe: Callable[[int], dict[str, Any]]  # describes them by their number once all are read (see _known)
-    size: tuple[int, int] | None = None  # of the original, if the frames already have their working size
 
 
 def read_frames(entry: Entry, options: FramesOptions) -> tuple[np.ndarray, VideoMeta]:
@@ -71,7 +61,9 @@ def stream_frames(
     gets the number of its frames and their size, if they are certain.
     """
     if is_stills(entry):
-        return _pass_on(entry, options, _read_stills(entry, options), keep)
+        stills = open_stills(entry, options)
+        _, size, cuts = _pass_on(entry, options, (stills[index] for index in range(len(stills))), keep)
+        return described(entry, options, size, STILL_FPS, stills.times, stills.notes, stills.source_hash(), cuts)
     stream = probe(entry.path)
     if len(chosen_frames(stream.expected_frames or 0, options)) > LONG and (index := frame_index(stream)):
         count = len(chosen_frames(len(index.stamps), options))
@@ -79,67 +71,73 @@ def stream_frames(
             raise too_many(entry)
         if expect:
             expect(count, working_size(*stream.size, options))
-    return _pass_on(entry, options, _read_video(entry, stream, options), keep)
+    return _read_video(entry, stream, options, keep)
 
 
 def read_array(array: np.ndarray, options: FramesOptions, fps: float) -> tuple[np.ndarray, VideoMeta]:
     """The same as :func:`read_frames`, for frames uint8 [T, H, W, 3] RGB in memory. They are copied."""
     entry, chosen = Entry("frames", "images", Path("frames")), chosen_frames(len(array), options)
     held = GrowingFrames(entry.name)
-
-    def describe(count: int) -> dict[str, Any]:
-        return _known(entry.name, hashlib.sha256(held.frames()).hexdigest(), fps, even_times(count, fps, options), [])
-
-    meta = _pass_on(entry, options, Source((array[index] for index in chosen), describe), held.add)
-    return held.frames(), meta
+    count, size, cuts = _pass_on(entry, options, (array[index] for index in chosen), held.add)
+    frames, times = held.frames(), even_times(count, fps, options)
+    return frames, described(entry, options, size, fps, times, [], hashlib.sha256(frames).hexdigest(), cuts)
 
 
-def _pass_on(entry: Entry, options: FramesOptions, source: Source, keep: Callable[[np.ndarray], None]) -> VideoMeta:
-    """Hand every frame at working size to ``keep``, look for cuts on the way, and describe the video."""
+def _pass_on(
+    entry: Entry, options: FramesOptions, frames: Iterable[np.ndarray], keep: Callable[[np.ndarray], None]
+) -> tuple[int, tuple[int, int], list[int]]:
+    """Hand every frame at working size to ``keep``; returns their number, the size in which they came, and the cuts."""
     detector = None if options.on_cut == "ignore" else CutDetector()
-    original, count = source.size or (0, 0), 0
-    for frame in source.frames:
+    size, count = (0, 0), 0
+    for frame in frames:
         if count == MAX_FRAMES:
             raise too_many(entry)
-        small = frame
-        if source.size is None:
-            original = original if count else frame.shape[:2]
-            if frame.shape[:2] != original:
-                why = f"{_by(frame.shape)} after {_by(original)}"
-                raise InputError(f"the frames of {entry.name} differ in size", why)
-            small = resize_frame(frame, working_size(*original, options))
+        size = size if count else frame.shape[:2]
+        if frame.shape[:2] != size:
+            why = f"{size_text(frame.shape)} after {size_text(size)}"
+            raise InputError(f"the frames of {entry.name} differ in size", why)
+        small = resize_frame(frame, working_size(*size, options))
         if detector is not None:
             detector.add(small)
         keep(small)
         count += 1
-    known = source.describe(count)
-    meta = described(entry, options, count, original, **known)
-    return meta if detector is None else _with_cuts(meta, detector, options)
+    return count, size, detector.cuts(options.cut_threshold) if detector else []
 
 
-def described(entry: Entry, options: FramesOptions, count: int, original: tuple[int, int], **known: Any) -> VideoMeta:
-    """Describe the frames in use, without cuts; raises :class:`InputError` if there are fewer than two."""
-    if count < 2:
-        raise _too_few(entry, count, options)
+def described(
+    entry: Entry,
+    options: FramesOptions,
+    original: tuple[int, int],
+    fps: float,
+    times: list[float],
+    notes: list[str],
+    source_hash: str = "",
+    cuts: Sequence[int] = (),
+) -> VideoMeta:
+    """Describe the frames in use, which have these ``times``; raises an error if they are too few or too many."""
+    if len(times) < 2:
+        raise _too_few(entry, len(times), options)
+    if len(times) > MAX_FRAMES:
+        raise too_many(entry)
+    if cuts and options.on_cut == "warn":
+        notes = [*notes, f"shot cuts at frames {cuts}: points cannot be followed across them; see on_cut"]
     height, width = working_size(*original, options)
     return VideoMeta(
         name=entry.name,
-        frames=count,
+        source=source_name(entry.kind, entry.path, entry.key),
+        source_hash=source_hash,
+        fps=fps,
+        frames=len(times),
         height=height,
         width=width,
         original_height=original[0],
         original_width=original[1],
         start=options.start,
         stride=options.stride,
-        **known,
+        timestamps=times,
+        cuts=list(cuts),
+        warnings=notes,
     )
-
-
-def _with_cuts(meta: VideoMeta, detector: CutDetector, options: FramesOptions) -> VideoMeta:
-    cuts = detector.cuts(options.cut_threshold)
-    notes = [f"shot cuts at frames {cuts}: points cannot be followed across them; see on_cut"]
-    warnings = meta.warnings + (notes if cuts and options.on_cut == "warn" else [])
-    return dataclasses.replace(meta, cuts=cuts, warnings=warnings)
 
 
 def too_many(entry: Entry) -> ResourceError:
@@ -155,32 +153,29 @@ def _too_few(entry: Entry, count: int, options: FramesOptions) -> InputError:
     return InputError(what, f"it has {number} and needs at least 2 frames")
 
 
-# ------------------------------------------------------------------------------------------------ the two readers
+# ------------------------------------------------------------------------------------------------ video files
 
 
-def _read_video(entry: Entry, stream: Stream, options: FramesOptions) -> Source:
+def _read_video(entry: Entry, stream: Stream, options: FramesOptions, keep: Callable[[np.ndarray], None]) -> VideoMeta:
     limit = min(options.max_frames or MAX_FRAMES + 1, MAX_FRAMES + 1)
     reader = FrameStream(stream, options.start, options.stride, limit, working_size(*stream.size, options))
-
-    def describe(count: int) -> dict[str, Any]:
-        if reader.timed_out:
-            raise InputError(f"{shown(entry.path.name)} cannot be read", f"no frame came for {reader.seconds:.0f} s")
-        if count < 2 and reader.log.errors:
-            why = f"it is damaged and only {count} of its frames can be read ({reader.log.reason('')})"
-            raise InputError(f"{shown(entry.path.name)} cannot be used", why, "repair, replace or remove it")
-        declared = stream.fps or STILL_FPS
-        times = reader.times(count)
-        notes = shape_notes(stream)
-        if times is None:
-            notes.append(f"it has no time stamps; we assume {declared:g} frames per second")
-            times = even_times(count, declared, options)
-        else:
-            notes += damage(reader.log, stream, times, options)
-        fps = rate_of(times, declared, options.stride)
-        return _known(source_name(entry.kind, entry.path), sha256_of(entry.path), fps, times, notes)
-
     frames = _whole(reader, limit) if stream.container == "gif" and stream.cut_off else reader
-    return Source(frames, describe, stream.size)
+    count, _, cuts = _pass_on(entry, options, frames, keep)  # these have their working size already
+    if reader.timed_out:
+        raise InputError(f"{shown(entry.path.name)} cannot be read", f"no frame came for {reader.seconds:.0f} s")
+    if count < 2 and reader.log.errors:
+        why = f"it is damaged and only {count} of its frames can be read ({reader.log.reason('')})"
+        raise InputError(f"{shown(entry.path.name)} cannot be used", why, "repair, replace or remove it")
+    declared = stream.fps or STILL_FPS
+    times = reader.times(count)
+    notes = shape_notes(stream)
+    if times is None:
+        notes.append(f"it has no time stamps; we assume {declared:g} frames per second")
+        times = even_times(count, declared, options)
+    else:
+        notes += damage(reader.log, stream, times, options)
+    fps = rate_of(times, declared, options.stride)
+    return described(entry, options, stream.size, fps, times, notes, sha256_of(entry.path), cuts)
 
 
 def _whole(reader: FrameStream, limit: int) -> Iterator[np.ndarray]:
@@ -222,27 +217,6 @@ def rate_of(times: list[float], declared: float, stride: int) -> float:
         return declared
     average = (len(times) - 1) * stride / span
     return declared if abs(average / declared - 1) < 0.01 else average
-
-
-def _read_stills(entry: Entry, options: FramesOptions) -> Source:
-    stills = open_stills(entry, options)
-
-    def describe(count: int) -> dict[str, Any]:
-        return _known(stills.source, stills.source_hash(), STILL_FPS, stills.times, list(stills.notes))
-
-    return Source((stills[index] for index in range(len(stills))), describe)
-
-
-def _known(source: str, source_hash: str, fps: float, times: list[float], notes: list[str]) -> dict[str, Any]:
-    """The fields of VideoMeta that come from the source."""
-    return {"source": source, "source_hash": source_hash, "fps": fps, "timestamps": times, "warnings": notes}
-
-
-# ------------------------------------------------------------------------------------------------ shared parts
-
-
-def _by(shape: tuple[int, ...]) -> str:
-    return f"{shape[1]}x{shape[0]}"
 
 
 def even_times(count: int, fps: float, options: FramesOptions) -> list[float]:

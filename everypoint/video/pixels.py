@@ -20,6 +20,11 @@ def check_pixels(name: str, height: int, width: int) -> None:
         )
 
 
+def size_text(shape: tuple[int, ...]) -> str:
+    """The size of a frame of shape (H, W, ...) in messages, width first."""
+    return f"{shape[1]}x{shape[0]}"
+
+
 def over_black(image: np.ndarray) -> np.ndarray:
     """Composite uint8 [H, W, 3 or 4] with straight alpha over black; returns uint8 [H, W, 3]."""
     if image.shape[2] == 3:

@@ -18,7 +18,6 @@ from everypoint.video.frame_stream import FrameStream
 from everypoint.video.held import Held
 from everypoint.video.memory import SHARE
 from everypoint.video.packets import FrameIndex, frame_index
-from everypoint.video.paths import source_name
 from everypoint.video.process import Log
 from everypoint.video.seek import SeekableStills, SeekableVideo
 from everypoint.video.sizes import MAX_FRAMES, chosen_frames, working_size
@@ -89,8 +88,9 @@ class Reader:
     def _open_stills(self) -> tuple[VideoMeta, Held]:
         stills = open_stills(self._entry, self._options)
         original = stills[0].shape[:2] if len(stills) else (0, 0)
-        meta = self._describe(original, stills.source, STILL_FPS, stills.times, stills.notes, stills.source_hash)
-        return meta, Held(SeekableStills(stills, meta.size), len(stills), self._memory(len(stills), meta.size))
+        meta = decode.described(self._entry, self._options, original, STILL_FPS, stills.times, stills.notes)
+        held = Held(SeekableStills(stills, meta.size), len(stills), self._memory(len(stills), meta.size))
+        return _Unhashed.of(meta, stills.source_hash), held
 
     def _open_video(self) -> tuple[VideoMeta, Held]:
         stream, options = probe(self._entry.path), self._options
@@ -117,10 +117,10 @@ class Reader:
         times = [index.stamps[number] / 1e6 for number in chosen_frames(len(index.stamps), options)]
         notes = decode.shape_notes(stream) + decode.damage(Log(), stream, times, options)
         fps = decode.rate_of(times, stream.fps or STILL_FPS, options.stride)
-        name = source_name(self._entry.kind, stream.path)
-        meta = self._describe(stream.size, name, fps, times, notes, lambda: sha256_of(stream.path))
+        meta = decode.described(self._entry, options, stream.size, fps, times, notes)
         source = SeekableVideo(stream, options, len(times), size, index, begun)
-        return meta, Held(source, len(times), self._memory(len(times), meta.size))
+        held = Held(source, len(times), self._memory(len(times), meta.size))
+        return _Unhashed.of(meta, lambda: sha256_of(stream.path)), held
 
     def _count(self, stream: Stream) -> tuple[VideoMeta, Held]:
         """Open a video whose packets do not tell how many frames it has: decode it once, and keep what fits."""
@@ -142,20 +142,6 @@ class Reader:
         """Memory for frames, which the system provides as it is filled."""
         fitting = int(min(self._megabytes * 1e6, free_memory() * SHARE) // (size[0] * size[1] * 3))
         return np.empty((min(count, max(LEAST, fitting)), *size, 3), np.uint8)
-
-    def _describe(
-        self,
-        original: tuple[int, int],
-        source: str,
-        fps: float,
-        times: list[float],
-        notes: list[str],
-        hash_source: Callable[[], str],
-    ) -> VideoMeta:
-        if len(times) > MAX_FRAMES:
-            raise decode.too_many(self._entry)
-        known = {"source": source, "source_hash": "", "fps": fps, "timestamps": times, "warnings": notes}
-        return _Unhashed.of(decode.described(self._entry, self._options, len(times), original, **known), hash_source)
 
 
 def agrees(stream: Stream, index: FrameIndex) -> bool:

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import os
-from pathlib import Path
-from typing import Protocol
+from abc import ABC, abstractmethod
 
 import cv2
 import numpy as np
@@ -17,7 +16,7 @@ from everypoint.video import tiff
 from everypoint.video.discover import Entry
 from everypoint.video.images import channels, decode_image, decode_raw, levels_of, to_rgb8
 from everypoint.video.paths import bytes_of, image_files, places_of, shown, source_name
-from everypoint.video.pixels import check_pixels
+from everypoint.video.pixels import check_pixels, size_text
 from everypoint.video.sizes import chosen_frames
 from everypoint.video.tapvid import load_item
 
@@ -26,22 +25,25 @@ LARGEST = 1 << 31  # bytes that OpenCV decodes from memory
 SAMPLES = 5  # images whose 16-bit values tell the range of all
 
 
-class Stills(Protocol):
-    """The frames in use of such a video."""
+class Stills(ABC):
+    """The frames in use of such a video, which stores ``count`` pictures."""
 
-    source: str  # its name in results
-    times: list[float]  # seconds, one per frame
-    notes: list[str]  # warnings
+    def __init__(self, entry: Entry, count: int, options: FramesOptions) -> None:
+        self._entry, self._chosen = entry, chosen_frames(count, options)
+        self.source = source_name(entry.kind, entry.path, entry.key)  # its name in results
+        self.times = [number / STILL_FPS for number in self._chosen]  # seconds, one per frame
+        self.notes: list[str] = []  # warnings
 
-    def __len__(self) -> int: ...
+    def __len__(self) -> int:
+        return len(self._chosen)
 
+    @abstractmethod
     def __getitem__(self, index: int) -> np.ndarray:
         """Decode a frame, uint8 [H, W, 3] RGB."""
-        ...
 
+    @abstractmethod
     def source_hash(self) -> str:
         """Hex sha256 of all that the frames were made from."""
-        ...
 
 
 def is_stills(entry: Entry) -> bool:
@@ -56,16 +58,12 @@ def open_stills(entry: Entry, options: FramesOptions) -> Stills:
     return _Images(entry, options) if entry.kind == "images" else _Pages(entry, options)
 
 
-class _Decoded:
+class _Decoded(Stills):
     """What images in files and on pages have in common: one size, and one range of 16-bit values for all."""
 
-    def __init__(self, name: str, names: list[str]) -> None:
-        self._name, self._names = name, names  # of the video, and of each frame in messages
-        self._size: tuple[int, ...] | None = None
-        self._levels: tuple[float, float] | None = None
-
-    def __len__(self) -> int:
-        return len(self._names)
+    _names: list[str]  # of each frame in messages
+    _size: tuple[int, ...] | None = None
+    _levels: tuple[float, float] | None = None
 
     def __getitem__(self, index: int) -> np.ndarray:
         if self._size is None:
@@ -80,37 +78,35 @@ class _Decoded:
         raw = self._raw(index)
         if raw.shape[:2] != self._size:
             raise InputError(
-                f"the images of {self._name} differ in size",
-                f"{self._names[index]} has {_by(raw.shape)} pixels, the earlier ones {_by(self._size)}",
+                f"the images of {self._entry.name} differ in size",
+                f"{self._names[index]} has {size_text(raw.shape)} pixels, the earlier ones {size_text(self._size)}",
                 "resize all images to the same size",
             )
         return to_rgb8(raw, self._levels)
 
+    @abstractmethod
     def _raw(self, index: int) -> np.ndarray:
-        """The image as it is stored."""
-        raise NotImplementedError
+        """The image as it is stored (see :func:`everypoint.video.images.decode_raw`)."""
 
 
 class _Images(_Decoded):
     def __init__(self, entry: Entry, options: FramesOptions) -> None:
         files = image_files(entry.path)
-        chosen = chosen_frames(len(files), options)
-        self._files = [files[index] for index in chosen]
-        super().__init__(entry.name, [shown(file.name) for file in self._files])
+        super().__init__(entry, len(files), options)
+        self._files = [files[number] for number in self._chosen]
+        self._names = [shown(file.name) for file in self._files]
         self._hashes: dict[int, bytes] = {}  # of the files that have been read
-        self.source = source_name(entry.kind, entry.path)
         places, missing = places_of([file.stem for file in files])
-        self.times = [places[index] / STILL_FPS for index in chosen]
-        self.notes = (
-            [f"images are missing: {missing}; times and exports keep the numbers of the others"] if missing else []
-        )
+        self.times = [places[number] / STILL_FPS for number in self._chosen]
+        if missing:
+            self.notes.append(f"images are missing: {missing}; times and exports keep the numbers of the others")
 
     def _raw(self, index: int) -> np.ndarray:
         data, name = self._read(index), self._names[index]
         if tiff.is_stack(self._files[index]):
             why = "it is a TIFF with several pages, which is a video of its own"
             raise InputError(
-                f"{name} is no frame of {self._name}", why, "put such files directly into the folder of videos"
+                f"{name} is no frame of {self._entry.name}", why, "put such files directly into the folder of videos"
             )
         return decode_raw(data, name)
 
@@ -128,53 +124,35 @@ class _Images(_Decoded):
         return digest.hexdigest()
 
 
-class _PageFile:
+class _Pages(_Decoded):
     """Decodes single pages. OpenCV reads the first page of a file in memory, so we let the file start with another."""
 
-    def __init__(self, path: Path) -> None:
-        self._path = path
-        small = path.stat().st_size < LARGEST
-        self._data = np.memmap(path, np.uint8, "c") if small else None  # changes stay in memory
+    def __init__(self, entry: Entry, options: FramesOptions) -> None:
+        pages = tiff.pages_of(entry.path)
+        super().__init__(entry, len(pages), options)
+        self._pages = [pages[number] for number in self._chosen]
+        self._names = [f"page {number + 1} of {self.source}" for number in self._chosen]
+        small = entry.path.stat().st_size < LARGEST
+        self._data = np.memmap(entry.path, np.uint8, "c") if small else None  # changes stay in memory
 
-    def read(self, page: tiff.Page, name: str) -> np.ndarray:
-        """A page as it is stored (see :func:`everypoint.video.images.decode_raw`)."""
+    def _raw(self, index: int) -> np.ndarray:
+        page, name = self._pages[index], self._names[index]
         if self._data is None:
             check_pixels(name, *page.size)
-            _, images = cv2.imreadmulti(str(self._path), page.number, 1, flags=cv2.IMREAD_UNCHANGED)
+            _, images = cv2.imreadmulti(str(self._entry.path), page.number, 1, flags=cv2.IMREAD_UNCHANGED)
             return channels(images[0] if images else None, name)
         place = len(page.link)  # 4, or 8 in files for 4 GB and more
         self._data[place : 2 * place] = np.frombuffer(page.link, np.uint8)
         return decode_raw(self._data, name, page.size)
 
-
-class _Pages(_Decoded):
-    def __init__(self, entry: Entry, options: FramesOptions) -> None:
-        self._path, self.source = entry.path, source_name(entry.kind, entry.path)
-        pages = tiff.pages_of(entry.path)
-        chosen = chosen_frames(len(pages), options)
-        super().__init__(entry.name, [f"page {index + 1} of {self.source}" for index in chosen])
-        self._pages = [pages[index] for index in chosen]
-        self._file = _PageFile(entry.path)
-        self.times = [index / STILL_FPS for index in chosen]
-        self.notes: list[str] = []
-
-    def _raw(self, index: int) -> np.ndarray:
-        return self._file.read(self._pages[index], self._names[index])
-
     def source_hash(self) -> str:
-        return sha256_of(self._path)
+        return sha256_of(self._entry.path)
 
 
-class _TapVid:
+class _TapVid(Stills):
     def __init__(self, entry: Entry, options: FramesOptions) -> None:
         self._item = load_item(entry.path, entry.key)
-        self._chosen = chosen_frames(len(self._item.video), options)
-        self.source = source_name(entry.kind, entry.path, entry.key)
-        self.times = [index / STILL_FPS for index in self._chosen]
-        self.notes: list[str] = []
-
-    def __len__(self) -> int:
-        return len(self._chosen)
+        super().__init__(entry, len(self._item.video), options)
 
     def __getitem__(self, index: int) -> np.ndarray:
         number = self._chosen[index]
@@ -183,7 +161,3 @@ class _TapVid:
 
     def source_hash(self) -> str:
         return self._item.source_hash()
-
-
-def _by(size: tuple[int, ...]) -> str:
-    return f"{size[1]}x{size[0]}"
