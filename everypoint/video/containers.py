@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from everypoint.errors import InputError
-from everypoint.video.paths import shown
+from everypoint.video.paths import bytes_of, shown
 
 
 class Container(NamedTuple):
@@ -52,11 +52,7 @@ HEAD = 1200  # bytes in which these can be told
 
 def container_of(path: Path) -> str:
     """The container, from the first bytes of the file; raises :class:`InputError` if it is not a supported video."""
-    try:
-        with open(path, "rb") as file:
-            head = file.read(HEAD)
-    except OSError as error:
-        raise InputError(f"{shown(path.name)} cannot be opened", error.strerror or str(error)) from error
+    head = bytes_of(path, HEAD)
     if not head:
         raise InputError(f"{shown(path.name)} is an empty file")
     found = next((item.name for item in CONTAINERS.values() if re.match(item.start, head, re.DOTALL)), None)

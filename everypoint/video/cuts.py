@@ -61,15 +61,10 @@ class CutDetector:
 
     def scores(self) -> np.ndarray:
         """How likely each frame so far starts a new shot, float64 [T], 0..1."""
-        scores = np.zeros(self._count)
-        scores[self._at] = self._scores()
-        return scores
-
-    def _scores(self) -> np.ndarray:
         count = len(self._step)
         step = np.array(self._step, dtype=np.float64).reshape(count, 2)
         skip = np.array(self._skip, dtype=np.float64).reshape(count, 2)
-        scores = np.zeros(count)
+        scores = np.zeros(self._count)
         for t in np.flatnonzero(step[:, 0] >= SUSPECT):
             change = step[t]
             if t >= 2:
@@ -80,7 +75,7 @@ class CutDetector:
             usual = np.median(step[around], axis=0) if around else np.zeros(2)
             structure = (change[0] - usual[0]) / max(1 - usual[0], 1e-6)
             colour = (change[1] - usual[1]) / FULL_COLOUR
-            scores[t] = np.clip(structure, 0, 1) * (1 + np.clip(colour, 0, 1)) / 2
+            scores[self._at[t]] = np.clip(structure, 0, 1) * (1 + np.clip(colour, 0, 1)) / 2
         return scores
 
     def cuts(self, threshold: float) -> list[int]:

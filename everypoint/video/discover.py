@@ -158,7 +158,6 @@ def _scan(root: Path) -> tuple[list[Source], dict[str, str]]:
     sources: list[Source] = []
     linked: list[str] = []
     others: list[str] = []
-    stems: set[str] = set()
     beside = Beside(root, items)
     images = [name for name in sorted(items) if is_image_name(name)]
     stacks = any(is_stack(root / name) for name in images[:SOME])  # a folder of thousands of images is not opened
@@ -171,16 +170,14 @@ def _scan(root: Path) -> tuple[list[Source], dict[str, str]]:
             if images is None or name.endswith(".mask"):
                 others.append(name)
                 continue
-            stems.add(name)
             masks = _masks_in(path, root) if images != path else {}
             sources.append(Source(name, name, "images", images, sidecars=beside.of(name, name) | masks))
         elif item.is_file() and (os.path.splitext(name)[1].lower() in VIDEO_SUFFIXES or (stacks and is_stack(path))):
             stem = os.path.splitext(name)[0]
-            stems.add(stem)
             sources.append(Source(stem, name, "video", path, sidecars=beside.of(stem, name)))
         else:
             others.append(name)
-    used = beside.used | {f"{stem}.tracks.npz" for stem in stems}
+    used = beside.used | {f"{source.stem}.tracks.npz" for source in sources}
     reasons = dict.fromkeys(linked, "they link to places outside the folder")
     reasons |= dict.fromkeys(sorted(special), "they are pipes or devices, not files")
     return sources, reasons | {name: _why_not(name) for name in others if name not in used}

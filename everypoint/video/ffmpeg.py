@@ -76,7 +76,7 @@ def probe(path: Path) -> Stream:
     Raises :class:`InputError` if there is no readable video stream or a frame has more than ``MAX_PIXELS`` pixels.
     """
     container = container_of(path)
-    with Child([ffmpeg_path(), *QUIET, *input_options(path, container)], PROBE_SECONDS, memory=4 * _GIB) as child:
+    with examine(path, container) as child:
         child.finish()
     name, log = shown(path.name), child.log
     if child.timed_out:
@@ -90,9 +90,8 @@ def probe(path: Path) -> Stream:
 
 def _fields_seen(stream: Stream) -> str:
     """Which half of the pictures is earlier, by their content: camcorders call whole pictures interlaced, too."""
-    command = [ffmpeg_path(), *QUIET, *input_options(stream.path, stream.container), "-map", f"0:{stream.number}"]
-    look = ["-frames:v", str(LOOKED_AT), "-filter:v", "idet", "-f", "null", "-"]
-    with Child([*command, *look], PROBE_SECONDS, memory=4 * _GIB) as child:
+    look = ["-map", f"0:{stream.number}", "-frames:v", str(LOOKED_AT), "-filter:v", "idet", "-f", "null", "-"]
+    with examine(stream.path, stream.container, *look) as child:
         child.finish()
     top, bottom, whole = child.log.woven
     if top + bottom + whole == 0:  # nothing moves
@@ -169,12 +168,10 @@ def _cut_off(path: Path, container: str) -> bool:
         return container == "avi" and int.from_bytes(head[4:], "little") + 8 > os.fstat(file.fileno()).st_size
 
 
-def packet_command(stream: Stream) -> list[str]:
-    """The command that lists the packets of a stream without decoding them; see ffmpeg's muxer ``framecrc``."""
-    return [
-        ffmpeg_path(), *QUIET, *input_options(stream.path, stream.container), "-map", f"0:{stream.number}",
-        "-c", "copy", "-copyinkf", "-copypriorss", "1", "-avoid_negative_ts", "disabled", "-f", "framecrc", "pipe:1",
-    ]  # fmt: skip
+def examine(path: Path, container: str, *outputs: str, read: bool = False) -> Child:
+    """Start ffmpeg on a file with these output options, within the limits of time and memory for probing."""
+    command = [ffmpeg_path(), *QUIET, *input_options(path, container), *outputs]
+    return Child(command, PROBE_SECONDS, memory=4 * _GIB, read=read)
 
 
 QUIET = ["-hide_banner", "-nostdin", "-nostats", "-loglevel", "repeat+level+info"]

@@ -80,7 +80,7 @@ class FrameStream:
                     buffer = np.empty(shape, np.uint8)
                 if buffer.shape != shape:
                     raise InputError(f"{name} cannot be read", "its frames change in size")
-                if not _read_into(frames, buffer):
+                if frames.readinto(buffer.data) < buffer.nbytes:  # a buffered pipe gives less only at its end
                     break
                 self.stamps.append(_stamp(times))
                 frame = over_black(buffer)
@@ -162,15 +162,3 @@ def _stamp(pipe: BufferedReader) -> int | None:
         if match := re.match(rb"frame:\d+ +pts:(-?\d+|NOPTS)\s", line):
             return None if match[1] == b"NOPTS" else int(match[1])
     return None
-
-
-def _read_into(pipe: BufferedReader, array: np.ndarray) -> bool:
-    """Fill ``array`` from the pipe; returns False if the pipe ends early."""
-    view = memoryview(array.data).cast("B")
-    done = 0
-    while done < len(view):
-        got = pipe.readinto(view[done:])
-        if not got:
-            return False
-        done += got
-    return True

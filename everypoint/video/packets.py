@@ -6,11 +6,11 @@ import bisect
 from dataclasses import dataclass
 from fractions import Fraction
 
-from everypoint.video.ffmpeg import PROBE_SECONDS, Stream, packet_command
-from everypoint.video.process import Child
+from everypoint.video.ffmpeg import Stream, examine
 
 _KEY, _CORRUPT, _DISCARD = 1, 2, 4  # AV_PKT_FLAG_* in ffmpeg's libavcodec/packet.h
-_GIB = 2**30
+# Options that list packets without decoding them; see ffmpeg's muxer framecrc.
+_LIST = ("-c", "copy", "-copyinkf", "-copypriorss", "1", "-avoid_negative_ts", "disabled", "-f", "framecrc", "pipe:1")
 
 
 @dataclass(frozen=True)
@@ -55,7 +55,7 @@ def frame_index(stream: Stream) -> FrameIndex | None:
         return None
     packets: list[_Packet] = []
     unit = Fraction(0)
-    with Child(packet_command(stream), PROBE_SECONDS, memory=4 * _GIB, read=True) as child:
+    with examine(stream.path, stream.container, "-map", f"0:{stream.number}", *_LIST, read=True) as child:
         for line in child.process.stdout or ():
             if line.startswith(b"#tb 0:"):
                 unit = Fraction(line.split()[-1].decode())

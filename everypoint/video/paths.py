@@ -23,10 +23,11 @@ def shown(text: object) -> str:
     return "".join(c if c.isprintable() else c.encode("unicode_escape", "backslashreplace").decode() for c in str(text))
 
 
-def bytes_of(path: Path) -> bytes:
-    """The content of a file; raises :class:`InputError` if it cannot be read."""
+def bytes_of(path: Path, most: int = -1) -> bytes:
+    """The content of a file, or its first ``most`` bytes; raises :class:`InputError` if it cannot be read."""
     try:
-        return path.read_bytes()
+        with open(path, "rb") as file:
+            return file.read(most)
     except OSError as error:
         raise InputError(f"{shown(path.name)} cannot be opened", error.strerror or str(error)) from error
 

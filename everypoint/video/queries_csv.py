@@ -24,16 +24,7 @@ from everypoint.video.discover import Entry
 from everypoint.video.ffmpeg import probe
 from everypoint.video.numbers import Numbers
 from everypoint.video.paths import image_files, shown
-from everypoint.video.query_rows import (
-    check_rows,
-    frame_of,
-    label_of,
-    open_points,
-    outside_frame,
-    read_rows,
-    rows_of,
-    warn_of,
-)
+from everypoint.video.query_rows import check_rows, frame_of, open_points, outside_frame, read_rows, rows_of, warn_of
 from everypoint.video.roles import ROLE_COLUMNS, changed_cells, roles_in
 from everypoint.video.sidecars import used_frames
 from everypoint.video.table import Table
@@ -93,14 +84,6 @@ def read_queries_csv(entry: Entry, meta: VideoMeta) -> tuple[np.ndarray, list[st
     return places[queries], [rows.ids[track] for track in tracks], corrections
 
 
-def _inside(place: Place, meta: VideoMeta, what: str) -> Place:
-    """The same place; raises :class:`InputError` if it is visible and outside the frame."""
-    _, x, y, seen = place
-    if seen and not (0 <= x <= meta.original_width and 0 <= y <= meta.original_height):
-        raise outside_frame(what, x, y, meta)
-    return place
-
-
 def _last_frame(entry: Entry, meta: VideoMeta) -> int | None:
     """The last frame number of the source. For a video file of which more may follow, 5 % are added."""
     if entry.kind == "images":
@@ -137,9 +120,8 @@ def ids_in(path: Path) -> list[str]:
 def _tracks_in(table: Table) -> dict[str, dict[int, list[str]]]:
     """The cells of every row, by track and frame of the source."""
     found: dict[str, dict[int, list[str]]] = {}
-    numbers, label = Numbers(), table.columns.get("id")
-    for line, cells in rows_of(table):
-        name = (label is not None and label_of(cells[label])) or str(line)
+    numbers = Numbers()
+    for line, name, cells in rows_of(table):
         t = frame_of(cells[table.columns["t"]], numbers, table, line)
         if t in found.setdefault(name, {}):
             raise table.wrong(line, f"the track {shown(name)!r} has another row for frame {t}", "keep one of them")
@@ -174,8 +156,9 @@ def write_tracks(
     for label, places in tracks.items():
         if places and not any(place.visible for place in places):
             raise InputError(f"the track {shown(label)!r} would be hidden in all frames", cure="remove it instead")
-        for place in places:
-            _inside(place, meta, f"the track {shown(label)!r} cannot be saved")
+        for _, x, y, seen in places:
+            if seen and not (0 <= x <= meta.original_width and 0 <= y <= meta.original_height):
+                raise outside_frame(f"the track {shown(label)!r} cannot be saved", x, y, meta)
         before, blank = rows.get(label, {}), [""] * len(table.header)
         for column in (table.columns[name] for name in ROLE_COLUMNS if name in table.columns):
             blank[column] = next((cells[column] for cells in before.values() if cells[column]), "")

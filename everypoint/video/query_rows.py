@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 import logging
 import math
 import unicodedata
@@ -57,13 +56,12 @@ def open_points(path: Path) -> Table:
     return read_table(path, NAMES, ("t", "x", "y"), "t,x,y,id")
 
 
-def rows_of(table: Table) -> Iterator[tuple[int, list[str]]]:
-    """Line number and cells of each row, without a row of units below the header."""
-    rows = table.rows()
-    for line, cells in itertools.islice(rows, 1):
-        if any(map(str.isdigit, "".join(cells))):
-            yield line, cells
-    yield from rows
+def rows_of(table: Table) -> Iterator[tuple[int, str, list[str]]]:
+    """Line number, id and cells of each row, without a row of units below the header. The default id is the line."""
+    label = table.columns.get("id")
+    for index, (line, cells) in enumerate(table.rows()):
+        if index > 0 or any(map(str.isdigit, "".join(cells))):
+            yield line, (label is not None and label_of(cells[label])) or str(line), cells
 
 
 def read_rows(table: Table) -> Rows:
@@ -72,8 +70,8 @@ def read_rows(table: Table) -> Rows:
     track, lines, ts, seen = (array("q") for _ in range(4))
     xs, ys = array("d"), array("d")
     t, x, y = (table.columns[name] for name in "txy")
-    label, visible = (table.columns.get(name) for name in ("id", "visible"))
-    for line, cells in rows_of(table):
+    visible = table.columns.get("visible")
+    for line, name, cells in rows_of(table):
         frame = frame_of(cells[t], numbers, table, line)
         sight = True if visible is None else _sight(cells[visible], table, line)
         hidden = not sight and not (cells[x].strip() or cells[y].strip())
@@ -82,7 +80,6 @@ def read_rows(table: Table) -> Rows:
             if not math.isfinite(value) and not hidden:
                 raise table.wrong(line, f"{column} is {shown(text.strip())[:40]!r}, which is not a number")
             values.append(value)
-        name = (label is not None and label_of(cells[label])) or str(line)
         track.append(tracks.setdefault(name, len(tracks)))
         lines.append(line)
         ts.append(frame)

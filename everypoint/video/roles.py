@@ -23,13 +23,9 @@ def read_roles(path: Path | None) -> dict[str, Role]:
 
 def roles_in(table: Table) -> dict[str, Role]:
     """The same of an open table."""
-    columns, label = (
-        {name: table.columns[name] for name in ROLE_COLUMNS if name in table.columns},
-        table.columns.get("id"),
-    )
+    columns = {name: table.columns[name] for name in ROLE_COLUMNS if name in table.columns}
     texts: dict[str, dict[str, str]] = {}
-    for line, cells in rows_of(table) if columns else ():
-        name = (label is not None and label_of(cells[label])) or str(line)
+    for _, name, cells in rows_of(table) if columns else ():
         own = texts.setdefault(name, {})
         for column, number in columns.items():
             if (text := label_of(cells[number])) and own.setdefault(column, text) != text and column == "group":

@@ -19,7 +19,7 @@ from everypoint.errors import EverypointError
 from everypoint.video.cache import recall, remember
 from everypoint.video.discover import Entry
 from everypoint.video.image_header import image_size
-from everypoint.video.paths import image_files
+from everypoint.video.paths import bytes_of, image_files
 from everypoint.video.tapvid import sizes_of
 
 HEADER = 1 << 18  # bytes of an image file that include its size, even after an EXIF thumbnail
@@ -81,8 +81,7 @@ def source_sizes(entries: Iterable[Entry], cache_folder: Path | None = None) -> 
 def _of_images(folder: Path) -> Size | None:
     try:
         files = image_files(folder)
-        with open(files[0], "rb") as file:
-            size = image_size(file.read(-1 if files[0].suffix.lower() == ".webp" else HEADER))
+        size = image_size(bytes_of(files[0], -1 if files[0].suffix.lower() == ".webp" else HEADER))
     except (EverypointError, OSError, IndexError):
         return None
     return Size(len(files), *size) if size else None

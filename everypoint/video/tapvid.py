@@ -77,8 +77,7 @@ def sizes_of(path: Path, cache_folder: Path | None = None) -> dict[str, list[int
         known = recall(cache, _Index)
         if known is not None and known.stamp == stamp:
             return dict(known.sizes)
-    data = load_arrays_pickle(path)
-    sizes = {key: _size(data[key] if isinstance(data, dict) else data[int(key)]) for key in _keys(path, data)}
+    sizes = {key: _size(entry) for key, entry in _entries(path).items()}
     if cache is not None:
         remember(cache, {"stamp": stamp, "sizes": list(sizes.items())}, f"the entries of {shown(path.name)} are")
     return sizes
@@ -101,11 +100,10 @@ def load_item(path: Path, key: str) -> Item:
 
 @functools.lru_cache(maxsize=1)  # frames and annotations of an entry are read right after each other
 def _load_item(path: Path, key: str, stamp: tuple[int, int]) -> Item:
-    data = load_arrays_pickle(path)
-    if key not in _keys(path, data):
+    entries = _entries(path)
+    if key not in entries:
         raise InputError(f"{shown(path.name)} has no entry {shown(key)}")
-    entry = data[key] if isinstance(data, dict) else data[int(key)]
-    return _checked(f"entry {shown(key)} of {shown(path.name)}", entry)
+    return _checked(f"entry {shown(key)} of {shown(path.name)}", entries[key])
 
 
 def _stamp(path: Path) -> tuple[int, int]:
@@ -116,11 +114,12 @@ def _stamp(path: Path) -> tuple[int, int]:
     return status.st_size, status.st_mtime_ns
 
 
-def _keys(path: Path, data: Any) -> list[str]:
+def _entries(path: Path) -> dict[str, Any]:
+    data = load_arrays_pickle(path)
     if isinstance(data, dict) and data and all(isinstance(key, str) for key in data):
-        return list(data)
+        return data
     if isinstance(data, (list, tuple)) and data:
-        return [str(index) for index in range(len(data))]
+        return {str(index): entry for index, entry in enumerate(data)}
     raise InputError(f"{shown(path.name)} is not a TAP-Vid file", "it is neither a dict nor a list of videos")
 
 
