@@ -6,6 +6,7 @@ import argparse
 from pathlib import Path
 
 from everypoint.config.exports import DERIVED, FORMATS, LABELS, LIMIT, STMAP
+from everypoint.errors import InputError
 
 
 def register(subparsers: argparse._SubParsersAction) -> None:
@@ -80,8 +81,6 @@ def run(arguments: argparse.Namespace) -> int:
 
 def _check_options(arguments: argparse.Namespace) -> None:
     """Raise :class:`InputError` for an option that does not apply to the format."""
-    from everypoint.errors import InputError
-
     maps, saved = arguments.format == STMAP, arguments.source.suffix == ".npz"
     if not maps and not saved:
         cure = f"run `everypoint run {arguments.source}`, then export the tracks.npz in its results"
@@ -102,7 +101,6 @@ def _check_options(arguments: argparse.Namespace) -> None:
 def _export_tracks(arguments: argparse.Namespace) -> str:
     from everypoint.artifacts.tracks import load_tracks
     from everypoint.config.load import read_measure
-    from everypoint.errors import InputError
     from everypoint.report import exports
     from everypoint.report.derived import write_derived
 

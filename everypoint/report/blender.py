@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Iterable, Sequence
 
 import numpy as np
 
 from everypoint.artifacts.rates import start_time
 from everypoint.artifacts.tracks import Tracks
 from everypoint.measure.plane import Plane
-
-Marker = tuple[int, float, float, bool]  # frame, x and y as fractions of the frame (y upward), hidden
 
 _SCRIPT = '''"""Point tracks for Blender. Open the video in a Movie Clip editor, then run this in the text editor.
 
@@ -96,27 +93,6 @@ operate(bpy.ops.clip.stabilize_2d_rotation_add)
 """
 
 
-def script(
-    tracks: Iterable[tuple[str, Sequence[Marker]]],
-    frame_size: tuple[int, int],
-    first: int = 1,
-    shown: dict[int, list[float]] | None = None,
-) -> str:
-    """A Python script that creates these tracks in Blender. Names are written as safe literals.
-
-    Args:
-        tracks: name and markers of each track, with at least one marker.
-        frame_size: (H, W) in pixels.
-    """
-    height, width = frame_size
-    text = "".join(f"    ({name!a}, [\n{_lines(markers)}    ]),\n" for name, markers in tracks)
-    return _SCRIPT.format(height=height, width=width, tracks=text, first=int(first), shown=shown or {})
-
-
-def _lines(markers: Sequence[Marker]) -> str:
-    return "".join(f"        ({frame}, {x:.8f}, {y:.8f}, {hidden}),\n" for frame, x, y, hidden in markers)
-
-
 def markers_of(tracks: Tracks, first: int = 1) -> str:
     """All tracks as a Python script for Blender, with y upward and markers muted where a point is hidden.
 
@@ -125,18 +101,20 @@ def markers_of(tracks: Tracks, first: int = 1) -> str:
     numbers, visible = 1 + tracks.source_frames, tracks.seen
     height, width = tracks.frame_size
     finite = np.isfinite(tracks.xy).all(axis=-1)
-    markers: list[tuple[str, list[tuple[int, float, float, bool]]]] = []
+    entries = []
     for column, name in enumerate(tracks.query_ids):
         rows = np.flatnonzero(finite[:, column])
         x, y = tracks.xy[rows, column].astype(np.float64).T
         columns = (numbers[rows], x / width, 1 - y / height, ~visible[rows, column])
-        markers.append((str(name), list(zip(*(values.tolist() for values in columns), strict=True))))
+        markers = zip(*(values.tolist() for values in columns), strict=True)
+        lines = "".join(f"        ({frame}, {x:.8f}, {y:.8f}, {hidden}),\n" for frame, x, y, hidden in markers)
+        entries.append(f"    ({str(name)!a}, [\n{lines}    ]),\n")  # the name as a safe literal
     shown = {}
     if times := tracks.meta.get("times"):
         begin, lasts = start_time(tracks) + np.array(times), np.diff(times) / int(tracks.meta.get("stride", 1))
         spans = np.column_stack([begin, begin + np.append(lasts, lasts[-1])]).round(6)
         shown = dict(zip(numbers.tolist(), spans.tolist(), strict=True))
-    return script(markers, tracks.frame_size, first, shown)
+    return _SCRIPT.format(height=height, width=width, tracks="".join(entries), first=int(first), shown=shown)
 
 
 def corner_pin(plane: Plane, first: int) -> str:

@@ -124,16 +124,13 @@ class _Frame:
 
 def _line(frame: _Frame, line: Series) -> Markup:
     """Draw a line with gaps. A single point between gaps becomes a dot."""
-    paths, dots, run = [], [], []
-    for x, y in [*zip(line.x, line.y, strict=True), (0.0, None)]:
-        if y is not None:
-            run.append(f"{_n(frame.x(x))} {_n(frame.y(y))}")
-        elif run:
-            if len(run) == 1:
-                dots.append(run[0].split())
-            else:
-                paths.append("M" + "L".join(run))
-            run = []
+    paths, dots = [], []
+    for known, run in itertools.groupby(zip(line.x, line.y, strict=True), key=lambda point: point[1] is not None):
+        points = [(_n(frame.x(x)), _n(frame.y(y))) for x, y in run] if known else []
+        if len(points) > 1:
+            paths.append("M" + "L".join(f"{x} {y}" for x, y in points))
+        else:
+            dots += points
     title = Markup("<title>{}</title>").format(line.name)
     body = Markup('<path class="line" d="{}">{}</path>').format("".join(paths), title) if paths else Markup("")
     for x, y in dots:

@@ -45,20 +45,17 @@ def _oklch_to_srgb(lightness: np.ndarray, chroma: np.ndarray, hue: np.ndarray) -
     low, high = np.zeros_like(chroma), chroma
     for _ in range(12):
         middle = (low + high) / 2
-        fits = _in_gamut(lightness, middle, hue)
+        linear = _oklch_to_linear(lightness, middle, hue)
+        fits = ((linear > -1e-4) & (linear < 1 + 1e-4)).all(axis=-1)
         low, high = np.where(fits, middle, low), np.where(fits, high, middle)
-    linear = np.clip(_oklab_to_linear(lightness, low * np.cos(hue), low * np.sin(hue)), 0, 1)
+    linear = np.clip(_oklch_to_linear(lightness, low, hue), 0, 1)
     srgb = np.where(linear <= 0.0031308, 12.92 * linear, 1.055 * linear ** (1 / 2.4) - 0.055)
     return np.round(255 * srgb).astype(np.uint8)
 
 
-def _in_gamut(lightness: np.ndarray, chroma: np.ndarray, hue: np.ndarray) -> np.ndarray:
-    linear = _oklab_to_linear(lightness, chroma * np.cos(hue), chroma * np.sin(hue))
-    return ((linear > -1e-4) & (linear < 1 + 1e-4)).all(axis=-1)
-
-
-def _oklab_to_linear(lightness: np.ndarray, a: np.ndarray, b: np.ndarray) -> np.ndarray:
-    """Convert OKLab to linear sRGB [N, 3], with the published matrices."""
+def _oklch_to_linear(lightness: np.ndarray, chroma: np.ndarray, hue: np.ndarray) -> np.ndarray:
+    """Convert OKLCh to linear sRGB [N, 3], with the published matrices of OKLab."""
+    a, b = chroma * np.cos(hue), chroma * np.sin(hue)
     long = (lightness + 0.3963377774 * a + 0.2158037573 * b) ** 3
     medium = (lightness - 0.1055613458 * a - 0.0638541728 * b) ** 3
     short = (lightness - 0.0894841775 * a - 1.2914855480 * b) ** 3

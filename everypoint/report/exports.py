@@ -14,7 +14,7 @@ import logging
 import os
 import re
 import unicodedata
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -50,14 +50,9 @@ class Written(NamedTuple):
 def nuke(tracks: Tracks, column: int, first: int = 1) -> str:
     """One track as Nuke's ASCII format: a line ``frame,x,y`` per visible frame, in pixels, y upward."""
     height = tracks.frame_size[0]
-    rows = _rows(tracks, column, first)
-    return "".join(f"{frame},{x:.4f},{height - y:.4f}\n" for frame, x, y in rows)
-
-
-def _rows(tracks: Tracks, column: int, first: int) -> Iterator[tuple[int, float, float]]:
-    """Frame number, x and y (raster) for each frame in which a track is visible."""
     numbers, visible = first + tracks.source_frames, tracks.seen[:, column]
-    yield from zip(numbers[visible].tolist(), *tracks.xy[visible, column].T.tolist(), strict=True)
+    rows = zip(numbers[visible].tolist(), *tracks.xy[visible, column].T.tolist(), strict=True)
+    return "".join(f"{frame},{x:.4f},{height - y:.4f}\n" for frame, x, y in rows)
 
 
 def save_tapvid(path: str | os.PathLike[str], tracks: Tracks) -> None:

@@ -22,7 +22,7 @@ from everypoint.config.sections import ReportOptions
 from everypoint.report import plots, tables
 from everypoint.report.data import PresetReport, VideoReport, modes_of, presets_of, summed
 from everypoint.report.player import Player, plan_players
-from everypoint.report.scores import BY_THRESHOLD, MAIN, means_of
+from everypoint.report.scores import BY_THRESHOLD, MAIN, Means, means_of
 from everypoint.report.table import metrics_csv
 
 TEMPLATES = Path(__file__).with_name("templates")
@@ -59,6 +59,7 @@ def write_report(
         trim_blocks=True,
         lstrip_blocks=True,
     )
+    environment.filters.update(time=tables.time_text, memory=tables.memory)
     context = page_context(Path(out_html), videos, options, software)
     template = environment.get_template("report.html.j2")
 
@@ -94,9 +95,8 @@ def page_context(
         "mean_notes": tables.mean_notes(means),
         "choices": tables.choices(means),
         "mean_cells": tables.mean_cells(presets, means),
-        "video_rows": tables.video_rows(videos, presets, means),
-        "stage_sums": tables.stage_rows(summed(stage for video in videos for stage in video.stages)),
-        "videos": [_video(k, video, players.get(video.name), page, slots) for k, video in enumerate(videos)],
+        "stage_sums": summed(stage for video in videos for stage in video.stages),
+        "videos": [_video(k, video, players.get(video.name), page, slots, means) for k, video in enumerate(videos)],
         "opened": _opened(videos, scored=bool(means)),
         "software": software,
     }
@@ -122,9 +122,9 @@ def _digest(text: str) -> str:
 
 
 def _video(
-    number: int, video: VideoReport, player: Player | None, page: Path, slots: Mapping[str, int]
+    number: int, video: VideoReport, player: Player | None, page: Path, slots: Mapping[str, int], means: Means
 ) -> dict[str, Any]:
-    """The values for one video's section of the page."""
+    """The values for one video's section of the page, and for its row of the video-by-preset table."""
     scores = means_of([video])
     overlays = [result.overlay or result.trails for result in video.results.values()]
     return {
@@ -133,6 +133,7 @@ def _video(
         "headline": tables.headline(video),
         "details": tables.video_facts(video),
         "status": tables.status(video),
+        "cells": tables.video_cells(video, slots.keys(), means),
         "failures": video.failures,
         "warnings": video.all_warnings,
         "player": player,
@@ -141,7 +142,7 @@ def _video(
         "scores": tables.score_rows(scores),
         "thresholds": tables.score_rows(scores, BY_THRESHOLD),
         "charts": _charts(video, slots),
-        "stages": tables.stage_rows(video.stages),
+        "stages": video.stages,
     }
 
 

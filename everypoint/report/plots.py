@@ -7,9 +7,9 @@ from typing import Any
 
 from markupsafe import Markup
 
+from everypoint.evaluate.tapvid import THRESHOLDS
 from everypoint.report.charts import Series, bar_chart, line_chart
 
-THRESHOLDS = (1, 2, 4, 8, 16)
 Slots = Mapping[str, int]  # preset -> colour
 
 

@@ -7,7 +7,7 @@ from pathlib import PurePath
 from typing import Any
 
 from everypoint.progress import duration
-from everypoint.report.data import PresetReport, StageTime, VideoReport
+from everypoint.report.data import PresetReport, VideoReport
 from everypoint.report.scores import MAIN, Mean, Means, Metric, common_protocol, finite, protocol_short
 
 
@@ -71,21 +71,17 @@ def mean_cells(presets: Sequence[str], means: Means) -> list[list[tuple[str, flo
     ]
 
 
-def video_rows(videos: Sequence[VideoReport], presets: Sequence[str], means: Means) -> list[dict[str, Any]]:
-    """The other rows of the video-by-preset table. Cells without scores have a state that explains why."""
-    rows = []
-    for number, video in enumerate(videos):
-        cells = []
-        for preset in presets:
-            result = video.results.get(preset, PresetReport())
-            state = ""
-            if not result.scores:
-                failed = video.failure or result.failure
-                state = "failed" if failed else "–" if preset in video.results else ""  # noqa: RUF001
-            cells.append({"values": _values(result.scores, means), "state": state})
-        row = {"id": f"video-{number}", "name": video.name, "headline": headline(video), "status": status(video)}
-        rows.append(row | {"cells": cells})
-    return rows
+def video_cells(video: VideoReport, presets: Iterable[str], means: Means) -> list[dict[str, Any]]:
+    """A video's row of the video-by-preset table. Cells without scores have a state that explains why."""
+    cells = []
+    for preset in presets:
+        result = video.results.get(preset, PresetReport())
+        state = ""
+        if not result.scores:
+            failed = video.failure or result.failure
+            state = "failed" if failed else "–" if preset in video.results else ""  # noqa: RUF001
+        cells.append({"values": _values(result.scores, means), "state": state})
+    return cells
 
 
 def _values(scores: Mapping[str, Mapping[str, Any]], means: Means) -> list[tuple[str, float | None]]:
@@ -94,24 +90,7 @@ def _values(scores: Mapping[str, Mapping[str, Any]], means: Means) -> list[tuple
     return [(metric.text(value), finite(value)) for metric, value in shown]
 
 
-def stage_rows(stages: Sequence[StageTime]) -> list[dict[str, Any]]:
-    """Rows for the table of time and memory. ``share`` is the time in percent of the longest stage."""
-    longest = max((stage.seconds for stage in stages), default=0)
-    return [
-        {
-            "rule": stage.rule,
-            "key": stage.key,
-            "seconds": stage.seconds,
-            "time": _time(stage.seconds),
-            "share": round(100 * stage.seconds / longest, 1) if longest else 0,
-            "memory_mb": stage.max_rss_mb,
-            "memory": memory(stage.max_rss_mb),
-        }
-        for stage in stages
-    ]
-
-
-def _time(seconds: float) -> str:
+def time_text(seconds: float) -> str:
     """Seconds as readable text."""
     return f"{seconds:.1f} s" if seconds < 99.95 else duration(seconds)
 
@@ -168,5 +147,5 @@ def facts(videos: Sequence[VideoReport], presets: Sequence[str], means: Means) -
     seconds = sum(stage.seconds for video in videos for stage in video.stages)
     if seconds:
         peak = max((stage.max_rss_mb or 0.0 for video in videos for stage in video.stages), default=0.0)
-        tiles.append((_time(seconds), "of computing time", f"peak memory {memory(peak)}" if peak else ""))
+        tiles.append((time_text(seconds), "of computing time", f"peak memory {memory(peak)}" if peak else ""))
     return tiles

@@ -33,7 +33,7 @@ def write_training_page(path: str | os.PathLike[str], rows_path: str | os.PathLi
 def training_page(rows: Sequence[Mapping[str, Any]], name: str) -> Markup:
     """The page as HTML, with one chart per quantity in the rows."""
     style = Markup((TEMPLATES / "report.css").read_text(encoding="utf-8"))
-    charts = Markup("").join(chart for heading in CURVES if (chart := _chart(rows, *heading)))
+    charts = Markup("").join(_chart(rows, *curve) for curve in CURVES)
     last = rows[-1]["step"] if rows else 0
     return Markup(
         '<!doctype html>\n<html lang="en">\n<head>\n<meta charset="utf-8">\n'
@@ -46,11 +46,10 @@ def training_page(rows: Sequence[Mapping[str, Any]], name: str) -> Markup:
 
 def _chart(
     rows: Sequence[Mapping[str, Any]], title: str, unit: str, factor: float, lines: Sequence[tuple[str, str]]
-) -> Markup | None:
-    """A chart of some values in the rows; None if there are none."""
+) -> Markup:
+    """A chart of some values in the rows; empty if there are none."""
     series = []
     for slot, (name, key) in enumerate(lines):
         known = [row for row in rows if row.get(key) is not None]
-        if known:
-            series.append(Series(name, [row["step"] for row in known], [factor * row[key] for row in known], slot))
-    return line_chart(title, series, "step", f"{title} ({unit})") if series else None
+        series.append(Series(name, [row["step"] for row in known], [factor * row[key] for row in known], slot))
+    return line_chart(title, series, "step", f"{title} ({unit})")
