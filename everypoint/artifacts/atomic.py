@@ -144,19 +144,19 @@ def write_text(final: str | os.PathLike[str], text: str) -> None:
 
 def write_json(final: str | os.PathLike[str], value: Any) -> None:
     """Write JSON atomically, with sorted keys. NaN becomes null, because many programs reject NaN."""
-    write_text(final, json.dumps(_plain(value), indent=1, sort_keys=True, allow_nan=False) + "\n")
+    write_text(final, json.dumps(plain(value), indent=1, sort_keys=True, allow_nan=False) + "\n")
 
 
-def _plain(value: Any) -> Any:
+def plain(value: Any) -> Any:
     """Convert numpy values, paths and non-finite floats to plain JSON values."""
     if isinstance(value, dict):
-        return {str(key): _plain(item) for key, item in value.items()}
+        return {str(key): plain(item) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
-        return [_plain(item) for item in value]
+        return [plain(item) for item in value]
     if isinstance(value, np.ndarray):
-        return _plain(value.tolist())
+        return plain(value.tolist())
     if isinstance(value, np.generic):
-        return _plain(value.item())
+        return plain(value.item())
     if isinstance(value, float) and not np.isfinite(value):
         return None
     if isinstance(value, Path):

@@ -28,7 +28,7 @@ def sha256_of(path: str | os.PathLike[str]) -> str:
 
 def fingerprint_of(value: Any) -> str:
     """Hex sha256 of a JSON-like value; the order of keys does not matter."""
-    return hashlib.sha256(json.dumps(atomic._plain(value), sort_keys=True).encode()).hexdigest()
+    return hashlib.sha256(json.dumps(atomic.plain(value), sort_keys=True).encode()).hexdigest()
 
 
 class FolderWriter:
@@ -52,12 +52,10 @@ class FolderWriter:
         If the run was killed just before the final rename, the manifest lists them instead of the journal.
         """
         for notes in (self._journal, self.work / MANIFEST):
-            if not notes.exists():
-                continue
             try:
                 journal = atomic.read_json(notes)
-            except ArtifactError:
-                journal = {}
+            except ArtifactError:  # missing or damaged
+                continue
             if journal.get("fingerprint") == self.fingerprint:
                 items = journal["items"]
                 return {name: item for name, item in items.items() if _matches(self.work / name, item)}

@@ -9,6 +9,8 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from everypoint.errors import InputError
+
 if TYPE_CHECKING:
     from everypoint.evaluate.files import GroundTruth
 
@@ -52,6 +54,7 @@ def register(subparsers: argparse._SubParsersAction) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Score and print. Raises :class:`everypoint.errors.EverypointError` if the files do not match."""
+    from everypoint.artifacts.atomic import plain
     from everypoint.evaluate.files import load_ground_truth
     from everypoint.evaluate.protocol import mean_over_videos, protocol_line
 
@@ -60,7 +63,7 @@ def run(arguments: argparse.Namespace) -> int:
     mode = arguments.query_mode
     mean, counted = mean_over_videos(result["modes"][mode] for result in results)
     if arguments.json:
-        print(json.dumps(_without_nan({"videos": results, "mean": {mode: mean}, "counted": {mode: counted}}), indent=1))
+        print(json.dumps(plain({"videos": results, "mean": {mode: mean}, "counted": {mode: counted}}), indent=1))
         return 0
     for result in results:
         _print_table(result["video"], protocol_line(result["protocol"], mode), result["modes"][mode])
@@ -76,8 +79,6 @@ def run(arguments: argparse.Namespace) -> int:
 
 def _file_of(arguments: argparse.Namespace, truths: list[GroundTruth], truth: GroundTruth) -> Path:
     """The file with the prediction for one video: PRED itself, or a file in the folder PRED."""
-    from everypoint.errors import InputError
-
     if arguments.prediction.is_dir():
         return arguments.prediction / f"{truth.name}.npz"
     if len(truths) > 1:
@@ -114,8 +115,6 @@ def _evaluate(path: Path, truth: GroundTruth, arguments: argparse.Namespace) -> 
 
 
 def _parse_size(text: str | None) -> tuple[int, int] | None:
-    from everypoint.errors import InputError
-
     if text is None:
         return None
     parts = text.lower().split("x")
@@ -136,12 +135,3 @@ def _print_table(title: str, line: str, scores: dict[str, float]) -> None:
         value = scores[key]
         shown = f"{factor * value:9.2f} {unit}" if math.isfinite(value) else f"{value:>9}"
         print(f"  {label:<20}{shown}")
-
-
-def _without_nan(value: Any) -> Any:
-    """Replace nan and infinity by null, because JSON has neither."""
-    if isinstance(value, dict):
-        return {key: _without_nan(item) for key, item in value.items()}
-    if isinstance(value, list):
-        return [_without_nan(item) for item in value]
-    return None if isinstance(value, float) and not math.isfinite(value) else value
