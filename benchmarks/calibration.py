@@ -10,6 +10,8 @@ from __future__ import annotations
 
 import argparse
 import json
+from collections.abc import Callable
+from operator import attrgetter
 from typing import Any, NamedTuple
 from unittest import mock
 
@@ -22,6 +24,7 @@ from tracking import NAMES
 
 import everypoint
 from everypoint.artifacts import atomic
+from everypoint.artifacts.tracks import DOUBTFUL
 from everypoint.geometry import inside_index, raster_to_index
 from everypoint.scenes.presets import PRESETS
 from everypoint.scenes.thin import THIN
@@ -29,7 +32,8 @@ from everypoint.tracking.step4_finish import doubt, finish
 
 LOOKS = {"quick": "raft", "best": "joined"}
 SCENES = {"quick": [*THIN, *PRESETS], "best": ["rods4", "foot", "hand"]}
-RIDGE = 2.0  # draws weights towards 0; the frames of a track are far from independent
+CAUTION = {"quick": 10, "best": 16}  # times that a lost point counts if it is shown; `best` has fewer and harder ones
+RIDGE = 2.5  # draws weights towards 0; the frames of a track are far from independent
 
 
 class Seen(NamedTuple):
@@ -48,6 +52,11 @@ class Seen(NamedTuple):
         return self.case.visible & (self.off < self.limit)
 
     @property
+    def lost(self) -> np.ndarray:
+        """In sight, and twice as far off as is right."""
+        return self.case.visible & (self.off > 2 * self.limit)
+
+    @property
     def counts(self) -> np.ndarray:
         """Where there is something to predict."""
         return self.case.asked & inside_index(raster_to_index(self.xy), *self.case.frames.shape[1:3])
@@ -63,11 +72,11 @@ def observe(case: cases.Case, preset: str) -> Seen:
     calls, signs_of = [], doubt.signs_of
 
     def noting(found: Any, *others: Any) -> doubt.Signs:
-        calls.append(signs_of(found, *others) | {"shown": found.visible})
+        calls.append(signs_of(found, *others))
         return calls[-1]
 
     def unrated(signs: doubt.Signs, _: str) -> np.ndarray:
-        return np.ones((2, *signs["shown"].shape), np.float32)
+        return np.ones((2, *signs["seen"].shape), np.float32)
 
     clip = everypoint.open_clip(case.frames, preset, on_cut="ignore")
     with mock.patch.multiple(doubt, signs_of=noting, rate=unrated):
@@ -75,41 +84,42 @@ def observe(case: cases.Case, preset: str) -> Seen:
     signs = {name: np.hstack([call[name] for call in calls]) for name in calls[0]}
     side = max(clip.preset.tracked_size(clip.meta.size))
     off = np.linalg.norm(xy - case.xy, axis=-1) * side / max(clip.meta.size)
-    return Seen(case, signs, xy, signs.pop("shown"), off, doubt.RIGHT * side)
+    return Seen(case, signs, xy, signs["seen"] > 0, off, doubt.RIGHT * side)
 
 
-def fit(seen: list[Seen]) -> dict[str, np.ndarray]:
-    """Weights [K]: a logistic regression for the confidence, and a gamma regression for the error of visible points."""
-    x, right, off, shown = (
-        np.concatenate(of)
-        for of in zip(
-            *(
-                [of[one.counts] for of in (one.table, one.right, one.off, one.visible & one.case.visible)]
-                for one in seen
-            ),
-            strict=True,
-        )
+def fit(seen: list[Seen], caution: float) -> doubt.Weights:
+    """Two logistic regressions for the confidence, and a gamma regression for the error of visible points."""
+    x, right, lost, off, visible, in_sight = (
+        np.concatenate([attrgetter(name)(one)[one.counts] for one in seen])
+        for name in ("table", "right", "lost", "off", "visible", "case.visible")
     )
+    scale = np.where(x.std(0) > 0, x.std(0), 0.1)  # so that the ridge treats all signs alike
+    x = x / scale
 
-    def logistic(w: np.ndarray) -> tuple[float, np.ndarray]:
-        z = x @ w
-        return (np.logaddexp(0, z) - right * z).sum() + RIDGE * w @ w, (expit(z) - right) @ x + 2 * RIDGE * w
+    def solved(loss: Callable[[np.ndarray], tuple[np.ndarray, np.ndarray]], counts: np.ndarray) -> dict[str, float]:
+        def total(w: np.ndarray) -> tuple[float, np.ndarray]:
+            value, slope = loss(x @ w)
+            return counts @ value + RIDGE * w @ w, (counts * slope) @ x + 2 * RIDGE * w
 
-    def gamma(w: np.ndarray) -> tuple[float, np.ndarray]:
-        z = x[shown] @ w
-        ratio = off[shown] * np.exp(-z)
-        return (z + ratio).sum() + RIDGE * w @ w, (1 - ratio) @ x[shown] + 2 * RIDGE * w
+        weights = minimize(total, np.zeros(len(scale)), jac=True).x / scale
+        return dict(zip(seen[0].signs, weights.round(3).tolist(), strict=True))
 
-    losses = {"confidence": logistic, "error": gamma}
-    return {what: minimize(loss, np.zeros(x.shape[1]), jac=True).x for what, loss in losses.items()}
+    def logistic(true: np.ndarray, counts: np.ndarray) -> dict[str, float]:
+        return solved(lambda z: (np.logaddexp(0, z) - true * z, expit(z) - true), counts)
+
+    return {
+        "kept": logistic(~lost, np.where(lost & visible, caution, 1)),
+        "near": logistic(right, ~lost),
+        "error": solved(lambda z: (z + off * np.exp(-z), 1 - off * np.exp(-z)), visible & in_sight),
+    }
 
 
-def check(clips: list[Seen], scenes: list[Seen]) -> str:
+def check(clips: list[Seen], scenes: list[Seen], caution: float) -> str:
     """Tables of how right the predictions for visible points are, each clip by weights fitted without it."""
     columns, scores = [], []
     for one in clips:
-        weights = fit([other for other in clips + scenes if other is not one])
-        sure, error = expit(one.table @ weights["confidence"]), np.exp(one.table @ weights["error"])
+        weights = fit([other for other in clips + scenes if other is not one], caution)
+        sure, error = doubt.predicted(one.signs, weights)
         shown = one.counts & (sure > np.where(one.visible, finish.HIDDEN, finish.SHOWN))
         columns.append([of[shown] for of in (sure, error, one.right, np.where(one.case.visible, one.off, np.nan))])
         scores.append(one.case.scores(one.xy, shown))
@@ -120,7 +130,8 @@ def check(clips: list[Seen], scenes: list[Seen]) -> str:
     return "\n\n".join(
         [
             _compared(["confidence", "right"], sure, right, tenths),
-            f"Of the points more than 16 px off, {np.mean(sure[off > 16] > 0.7):.0%} have a confidence above 0.7.",
+            f"Of {(off > 16).sum()} positions more than 16 px off, {(sure[off > 16] > DOUBTFUL).sum()} look certain. "
+            f"Of the right ones, {np.mean(sure[right] < DOUBTFUL):.0%} are doubted.",
             _compared(["expected error", "mean error"], error, off, spans),
             markdown(["AJ", "delta_avg", "OA", *NAMES], [percent(mean) + [percent(one)[0] for one in scores]]),
         ]
@@ -145,12 +156,9 @@ def main() -> None:
     sizes = {name: ((480, 854), 16) if name in THIN else ((256, 256), 24) for name in SCENES[preset]}
     clips = [observe(cases.real(name), preset) for name in NAMES]
     scenes = [observe(cases.rendered(name, *size), preset) for name, size in sizes.items()]
-    print(provenance(), check(clips, scenes), sep="\n\n")
+    print(provenance(), check(clips, scenes, CAUTION[preset]), sep="\n\n")
     if arguments.write:
-        named = {
-            what: dict(zip(clips[0].signs, of.round(3).tolist(), strict=True))
-            for what, of in fit(clips + scenes).items()
-        }
+        named = fit(clips + scenes, CAUTION[preset])
         atomic.write_text(
             doubt.WEIGHTS, json.dumps(atomic.read_json(doubt.WEIGHTS) | {LOOKS[preset]: named}, indent=1) + "\n"
         )

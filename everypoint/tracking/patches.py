@@ -127,10 +127,10 @@ def _colours(pixels: np.ndarray) -> np.ndarray:
     return _COLOURS @ pixels.astype(np.float32).swapaxes(1, 2)
 
 
-def align(patches: Patches, image: np.ndarray, warp: np.ndarray) -> Aligned:
+def align(patches: Patches, image: np.ndarray, warp: np.ndarray, stiffness: float = STIFFNESS) -> Aligned:
     """Find patches in a frame, starting about two of their pixels away at most."""
     radius, warp, light = patches.radius, warp.copy(), np.zeros((len(warp), 2), np.float32)
-    damping = np.diag(np.array([STIFFNESS, STIFFNESS, 0.02] * 2 + [0.02] * 2, np.float32))
+    damping = np.diag(np.array([stiffness, stiffness, 0.02] * 2 + [0.02] * 2, np.float32))
     per_pixel, spread = np.array([radius, radius, 1], np.float32), np.empty(len(warp), np.float32)
     rows, moving = np.arange(len(warp)), patches._replace(weight=patches.weight * _inside(image, warp, radius))
     for step in range(1, STEPS + 1):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import warnings
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, NamedTuple
@@ -149,6 +150,12 @@ class Appearance:
             for there, some in zip(looks, sure, strict=True):
                 total[some] += there[some]
         return total / np.maximum(np.linalg.norm(total, axis=-1, keepdims=True), 1e-6)
+
+    def as_tracked(self, tracks: TrackArrays) -> Appearance:
+        """Compares points with their :meth:`typical` looks instead of their queries'."""
+        other = copy.copy(self)
+        other._own = self.typical(tracks)
+        return other
 
     def likeness(self, typical: np.ndarray, places: np.ndarray) -> np.ndarray:
         """Cosine similarity [T, N] of index points [T, N, 2] with :meth:`typical` looks [N, C]; 1 without features."""

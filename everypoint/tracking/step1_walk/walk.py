@@ -20,6 +20,7 @@ from everypoint.tracking.base import TrackArrays, empty_tracks
 from everypoint.tracking.step1_walk.appearance import Appearance
 from everypoint.tracking.step1_walk.direct import Direct
 from everypoint.tracking.step1_walk.evidence import Evidence
+from everypoint.tracking.step1_walk.leaps import leapt
 from everypoint.tracking.step1_walk.slips import slipped
 
 NEVER = 1e9  # more than any cost: an arrival that holds comes before one that does not
@@ -126,6 +127,8 @@ def _by_flows(
     holds &= looks.same_surface
     if options.slip_fall and away > 1:  # not in the first step, because queries are often blurred
         holds &= ~slipped(evidence.images, (source, target), before, xy, looks.fall, options.slip_fall)
+    way = 2 * rows + (target > source)  # each query walks in both directions at once
+    holds &= ~leapt(evidence, way, (source, before), (target, xy), holds, looks.similarity)
     price = cost[source, rows] + options.step_cost + np.minimum(error, LARGEST_ERROR) ** 2
     return Arrivals(xy, price.astype(np.float32), options.appearance_cost * (1 - looks.similarity), holds)
 

@@ -3,7 +3,7 @@
 Flows carry a point from frame to frame. Where they fail, at thin, fast or briefly covered parts, the track ends. A
 match compares two frames directly, however far apart they are: outwards from its query, through the frames in which a
 point is hidden, it is matched from the query's frame and from a later one that shows it. Where the match looks like the
-query the point is visible. Most hidden points are covered, so a match is tried only where something near looks alike.
+point, that is visible. Most hidden points are covered, so a match is tried only where something near looks alike.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from everypoint.tracking.step1_walk.evidence import Evidence
 if TYPE_CHECKING:
     from everypoint.flow.raft.points import PointMatcher
 
-ALIKE = 0.4  # cosine with the query from which on a place may show the point
+ALIKE = 0.4  # cosine with its typical looks from which on a place may show the point
 AROUND = 32.0  # px around the expected place in which something must be so much alike, or no match is tried
 EVERY = 4  # matches start in the queries' frames and in every so many others: the network encodes these once more
 AGREE = 8.0  # px between two matches of a point that mean the same place
@@ -35,7 +35,7 @@ def rescue(found: TrackArrays, queries: np.ndarray, matcher: PointMatcher, evide
         matcher: of the same frames.
         evidence: the flows; those between neighbouring frames say where a visible point is expected next.
     """
-    search = _Search(queries, matcher, evidence, evidence.appearance(queries))
+    search = _Search(queries, matcher, evidence, evidence.appearance(queries).as_tracked(found))
     return search.outwards(search.outwards(found, 1), -1)
 
 
@@ -99,7 +99,7 @@ class _Search(NamedTuple):
     def _match(
         self, t: int, rows: np.ndarray, i: np.ndarray, xy: np.ndarray, start: np.ndarray
     ) -> tuple[np.ndarray, np.ndarray]:
-        """Matches [n, 2] in frame t of points ``xy`` in frames ``i``, and their likeness [n] to the queries.
+        """Matches [n, 2] in frame t of points ``xy`` in frames ``i``, and their likeness [n] to the points.
 
         Outside of the frame nothing is alike.
         """

@@ -27,7 +27,7 @@ ABSENT = 0.3  # a cell must be more alike than this to lead the path away from t
 HIDDEN = 0.5  # ... and a new track more than this to show a point that was hidden
 KEEP = 0.06  # likeness by which the track that is there is preferred
 JUMP, FAR = 0.6, 60.0  # the price in likeness of a jump over so many px or more; shorter ones cost their share
-ELSEWHERE = 12.0  # px between places that differ by more than the size of cells explains
+ELSEWHERE = 7.0  # px between places that differ by more than the size of cells explains
 
 
 def found_by_looks(

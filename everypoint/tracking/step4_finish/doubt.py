@@ -1,7 +1,8 @@
 """How far tracks can be trusted: the probability that a point is in sight and in its place, and its expected error.
 
-Both are weighted sums of a few signs, through a logistic and an exponential function. ``benchmarks/calibration.py``
-fits the weights in ``doubt.json`` and checks them on clips that it leaves out.
+A point is right if it is not lost, that is far off, and then also in sight and near. Each of these two chances is a
+weighted sum of a few signs through a logistic function, and the error is one through an exponential function.
+``benchmarks/calibration.py`` fits the weights in ``doubt.json`` and checks them on clips that it leaves out.
 """
 
 from __future__ import annotations
@@ -12,9 +13,11 @@ from pathlib import Path
 
 import numpy as np
 from scipy.ndimage import uniform_filter1d
-from scipy.special import expit
+from scipy.special import expit, logit
 
+from everypoint.artifacts.tracks import DOUBTFUL
 from everypoint.tracking.base import TrackArrays
+from everypoint.tracking.patches import NOISE, sample, warps
 from everypoint.tracking.step1_walk.boundary import circles
 from everypoint.tracking.step1_walk.evidence import Evidence
 from everypoint.tracking.step4_finish.hold import Held
@@ -24,12 +27,18 @@ RIGHT = 8 / 854  # of the frame's longer side: a point that is nearer to its pla
 RING = 16.0  # px to the places from which a point should stand out
 AROUND = 8.0  # px to the flows that show whether a point lies at the edge of something that moves
 AGREE = 1.5  # px between a flow and a track at which they half agree
+JOLT = 9.0  # px by which the motion of a point may change from frame to frame
+RADIUS, SPACING = 5, 1.5  # samples on each side of a point that are compared with its query's, and px between them
+MILDER = 0.4  # share of the log-odds below DOUBTFUL that counts, see ``predicted``
 SMOOTH = 5  # frames over which noisy signs are averaged
 
 Signs = dict[str, np.ndarray]  # each [T, N]
+Weights = dict[str, dict[str, float]]  # what is predicted -> sign -> weight
 
 
-def signs_of(found: TrackArrays, queries: np.ndarray, evidence: Evidence, held: Held, won: np.ndarray) -> Signs:
+def signs_of(
+    found: TrackArrays, queries: np.ndarray, images: np.ndarray, evidence: Evidence, held: Held, won: np.ndarray
+) -> Signs:
     """What speaks for and against the tracks [T, N] of queries [N, 3]; their patches placed them where they ``won``."""
     xy, own = found.tracks, queries[:, 0].astype(int)
     appearance = evidence.appearance(queries)
@@ -39,12 +48,9 @@ def signs_of(found: TrackArrays, queries: np.ndarray, evidence: Evidence, held: 
     edge = np.log(0.1 + _spread(evidence, xy))
     by_flows = {
         "like itself": appearance.likeness(appearance.typical(found), xy),
-        "stands out": uniform_filter1d(appearance.likeness(query, xy) - ring, SMOOTH, 0),
         "flows agree": (agrees[1:] + agrees[:-1]) / 2,
-        "cost of the walk": np.log(1.01 - found.confidence),
         "at an edge": edge,
         "left an edge": np.maximum(edge[own, np.arange(len(own))] - uniform_filter1d(edge, SMOOTH, 0), 0),
-        "left behind": uniform_filter1d(np.log(np.maximum(held.hollow, 1)), SMOOTH, 0),
     }
     by_patch = {
         "held": np.ones(won.shape),
@@ -52,20 +58,57 @@ def signs_of(found: TrackArrays, queries: np.ndarray, evidence: Evidence, held: 
         "deviation": np.log(0.02 + held.deviation),
         "held with the flows": by_flows["flows agree"],
     }
-    signs = {name: sign * ~won for name, sign in by_flows.items()}
-    signs |= {name: sign * won for name, sign in by_patch.items()}
-    return signs | {"time": np.log1p(np.abs(np.arange(len(xy))[:, None] - own)), "always": np.ones(won.shape)}
+    like, hollow = appearance.likeness(query, xy), np.log(np.maximum(held.hollow, 1))
+    away = np.abs(np.arange(len(xy))[:, None] - own).clip(min=1)
+    jolt = np.linalg.norm(np.diff(np.pad(xy, ((1, 1), (0, 0), (0, 0)), "reflect", reflect_type="odd"), 2, 0), axis=-1)
+    signs = {
+        "always": np.ones(won.shape),
+        "time": np.log1p(away),
+        "seen": found.visible.astype(float),
+        "cost of the walk": np.log(1.01 - found.confidence),
+        "stands out": uniform_filter1d(like - ring, SMOOTH, 0),
+        "jolts": np.log(np.maximum(jolt / JOLT, 1)),
+        "moves by itself": np.log(0.5 + _own_motion(evidence, xy)),
+        "left behind": uniform_filter1d(hollow, SMOOTH, 0),
+        "left behind on the way": on_the_way(np.add, hollow, own) / away,
+        "same pixels on the way": on_the_way(np.add, _correlation(images, xy, own), own) / away,
+        "most unlike on the way": on_the_way(np.maximum, 1 - like, own),
+    }
+    signs |= {name: sign * ~won for name, sign in by_flows.items()}
+    return signs | {name: sign * won for name, sign in by_patch.items()}
 
 
 def rate(signs: Signs, looks: str) -> tuple[np.ndarray, np.ndarray]:
     """The confidence [T, N], and the expected error [T, N] in px, by the weights for one kind of ``looks``."""
-    weights = _weights()[looks]
-    sure, off = (sum(weights[what][name] * sign for name, sign in signs.items()) for what in ("confidence", "error"))
-    return expit(sure).astype(np.float32), np.exp(off).astype(np.float32)
+    return predicted(signs, _weights()[looks])
+
+
+def predicted(signs: Signs, weights: Weights) -> tuple[np.ndarray, np.ndarray]:
+    """The same by any weights.
+
+    Points that are seen but lost count several times in the fit, so that few of them pass as certain. That makes the
+    low chances of seen points too low; they are raised again.
+    """
+    kept, near, off = (
+        sum(weights[what][name] * sign for name, sign in signs.items()) for what in ("kept", "near", "error")
+    )
+    sure = logit(expit(kept) * expit(near)) - logit(DOUBTFUL)
+    confidence = expit(logit(DOUBTFUL) + np.where((sure < 0) & (signs["seen"] > 0), MILDER * sure, sure))
+    return confidence.astype(np.float32), np.exp(off).astype(np.float32)
+
+
+def on_the_way(join: np.ufunc, values: np.ndarray, own: np.ndarray) -> np.ndarray:
+    """Values [T, N] joined from the frames ``own`` [N] outwards; these count as 0.
+
+    >>> on_the_way(np.add, np.array([[1], [2], [4], [8], [16]]), np.array([2])).ravel()
+    array([ 3,  2,  0,  8, 24])
+    """
+    t = np.arange(len(values))[:, None]
+    return join.accumulate(values * (t > own)) + join.accumulate((values * (t < own))[::-1])[::-1]
 
 
 @functools.cache
-def _weights() -> dict[str, dict[str, dict[str, float]]]:
+def _weights() -> dict[str, Weights]:
     return json.loads(WEIGHTS.read_text(encoding="utf-8"))
 
 
@@ -87,3 +130,23 @@ def _spread(evidence: Evidence, xy: np.ndarray) -> np.ndarray:
     t = np.arange(len(xy))
     flows = np.array([_flow(evidence, t, np.abs(t - 1), xy + offset) for offset in circles(AROUND)[:8]])
     return np.linalg.norm(flows - flows.mean(0), axis=-1).mean(0)
+
+
+def _own_motion(evidence: Evidence, xy: np.ndarray) -> np.ndarray:
+    """By how many px [T, N] tracks move against most of the frame. Lost points tend to stay on the background."""
+    t, (height, width) = np.arange(len(xy)), evidence.size
+    grid = (np.indices((12, 8)).reshape(2, -1).T + 0.5) * [width / 12, height / 8]
+    common = np.median(_flow(evidence, t, np.abs(t - 1), np.tile(grid.astype(np.float32), (len(t), 1, 1))), axis=1)
+    return np.linalg.norm(xy[np.abs(t - 1)] - xy - common[:, None], axis=-1)
+
+
+def _correlation(images: np.ndarray, xy: np.ndarray, own: np.ndarray) -> np.ndarray:
+    """How the pixels around tracks correlate [T, N] with those in their frames ``own`` [N]; 0 on plain surfaces."""
+
+    def pattern(t: int) -> np.ndarray:
+        colours = sample(images[t], warps(xy[t], SPACING * np.eye(2)), RADIUS)
+        varies = (colours - colours.mean(-1, keepdims=True)).reshape(len(own), -1) / (2 * RADIUS + 1)
+        return varies / (np.linalg.norm(varies, axis=1, keepdims=True) + NOISE)
+
+    queries = sum(pattern(t) * (own == t)[:, None] for t in np.unique(own))
+    return np.array([np.vecdot(pattern(t), queries) for t in range(len(xy))])

@@ -14,7 +14,7 @@ from everypoint.geometry import inside_index
 from everypoint.tracking.base import Follow, Rated, TrackArrays, beside
 from everypoint.tracking.step1_walk.evidence import Evidence
 from everypoint.tracking.step4_finish import doubt
-from everypoint.tracking.step4_finish.hold import Held, hold, wins
+from everypoint.tracking.step4_finish.hold import Held, averaged, hold, wins
 from everypoint.tracking.step4_finish.last_look import Map, last_look
 
 if TYPE_CHECKING:
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 TOGETHER = 160  # points of one thread: more would leave the processor's cache
 PER_READING = 1600  # points that share one decoding of the originals: 90 kB each, and 3 kB per frame before a query
-SHOWN, HIDDEN = 0.5, 0.1  # confidence from which on a hidden point is visible, and below which a visible one is hidden
+SHOWN, HIDDEN = 0.5, 0.2  # confidence from which on a hidden point is visible, and below which a visible one is hidden
 
 logger = logging.getLogger(__name__)
 
@@ -71,9 +71,12 @@ class Finished(NamedTuple):
     def _rated(self, found: TrackArrays, queries: np.ndarray, held: Held) -> Rated:
         won = wins(held, found, self.evidence.appearance(queries))
         found = TrackArrays(
-            np.where(won[..., None], held.warp[..., 2], found.tracks), found.visible | won, found.confidence
+            np.where(won[..., None], held.warp[..., 2], averaged(held, found.tracks)),
+            found.visible | won,
+            found.confidence,
         )
-        confidence, error = doubt.rate(doubt.signs_of(found, queries, self.evidence, held, won), self.looks)
+        signs = doubt.signs_of(found, queries, self.images, self.evidence, held, won)
+        confidence, error = doubt.rate(signs, self.looks)
         confidence *= inside_index(found.tracks, *self.evidence.size)
         asked = queries[:, 0].astype(int), np.arange(len(queries))
         found.tracks[asked], confidence[asked], error[asked] = queries[:, 1:], 1, 0

@@ -24,11 +24,15 @@ REACH = 16  # px around the expected place that are searched
 CLEAR, GOOD, LOOSE = 0.3, 0.4, 0.65  # misfits: nothing else is tried; the place is confirmed; the patch still holds
 LEAVE, STAY_AWAY = 0.6, 0.9  # share of its misfit on the track at which a patch leaves the track, and stays away
 BETTER = 0.5  # the same with the query's patch over all these frames, at which the track follows the patch
+PLAINLY = 0.2  # ... and at which it does so whatever the looks say: they hardly see thin things
 SAME = 2.0  # px between places that mean the same
-PLACED, VAGUE = 0.3, 0.6  # px of deviation up to which a patch counts; and counts if the looks agree with it
+PLACED, VAGUE = 0.22, 0.6  # px of deviation up to which a patch counts; and counts if the looks agree with it
+NEAR = 4.0  # px up to which a patch and the flows measure the same place with their own errors
 ALIKE = 0.05  # by so much (cosine) a place must look more like the query for the looks to agree
+UNLIKE = 0.1  # ... and less, for them to object
 DEFORMED = 0.35  # change of shape from frame to frame that no surface makes
-LEARN = 0.3  # share of a new frame in what is known of a patch
+STIFF = 20.0  # resists changes of shape away from the track: a thin thing tells little of its shape
+LEARN = 0.45  # share of a new frame in what is known of a patch
 PATIENCE = 3  # frames for which a lost patch is searched
 
 
@@ -79,9 +83,17 @@ def wins(held: Held, found: TrackArrays, appearance: Appearance) -> np.ndarray:
     if away.any():
         t, n = np.nonzero(away)
         gain = mean(appearance.similarity(n, xy[away], t) - appearance.similarity(n, found.tracks[away], t))
-        placed = mean(held.deviation[away]) < np.where(gain > ALIKE, VAGUE, PLACED)
-        confirmed[away] |= placed & (mean(held.misfit[away]) < BETTER * mean(held.on_track[away]))
+        share = mean(held.misfit[away]) / np.maximum(mean(held.on_track[away]), 1e-6)
+        placed = mean(held.deviation[away]) < np.where((share < PLAINLY) | (gain > ALIKE), VAGUE, PLACED)
+        confirmed[away] |= placed & (share < np.where(gain < -UNLIKE, PLAINLY, BETTER))
     return confirmed
+
+
+def averaged(held: Held, tracks: np.ndarray) -> np.ndarray:
+    """Tracks [T, N, 2], moved half the way to their patches where these hold nearby."""
+    xy = held.warp[..., 2]
+    near = (np.linalg.norm(xy - tracks, axis=-1) < NEAR) & (held.step < LOOSE) & (held.deviation < VAGUE)
+    return np.where(near[..., None], (xy + tracks) / 2, tracks)
 
 
 class _Holder:
@@ -124,7 +136,7 @@ class _Holder:
             if not len(some):
                 continue
             own = patches.of(some)
-            other = align(own, image, search(own, image, expected[some], REACH) if searches else expected[some])
+            other = align(own, image, search(own, image, expected[some], REACH) if searches else expected[some], STIFF)
             same = np.linalg.norm(other.xy - tracked[some], axis=-1) < SAME
             better = (other.misfit < best.misfit[some]) & (same | (other.misfit < enough[some]))
             for old, new in zip(best, other, strict=True):

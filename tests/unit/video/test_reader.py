@@ -159,7 +159,7 @@ def test_the_frame_that_is_looked_at_comes_first(tmp_path, monkeypatch):
     video.look(150)
     video[100]
     assert video.has(150)
-    assert began[1:4] == [0, 149, 99]  # with the frame before, to which people step back  # the first run is empty
+    assert began[1:4] == [0, 149, 99]  # the first run is empty; jumps keep the frame before
     assert not video.has(70)
     video.close()
 
