@@ -20,11 +20,12 @@ __all__ = ["NO_CORRECTIONS", "Corrections", "correct"]
 
 AGREE = 4.0  # px between places that mean the same point
 AWAY = 1.0  # price of each frame between a place and the one that it was tracked from
-DOUBT = 10.0  # price of a place in which its tracker has no confidence
+DOUBT = 30.0  # price of a place without any confidence; with more, a track that is sure but wrong defies corrections
 UNLIKE = 0.1  # price of each level (0..255, summed over channels) by which it differs from the given places
 JUMP = 0.2  # price of each px from one place to the next ...
 FAR = 20.0  # ... up to so many px
-WRONG = 1e4  # price of passing a given place by
+WRONG = 1e4  # price of passing a given place by ...
+ASTRAY = 20.0  # ... and of each frame after that, if it was far
 
 
 def correct(
@@ -116,7 +117,9 @@ def _prices(paths: Rated, places: np.ndarray, images: np.ndarray) -> np.ndarray:
         here = patches(images, t, xy)
         price[t] += UNLIKE * np.min([difference(here, np.broadcast_to(look, here.shape)) for look in looks], axis=0)
     for t, place in zip(own, places, strict=True):
-        price[t] += WRONG * (np.linalg.norm(paths.tracks[t] - place[1:], axis=-1) > AGREE)
+        off = np.linalg.norm(paths.tracks[t] - place[1:], axis=-1)
+        price[t] += WRONG * (off > AGREE)
+        price += ASTRAY * ((off > FAR) & ((np.arange(len(price))[:, None] - t) * (t - own) > 0))
     return price
 
 

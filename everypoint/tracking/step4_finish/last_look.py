@@ -29,6 +29,7 @@ CONFIRMS = 0.35  # largest misfit of a measurement ...
 PLACED = 0.2  # ... its largest deviation ...
 FARTHEST = 2.0  # ... and how far it may move a point
 UNDERRATED = 2.0  # mean error of a measurement in deviations, because neighbouring pixels err alike
+STILL_WRONG = 0.5  # share of the doubt about a point that is left once a measurement confirms it
 TRACKED = 0.5  # error of the old places
 TOGETHER = 128  # points that are aligned at once: more would leave the processor's cache
 
@@ -108,7 +109,8 @@ class _Group:
         diagonal = TRACKED**-2 + placed + linked + np.roll(linked, -1)  # no step leads to a track's first frame
         target = placed * move + linked * step - np.roll(linked * step, -1, axis=0)
         moved = solveh_banded(np.hstack([-linked, diagonal]).T, target).reshape(len(self._own), -1, 2).swapaxes(0, 1)
-        error = np.minimum(self._found.error, self._move_error + (1 - self._found.confidence) * self._found.error)
+        wrong = STILL_WRONG * (1 - self._found.confidence)
+        error = np.minimum(self._found.error, self._move_error + wrong * self._found.error)
         return self._found._replace(
             tracks=(self._found.tracks + moved).astype(np.float32), error=error.astype(np.float32)
         )

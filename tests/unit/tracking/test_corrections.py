@@ -101,3 +101,23 @@ def test_a_mark_holds_until_the_next_one(places, mark, expected):
     corrections = Corrections(np.zeros(len(others), int), others, np.arange(len(others)) < len(others) - 1)
     corrected = correct(standing(given[:1]), given[:1], corrections, standing, np.zeros((8, 9, 9, 3), np.uint8))
     assert corrected.visible[:, 0].astype(int).tolist() == expected
+
+
+def two_places(t: int, sure: tuple[float, float]) -> list[float]:
+    """x of a point that was tracked at x = 10 from frame 0 and at x = 60 from frame t, with these confidences."""
+
+    def still(queries: np.ndarray) -> TrackArrays:
+        confidence = np.full((FRAMES, 1), sure[int(queries[0, 0] == t)], np.float32)
+        return TrackArrays(np.tile(queries[:, 1:], (FRAMES, 1, 1)), confidence > 0, confidence)
+
+    query, given = np.float32([[0, 10, 10]]), Corrections(np.array([0]), np.float32([[t, 60, 10]]), np.array([True]))
+    return correct(still(query), query, given, still, np.zeros_like(images())).tracks[:, 0, 0].tolist()
+
+
+def test_between_two_places_the_surer_track_counts_more_than_the_nearer():
+    assert two_places(11, (0.9, 0.4)) == [10] * 11 + [60]
+    assert two_places(11, (0.9, 0.9)) == [10] * 6 + [60] * 6
+
+
+def test_a_sure_track_does_not_come_back_after_the_correction_that_refutes_it():
+    assert two_places(3, (0.9, 0.4))[3:] == [60] * 9

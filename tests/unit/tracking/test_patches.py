@@ -34,7 +34,7 @@ def competed(frames, queries, xy):
 
 
 @pytest.mark.parametrize(
-    ("name", "share"), [("rods4", 0.7), ("rods8", 0.95), ("rods16", 0.95), ("foot", 0.7), ("hand", 0.8)]
+    ("name", "share"), [("rods4", 0.9), ("rods8", 0.95), ("rods16", 0.95), ("foot", 0.7), ("hand", 0.8)]
 )
 def test_patches_hold_things_whose_flows_stay_behind(name, share):
     frames, queries, true = thin(name)
