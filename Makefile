@@ -31,6 +31,7 @@ demo: $(STAMP) ## Fetch a clip, render a scene, track both; ends with the path o
 	@$(BIN)/python -m everypoint demo
 
 test: $(STAMP) ## Run the unit tests and the small workflow tests.
+	@$(BIN)/python -m compileall -q everypoint  # else every job compiles it, where PYTHONDONTWRITEBYTECODE is set
 	@$(BIN)/python -m pytest $(PARALLEL) -m "not slow"
 
 test-all: $(STAMP) ## Run every test, the slow ones too.
