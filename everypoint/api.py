@@ -285,7 +285,10 @@ def _checked_frames(video: Any) -> np.ndarray:
 
 def _checked_points(points: ArrayLike, meta: VideoMeta) -> np.ndarray:
     """Queries float32 [N, 3]; raises :class:`InputError` for the first that is not a point of the video."""
-    queries = np.asarray(points, np.float64)
+    try:
+        queries = np.asarray(points, np.float64)
+    except (TypeError, ValueError) as error:
+        raise InputError("points are not rows of numbers", "each must be (t, x, y)") from error
     if not queries.size:
         return np.zeros((0, 3), np.float32)
     if queries.ndim != 2 or queries.shape[1] != 3:

@@ -393,7 +393,7 @@ pips2:
   licence: MIT
   licence_url: https://github.com/aharley/pips2/blob/main/LICENSE
   note: PIPs++, trained on PointOdyssey
-  fits: tracker pips2, command demo-pips, tests of rules/pips.smk
+  fits: tracker pips2, command demo-pips, tests of pips_training
   by_hand: run get_reference_model.sh of https://github.com/aharley/pips2, take the model-*.pth of its reference_model/
 
 # ------------------------------------------------------------------------------- sample clip

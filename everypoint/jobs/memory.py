@@ -43,7 +43,7 @@ LOWER = {
     "report": "report.max_video_mb",
     "train": _TRAINING.replace("{}", "train"),
     "finetune": _TRAINING.replace("{}", "finetune"),
-    "measure": "test.memory_gib, then test.window",
+    "measure": "queries.grid; in tests of PIPs++ test.memory_gib, then test.window",
 }
 
 

@@ -117,7 +117,7 @@ def video_facts(video: VideoReport) -> list[tuple[str, str]]:
     if meta.original_size != meta.size:
         rows.append(("Original size", f"{meta.original_width}×{meta.original_height}"))  # noqa: RUF001
     last = meta.start + (meta.frames - 1) * meta.stride
-    every = f", every {meta.stride}th" if meta.stride > 1 else ""
+    every = f", in steps of {meta.stride}" if meta.stride > 1 else ""
     return [*rows, ("Frames used", f"{meta.start} to {last}{every}")]
 
 

@@ -20,6 +20,7 @@ from everypoint.artifacts import atomic
 from everypoint.artifacts.points import NO_CORRECTIONS, Corrections, Role
 from everypoint.artifacts.video import VideoMeta
 from everypoint.errors import InputError
+from everypoint.video import tiff
 from everypoint.video.discover import Entry
 from everypoint.video.ffmpeg import probe
 from everypoint.video.numbers import Numbers
@@ -90,6 +91,8 @@ def _last_frame(entry: Entry, meta: VideoMeta) -> int | None:
         return len(image_files(entry.path)) - 1
     if entry.kind == "tapvid":
         return len(load_item(entry.path, entry.key).video) - 1
+    if entry.path.suffix.lower() in tiff.SUFFIXES:
+        return len(tiff.pages_of(entry.path)) - 1
     expected, used = probe(entry.path).expected_frames, int(used_frames(meta)[-1])
     if expected is None:
         return None

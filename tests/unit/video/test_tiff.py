@@ -12,6 +12,7 @@ from everypoint.errors import InputError
 from everypoint.video import stills
 from everypoint.video.decode import read_frames
 from everypoint.video.discover import Entry, discover
+from everypoint.video.queries_csv import read_queries_csv
 from everypoint.video.reader import Reader
 from everypoint.video.sizes import Size, source_sizes
 from everypoint.video.tiff import is_stack, pages_of
@@ -129,3 +130,14 @@ def test_damaged_stacks_end_with_a_sentence(tmp_path):
     ring[second + 2 + 12 * entries : second + 6 + 12 * entries] = second.to_bytes(4, "little")
     path.write_bytes(ring)
     assert len(pages_of(path)) == 2
+
+
+def test_a_stack_can_have_a_file_of_points(tmp_path):
+    points = tmp_path / "a.queries.csv"
+    video = Entry("a", "video", stack(tmp_path / "a.tif", FRAMES), queries=points)
+    meta = read_frames(video, AS_IS)[1]
+    points.write_text("t,x,y\n11,5,6\n")
+    assert read_queries_csv(video, meta)[0].tolist() == [[11, 5, 6]]
+    points.write_text("t,x,y\n12,5,6\n")
+    with pytest.raises(InputError, match="12"):
+        read_queries_csv(video, meta)
