@@ -92,7 +92,9 @@ class Dis(FlowMethod):
     implementation: ClassVar[str] = "everypoint.flow.dis"
     needs_device: ClassVar[bool] = False
 
-    quality: Literal["ultrafast", "fast", "medium"] = Field("medium", description="OpenCV's preset.")
+    quality: Literal["ultrafast", "fast", "lean", "medium"] = Field(
+        "medium", description="OpenCV's preset. `lean` is `medium` with fewer patches and steps, in half the time."
+    )
     composed: Annotated[int, Field(ge=0)] = Field(
         0,
         description="Flows over 2, 4, 8, ... up to this many frames start from the sum of two flows of half the "
@@ -104,9 +106,14 @@ class Dis(FlowMethod):
         return gap <= self.composed and gap % 2 == 0
 
     @property
+    def is_fine(self) -> bool:
+        """Whether flows between neighbouring frames have a vector per pixel, and others one per 2 x 2 pixels."""
+        return self.quality in ("lean", "medium")
+
+    @property
     def seconds_per_megapixel(self) -> float:
         """Core seconds of one flow that is searched at half resolution."""
-        return 0.14 if self.quality == "medium" else 0.05
+        return {"medium": 0.14, "lean": 0.07}.get(self.quality, 0.05)
 
     def cost(self, size: Size) -> Cost:
         pixels = size.megapixels

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Annotated
+import functools
+import logging
+from typing import Annotated, Literal
 
-from pydantic import Field, PositiveFloat, PositiveInt
+from pydantic import Field, PositiveFloat, PositiveInt, model_validator
 
-from everypoint.config.base import Options, Weights
+from everypoint.config.base import Added, Options, Runtime, Weights
 from everypoint.config.flow import POWERS
 
 
@@ -87,11 +89,21 @@ class PointOptions(Options):
         6, description="The network sees a square of this many cells of 8 x 8 pixels around a point."
     )
     iterations: PositiveInt = Field(4, description="Updates of the network per match.")
-    norms_every: PositiveInt = Field(
-        1,
-        description="Frames between those whose statistics the network measures; the others share them. With 8, one "
-        "point costs less than half, and fast clips lose one point of AJ.",
+    precision: Added[Literal["float32", "int8"]] = Field(
+        "float32",
+        description="Arithmetic in which frames are encoded. `int8` is two to three times as fast on x86 processors; "
+        "other devices use float32.",
     )
+    norms_every: Runtime[PositiveInt] = Field(1, description="It has no effect; `precision` saves more time.")
     flows: bool = Field(
         False, description="The network also computes the flows of flow.composed, with as many updates, for all pixels."
     )
+
+    @model_validator(mode="after")
+    def _retired(self) -> PointOptions:
+        if self.norms_every != 1:
+            _warn_once("points.norms_every has no effect any more; remove it")
+        return self
+
+
+_warn_once = functools.cache(logging.getLogger(__name__).warning)

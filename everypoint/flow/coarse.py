@@ -28,6 +28,16 @@ def pack(flow: np.ndarray) -> CoarseFlow:
     return CoarseFlow(np.round(flow / np.float32(unit)).astype(np.int16), unit)
 
 
+def scaled(flow: np.ndarray, size: tuple[int, ...]) -> np.ndarray:
+    """A flow float32 [h, w, 2] in cells of its own grid, converted to those of a grid of ``size`` (H, W)."""
+    return _times(flow, np.divide(size, flow.shape[:2])[::-1])
+
+
+def _times(flow: np.ndarray, factors: np.ndarray) -> np.ndarray:
+    """``flow * factors`` [2]. Row by row, since numpy is slow along an axis of two."""
+    return (flow.reshape(len(flow), -1) * np.tile(np.float32(factors), flow.shape[1])).reshape(flow.shape)
+
+
 def unpack(flow: CoarseFlow) -> np.ndarray:
     """The flow float32 [h, w, 2] in pixels of the frame."""
     return flow.steps * np.float32(flow.unit)
@@ -45,6 +55,6 @@ def added(first: CoarseFlow, second: CoarseFlow, grid: tuple[int, int], size: tu
     """
     scale = np.float32([grid[1] / size[1], grid[0] / size[0]])
     way = cv2.INTER_AREA if grid[0] < first.steps.shape[0] else cv2.INTER_LINEAR
-    one, two = (cv2.resize(unpack(flow), grid[::-1], interpolation=way) * scale for flow in (first, second))
+    one, two = (_times(cv2.resize(unpack(flow), grid[::-1], interpolation=way), scale) for flow in (first, second))
     y, x = np.mgrid[: grid[0], : grid[1]].astype(np.float32)
     return one + bilinear.read(two, x + one[..., 0], y + one[..., 1])

@@ -14,7 +14,7 @@ import cv2
 import numpy as np
 
 from everypoint.config.flow import Dis
-from everypoint.flow.coarse import CoarseFlow, added, enlarge, pack
+from everypoint.flow.coarse import CoarseFlow, added, enlarge, pack, scaled
 
 if TYPE_CHECKING:
     import torch
@@ -22,12 +22,15 @@ if TYPE_CHECKING:
 _PRESETS = {
     "ultrafast": cv2.DISOPTICAL_FLOW_PRESET_ULTRAFAST,
     "fast": cv2.DISOPTICAL_FLOW_PRESET_FAST,
+    "lean": cv2.DISOPTICAL_FLOW_PRESET_MEDIUM,
     "medium": cv2.DISOPTICAL_FLOW_PRESET_MEDIUM,
 }
 Read = Callable[[int, int], CoarseFlow]  # of a source and a target
 SMALLEST_SIDE = 32  # below this the coarsest level of the search holds no patch; frames are enlarged to it
 GREYS_HELD = 100  # frames: more than the longest gap of a usual plan, both ways
 SMOOTHNESS_NEAR = 10.0  # OpenCV's alpha for neighbouring frames; its default is 20
+LEAN = 4, 12, 3  # px between patches, steps of each, and rounds of smoothing; medium has 3, 25 and 5
+POLISH = 6, 8, 1  # the same in the last look of `lean` at neighbouring frames
 
 
 @contextlib.contextmanager
@@ -47,9 +50,18 @@ def _one_thread() -> Iterator[None]:
 class _Grid:
     """A search and the size of the images that it gets, some level of a pyramid of the frames."""
 
-    def __init__(self, search: cv2.DISOpticalFlow, sides: Sequence[int], level: int) -> None:
-        self.search, self.size = search, tuple(side >> level for side in sides)
+    def __init__(self, quality: str, sides: Sequence[int], *, full: bool = False, near: bool = False) -> None:
+        self.search = cv2.DISOpticalFlow_create(_PRESETS[quality])
+        level = 0 if full else _finest_level(self.search, sides)
+        self.size = tuple(side >> level for side in sides)
         self.search.setFinestScale(0)  # the images are that small already
+        if near:
+            self.search.setVariationalRefinementAlpha(SMOOTHNESS_NEAR)
+        if quality == "lean":
+            stride, steps, rounds = POLISH if full else LEAN
+            self.search.setPatchStride(stride)
+            self.search.setGradientDescentIterations(steps)
+            self.search.setVariationalRefinementIterations(rounds)
         self._greys: dict[int, np.ndarray] = {}
 
     def grey(self, frames: np.ndarray, index: int) -> np.ndarray:
@@ -62,26 +74,29 @@ class _Grid:
             self._greys[index] = cv2.resize(grey, self.size[::-1], interpolation=way)
         return self._greys[index]
 
+    def flow(self, frames: np.ndarray, source: int, target: int, start: np.ndarray | None = None) -> np.ndarray:
+        """The flow float32 [h, w, 2] in cells of this grid."""
+        return self.search.calc(self.grey(frames, source), self.grey(frames, target), start)
+
 
 class DisSession:
     """Flows of one video, computed on the grid of the search's finest level: a quarter of the pixels, or less.
 
     With quality ``medium`` neighbouring frames are searched at full resolution and with less smoothing, at four times
     the cost: all longer tracks are made of their flows. On the development clips this wins up to 5 AJ (horsejump-high).
+    With ``lean`` they are searched like the others, and only polished at full resolution.
     """
 
     def __init__(self, frames: np.ndarray, options: Dis) -> None:
         self._frames, self._size, self._options = frames, tuple(frames.shape[1:3]), options
-        sides = [max(side, SMALLEST_SIDE) for side in self._size]
-        search = cv2.DISOpticalFlow_create(_PRESETS[options.quality])
-        level = _finest_level(search, sides)
-        self._grid = self._near = _Grid(search, sides, level)
+        sides, quality = [max(side, SMALLEST_SIDE) for side in self._size], options.quality
+        self._grid = _Grid(quality, sides)
         # A search remembers the last start that it was given, also where the next call gives it none.
-        self._started = _Grid(cv2.DISOpticalFlow_create(_PRESETS[options.quality]), sides, level)
-        if options.quality == "medium":
-            fine = cv2.DISOpticalFlow_create(_PRESETS[options.quality])
-            fine.setVariationalRefinementAlpha(SMOOTHNESS_NEAR)
-            self._near = _Grid(fine, sides, 0)
+        self._started = _Grid(quality, sides)
+        self._near = _Grid(quality, sides, full=True, near=True) if options.is_fine else self._grid
+        self._rough = _Grid(quality, sides, near=True) if quality == "lean" else None
+        if self._rough:
+            self._near.search.setCoarsestScale(0)
 
     def grid(self, gap: int) -> tuple[int, int]:
         """Size (h, w) of the flows over ``gap`` frames, as :meth:`coarse` returns them."""
@@ -105,8 +120,9 @@ class DisSession:
         if self._options.is_composed(gap):
             grid, middle, read = self._started, (source + target) // 2, read or self.coarse
             start = added(read(source, middle), read(middle, target), grid.size, self._size)
-        flow = grid.search.calc(*(grid.grey(self._frames, index) for index in (source, target)), start)
-        return pack(flow * np.float32([self._size[1] / grid.size[1], self._size[0] / grid.size[0]]))
+        elif gap == 1 and self._rough:
+            start = cv2.resize(scaled(self._rough.flow(self._frames, source, target), grid.size), grid.size[::-1])
+        return pack(scaled(grid.flow(self._frames, source, target, start), self._size))
 
 
 def _finest_level(search: cv2.DISOpticalFlow, sides: Sequence[int]) -> int:

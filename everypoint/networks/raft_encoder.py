@@ -8,14 +8,13 @@ Source: Teed and Deng, RAFT: Recurrent All-Pairs Field Transforms for Optical Fl
 
 from __future__ import annotations
 
-import copy
 from collections.abc import Callable, Iterator, Sequence
 
 import torch
 from torch import Tensor, nn
 from torch.nn.utils.fusion import fuse_conv_bn_eval
 
-from everypoint.networks.instance_norm import EPS, InstanceNorm
+from everypoint.networks.instance_norm import InstanceNorm
 
 Norm = Callable[[int], nn.Module]
 STRIDE = 8  # pixels per cell
@@ -98,9 +97,13 @@ class ResidualEncoder(nn.Module):
             setattr(self, f"layer{index}", nn.Sequential(*blocks))
         self.conv = nn.Conv2d(stages[-1], outputs, 1)
 
+    def blocks(self) -> list[Residual]:
+        """The blocks of all stages, in order."""
+        return [*self.layer1, *self.layer2, *self.layer3]
+
     def forward(self, images: Tensor) -> Tensor:
         x = self.convnormrelu(images)
-        for block in (*self.layer1, *self.layer2, *self.layer3):  # one by one, so that no map outlives its use
+        for block in self.blocks():  # one by one, so that no map outlives its use
             x = block(x)
         return self.conv(x)
 
@@ -118,34 +121,6 @@ def fold_norms(network: nn.Module) -> None:
             setattr(network, name, nn.Sequential(folded, *child[2:]))
         else:
             fold_norms(child)
-
-
-def with_norms_of(encoder: ResidualEncoder, image: Tensor) -> tuple[Tensor, ResidualEncoder]:
-    """The features of an image [1, 3, H, W], and the encoder with the norms of this image, for inference.
-
-    In the second encoder they are constants, merged into the convolutions, so it also encodes parts of similar images.
-    """
-    folded, measured = copy.deepcopy(encoder), {}
-    parts = [part for part in folded.modules() if isinstance(part, nn.Sequential) and _is_normalised(part)]
-
-    def measure(convolution: nn.Module, _: object, found: Tensor) -> None:
-        rows = found.permute(0, 2, 3, 1).flatten(0, 2)
-        measured[convolution] = torch.var_mean(rows, 0, correction=0)
-
-    hooks = [part[0].register_forward_hook(measure) for part in parts]
-    features = folded(image)
-    for hook, part in zip(hooks, parts, strict=True):
-        hook.remove()
-        variance, mean = measured[part[0]]
-        scale = torch.rsqrt(variance + EPS)
-        part[0].weight.mul_(scale.reshape(-1, *[1] * (part[0].weight.dim() - 1)))
-        part[0].bias.sub_(mean).mul_(scale)
-        part[1] = nn.Identity()
-    return features, folded
-
-
-def _is_normalised(part: nn.Sequential) -> bool:
-    return len(part) > 1 and isinstance(part[1], InstanceNorm)
 
 
 def encoder_names(*, small: bool) -> Iterator[tuple[str, str]]:

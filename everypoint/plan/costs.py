@@ -200,9 +200,8 @@ def _live_flows(size: Size, preset: Preset) -> tuple[float, float]:
     pairs, flow = live_pairs(size, preset), preset.live_flow
     if not isinstance(flow, Dis):
         return 0.0, 0.0
-    medium = flow.quality == "medium"
-    searched = pairs + (3 * 2 * (size.frames - 1) if medium else 0)  # neighbours at full size, four times the cost
-    megabytes = searched * 4 * size.megapixels / (4 if medium else 16)
+    searched = pairs + (3 * 2 * (size.frames - 1) if flow.is_fine else 0)  # neighbours at full size cost four
+    megabytes = searched * 4 * size.megapixels / (4 if flow.is_fine else 16)
     again = (SWEEPS - 1) * max(0.0, 1 - FLOWS_MB / megabytes)
     return flow.seconds_per_megapixel * size.megapixels * searched * (1 + again), min(megabytes, FLOWS_MB)
 

@@ -343,9 +343,8 @@ def _encoded_frames(
         return None
     from everypoint.flow.raft.frames import EncodedFrames  # torch is needed for networks only
 
-    whole = shared or options.points.flows  # which read whole frames
-    shared["norms_every"] = 1 if whole else options.points.norms_every
-    return EncodedFrames(frames, options.points.weights, device, options.points.resolution, **shared)
+    points = options.points
+    return EncodedFrames(frames, points.weights, device, points.resolution, **shared, int8=points.precision == "int8")
 
 
 def _looks(options: Preset, frames: np.ndarray, device: torch.device | str) -> np.ndarray | None:

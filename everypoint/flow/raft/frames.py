@@ -17,7 +17,7 @@ from torch import Tensor
 
 from everypoint.assets.fetch import locate
 from everypoint.flow.raft.backend import recent, resize_image, to_network_range
-from everypoint.flow.raft.maps import SEEN, FeatureMaps
+from everypoint.flow.raft.maps import FeatureMaps
 from everypoint.flow.raft.network import VOLUME, Context, FrameCode, LookupPlan, RaftNetwork
 from everypoint.flow.raft.parts import LEVELS
 from everypoint.flow.raft.weights import load_weights
@@ -25,6 +25,7 @@ from everypoint.numerics import full_precision, side_by_side
 from everypoint.progress import Progress
 
 CELL = 8  # pixels of the encoded image
+SEEN = 7  # cells on each side that the context of a cell depends on
 SMALLEST_CELLS = 16  # of a side of the encoded image: the coarsest level then has two
 CONTEXTS_HELD = 100  # frames with queries: a context takes half a second to make, and 3 MB at 854x480
 MOST_PARTS = 12  # squares of a frame whose contexts are made one by one; more take as long as the whole frame
@@ -43,7 +44,7 @@ class EncodedFrames:
         resolution: the network sees frames whose shorter side has at most so many pixels; None: as they are.
         known: features by the ``numbers`` of their frames, for several objects that share frames. New ones are added.
         numbers: int [T].
-        norms_every: frames between those whose norms the others share, so that single parts of these can be encoded.
+        int8: whether features are computed in bytes, where the device can.
     """
 
     def __init__(
@@ -55,14 +56,14 @@ class EncodedFrames:
         known: dict[int, tuple[np.ndarray, np.ndarray]] | None = None,
         numbers: Sequence[int] = (),
         *,
-        norms_every: int = 1,
+        int8: bool = False,
     ) -> None:
         self.size: tuple[int, int] = tuple(frames.shape[1:3])
         cell = CELL * max(1.0, min(self.size) / (resolution or np.inf))  # pixels of the frame
         self.cells: tuple[int, int] = tuple(max(SMALLEST_CELLS, math.ceil(side / cell)) for side in self.size)  # (h, w)
         self.device = torch.device(device)
         self._frames, self._weights = frames, weights
-        self._known, self._numbers, self._norms_every = known, numbers, norms_every
+        self._known, self._numbers, self._int8 = known, numbers, int8
         self._contexts: OrderedDict[int, Tensor] = OrderedDict()
         self._parts: OrderedDict[tuple[int, int, int, int], Tensor] = OrderedDict()
         self._pyramids: OrderedDict[int, list[Tensor]] = OrderedDict()
@@ -77,15 +78,8 @@ class EncodedFrames:
     @functools.cached_property
     def maps(self) -> FeatureMaps:
         """The features, which are encoded where they are read."""
-        return FeatureMaps(
-            self._frames,
-            self.cells,
-            self.network.feature_encoder,
-            self._image,
-            norms_every=self._norms_every,
-            held=self._known,
-            numbers=self._numbers,
-        )
+        shape, encoder = (len(self._frames), *self.cells), self.network.feature_encoder
+        return FeatureMaps(shape, encoder, self._image, self._known, self._numbers, int8=self._int8)
 
     @functools.cached_property
     def features(self) -> np.ndarray:
@@ -96,8 +90,7 @@ class EncodedFrames:
 
     def square(self, t: int, x: int, y: int, side: int) -> Tensor:
         """The features [side, side, C] of the cells from column x and row y on, as long as the network made them."""
-        rows, columns = np.mgrid[y : y + side, x : x + side]
-        self.maps.need(np.full(rows.shape, t), rows, columns)
+        self.maps.need_frames([t])
         return self._scaled(t, slice(y, y + side), slice(x, x + side)).half()
 
     def pyramid(self, t: int) -> list[Tensor]:
@@ -105,7 +98,8 @@ class EncodedFrames:
 
         def make() -> list[Tensor]:
             pooled = [self._whole(t).permute(2, 0, 1)[None]]
-            pooled += [F.avg_pool2d(pooled[0], 2**n) for n in range(1, LEVELS)]
+            while len(pooled) < LEVELS:
+                pooled.append(F.avg_pool2d(pooled[-1], 2))
             return [one[0].permute(1, 2, 0).contiguous().half() for one in pooled]
 
         return recent(self._pyramids, t, make, PYRAMIDS_HELD)
@@ -118,8 +112,7 @@ class EncodedFrames:
             corners: int [N, 2], their first columns and rows.
             side: cells.
         """
-        rows, columns = np.mgrid[:side, :side][:, None] + corners.T[::-1, :, None, None]  # [N, side, side] each
-        self.maps.need(np.broadcast_to(frames[:, None, None], rows.shape), rows, columns)
+        self.maps.need_frames(frames)
         squares = {(t, x, y, side) for t, (x, y) in zip(frames.tolist(), corners.tolist(), strict=True)}
         count = Counter(t for t, *_ in squares | self._parts.keys() if t not in self._contexts)
         many = [t for t in dict.fromkeys(frames.tolist()) if count[t] > MOST_PARTS][:CONTEXTS_HELD]

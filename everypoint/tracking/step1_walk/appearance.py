@@ -45,7 +45,7 @@ class Looks:
         import torch  # here, because presets without features need no network
 
         self._given, self._frame_size, self._first = features, frame_size, first
-        self._need = None if isinstance(features, np.ndarray) else features.need
+        self._need = None if isinstance(features, np.ndarray) else features.need_frames
         features = features if isinstance(features, np.ndarray) else features.values
         self._features = features
         with warnings.catch_warnings(action="ignore"):  # of stored arrays, which torch must not write to
@@ -64,7 +64,7 @@ class Looks:
         t = np.broadcast_to(t, len(xy)) + self._first
         around, right, low = bilinear.corners((xy + 0.5) * (self._cells / self._size) - 0.5, self._cells)
         if self._need is not None:
-            self._need(np.tile(t, 4), *divmod(around.ravel(), self._cells[0]))
+            self._need(t)
         corners = (around + t * self._cells.prod()).T
         weights = np.stack([(1 - right) * (1 - low), right * (1 - low), (1 - right) * low, right * low], -1)
         cells, by = torch.from_numpy(corners.ravel()), torch.from_numpy(weights.ravel().astype(np.float16))
@@ -79,7 +79,7 @@ class Looks:
         middle = np.floor((xy + 0.5) * self._cells / self._size).astype(int)
         x, y = np.clip(middle[:, None] + offsets, 0, self._cells - 1).transpose(2, 0, 1)  # [n, K]
         if self._need is not None:
-            self._need(np.full(x.shape, t + self._first), y, x)
+            self._need(t + self._first)
         return self._features[t + self._first][y, x].astype(np.float32)
 
     def most_alike(self, t: int, looks: np.ndarray, count: int) -> tuple[np.ndarray, np.ndarray]:
@@ -91,7 +91,7 @@ class Looks:
 
         (w, h), t = self._cells, t + self._first
         if self._need is not None:
-            self._need(np.full((h, w), t), *np.indices((h, w)))
+            self._need(t)
         cells = self._rows[t * h * w : (t + 1) * h * w].float().T
         places, cosines = np.empty((len(looks), count, 2), np.float32), np.empty((len(looks), count), np.float32)
         down, across = np.mgrid[-2:3, -2:3].reshape(2, -1, 1)

@@ -63,7 +63,7 @@ def test_a_resized_image_follows_the_raster_rule():
 # -------------------------------------------------------------------------------------------------------- DIS
 
 
-@pytest.mark.parametrize("quality", ["ultrafast", "fast", "medium"])
+@pytest.mark.parametrize("quality", ["ultrafast", "fast", "lean", "medium"])
 def test_dis_finds_a_translation(quality):
     session = DisBackend(Dis(quality=quality)).open(shifted_texture(3, (96, 128)))
     flows = session.flows(0, [1, 2])
@@ -74,9 +74,16 @@ def test_dis_finds_a_translation(quality):
     assert np.abs(medians(session.flows(1, [0])[0]) + SHIFT).max() < 0.2
 
 
-@pytest.mark.parametrize("size", [(1, 1), (7, 9), (16, 40), (33, 8)])
-def test_dis_takes_small_frames(size):
-    flow = DisBackend(Dis()).open(np.zeros((2, *size, 3), np.uint8)).flows(0, [1])
+def test_lean_follows_a_motion_that_its_search_at_full_size_could_not_reach():
+    wide = shifted_texture(1, (192, 300))[0]
+    flow = DisBackend(Dis(quality="lean")).open(np.stack([wide[:, 20:], wide[:, :-20]])).flows(0, [1])[0]
+    assert np.abs(medians(flow) - (20, 0)).max() < 0.1
+
+
+@pytest.mark.parametrize("quality", ["lean", "medium"])
+@pytest.mark.parametrize("size", [(1, 1), (7, 9), (16, 40), (33, 8), (40, 900)])
+def test_dis_takes_small_frames(size, quality):
+    flow = DisBackend(Dis(quality=quality)).open(np.zeros((2, *size, 3), np.uint8)).flows(0, [1])
     assert flow.shape == (1, *size, 2)
     assert np.isfinite(flow).all()
 
