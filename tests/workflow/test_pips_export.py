@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 
 from everypoint.__main__ import main
+from everypoint.config.pips_training import ExportOptions
 from everypoint.trained.pips.data.clips import ClipDataset
 from tests.workflow.conftest import sha256
 
@@ -40,7 +41,7 @@ def test_from_a_data_set_to_clips(training, source):
     assert f"{counts['clips']} of 6 windows gave a clip" in logs
     assert "6_A_em00_aa_" in logs
 
-    dataset = ClipDataset(clips, 6, 10, (80, 112), True, 0)
+    dataset = ClipDataset(ExportOptions(root=str(clips), frames=6, points=10, size=(80, 112)), 0)
     assert len(dataset) == counts["clips"]
     for index in range(len(dataset)):
         clip = dataset.sample(index)

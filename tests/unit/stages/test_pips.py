@@ -206,9 +206,9 @@ def test_wrong_size_is_told(capsys):
     assert main(["demo-pips", "a.mp4", "--points", "0"]) == 1
 
 
-def test_training_without_data_is_told():
+def test_training_without_data_is_told(tmp_path):
     with pytest.raises(ConfigError, match=r"no data; set export\.root"):
-        pips_train._clips(plan().config.train, 0)
+        pips_train.run(options={}, seed=0, output=str(tmp_path / "model.pth"), device="cpu")
 
 
 def test_no_test_set_is_told(tmp_path):

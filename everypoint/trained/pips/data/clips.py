@@ -9,6 +9,7 @@ from pathlib import Path
 
 import numpy as np
 
+from everypoint.config.pips_training import ExportOptions
 from everypoint.errors import InputError
 from everypoint.trained.pips.clip import Sample
 from everypoint.trained.pips.data import clip_files
@@ -21,31 +22,16 @@ log = logging.getLogger(__name__)
 
 
 class ClipDataset:
-    """The clips of an export folder.
+    """The clips in the folder ``options.root``: ``000000/``, ``000001/``, ..., each with ``rgb.mp4`` and ``track.npz``.
 
-    Args:
-        folder: contains ``000000/``, ``000001/``, ..., each with ``rgb.mp4`` and ``track.npz``.
-        frames: S, the length of every clip.
-        points: N, at most the number of stored tracks. They are drawn at random; tracks valid in frame 0 come first.
-        size: (H, W) of every clip.
-        augment: whether colours are augmented.
-        seed: seed of all random draws.
+    All clips must have the ``frames`` and ``size`` of the options, and at least their ``points``. These are drawn at
+    random; tracks valid in frame 0 come first. ``augment`` changes only colours.
 
-    Raises:
-        InputError: the folder contains no finished clip.
+    Raises :class:`InputError` if the folder contains no finished clip.
     """
 
-    def __init__(
-        self,
-        folder: str | Path,
-        frames: int,
-        points: int,
-        size: tuple[int, int],
-        augment: bool,
-        seed: int,
-    ) -> None:
-        self.folder, self.frames, self.points, self.size = Path(folder), frames, points, tuple(size)
-        self.augment, self.seed = augment, seed
+    def __init__(self, options: ExportOptions, seed: int) -> None:
+        self.folder, self.options, self.seed = Path(options.root), options, seed
         self.names = sorted(_finished(self.folder))
         if not self.names:
             raise InputError(
@@ -64,24 +50,21 @@ class ClipDataset:
         Raises :class:`InputError` if the clip has a different size or length, or too few tracks.
         """
         single_threaded()
-        folder = self.folder / self.names[index]
+        folder, options = self.folder / self.names[index], self.options
         table = clip_files.read_table(folder)
-        if len(table) != self.frames or table.shape[1] < self.points:
-            has, asked = f"{len(table)} frames and {table.shape[1]} tracks", f"{self.frames} and {self.points}"
+        if len(table) != options.frames or table.shape[1] < options.points:
+            has, asked = f"{len(table)} frames and {table.shape[1]} tracks", f"{options.frames} and {options.points}"
             raise self._unlike(folder, has, asked)
-        frames = clip_files.read_frames(folder, self.size, self.frames)
-        if frames and frames[0].shape[:2] != self.size:
-            raise self._unlike(folder, "frames of {}x{}".format(*frames[0].shape[:2]), "{}x{}".format(*self.size))
-        if len(frames) < self.frames:
+        frames = clip_files.read_frames(folder, options.size, options.frames)
+        if frames and frames[0].shape[:2] != options.size:
+            raise self._unlike(folder, "frames of {}x{}".format(*frames[0].shape[:2]), "{}x{}".format(*options.size))
+        if len(frames) < options.frames:
             log.warning("corrupted mp4 in %s (%d frames); returning fake", folder, len(frames))
-            return empty_clip(self.frames, self.points, self.size)
+            return empty_clip(options)
         rng = np.random.default_rng([self.seed, index, epoch])
-        table = table[:, self._choice(table, rng)]
-        return to_clip(augment_colours(frames, rng) if self.augment else frames, table)
-
-    def _choice(self, table: np.ndarray, rng: np.random.Generator) -> np.ndarray:
         order = rng.permutation(table.shape[1])
-        return order[np.argsort(table[0, order, 3] <= 0, kind="stable")][: self.points]
+        table = table[:, order[np.argsort(table[0, order, 3] <= 0, kind="stable")][: options.points]]
+        return to_clip(augment_colours(frames, rng) if options.augment else frames, table)
 
     def _unlike(self, folder: Path, has: str, asked: str) -> InputError:
         return InputError(

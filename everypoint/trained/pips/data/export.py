@@ -10,7 +10,6 @@ import logging
 import os
 import time
 from collections import Counter
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -20,35 +19,14 @@ from everypoint.config.pips_training import ExportOptions
 from everypoint.errors import ArtifactError, InputError
 from everypoint.progress import Progress
 from everypoint.trained.pips.data import clip_files
-from everypoint.trained.pips.data.odyssey import SequenceFolder, Window, sequence_folders, windows
-from everypoint.trained.pips.data.pipeline import REASONS, Drawn, draw
+from everypoint.trained.pips.data.odyssey import OdysseyDataset
+from everypoint.trained.pips.data.pipeline import REASONS, Drawn
 from everypoint.trained.pips.data.spatial import MARGIN
 
 VERSION = 1  # of what a clip holds: raise it when the same options would give other clips
 INDEX, MADE_WITH = "index.json", ".made_with.json"
 
 log = logging.getLogger(__name__)
-
-
-@dataclass(frozen=True)
-class Export:
-    """One export.
-
-    Attributes:
-        folder: output folder of this export.
-        options: options of the samples.
-        seed: seed of all random draws.
-        label: start of the log's lines.
-        sequences: source sequences, in the order of the index.
-        windows: candidate clips. Sample ``index`` comes from window ``index``.
-    """
-
-    folder: Path
-    options: ExportOptions
-    seed: int
-    label: str
-    sequences: list[SequenceFolder]
-    windows: list[Window]
 
 
 # ------------------------------------------------------------------------------------------------------- index
@@ -62,22 +40,15 @@ def write_index(folder: str | Path, options: ExportOptions, seed: int) -> dict[s
     """
     if options.root is None:
         raise InputError("no clips can be exported", "export.root is not set", "set it to the folder of PointOdyssey")
-    sequences = sequence_folders(options.root, options.split)
-    count = len(windows([one.count for one in sequences], options.frames, options.strides, options.step))
-    if not count:
-        raise InputError(
-            f"{options.root} gives no clip of {options.frames} frames",
-            f"its longest sequence of split {options.split} has {max(one.count for one in sequences)} frames",
-            "lower frames",
-        )
+    source = OdysseyDataset(options, seed)
     places = {"root", "folder", "name", "shards"}
     depends = {
         "version": VERSION,
         "seed": seed,
         "options": options.model_dump(mode="json", exclude=places),
-        "sequences": [{"name": one.name, "frames": one.count} for one in sequences],
+        "sequences": [{"name": one.name, "frames": one.count} for one in source.sequences],
     }
-    index = {**depends, "clips": count, "root": str(Path(options.root).absolute()), "name": options.name}
+    index = {**depends, "clips": len(source), "root": str(Path(options.root).absolute()), "name": options.name}
     index["fingerprint"] = fingerprint_of(depends)
     # Snakemake deletes index.json before it runs the job again, so a second file records what the clips were made with.
     there = Path(folder) / MADE_WITH
@@ -91,20 +62,18 @@ def write_index(folder: str | Path, options: ExportOptions, seed: int) -> dict[s
     return index
 
 
-def open_export(folder: str | Path) -> Export:
-    """The export that ``index.json`` describes; raises :class:`InputError` if its source has changed since then."""
-    index = atomic.read_json(Path(folder) / INDEX)
-    options = ExportOptions.model_validate({**index["options"], "root": index["root"], "name": index["name"]})
-    sequences = sequence_folders(options.root, options.split)
-    if [{"name": one.name, "frames": one.count} for one in sequences] != index["sequences"]:
-        raise InputError(
-            f"{options.root} has changed since {Path(folder) / INDEX} was made", cure="add --forcerun index"
-        )
-    resize = tuple(max(part, side + MARGIN) for part, side in zip(options.resize, options.size, strict=True))
-    options = options.model_copy(update={"resize": resize})
-    label = f"{options.frames}{'_A' * options.augment}_em00_{options.name}_{time.strftime('%H%M%S')}"
-    chosen = windows([one.count for one in sequences], options.frames, options.strides, options.step)
-    return Export(Path(folder), options, index["seed"], label, sequences, chosen)
+class Export(OdysseyDataset):
+    """The export that a folder's ``index.json`` describes; raises :class:`InputError` if its source has changed."""
+
+    def __init__(self, folder: str | Path) -> None:
+        self.folder = Path(folder)
+        index = atomic.read_json(self.folder / INDEX)
+        options = ExportOptions.model_validate({**index["options"], "root": index["root"], "name": index["name"]})
+        resize = tuple(max(part, side + MARGIN) for part, side in zip(options.resize, options.size, strict=True))
+        super().__init__(options.model_copy(update={"resize": resize}), index["seed"])
+        if [{"name": one.name, "frames": one.count} for one in self.sequences] != index["sequences"]:
+            what = f"{options.root} has changed since {self.folder / INDEX} was made"
+            raise InputError(what, cure="add --forcerun index")
 
 
 # ------------------------------------------------------------------------------------------------------ writer
@@ -117,16 +86,18 @@ def export_clips(export: Export, chosen: range) -> dict[str, Any]:
     :class:`everypoint.errors.ResourceError` if the disk is full and :class:`MissingPackageError` without
     albumentations.
     """
+    options = export.options
+    label = f"{options.frames}{'_A' * options.augment}_em00_{options.name}_{time.strftime('%H%M%S')}"
     unreadable: list[str] = []
     rest = [index for index in chosen if not _is_settled(export, index)]
     settled = len(chosen) - len(rest)
     if settled:
         log.info("%d of %d clips are already done", settled, len(chosen))
-    with Progress(len(chosen), export.label, unit="clips", skipped=settled) as progress:
+    with Progress(len(chosen), label, unit="clips", skipped=settled) as progress:
         for step, index in enumerate(rest, 1):
             start = time.monotonic()
             try:
-                drawn = _drawn(export, index)
+                drawn = export.drawn(index)
             except (InputError, ArtifactError) as error:
                 log.warning("clip %06d: %s", index, error)
                 unreadable.append(str(error))
@@ -134,18 +105,12 @@ def export_clips(export: Export, chosen: range) -> dict[str, Any]:
                 read = time.monotonic() - start
                 _write(export, index, drawn)
                 times = f"rtime {read:.2f}; itime {time.monotonic() - start:.2f}"
-                log.info("%s; step %06d/%d; this_step %06d; %s", export.label, step, len(chosen), index, times)
+                log.info("%s; step %06d/%d; this_step %06d; %s", label, step, len(chosen), index, times)
             progress.advance()
     reasons = Counter(_reason(export, index) for index in chosen)
     failed = {name: reasons[name] for name in REASONS}
     there = sum(os.path.exists(clip_files.clip_folder(export.folder, i) / clip_files.TRACKS) for i in chosen)
     return {"total": len(chosen), "clips": there, "failed": failed, "unreadable": unreadable}
-
-
-def _drawn(export: Export, index: int) -> Drawn:
-    window = export.windows[index]
-    frames = window.frames(export.options.frames)
-    return draw(export.sequences[window.sequence], frames, export.options, (export.seed, index, 0))
 
 
 def _write(export: Export, index: int, drawn: Drawn) -> None:

@@ -19,29 +19,16 @@ from everypoint.config.pips_training import ExportOptions
 from everypoint.errors import InputError
 from everypoint.geometry import inside_index
 from everypoint.trained.pips.clip import Sample, Sequence
-from everypoint.trained.pips.data.pipeline import draw, empty_clip, to_clip
-from everypoint.trained.pips.data.sampling import Trajectories, clamp, finite
+from everypoint.trained.pips.data.pipeline import Drawn, draw, empty_clip, to_clip
+from everypoint.trained.pips.data.sampling import Trajectories, clamp
 from everypoint.video.images import read_image, to_rgb8
 
 LEAST_GOOD = 8  # a track of the test set must be good in at least this many frames
 LARGEST_STEP = 512.0  # pixels per frame; tracks with a larger step are dropped
 TEST_MARGIN = 32.0  # pixels; positions are clamped to this distance outside the frame
-LARGER = 64  # pixels by which frames are higher and wider than the moving crop
 MORE = "download the complete data set"
 
 log = logging.getLogger(__name__)
-
-
-class Annotations(NamedTuple):
-    """``anno.npz`` as stored. Positions may be float16, which has steps of half a pixel beyond 512."""
-
-    xy: np.ndarray  # [T, N, 2], any float type
-    seen: np.ndarray  # bool [T, N]
-    known: np.ndarray  # bool [T, N]
-
-    def of(self, frames: np.ndarray | slice) -> Trajectories:
-        """The tracks in some frames, in float32 and with finite positions."""
-        return finite(self.xy[frames].astype(np.float32), self.seen[frames], self.known[frames])
 
 
 class SequenceFolder(NamedTuple):
@@ -67,7 +54,7 @@ class SequenceFolder(NamedTuple):
             mask = np.where(mask == 0, 0, ranks.reshape(mask.shape) % 255 + (labels[0] != 0)).astype(np.uint8)
         return np.ascontiguousarray(mask[..., 0] if mask.shape[2] < 3 else mask)
 
-    def annotations(self) -> Annotations:
+    def annotations(self) -> Trajectories:
         """See :func:`read_annotations`. Those of the last two sequences stay in memory."""
         return _recent_annotations(self.path)
 
@@ -97,8 +84,8 @@ def _frames(path: Path) -> int:
     return min(shape[0], pictures)
 
 
-def read_annotations(path: Path) -> Annotations:
-    """Tracks of one sequence, in any version's layout.
+def read_annotations(path: Path) -> Trajectories:
+    """Tracks of one sequence, in any version's layout. Positions may be float16, with steps of half a pixel beyond 512.
 
     v1.2 stores ``visibs`` and ``valids``; v1.0 and v1.1 store ``visibilities``: 0 hidden or outside, 1 visible, 2
     invalid. Other arrays are never read, because ``trajs_3d`` can be a pickled Python object. Raises
@@ -116,7 +103,7 @@ def read_annotations(path: Path) -> Annotations:
         raise InputError(f"{file} cannot be used", f"it has neither {names}", MORE)
     if xy is None or xy.dtype.kind != "f" or not xy.shape[:2] == seen.shape == known.shape:
         raise InputError(f"{file} cannot be used", "the shapes of its arrays do not match", MORE)
-    return Annotations(xy, seen, known)
+    return Trajectories(xy, seen, known)
 
 
 _recent_annotations = functools.lru_cache(maxsize=2)(read_annotations)
@@ -187,55 +174,36 @@ def windows(counts: list[int], frames: int, strides: tuple[int, ...], step: int 
 
 
 class OdysseyDataset:
-    """Samples read directly from PointOdyssey, for fine-tuning.
+    """One sample per window of ``options.root`` and ``options.split``, for an export or for fine-tuning.
 
-    Args:
-        root: folder of the data set.
-        split: ``train``, ``val`` or ``test``.
-        frames: S, frames per sample.
-        points: N, tracks per sample.
-        size: (H, W) of a sample.
-        strides: steps between the source frames of a sample. Each stride gives its own windows.
-        augment: whether to augment colours, direction of time, scale and position, and to erase patches.
-        seed: seed of all random draws.
-
-    Raises:
-        InputError: there is no sequence, or none is long enough.
+    Raises :class:`InputError` if there is no sequence, or none is long enough.
     """
 
-    def __init__(
-        self,
-        root: str | Path,
-        split: str,
-        frames: int,
-        points: int,
-        size: tuple[int, int],
-        strides: tuple[int, ...],
-        augment: bool,
-        seed: int,
-    ) -> None:
-        self.folders = sequence_folders(root, split)
-        self.windows = windows([folder.count for folder in self.folders], frames, strides)
+    def __init__(self, options: ExportOptions, seed: int) -> None:
+        self.options, self.seed = options, seed
+        self.sequences = sequence_folders(options.root, options.split)
+        counts = [sequence.count for sequence in self.sequences]
+        self.windows = windows(counts, options.frames, options.strides, options.step)
         if not self.windows:
-            longest = max(folder.count for folder in self.folders)
             raise InputError(
-                f"{Path(root) / split} gives no clip of {frames} frames",
-                f"its longest sequence has {longest} frames and the strides are {list(strides)}",
+                f"{Path(options.root) / options.split} gives no clip of {options.frames} frames",
+                f"its longest sequence has {max(counts)} frames and the strides are {list(options.strides)}",
                 "lower frames",
             )
-        resize = size[0] + LARGER, size[1] + LARGER
-        self.options = ExportOptions(frames=frames, points=points, size=size, resize=resize, augment=augment)
-        self.seed = seed
 
     def __len__(self) -> int:
         return len(self.windows)
 
-    def sample(self, index: int, epoch: int = 0) -> Sample:
-        """Sample ``index`` with the random draws of ``epoch``; ``ok`` is False if too few tracks are usable."""
+    def drawn(self, index: int, epoch: int = 0) -> Drawn:
+        """What window ``index`` gives with the random draws of ``epoch``."""
         window = self.windows[index]
-        folder = self.folders[window.sequence]
-        drawn = draw(folder, window.frames(self.options.frames), self.options, (self.seed, index, epoch))
+        frames = window.frames(self.options.frames)
+        return draw(self.sequences[window.sequence], frames, self.options, (self.seed, index, epoch))
+
+    def sample(self, index: int, epoch: int = 0) -> Sample:
+        """The same as a sample; ``ok`` is False if too few tracks are usable."""
+        drawn, window = self.drawn(index, epoch), self.windows[index]
         if drawn.frames is None:
-            log.debug("%s, window %s: %s", folder.name, window, drawn.text)
-            return empty_clip(self.options.frames, self.options.points, self.options.size)
+            log.debug("%s, window %s: %s", self.sequences[window.sequence].name, window, drawn.text)
+            return empty_clip(self.options)
         return to_clip(drawn.frames, drawn.table)

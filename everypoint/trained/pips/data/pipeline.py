@@ -85,15 +85,14 @@ def _augmented(
 ) -> tuple[list[np.ndarray], Trajectories]:
     """Augmented frames and tracks, at the final size."""
     compat, size, place = options.compat, options.size, draws["place"]
-    if not options.augment:
-        return spatial.plain_crop(pictures, tracks, size, place, compat=compat)
-    pictures = augment_colours(pictures, draws["colours"])
-    if draws["erase"].random() < 0.2:
-        pictures, tracks = spatial.erase(pictures, tracks, draws["erase"])
-    if draws["time"].random() < 0.5:
-        pictures, tracks = spatial.reverse(pictures, tracks, compat=compat)
-    if place.random() < 0.7:
-        return spatial.walk(pictures, tracks, size, options.resize, place, compat=compat)
+    if options.augment:
+        pictures = augment_colours(pictures, draws["colours"])
+        if draws["erase"].random() < 0.2:
+            pictures, tracks = spatial.erase(pictures, tracks, draws["erase"])
+        if draws["time"].random() < 0.5:
+            pictures, tracks = spatial.reverse(pictures, tracks, compat=compat)
+        if place.random() < 0.7:
+            return spatial.walk(pictures, tracks, size, options.resize, place, compat=compat)
     return spatial.plain_crop(pictures, tracks, size, place, compat=compat)
 
 
@@ -116,7 +115,7 @@ def to_clip(frames: Iterable[np.ndarray], table: np.ndarray) -> Sample:
     return Sample(rgb, *parts, ok=True)
 
 
-def empty_clip(frames: int, points: int, size: tuple[int, int]) -> Sample:
+def empty_clip(options: ExportOptions) -> Sample:
     """A clip of zeros, in place of an unusable sample."""
-    table = np.zeros((frames, points, 4), np.float32)
-    return to_clip(np.zeros((frames, *size, 3), np.uint8), table)._replace(ok=False)
+    table = np.zeros((options.frames, options.points, 4), np.float32)
+    return to_clip(np.zeros((options.frames, *options.size, 3), np.uint8), table)._replace(ok=False)

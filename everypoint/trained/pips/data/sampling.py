@@ -17,7 +17,7 @@ MOTION_LIMITS = (0.4, 0.3, 0.1)  # velocity, acceleration and jerk per frame, as
 
 
 class Trajectories(NamedTuple):
-    """Tracks of one sample."""
+    """Tracks of one sample, or of a whole sequence as it is stored."""
 
     xy: np.ndarray  # float32 [S, N, 2], index pixels
     seen: np.ndarray  # bool [S, N]
@@ -32,15 +32,15 @@ class Trajectories(NamedTuple):
         """A selection of the tracks, by a mask bool [N] or by indices."""
         return Trajectories(self.xy[:, which], self.seen[:, which], self.known[:, which])
 
+    def of(self, frames: np.ndarray | slice) -> Trajectories:
+        """The tracks in some frames, in float32. Each position that is not finite becomes 0, hidden and invalid."""
+        xy = self.xy[frames].astype(np.float32)
+        good = np.isfinite(xy).all(axis=-1)
+        return Trajectories(np.where(good[..., None], xy, 0), self.seen[frames] & good, self.known[frames] & good)
+
     def starting(self) -> Trajectories:
         """The tracks that are visible and valid in the first frame."""
         return self.keep(self.seen[0] & self.known[0])
-
-
-def finite(xy: np.ndarray, seen: np.ndarray, known: np.ndarray) -> Trajectories:
-    """Tracks in which each position that is not finite becomes 0, hidden and invalid."""
-    good = np.isfinite(xy).all(axis=-1)
-    return Trajectories(np.where(good[..., None], xy, 0).astype(np.float32), seen & good, known & good)
 
 
 def hide_outside(tracks: Trajectories, size: tuple[int, int]) -> Trajectories:

@@ -27,10 +27,10 @@ def index(*, options: Mapping[str, Any], seed: int, output: str) -> None:
 
 def clips(*, index: str, shard: str, output: str) -> None:
     """Make the missing clips of one shard (``2of8``) and write their number to ``output``."""
-    from everypoint.trained.pips.data.export import export_clips, open_export
+    from everypoint.trained.pips.data.export import Export, export_clips
 
-    export = open_export(Path(index).parent)
-    atomic.write_json(output, export_clips(export, shard_range(len(export.windows), *shard_of(shard))))
+    export = Export(Path(index).parent)
+    atomic.write_json(output, export_clips(export, shard_range(len(export), *shard_of(shard))))
 
 
 def summary(*, inputs: Sequence[str], output: str) -> None:

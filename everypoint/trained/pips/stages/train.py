@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from everypoint.artifacts import atomic
-from everypoint.config.pips_training import PipsTrainOptions
+from everypoint.config.pips_training import ExportOptions, PipsTrainOptions
 from everypoint.errors import EXIT_TRY_AGAIN, ConfigError, TrainingError, ends_with_a_sentence
 from everypoint.jobs.devices import claim
 
@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 
 VERSION = 1
 PORT = 29431
+LARGER = 64  # pixels by which frames of PointOdyssey are higher and wider than the moving crop
 logger = logging.getLogger(__name__)
 
 
@@ -79,7 +80,10 @@ def train(options: PipsTrainOptions, seed: int, folder: Path, device: torch.devi
     from everypoint.trained.pips.trainer import PipsTrainer
 
     weights = locate(options.weights) if options.weights else None
-    clips = _clips(options, seed)
+    if options.source is None:
+        cure = "set export.root to the folder of PointOdyssey, or train.source to a folder of clips"
+        raise ConfigError("the training of PIPs++ has no data", cure=cure)
+    clips = _data_set(options, options.source, "train", seed, augment=options.augment)
     torch.manual_seed(seed)
     network = load_network(weights) if weights else PipsNetwork()
     known = {"options": options.depends(), "seed": seed, "clips": len(clips)}
@@ -92,24 +96,16 @@ def train(options: PipsTrainOptions, seed: int, folder: Path, device: torch.devi
     return model
 
 
-def _clips(options: PipsTrainOptions, seed: int) -> Any:
-    """The training set."""
-    if options.source is None:
-        raise ConfigError(
-            "the training of PIPs++ has no data",
-            cure="set export.root to the folder of PointOdyssey, or train.source to a folder of clips",
-        )
-    return _data_set(options, Path(options.source), "train", seed, augment=options.augment)
-
-
-def _data_set(options: PipsTrainOptions, source: Path, split: str, seed: int, *, augment: bool) -> Any:
-    if options.data == "clips":
-        from everypoint.trained.pips.data.clips import ClipDataset
-
-        return ClipDataset(source, options.frames, options.points, options.size, augment, seed)
+def _data_set(options: PipsTrainOptions, source: str, split: str, seed: int, *, augment: bool) -> Any:
+    """Exported clips, or a split of PointOdyssey itself."""
+    from everypoint.trained.pips.data.clips import ClipDataset
     from everypoint.trained.pips.data.odyssey import OdysseyDataset
 
-    return OdysseyDataset(source, split, options.frames, options.points, options.size, options.strides, augment, seed)
+    shared = options.model_dump(include={"frames", "points", "size", "strides"})
+    resize = options.size[0] + LARGER, options.size[1] + LARGER
+    # Not validated again: unlike an export, a training may list a stride twice.
+    samples = ExportOptions.model_construct(root=source, split=split, resize=resize, augment=augment, **shared)
+    return (ClipDataset if options.data == "clips" else OdysseyDataset)(samples, seed)
 
 
 def _validation(options: PipsTrainOptions, seed: int) -> list[Any]:
@@ -120,7 +116,7 @@ def _validation(options: PipsTrainOptions, seed: int) -> list[Any]:
     if source is None or (options.data == "odyssey" and not (Path(source) / "val").is_dir()):
         logger.warning("no validation clips are configured, so there is no validation")
         return []
-    data = _data_set(options, Path(source), "val", seed, augment=False)
+    data = _data_set(options, source, "val", seed, augment=False)
     count = min(options.validation_clips, len(data))
     chosen = dict.fromkeys(np.linspace(0, len(data) - 1, count).round().astype(int).tolist())
     good = [index for index in chosen if data.sample(index, 0).ok]

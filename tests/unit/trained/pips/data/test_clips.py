@@ -8,6 +8,7 @@ import cv2
 import numpy as np
 import pytest
 
+from everypoint.config.pips_training import ExportOptions
 from everypoint.errors import InputError
 from everypoint.trained.pips.data import clip_files
 from everypoint.trained.pips.data.clips import ClipDataset
@@ -41,7 +42,7 @@ def folder(tmp_path_factory):
 
 
 def dataset(folder, *, frames=S, points=N, size=SIZE, augment=False, seed=0) -> ClipDataset:
-    return ClipDataset(folder, frames, points, size, augment, seed)
+    return ClipDataset(ExportOptions(root=str(folder), frames=frames, points=points, size=size, augment=augment), seed)
 
 
 def test_a_clip_comes_back(folder):

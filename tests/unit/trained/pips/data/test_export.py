@@ -27,8 +27,8 @@ KEYS = {"frames": 5, "points": 12, "size": (80, 112), "resize": (112, 160), "str
 WRITER = """
 import sys
 from pathlib import Path
-from everypoint.trained.pips.data.export import export_clips, open_export
-made = open_export(Path(sys.argv[1]))
+from everypoint.trained.pips.data.export import Export, export_clips
+made = Export(Path(sys.argv[1]))
 export_clips(made, range(len(made.windows)))
 """
 
@@ -40,7 +40,7 @@ def root(tmp_path_factory):
 
 def begin(root: Path, place: Path, seed: int = 0, **keys) -> export.Export:
     export.write_index(place, ExportOptions(root=str(root), **{**KEYS, **keys}), seed)
-    return export.open_export(place)
+    return export.Export(place)
 
 
 def run(made: export.Export) -> dict:
@@ -81,7 +81,7 @@ def test_counts_and_files(undisturbed):
 
 def test_every_clip_knows_where_it_comes_from(undisturbed, root):
     files, _, folder = undisturbed
-    made = export.open_export(folder)
+    made = export.Export(folder)
     for name in {path.split("/")[0] for path in files}:
         meta = json.loads(str(atomic.load_npz(folder / name / "track.npz")["meta"]))
         window = made.windows[int(name)]
@@ -94,7 +94,7 @@ def test_every_clip_knows_where_it_comes_from(undisturbed, root):
 
 def test_a_second_run_makes_nothing(undisturbed, monkeypatch, root):
     _, counts, folder = undisturbed
-    monkeypatch.setattr(export, "draw", lambda *_: pytest.fail("a settled clip was drawn again"))
+    monkeypatch.setattr(export.Export, "drawn", lambda *_: pytest.fail("a settled clip was drawn again"))
     assert run(begin(root, folder)) == counts
 
 
@@ -134,7 +134,7 @@ def test_a_killed_export_is_resumed(undisturbed, root, tmp_path):
     names = sorted(files)
     (tmp_path / names[0]).write_bytes(files[names[0]][:-9])  # a damaged video
     (tmp_path / names[3]).unlink()  # a clip whose tracks were not written yet
-    assert run(export.open_export(tmp_path)) == counts
+    assert run(export.Export(tmp_path)) == counts
     assert files_of(tmp_path) == files
 
 
@@ -200,7 +200,7 @@ def test_a_source_that_changed_is_noticed(tmp_path):
     begin(source, tmp_path / "clips")
     write_sequence(source / "train" / "another")
     with pytest.raises(InputError, match="has changed since"):
-        export.open_export(tmp_path / "clips")
+        export.Export(tmp_path / "clips")
     with pytest.raises(InputError, match="made with other options or from other sequences"):
         begin(source, tmp_path / "clips")
 

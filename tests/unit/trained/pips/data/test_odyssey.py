@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 
 from everypoint.artifacts import atomic
+from everypoint.config.pips_training import ExportOptions
 from everypoint.errors import ArtifactError, InputError
 from everypoint.trained.pips.data import odyssey
 from everypoint.trained.pips.data.odyssey import (
@@ -166,9 +167,14 @@ def test_a_sequence_without_good_tracks_is_left_out(tmp_path, caplog):
 # ------------------------------------------------------------------------------------------------- fine-tuning
 
 
+def data_set(root, frames, points, size, strides, augment, seed) -> OdysseyDataset:
+    shape = {"frames": frames, "points": points, "size": size, "resize": (size[0] + 64, size[1] + 64)}
+    return OdysseyDataset(ExportOptions(root=str(root), strides=strides, augment=augment, **shape), seed)
+
+
 def test_samples_depend_on_seed_index_and_epoch_alone(root):
     def dataset(seed: int) -> OdysseyDataset:
-        return OdysseyDataset(root, "train", 6, 16, (80, 112), (1, 2), True, seed)
+        return data_set(root, 6, 16, (80, 112), (1, 2), True, seed)
 
     one, two = dataset(0), dataset(0)
     assert len(one) == 2 * (5 + 2)
@@ -187,7 +193,7 @@ def test_samples_depend_on_seed_index_and_epoch_alone(root):
 
 
 def test_without_augmentation_pictures_are_the_sources_resized_or_cropped(root):
-    clip = OdysseyDataset(root, "train", 4, 16, SIZE, (1,), False, 0).sample(0)
+    clip = data_set(root, 4, 16, SIZE, (1,), False, 0).sample(0)
     folder = sequence_folders(root, "train")[0]
     np.testing.assert_array_equal(clip.rgb.transpose(0, 2, 3, 1), [folder.rgb(t) for t in range(4)])
     assert (clip.valids[0] == 1).all()
@@ -195,14 +201,14 @@ def test_without_augmentation_pictures_are_the_sources_resized_or_cropped(root):
 
 
 def test_data_sets_travel_to_loader_workers(root):
-    one = OdysseyDataset(root, "train", 4, 16, SIZE, (1,), False, 0)
+    one = data_set(root, 4, 16, SIZE, (1,), False, 0)
     clip = one.sample(0)
     two = copy.deepcopy(one)  # by the same protocol as pickle
     np.testing.assert_array_equal(two.sample(0).rgb, clip.rgb)
 
 
 def test_a_sample_with_too_few_tracks_is_no_sample(root):
-    clip = OdysseyDataset(root, "train", 6, 500, (64, 80), (1,), False, 0).sample(0)
+    clip = data_set(root, 6, 500, (64, 80), (1,), False, 0).sample(0)
     assert not clip.ok
     assert not clip.rgb.any()
     assert clip.trajs.shape == (6, 500, 2)
@@ -210,4 +216,4 @@ def test_a_sample_with_too_few_tracks_is_no_sample(root):
 
 def test_a_data_set_that_is_too_short_is_refused(root):
     with pytest.raises(InputError, match="gives no clip of 40 frames: its longest sequence has 14 frames"):
-        OdysseyDataset(root, "train", 40, 4, (64, 80), (1, 2), False, 0)
+        data_set(root, 40, 4, (64, 80), (1, 2), False, 0)

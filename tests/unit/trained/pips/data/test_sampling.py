@@ -17,7 +17,7 @@ def still(points: list[tuple[float, float]], frames: int = 6) -> Trajectories:
 
 def test_positions_that_are_not_finite_become_unknown_zeros():
     xy = np.array([[[1.0, np.nan], [2, 3], [np.inf, 0]]])
-    tracks = sampling.finite(xy, np.ones((1, 3), bool), np.ones((1, 3), bool))
+    tracks = sampling.Trajectories(xy, np.ones((1, 3), bool), np.ones((1, 3), bool)).of(slice(None))
     assert tracks.xy.tolist() == [[[0, 0], [2, 3], [0, 0]]]
     assert tracks.seen.tolist() == tracks.known.tolist() == [[False, True, False]]
     assert tracks.xy.dtype == np.float32
