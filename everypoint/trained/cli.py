@@ -5,6 +5,8 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
+from everypoint.errors import InputError
+
 
 def register(subparsers: argparse._SubParsersAction) -> None:
     """Add the command."""
@@ -29,9 +31,6 @@ def register(subparsers: argparse._SubParsersAction) -> None:
 
 def run_demo(arguments: argparse.Namespace) -> int:
     """Track, draw, and say how long it took."""
-    from everypoint.errors import InputError
-    from everypoint.trained.pips.stages.demo import demo
-
     height, cross, width = arguments.size.partition("x")
     if not (cross and height.isdigit() and width.isdigit() and min(int(height), int(width)) >= 32):
         raise InputError(f"--size {arguments.size} is not HxW", cure="give for instance 512x896")
@@ -39,19 +38,9 @@ def run_demo(arguments: argparse.Namespace) -> int:
     for name, lowest in least.items():
         if getattr(arguments, name) < lowest:
             raise InputError(f"--{name} must be at least {lowest}")
+    from everypoint.trained.pips.stages.demo import demo
+
     output = arguments.output or Path(f"{arguments.video.stem}-pips.mp4")
-    said = demo(
-        arguments.video,
-        arguments.weights,
-        output,
-        points=arguments.points,
-        length=arguments.frames,
-        stride=arguments.stride,
-        iterations=arguments.iterations,
-        size=(int(height), int(width)),
-        device=arguments.device,
-        threads=arguments.threads,
-    )
-    print(said)
+    print(demo(arguments, (int(height), int(width)), output))
     print(f"wrote {output}")
     return 0

@@ -168,9 +168,8 @@ def test_the_grid_is_square_and_8_px_inside():
     assert pips_demo.grid(1, (100, 200)).tolist() == [[100, 50]]
 
 
-def test_every_clip_is_tracked_the_last_partial_one_too(tmp_path, monkeypatch):
-    from everypoint.report import overlay
-    from everypoint.trained.pips import driver, network
+def test_every_clip_is_tracked_the_last_partial_one_too(tmp_path, monkeypatch, capsys):
+    from everypoint.__main__ import main
     from everypoint.video.encode import write_mp4
     from tests.unit.trained.pips.weights import formula_network
 
@@ -180,15 +179,15 @@ def test_every_clip_is_tracked_the_last_partial_one_too(tmp_path, monkeypatch):
         asked.append((numbers, plan))
         return np.repeat(start[None], len(numbers), 0)
 
-    monkeypatch.setattr(driver, "follow", follow)
-    monkeypatch.setattr(network, "load_network", lambda path: formula_network())
-    monkeypatch.setattr(overlay, "draw_overlay", lambda frames, tracks, options, out: drawn.append((frames, tracks)))
+    monkeypatch.setattr(pips_demo, "follow", follow)
+    monkeypatch.setattr(pips_demo, "load_network", lambda path: formula_network())
+    monkeypatch.setattr(pips_demo, "draw_overlay", lambda frames, tracks, options, out: drawn.append((frames, tracks)))
     write_mp4(tmp_path / "a.mp4", iter(np.zeros((11, 40, 64, 3), np.uint8)), 25.0)
     (tmp_path / "w.pth").write_bytes(b"")
-    said = pips_demo.demo(
-        tmp_path / "a.mp4", str(tmp_path / "w.pth"), tmp_path / "o.mp4", points=4, length=4, size=(128, 160), threads=1
-    )
-    assert said.startswith("inference time: ")
+    monkeypatch.chdir(tmp_path)
+    flags = ["--weights", "./w.pth", "--points", "4", "--frames", "4", "--size", "128x160", "--threads", "1"]
+    assert main(["demo-pips", "a.mp4", *flags]) == 0
+    assert capsys.readouterr().out.startswith("inference time: ")
     assert [numbers for numbers, _ in asked] == [[0, 1, 2, 3], [4, 5, 6, 7], [8, 9, 10]]
     assert all(plan.beautify and plan.iterations == 16 for _, plan in asked)
     frames, tracks = drawn[0]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import logging
+import argparse
 import math
 import time
 from pathlib import Path
@@ -10,64 +10,39 @@ from pathlib import Path
 import numpy as np
 
 from everypoint.artifacts.tracks import Tracks
+from everypoint.assets.fetch import locate
+from everypoint.config.sections import FramesOptions, OverlayOptions
 from everypoint.errors import InputError
 from everypoint.geometry import index_to_raster, inside_index
+from everypoint.jobs.device import prepare
+from everypoint.report.overlay import draw_overlay
+from everypoint.trained.pips.driver import Features, Plan, follow
+from everypoint.trained.pips.network import PipsInference, load_network
+from everypoint.video.decode import read_frames
+from everypoint.video.discover import Entry
 
-logger = logging.getLogger(__name__)
 MARGIN = 8.0  # pixels between the grid and the frame's border
 
 
-def demo(
-    video: Path,
-    weights: str,
-    output: Path,
-    *,
-    points: int = 256,
-    length: int = 48,
-    stride: int = 1,
-    iterations: int = 16,
-    size: tuple[int, int] = (512, 896),
-    device: str = "auto",
-    threads: int = 2,
-) -> str:
+def demo(arguments: argparse.Namespace, size: tuple[int, int], output: Path) -> str:
     """Write ``output``, the video with the tracks. Returns a sentence with the time of the inference.
 
-    Args:
-        video: a file, or a folder of images.
-        weights: an asset's name or a path.
-        output: the video to write.
-        points: number of points, rounded to a square grid.
-        length: frames per clip. The last clip may be shorter.
-        stride: use every ``stride``-th frame.
-        iterations: refinement iterations. The moves of the last quarter are halved.
-        size: (H, W) of the network's input and of the output.
-        device: auto, cpu or cuda.
-        threads: CPU threads.
+    ``arguments`` are those of ``everypoint demo-pips``. The network's input and the output both have ``size`` (H, W).
+    The moves of the last quarter of the iterations are halved.
     """
-    from everypoint.assets.fetch import locate
-    from everypoint.config.sections import FramesOptions, OverlayOptions
-    from everypoint.jobs.device import prepare
-    from everypoint.report.overlay import draw_overlay
-    from everypoint.trained.pips.driver import Features, Plan, follow
-    from everypoint.trained.pips.network import PipsInference, load_network
-    from everypoint.video.decode import read_frames
-    from everypoint.video.discover import Entry
-
+    video, length = arguments.video, arguments.frames
     if output.exists() and output.samefile(video):
         raise InputError(f"{output} would be replaced by its own tracks", cure="name another file to write")
-    place = prepare(device, threads)
-    inference = PipsInference(load_network(locate(weights)), place)
+    place = prepare(arguments.device, arguments.threads)
+    inference = PipsInference(load_network(locate(arguments.weights)), place)
     entry = Entry(video.stem, "images" if video.is_dir() else "video", video)
-    frames, meta = read_frames(entry, FramesOptions(max_side=None, stride=stride, resize=size, on_cut="ignore"))
-    start = grid(points, size)
-    clips, seconds = [], 0.0
+    options = FramesOptions(max_side=None, stride=arguments.stride, resize=size, on_cut="ignore")
+    frames, meta = read_frames(entry, options)
     features = Features(inference, lambda number: frames[number], size, keep=0)
-    plan = Plan(max(length, 2), iterations, beautify=True)
-    for first in range(0, len(frames), length):
-        began = time.perf_counter()
-        numbers = list(range(first, min(first + length, len(frames))))
-        clips.append(follow(features, numbers, start, plan))
-        seconds += time.perf_counter() - began
+    start, plan = grid(arguments.points, size), Plan(length, arguments.iterations, beautify=True)
+    numbers, began = list(range(len(frames))), time.perf_counter()
+    clips = [follow(features, numbers[first : first + length], start, plan) for first in numbers[::length]]
+    seconds = time.perf_counter() - began
     draw_overlay(frames, _tracks(np.concatenate(clips), start, length, size, meta), OverlayOptions(), output)
     return f"inference time: {seconds:.2f} seconds ({len(frames) / seconds:.1f} fps)"
 
