@@ -38,11 +38,6 @@ class Ranks:
             return here
         return bool(self.sum(torch.tensor(float(here), device=device)).item())
 
-    def barrier(self) -> None:
-        """Wait for all processes."""
-        if self.world > 1:
-            dist.barrier()
-
     def wrap(self, network: nn.Module, device: torch.device) -> nn.Module:
         """The network whose gradients are averaged over all processes."""
         if self.world == 1:

@@ -10,6 +10,7 @@ Sources: Zheng et al., PointOdyssey (ICCV 2023), section 4; Harley et al., Parti
 
 from __future__ import annotations
 
+import copy
 import os
 from collections.abc import Callable
 from typing import NamedTuple
@@ -174,12 +175,11 @@ class PipsInference:
         memory: int = 2**30,
     ) -> None:
         self.device, self.dtype, self.memory = torch.device(device), getattr(torch, precision), memory
-        self._encoder = Encoder().to(self.device, self.dtype, memory_format=torch.channels_last)
-        self._encoder.load_state_dict(network.fnet.state_dict())
-        self._encoder.requires_grad_(False).eval()
-        self._delta = DeltaBlock().to(self.device, self.dtype)
-        self._delta.load_state_dict(network.delta_block.state_dict())
-        self._delta.requires_grad_(False).eval()
+        self._encoder, self._delta = (
+            copy.deepcopy(part).requires_grad_(False).eval() for part in (network.fnet, network.delta_block)
+        )
+        self._encoder.to(self.device, self.dtype, memory_format=torch.channels_last)
+        self._delta.to(self.device, self.dtype)
         if self.dtype == torch.float32:
             replace_layers(self._delta, lambda layer: isinstance(layer, TimeConv), TimeConv.fast)
 

@@ -11,11 +11,12 @@ import time
 from collections.abc import Iterable, Iterator
 from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 import numpy as np
 
 from everypoint.config.pips_training import PipsTestOptions
+from everypoint.evaluate.protocol import mean_over_videos
 from everypoint.evaluate.survival import pips_metrics
 from everypoint.geometry import raster_to_index
 from everypoint.trained.pips.clip import Sequence
@@ -28,18 +29,11 @@ from everypoint.video.tapvid import index_of, load_item, pickles_of
 logger = logging.getLogger(__name__)
 
 
-class Published(NamedTuple):
-    """The authors' figures for their checkpoint."""
-
-    d_avg: float
-    survival_16: float
-    median_l2: float
-
-
-PUBLISHED = {  # from the authors' repository; the paper's differ
-    "tapvid": Published(70.6, 89.3, 6.9),
-    "crohd": Published(50.6, 50.6, 19.7),
-    "odyssey": Published(31.3, 32.7, 33.0),
+COLUMNS = ("d_avg", "survival_16", "median_l2")
+PUBLISHED = {  # the authors' figures for their checkpoint, from their repository; the paper's differ
+    "tapvid": (70.6, 89.3, 6.9),
+    "crohd": (50.6, 50.6, 19.7),
+    "odyssey": (31.3, 32.7, 33.0),
 }
 SHORT = {"tapvid": "tap01", "crohd": "cro02", "odyssey": "pod05"}  # in the names of runs
 
@@ -113,26 +107,18 @@ def measure_set(
             total if total is not None else "?",
             started - read,
             time.monotonic() - started,
-            *(pools.mean(f"{name}/{key}") for key in Published._fields),
+            *(pools.mean(f"{name}/{key}") for key in COLUMNS),
         )
         read = time.monotonic()
-    names = sorted({key for scores in videos.values() for key in scores})
-    mean = {key: _mean([scores[key] for scores in videos.values()]) for key in names}
-    return {"name": name, "videos": videos, "mean": mean, "published": PUBLISHED[name]._asdict()}
-
-
-def _mean(values: list[float]) -> float:
-    """Mean over videos, without those whose value is not finite."""
-    good = [value for value in values if math.isfinite(value)]
-    return float(np.mean(good)) if good else math.nan
+    published = dict(zip(COLUMNS, PUBLISHED[name], strict=True))
+    return {"name": name, "videos": videos, "mean": mean_over_videos(videos.values())[0], "published": published}
 
 
 def table(result: dict[str, Any]) -> str:
     """A text table of one test: each video, the mean, and the authors' figures."""
-    columns = Published._fields
     rows = [*result["videos"].items(), ("mean", result["mean"]), ("published", result["published"])]
     wide = max(len(name) for name, _ in rows)
-    lines = [f"{result['name']:<{wide}}  {'  '.join(f'{column:>11}' for column in columns)}"]
+    lines = [f"{result['name']:<{wide}}  {'  '.join(f'{column:>11}' for column in COLUMNS)}"]
     for name, scores in rows:
-        lines.append(f"{name:<{wide}}  {'  '.join(f'{scores.get(c, math.nan):>11.1f}' for c in columns)}")
+        lines.append(f"{name:<{wide}}  {'  '.join(f'{scores.get(c, math.nan):>11.1f}' for c in COLUMNS)}")
     return "\n".join(lines)

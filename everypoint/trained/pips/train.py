@@ -31,7 +31,6 @@ class Training(Loop):
         validation: functions that each read one validation clip. Empty: no validation.
         folder: output folder. All processes read checkpoints there; only the first one writes.
         fingerprint: hash of everything that the result depends on. Only checkpoints with the same one are resumed.
-        tensorboard: whether to write events.
     """
 
     def __init__(
@@ -41,12 +40,10 @@ class Training(Loop):
         validation: Sequence[Callable[[], Sample]],
         folder: Path,
         fingerprint: str,
-        *,
-        tensorboard: bool = True,
     ) -> None:
         super().__init__(trainer, Checkpoints(folder / "checkpoints", fingerprint))
         self.samples, self.validation, self.ranks = samples, validation, trainer.ranks
-        self.writes, self._tensorboard = self.ranks.is_first, tensorboard
+        self.writes = self.ranks.is_first
 
     def run(self) -> Path:
         """Run all remaining steps. Returns the path of the model, which has the published layout."""
@@ -56,7 +53,7 @@ class Training(Loop):
             atomic.write_with(path, lambda file: torch.save(self.trainer.state(), file))
             self.checkpoints.clear()
             logger.info("saved a checkpoint: %s", path)
-        self.ranks.barrier()
+        self.anywhere(False)  # no process ends before the model is written
         return path
 
     def start(self, done: int, state: dict[str, Any]) -> None:
@@ -65,7 +62,7 @@ class Training(Loop):
         numbers = done * options.accumulate, options.steps * options.accumulate
         self._reading = batches(self.samples, *numbers, rank=ranks.rank, world=ranks.world, workers=options.workers)
         self.opened.callback(delattr, self, "_reading")  # which ends its workers
-        self._boards = {of: self.board(f"{self._name}/{of}", done) for of in "tv" if self.writes and self._tensorboard}
+        self._boards = {of: self.board(f"{self._name}/{of}", done) for of in "tv" if self.writes}
         if self.writes:
             logger.info("model_name %s", self._name)
             logger.info("%s", parameter_table(self.trainer.network))

@@ -5,7 +5,6 @@ So sample n of a run is the same for any number of workers, processes or interru
 
 from __future__ import annotations
 
-import logging
 import signal
 from collections.abc import Iterator
 from typing import NamedTuple, Protocol
@@ -19,7 +18,6 @@ from everypoint.errors import InputError
 from everypoint.trained.pips.clip import Sample
 from everypoint.trained.pips.loss import start_positions, transposed
 
-logger = logging.getLogger(__name__)
 TRIES = 16  # replacements that are tried for an unusable clip
 _ORDER, _START, _TRANSPOSE, _INSTEAD = range(4)  # streams of random numbers
 
@@ -98,19 +96,9 @@ def batches(
     """Batches ``first`` to ``last - 1`` of a run; of each, the part of process ``rank`` of ``world``."""
     size = samples.batch // world
     starts = ((whole * world + rank) * size for whole in range(first, last))
-    loader = DataLoader(
-        samples,
-        batch_sampler=(range(start, start + size) for start in starts),
-        num_workers=workers,
-        collate_fn=_collate,
-        worker_init_fn=_start_worker,
-        prefetch_factor=2 if workers else None,
-    )
-    yield from loader
-
-
-def _collate(samples: list[tuple[np.ndarray, ...]]) -> Batch:
-    return Batch(*(torch.from_numpy(np.stack(arrays)) for arrays in zip(*samples, strict=True)))
+    numbers = (range(start, start + size) for start in starts)
+    loader = DataLoader(samples, batch_sampler=numbers, num_workers=workers, worker_init_fn=_start_worker)
+    yield from map(Batch._make, loader)
 
 
 def _start_worker(_: int) -> None:

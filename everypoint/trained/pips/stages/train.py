@@ -7,8 +7,8 @@ import os
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Mapping
+from contextlib import ExitStack
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -67,8 +67,8 @@ def work(spec: Mapping[str, Any]) -> None:
         train(PipsTrainOptions.model_validate(spec["options"]), spec["seed"], Path(spec["folder"]), place, found)
 
 
-def train(options: PipsTrainOptions, seed: int, folder: Path, device: torch.device, ranks: Ranks) -> Path:
-    """Train in one of the processes ``ranks``. Returns the path of the model."""
+def train(options: PipsTrainOptions, seed: int, folder: Path, device: torch.device, ranks: Ranks) -> None:
+    """Train in one of the processes ``ranks``."""
     import torch
 
     from everypoint.artifacts.folder import fingerprint_of, sha256_of
@@ -90,10 +90,9 @@ def train(options: PipsTrainOptions, seed: int, folder: Path, device: torch.devi
     fingerprint = fingerprint_of(known | {"weights": sha256_of(weights) if weights else None})
     samples = Samples(clips, options.batch, seed, transpose=options.augment)
     trainer = PipsTrainer(network, options, device, ranks)
-    model = Training(trainer, samples, _validation(options, seed), folder, fingerprint).run()
+    Training(trainer, samples, _validation(options, seed), folder, fingerprint).run()
     if ranks.is_first:
         write_training_page(folder / "train.html", folder / "train.jsonl", f"PIPs++, {folder.name} {options.name}")
-    return model
 
 
 def _data_set(options: PipsTrainOptions, source: str, split: str, seed: int, *, augment: bool) -> Any:
@@ -125,7 +124,7 @@ def _validation(options: PipsTrainOptions, seed: int) -> list[Any]:
 
 
 def _launch(spec: Mapping[str, Any], options: PipsTrainOptions) -> None:
-    """Start torchrun, on every machine of the SLURM job if there are several."""
+    """Start torchrun, on every machine of the SLURM job if there are several, and forward signals to stop."""
     path = Path(spec["folder"]) / "launch.json"
     atomic.write_json(path, dict(spec))
     command = [sys.executable, "-m", "torch.distributed.run", f"--nproc-per-node={options.processes}"]
@@ -140,7 +139,16 @@ def _launch(spec: Mapping[str, Any], options: PipsTrainOptions) -> None:
     command += ["-m", "everypoint.trained.pips.stages.train", str(path)]
     logger.info("starting %d processes: %s", options.processes * options.nodes, " ".join(command))
     child = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-    with child, _forwarded_signals(child) as asked:
+    asked: list[int] = []
+
+    def forward(number: int, _: object) -> None:
+        asked.append(number)
+        child.send_signal(signal.SIGTERM)
+
+    with child, ExitStack() as handlers:
+        for number in (signal.SIGTERM, signal.SIGUSR1):
+            before = signal.signal(number, forward)
+            handlers.callback(signal.signal, number, before)
         for line in child.stdout or ():
             logger.info("%s", line.rstrip())
         code = child.wait()
@@ -148,23 +156,6 @@ def _launch(spec: Mapping[str, Any], options: PipsTrainOptions) -> None:
         raise SystemExit(EXIT_TRY_AGAIN)
     if code:
         raise TrainingError("the training of PIPs++ failed", f"its processes ended with {code}", "see the log")
-
-
-@contextmanager
-def _forwarded_signals(child: subprocess.Popen) -> Iterator[list[int]]:
-    """Forward SIGTERM and SIGUSR1 to the processes. Yields the list of received signals."""
-    asked: list[int] = []
-
-    def forward(number: int, _: object) -> None:
-        asked.append(number)
-        child.send_signal(signal.SIGTERM)
-
-    before = {number: signal.signal(number, forward) for number in (signal.SIGTERM, signal.SIGUSR1)}
-    try:
-        yield asked
-    finally:
-        for number, handler in before.items():
-            signal.signal(number, handler)
 
 
 if __name__ == "__main__":  # one of the processes that torchrun starts

@@ -85,7 +85,14 @@ def drifting_trainer(chosen: PipsTrainOptions, ranks: Ranks | None = None) -> Pi
     return PipsTrainer(Drifting(), chosen, torch.device("cpu"), ranks)
 
 
+class Quiet(Training):
+    """A training without TensorBoard, whose import takes seconds."""
+
+    def board(self, name: str, done: int) -> None:
+        return None
+
+
 def training(folder: Path, chosen: PipsTrainOptions, trainer: PipsTrainer | None = None, seed: int = 0) -> Training:
     """A training of it on sliding textures, without validation."""
     samples = Samples(Sliding(points=chosen.points, frames=chosen.frames), chosen.batch, seed, transpose=True)
-    return Training(trainer or drifting_trainer(chosen), samples, [], folder, "x", tensorboard=False)
+    return Quiet(trainer or drifting_trainer(chosen), samples, [], folder, "x")

@@ -21,7 +21,7 @@ from everypoint.trained.pips.network import PipsNetwork
 from everypoint.trained.pips.train_data import Samples, batches
 from everypoint.trained.pips.train_log import Pools, drawn, parameter_table, run_name
 from everypoint.trained.pips.trainer import Stepped
-from tests.unit.trained.pips.made import Drifting, Sliding, drifting_trainer, options, training
+from tests.unit.trained.pips.made import Drifting, Quiet, Sliding, drifting_trainer, options, training
 
 # ------------------------------------------------------------------------------------------------------ samples
 
@@ -270,10 +270,10 @@ def test_pictures():
     assert np.array_equal(drawn(clip, clip.trajs), clip.rgb[0].transpose(1, 2, 0))
 
 
-def test_events_and_log(tmp_path, caplog):
+def test_events_and_log(tmp_path, caplog, monkeypatch):
+    monkeypatch.delattr(Quiet, "board")
     chosen = options(steps=2, log_every=1)
     run = training(tmp_path, chosen)
-    run._tensorboard = True
     trainer = run.trainer
     trainer.validate = lambda clips: ({"d_avg": 50.0}, (clips[0](), clips[0]().trajs))
     run.validation = [lambda: Sliding().sample(9, 0)]

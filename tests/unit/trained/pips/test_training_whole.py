@@ -13,7 +13,7 @@ from everypoint.trained.pips.network import PipsNetwork, load_network
 from everypoint.trained.pips.train import Training
 from everypoint.trained.pips.train_data import Samples
 from everypoint.trained.pips.trainer import MEASURES, PipsTrainer
-from tests.unit.trained.pips.made import Sliding, options
+from tests.unit.trained.pips.made import Quiet, Sliding, options
 
 pytestmark = pytest.mark.slow
 
@@ -32,7 +32,7 @@ def training(folder, stop_before: int | None = None) -> Training:
 
     trainer.step = stepping
     validation = [lambda: Sliding().sample(99, 0)]
-    return Training(trainer, Samples(Sliding(), 1, 0, transpose=True), validation, folder, "x", tensorboard=False)
+    return Quiet(trainer, Samples(Sliding(), 1, 0, transpose=True), validation, folder, "x")
 
 
 def test_resumed_equals_uninterrupted_bit_for_bit(tmp_path):
@@ -55,5 +55,5 @@ def test_bfloat16_trains(tmp_path):
     chosen = options(steps=1, batch=1, iterations=1, precision="bfloat16")
     torch.manual_seed(0)
     trainer = PipsTrainer(PipsNetwork(), chosen, torch.device("cpu"))
-    run = Training(trainer, Samples(Sliding(), 1, 0, transpose=True), [], tmp_path, "x", tensorboard=False)
+    run = Quiet(trainer, Samples(Sliding(), 1, 0, transpose=True), [], tmp_path, "x")
     assert load_network(run.run()).fnet.conv1.weight.dtype == torch.float32
