@@ -6,7 +6,7 @@ import torch
 from torch import Tensor, nn
 
 from everypoint.config.models import Cadex, Planes
-from everypoint.motion.models.couplings import MonotonePiecewiseLinear
+from everypoint.motion.models.couplings import Chain, MonotonePiecewiseLinear
 from everypoint.motion.models.gabor import DrawnLinear
 from everypoint.motion.models.planes import Plane, TimeGrid
 
@@ -43,12 +43,10 @@ class PlaneConditioner(nn.Module):
         return self.last(hidden)
 
 
-class Bijection(nn.Module):
-    """M: (local point, frame) <-> canonical point. Exactly invertible, so i -> j -> k equals i -> k.
+class Bijection(Chain):
+    """Piecewise-linear couplings on feature planes.
 
-    Each block changes one coordinate, depending on the other two. The order of the coordinates is random and part of
-    the state dict (``order``). ``time`` may replace the :class:`TimeGrid` by another module with features of all
-    frames.
+    ``time`` may replace the :class:`TimeGrid` by another module with features of all frames.
     """
 
     def __init__(
@@ -60,17 +58,14 @@ class Bijection(nn.Module):
         time: nn.Module | None = None,
     ) -> None:
         super().__init__()
-        blocks = options.blocks
-        order = torch.cat([torch.randperm(3, generator=generator) for _ in range(-(-blocks // 3))])[:blocks]
-        self.register_buffer("order", order)
-        self._order = order.tolist()
+        self.draw_axes(options.blocks, generator)
         self.coupling = MonotonePiecewiseLinear(guard)
         self.time = TimeGrid(frames, options.time_channels, generator) if time is None else time
         self.conditioners = nn.ModuleList(
             PlaneConditioner(
                 self.coupling.count, options.plane_resolutions, options.plane_channels, self.time.channels, generator
             )
-            for _ in range(blocks)
+            for _ in range(options.blocks)
         )
 
     def frame_parts(self) -> list[Tensor]:
@@ -78,25 +73,6 @@ class Bijection(nn.Module):
         time = self.time()
         return [conditioner.time(time) for conditioner in self.conditioners]
 
-    def canonical(self, points: Tensor, frame: Tensor, parts: list[Tensor]) -> Tensor:
-        """Local points [N, 3] of frames [N] -> canonical points [N, 3]."""
-        return self._move(points, frame, parts, inverse=False)
-
-    def local(self, points: Tensor, frame: Tensor, parts: list[Tensor]) -> Tensor:
-        """Canonical points [N, 3] -> local points [N, 3] of frames [N]."""
-        return self._move(points, frame, parts, inverse=True)
-
-    def _move(self, points: Tensor, frame: Tensor, parts: list[Tensor], *, inverse: bool) -> Tensor:
-        coordinates = list(points.unbind(-1))
-        function = self.coupling.invert if inverse else self.coupling.evaluate
-        blocks = range(len(self.conditioners))
-        for block in reversed(blocks) if inverse else blocks:
-            changed = self._order[block]
-            kept = torch.stack([coordinates[axis] for axis in range(3) if axis != changed], -1)
-            raw = self.conditioners[block](kept, parts[block].index_select(0, frame))
-            coordinates[changed] = function(coordinates[changed], raw)
-        return torch.stack(coordinates, -1)
-
-    def _load_from_state_dict(self, state_dict: dict, prefix: str, *args: object) -> None:
-        super()._load_from_state_dict(state_dict, prefix, *args)
-        self._order = self.order.tolist()
+    def couple(self, block: int, value: Tensor, kept: Tensor, frame: Tensor, parts: list, inverse: bool) -> Tensor:
+        raw = self.conditioners[block](kept, parts[block].index_select(0, frame))
+        return self.coupling.invert(value, raw) if inverse else self.coupling.evaluate(value, raw)

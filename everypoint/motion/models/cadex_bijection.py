@@ -48,9 +48,9 @@ class CadexBijection(Bijection):
         return fused_couplings.run(self._route(to=True, back=True), points.t(), torch.stack([i, j]), parts).t()
 
     def _route(self, *, to: bool = False, back: bool = False) -> Route:
-        stops = [Stop(block, axis, False, 0) for block, axis in enumerate(self._order)] if to else []
+        stops = [Stop(block, axis, False, 0) for block, axis in enumerate(self.axes)] if to else []
         if back:
-            stops += [Stop(block, axis, True, int(to)) for block, axis in reversed(list(enumerate(self._order)))]
+            stops += [Stop(block, axis, True, int(to)) for block, axis in reversed(list(enumerate(self.axes)))]
         return Route(tuple(stops), self.resolutions, self.guard)
 
 

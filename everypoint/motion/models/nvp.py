@@ -12,6 +12,7 @@ float32, round trips would lose 1e-5 with initial weights and all digits with te
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import NamedTuple
 
 import torch
@@ -19,6 +20,7 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from everypoint.config.models import NvpOptions
+from everypoint.motion.models.couplings import Chain
 from everypoint.motion.models.dense import by_rays, dense
 from everypoint.motion.models.encoding import Periodic
 from everypoint.motion.models.gabor import DrawnLinear, GaborNet
@@ -81,20 +83,6 @@ class Conditioner(nn.Module):
             hidden = dense(hidden, layer.weight, layer.bias, slope=SLOPE)
         return dense(hidden, self.last.weight, self.last.bias)
 
-    def couple(self, value: Tensor, kept: Tensor, part: Tensor, *, inverse: bool) -> Tensor:
-        """Change a coordinate v depending on the others: (v - t) / e^s, or the inverse v e^s + t.
-
-        Args:
-            value: float64 [R, K], the coordinate that the block changes.
-            kept: [R, K, 2], the others.
-            part: [R, hidden], each ray's frame part.
-            inverse: whether to apply the inverse.
-        """
-        log_scale, shift = self(kept.to(part.dtype), part).unbind(-1)
-        scale = log_scale.clamp(-LOG_SCALE_LIMIT, LOG_SCALE_LIMIT).exp().double()  # equal in both directions
-        shift = bounded(shift, SHIFT_LIMIT).double()
-        return value * scale + shift if inverse else (value - shift) / scale
-
 
 class PlanarAffine(nn.Module):
     """(x, y) -> [[e^a cos, -e^a sin], [e^b sin, e^b cos]] (x, y) + (tx, ty), from the time and the sample's depth z.
@@ -125,24 +113,22 @@ class PlanarAffine(nn.Module):
             hidden = dense(hidden, layer.weight, layer.bias, slope=0.0)
         return dense(hidden, self.last.weight, self.last.bias)
 
-    def move(self, x: Tensor, y: Tensor, z: Tensor, part: Tensor, *, inverse: bool) -> tuple[Tensor, Tensor]:
-        """The affine map of (x, y) float64 [R, K], or its inverse."""
-        theta, a, tx, b, ty = self(z.to(part.dtype), part).unbind(-1)
-        cos, sin = theta.double().cos(), theta.double().sin()  # of the same angle, so that this is a pure rotation
-        scale_x, scale_y = (bounded(value, ZOOM_LIMIT).exp().double() for value in (a, b))
-        tx, ty = (bounded(value, SHIFT_LIMIT).double() for value in (tx, ty))
-        if inverse:
-            x, y = (x - tx) / scale_x, (y - ty) / scale_y
-            return cos * x + sin * y, cos * y - sin * x
-        return (cos * x - sin * y) * scale_x + tx, (sin * x + cos * y) * scale_y + ty
+
+def planar_map(x: Tensor, y: Tensor, theta: Tensor, numbers: Iterable[Tensor], inverse: bool) -> tuple[Tensor, Tensor]:
+    """The map of :class:`PlanarAffine` or its inverse, in float64; ``numbers`` are e^a, e^b, tx and ty."""
+    cos, sin = theta.double().cos(), theta.double().sin()  # of the same angle, so that this is a pure rotation
+    scale_x, scale_y, tx, ty = (number.double() for number in numbers)
+    if inverse:
+        x, y = (x - tx) / scale_x, (y - ty) / scale_y
+        return cos * x + sin * y, cos * y - sin * x
+    return (cos * x - sin * y) * scale_x + tx, (sin * x + cos * y) * scale_y + ty
 
 
-class NvpBijection(nn.Module):
-    """M: (local point, frame) <-> canonical point.
+class NvpBijection(Chain):
+    """Affine couplings of rays, after a 2-D affine map if the options have one.
 
-    Each block changes one coordinate, depending on the other two. The order consists of random permutations of (x, y,
-    z) and is part of the state dict (``order``). With ``layers`` = 2, a coupling has the depth of the later variant.
-    That variant has one more linear layer, which is omitted because another linear layer follows it directly.
+    With ``layers`` = 2, a coupling has the depth of the later variant. That variant has one more linear layer, which is
+    omitted because another linear layer follows it directly.
 
     Args:
         frames: T.
@@ -150,11 +136,11 @@ class NvpBijection(nn.Module):
         generator: source of every initial value.
     """
 
+    precision = torch.float64
+
     def __init__(self, frames: int, options: NvpOptions, generator: torch.Generator) -> None:
         super().__init__()
-        order = torch.cat([torch.randperm(3, generator=generator) for _ in range(-(-options.blocks // 3))])
-        self.register_buffer("order", order[: options.blocks].clone())
-        self._order = self.order.tolist()
+        self.draw_axes(options.blocks, generator)
         self.code = options.code
         times = torch.arange(1, frames + 1, dtype=torch.float64) / frames  # (0, 1]
         self.register_buffer("times", times.float()[:, None], persistent=False)
@@ -192,7 +178,6 @@ class NvpBijection(nn.Module):
 
     def _load_from_state_dict(self, state_dict: dict, prefix: str, *args: object) -> None:
         super()._load_from_state_dict(state_dict, prefix, *args)
-        self._order = self.order.tolist()  # read once, so that steps never wait for the device
         self._set_frozen(bool(self.is_frozen))
 
     def frame_parts(self) -> FrameParts:
@@ -201,26 +186,20 @@ class NvpBijection(nn.Module):
         affine = None if self.affine is None else self.affine.frame_part(self.times)
         return FrameParts(tuple(conditioner.frame_part(codes) for conditioner in self.conditioners), affine)
 
-    def canonical(self, points: Tensor, frame: Tensor, parts: FrameParts) -> Tensor:
-        """Local points [R, K, 3] of the rays' frames [R] -> canonical points float64 [R, K, 3]."""
-        coordinates = list(points.double().unbind(-1))
-        if self.affine is not None:
-            coordinates[:2] = self.affine.move(*coordinates, parts.affine.index_select(0, frame), inverse=False)
-        for block in range(len(self._order)):
-            self._couple(coordinates, block, parts.blocks[block].index_select(0, frame), inverse=False)
-        return torch.stack(coordinates, -1)
+    def couple(
+        self, block: int, value: Tensor, kept: Tensor, frame: Tensor, parts: FrameParts, inverse: bool
+    ) -> Tensor:
+        """Change a coordinate v depending on the others: (v - t) / e^s, or the inverse v e^s + t."""
+        part = parts.blocks[block].index_select(0, frame)
+        log_scale, shift = self.conditioners[block](kept.to(part.dtype), part).unbind(-1)
+        scale = log_scale.clamp(-LOG_SCALE_LIMIT, LOG_SCALE_LIMIT).exp().double()  # equal in both directions
+        shift = bounded(shift, SHIFT_LIMIT).double()
+        return value * scale + shift if inverse else (value - shift) / scale
 
-    def local(self, points: Tensor, frame: Tensor, parts: FrameParts) -> Tensor:
-        """Canonical points [R, K, 3] -> local points [R, K, 3] of the rays' frames [R], float64."""
-        coordinates = list(points.double().unbind(-1))
-        for block in reversed(range(len(self._order))):
-            self._couple(coordinates, block, parts.blocks[block].index_select(0, frame), inverse=True)
-        if self.affine is not None:
-            coordinates[:2] = self.affine.move(*coordinates, parts.affine.index_select(0, frame), inverse=True)
-        return torch.stack(coordinates, -1)
-
-    def _couple(self, coordinates: list[Tensor], block: int, part: Tensor, *, inverse: bool) -> None:
-        """Apply one coupling to ``coordinates``, in place."""
-        changed = self._order[block]
-        kept = torch.stack([coordinates[axis] for axis in range(3) if axis != changed], -1)
-        coordinates[changed] = self.conditioners[block].couple(coordinates[changed], kept, part, inverse=inverse)
+    def planar(self, x: Tensor, y: Tensor, z: Tensor, frame: Tensor, parts: FrameParts, inverse: bool) -> tuple:
+        if self.affine is None:
+            return x, y
+        part = parts.affine.index_select(0, frame)
+        theta, a, tx, b, ty = self.affine(z.to(part.dtype), part).unbind(-1)
+        scales = [bounded(value, ZOOM_LIMIT).exp() for value in (a, b)]
+        return planar_map(x, y, theta, [*scales, bounded(tx, SHIFT_LIMIT), bounded(ty, SHIFT_LIMIT)], inverse)

@@ -25,10 +25,10 @@ class PlaneCouplings(Couplings):
         """The features of the times of all frames."""
         return self._read("deform_mlp.t_embeddings", self.times.expand(-1, 2))
 
-    def couple(self, block: int, value: Tensor, kept: Tensor, code: Tensor, inverse: bool) -> Tensor:
+    def couple(self, block: int, value: Tensor, kept: Tensor, frame: Tensor, parts: Tensor, inverse: bool) -> Tensor:
         key = f"deform_mlp.layers1.{block}.map_st"
         planes = self._read(f"{key}.xy_embeddings", (kept.tanh().float() + 1) / 2)
-        raw = self.tensors.network(f"{key}.net", torch.cat([planes, code], -1))[:, 0].double()
+        raw = self.tensors.network(f"{key}.net", torch.cat([planes, parts[frame, None]], -1))[:, 0].double()
         if raw.shape[1] != self.function.count:
             raise ValueError("its couplings are not those of CaDeX++ (deformer = nonlin)")
         return (self.function.invert if inverse else self.function.evaluate)(value[:, 0], raw)[:, None]

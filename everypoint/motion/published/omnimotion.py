@@ -13,6 +13,7 @@ from everypoint.motion.models.base import VideoModel
 from everypoint.motion.models.depth import DepthGrid
 from everypoint.motion.models.encoding import Periodic
 from everypoint.motion.models.hashgrid import HashNet
+from everypoint.motion.models.nvp import planar_map
 from everypoint.motion.models.omnimotion import RayModel
 from everypoint.motion.models.pixels import PixelDepthModel
 from everypoint.motion.published.tensors import Couplings, Tensors
@@ -36,37 +37,28 @@ class Nvp(Couplings):
             return self.tensors.gabor("feature_mlp", self.times)
         return self.hashed(torch.cat([self.times, self.times.log1p()], -1))
 
-    def couple(self, block: int, value: Tensor, kept: Tensor, code: Tensor, inverse: bool) -> Tensor:
+    def couple(self, block: int, value: Tensor, kept: Tensor, frame: Tensor, parts: Tensor, inverse: bool) -> Tensor:
         of, key = self.tensors, f"deform_mlp.layers1.{block}"
         projection = f"{key}.projection.proj"
         angles = _angles(kept, (of[f"{projection}.0.weight"].shape[1] - 2) // 4)
         encoded = torch.cat([kept, torch.cat([angles.sin(), angles.cos()], -1).flatten(-2)], -1)
         deep = len(of.numbered(projection)) > 1
         point = of.network(projection, encoded, 0.0) if deep else of.linear(projection, encoded, 0.01)
-        code = of.network(f"deform_mlp.code_projectors.{block}.mlp", code).expand(*value.shape, -1)
+        code = of.network(f"deform_mlp.code_projectors.{block}.mlp", parts[frame, None]).expand(*value.shape, -1)
         log_scale, shift = of.network(f"{key}.map_st.0.mlp", torch.cat([code, point], -1)).double().unbind(-1)
         scale = log_scale.clamp(-8, 8).exp()
         return value * scale + shift if inverse else (value - shift) / scale
 
-    def canonical(self, points: Tensor, frame: Tensor, codes: Tensor) -> Tensor:
-        return super().canonical(self._affine(points, frame, inverse=False), frame, codes)
-
-    def local(self, points: Tensor, frame: Tensor, codes: Tensor) -> Tensor:
-        return self._affine(super().local(points, frame, codes), frame, inverse=True)
-
-    def _affine(self, points: Tensor, frame: Tensor, inverse: bool) -> Tensor:
+    def planar(
+        self, x: Tensor, y: Tensor, z: Tensor, frame: Tensor, parts: Tensor, inverse: bool
+    ) -> tuple[Tensor, ...]:
         if AFFINE not in self.tensors:
-            return points
-        x, y, z = points.double().unbind(-1)
+            return x, y
         angles = _angles(z, (self.tensors[f"{AFFINE}.0.0.weight"].shape[1] - 2) // 2)
         waves = torch.stack([angles.sin(), angles.cos()], -1).flatten(-2)
         given = torch.cat([waves, torch.stack([self.times[frame].expand_as(z), z], -1)], -1)
         theta, a, tx, b, ty = self.tensors.network(AFFINE, given, 0.0).double().unbind(-1)
-        cos, sin = theta.cos(), theta.sin()
-        if inverse:
-            x, y = (x - tx) / a.exp(), (y - ty) / b.exp()
-            return torch.stack([cos * x + sin * y, cos * y - sin * x, z], -1)
-        return torch.stack([(cos * x - sin * y) * a.exp() + tx, (sin * x + cos * y) * b.exp() + ty, z], -1)
+        return planar_map(x, y, theta, (a.exp(), b.exp(), tx, ty), inverse)
 
 
 def _angles(values: Tensor, frequencies: int) -> Tensor:

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 import torch
 from torch import Tensor, nn
 
+from everypoint.motion.models.couplings import Chain
 from everypoint.motion.models.dense import dense
 
 UNSTORED_AXES = (1, 0, 2, 1, 0, 2)  # what the published seed 1234 draws; files before June 2024 lack their masks
@@ -22,10 +23,6 @@ class Tensors(nn.Module):
         for key in state:
             for number in re.finditer(r"\.(\d+)\b", key):
                 self._numbers.setdefault(key[: number.start()], set()).add(int(number[1]))
-        self.axes = [  # the coordinate that each coupling changes
-            int(state[f"{block}.mask"].argmin()) if f"{block}.mask" in state else UNSTORED_AXES[number]
-            for number, block in enumerate(self.numbered("deform_mlp.layers1"))
-        ]
 
     def __getitem__(self, key: str) -> Tensor:
         return self.values[self._places[key]]
@@ -60,31 +57,17 @@ class Tensors(nn.Module):
         return self.linear(f"{key}.output_linear", z)
 
 
-class Couplings(nn.Module):
-    """The chain ``deform_mlp.layers1``. Points are [R, K, 3] of frames [R]; ``codes`` [T, C] describe all frames."""
+class Couplings(Chain):
+    """The chain ``deform_mlp.layers1`` of rays. Its ``parts`` are codes [T, C] that describe all frames."""
 
+    precision = torch.float64
     times: Tensor
 
     def __init__(self, tensors: Tensors, frames: int) -> None:
         super().__init__()
         self.tensors = tensors
+        self.axes = [
+            int(tensors[f"{block}.mask"].argmin()) if f"{block}.mask" in tensors else UNSTORED_AXES[number]
+            for number, block in enumerate(tensors.numbered("deform_mlp.layers1"))
+        ]
         self.register_buffer("times", torch.arange(1, frames + 1)[:, None] / frames)
-
-    def couple(self, block: int, value: Tensor, kept: Tensor, code: Tensor, inverse: bool) -> Tensor:
-        """A coordinate [R, K] after a block, from the other two [R, K, 2] and the codes [R, 1, C]."""
-        raise NotImplementedError
-
-    def canonical(self, points: Tensor, frame: Tensor, codes: Tensor) -> Tensor:
-        """From frames into the canonical space."""
-        return self._chain(points, codes[frame, None], inverse=False)
-
-    def local(self, points: Tensor, frame: Tensor, codes: Tensor) -> Tensor:
-        """From there into frames."""
-        return self._chain(points, codes[frame, None], inverse=True)
-
-    def _chain(self, points: Tensor, code: Tensor, inverse: bool) -> Tensor:
-        coordinates, blocks = list(points.double().unbind(-1)), list(enumerate(self.tensors.axes))
-        for block, axis in reversed(blocks) if inverse else blocks:
-            kept = torch.stack(coordinates[:axis] + coordinates[axis + 1 :], -1)
-            coordinates[axis] = self.couple(block, coordinates[axis], kept, code, inverse)
-        return torch.stack(coordinates, -1)
