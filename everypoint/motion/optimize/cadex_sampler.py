@@ -24,8 +24,8 @@ from everypoint.artifacts.matches import LONG_RANGE, Matches
 from everypoint.config.models import CadexDraws, RayDraws
 from everypoint.motion.match.rows import chosen_rows
 from everypoint.motion.optimize import ramps
-from everypoint.motion.optimize.draws import Course, between, by_weight, mix, random_numbers
-from everypoint.motion.optimize.ray_sampler import RayBatch, RaySampler
+from everypoint.motion.optimize.draws import Batch, Course, Sampler, between, by_weight, mix, random_numbers
+from everypoint.motion.optimize.ray_sampler import RaySampler
 
 _FIRSTS, _LONG = 2**62 + 1, 2**62 + 2  # not steps: random streams of first frames and of long-range matches
 _TOP = 2.0**30  # integer weight of the most frequent gaps
@@ -33,13 +33,9 @@ OMEGA_STRETCH = 1.5  # cos((g - 1) / window * pi / 3) is OmniMotion's omega for 
 
 
 class CadexSampler(RaySampler):
-    """Holds the matches on the device and draws batches.
+    """Draws rows with the flag LONG_RANGE apart from the others, and never holds them out.
 
-    Args:
-        matches: the table; rows with the flag LONG_RANGE are the long-range matches.
-        options: size of the batch.
-        course: of the run. ``scale`` stretches the growth of the set of frames. Long-range rows are never held out.
-
+    The course's ``scale`` stretches the growth of the set of frames.
     Raises :class:`InputError` for a table without any row to train on.
     """
 
@@ -49,12 +45,11 @@ class CadexSampler(RaySampler):
     min_valid = 0.01  # pairs with fewer valid pixels than this share of the frame are skipped, if others exist
 
     def __init__(self, matches: Matches, options: CadexDraws, course: Course) -> None:
-        self._long_points = options.long_points
         is_long = (matches.flags & LONG_RANGE) > 0
         dense = matches if is_long.all() else chosen_rows(matches, ~is_long)
         super().__init__(dense, RayDraws(pairs=options.pairs, points=options.points, hard_share=0.0), course)
         self._firsts, self._longs = mix(course.seed, _FIRSTS), mix(course.seed, _LONG)
-        self.long = _all_rows(chosen_rows(matches, is_long), self.device) if is_long.any() else None
+        self.long = Sampler(chosen_rows(matches, is_long), options, course) if is_long.any() else None
         gaps = torch.arange(matches.frames, dtype=torch.float64).clamp(min=self.gap_flat)
         density = torch.exp(-0.5 * (gaps / self.gap_sigma) ** 2)
         self._by_gap = (density / density[0] * _TOP).ceil().long().to(self.device)
@@ -71,7 +66,7 @@ class CadexSampler(RaySampler):
         off = np.abs(reachable - middle)
         order = np.argsort(off, kind="stable")
         self._off_sorted = off[order].tolist()
-        self._from_middle = torch.from_numpy(reachable[order]).to(self.device)
+        self._from_middle = self._tensor(reachable[order])
 
     def largest_gap(self, step: int) -> int:
         """Half-width of the window, the same at all steps; at least the smallest available gap."""
@@ -91,20 +86,12 @@ class CadexSampler(RaySampler):
         weight = self._by_gap[away] * ((self._valid[first] > 0) & (away <= gap))
         return by_weight(weight, uniform[:, None])[:, 0]
 
-    def _batch(self, rows: Tensor, swapped: Tensor, gap: int | None) -> RayBatch:
-        return super()._batch(rows, swapped, None if gap is None else OMEGA_STRETCH * gap)
+    def _batch(self, rows: Tensor, swapped: Tensor, gap: float) -> Batch:
+        return super()._batch(rows, swapped, OMEGA_STRETCH * gap)
 
-    def draw_long(self, step: int) -> RayBatch | None:
+    def draw_long(self, step: int) -> Batch | None:
         """Long-range matches of a step, each with omega 1; None if the table has none."""
         if self.long is None:
             return None
-        rows = between(0, len(self.long.rows), random_numbers(self._longs, step, self._long_points, self.device))
-        return RayBatch(*(values[rows] for values in self.long))
-
-
-def _all_rows(matches: Matches, device: torch.device) -> RayBatch:
-    """All rows of a table, each with omega 1."""
-    i, j = torch.from_numpy(matches.pairs[matches.rows_pair].T.astype(np.int64)).to(device)
-    xy_i, xy_j = (torch.from_numpy(xy).to(device) for xy in (matches.xy_i, matches.xy_j))
-    no = torch.zeros_like(i, dtype=torch.bool)
-    return RayBatch(torch.arange(len(i), device=device), i, j, xy_i, xy_j, torch.ones_like(xy_i[:, 0]), no, no)
+        uniform = random_numbers(self._longs, step, self.long.options.long_points, self.device)
+        return self.long.gather(between(0, len(self.long.xy_i), uniform))

@@ -14,7 +14,7 @@ from everypoint.motion.models.base import Transported
 from everypoint.motion.models.cadex import CadexModel, Parts
 from everypoint.motion.optimize import cadex_losses, omnimotion_losses, ramps
 from everypoint.motion.optimize.cadex_sampler import CadexSampler
-from everypoint.motion.optimize.ray_sampler import RayBatch
+from everypoint.motion.optimize.draws import Batch
 from everypoint.motion.optimize.trainer import Plan, Trainer
 
 DEPTH_CLIP = 10.0  # largest norm of the depth maps' gradient
@@ -24,8 +24,8 @@ LONG_CUT = 2.0  # from step 2,000 on, long-range matches off by more than this m
 class Given(NamedTuple):
     """Everything random in a step."""
 
-    batch: RayBatch
-    long: RayBatch | None  # long-range matches
+    batch: Batch
+    long: Batch | None  # long-range matches
 
 
 class _Stored(NamedTuple):
@@ -78,7 +78,7 @@ class CadexTrainer(Trainer):
         """Limit the norm of the depth maps' gradient."""
         torch.nn.utils.clip_grad_norm_(self.model.depth.parameters(), DEPTH_CLIP)
 
-    def _dense_terms(self, batch: RayBatch, weights: Mapping[str, float | Tensor], parts: Parts) -> dict[str, Tensor]:
+    def _dense_terms(self, batch: Batch, weights: Mapping[str, float | Tensor], parts: Parts) -> dict[str, Tensor]:
         least = self.model.options.losses.least_depth
         stored, prior = self._stored(batch)
         moved = self.model.carry(batch.xy_i, stored.depth_i, batch.i, batch.j, parts)
@@ -91,11 +91,11 @@ class CadexTrainer(Trainer):
         return terms | self._depth_terms(moved, stored, prior, ~batch.occluded, weights, "")
 
     def _long_terms(
-        self, batch: RayBatch, weights: Mapping[str, float | Tensor], parts: Parts, *, cut: bool
+        self, batch: Batch, weights: Mapping[str, float | Tensor], parts: Parts, *, cut: bool
     ) -> dict[str, Tensor]:
         stored, prior = self._stored(batch)
         moved = self.model.carry(batch.xy_i, stored.depth_i, batch.i, batch.j, parts)
-        kept = ~batch.occluded  # all of them
+        kept = torch.ones_like(batch.occluded)
         if cut:
             kept = cadex_losses.within_medians(moved.xy, batch.xy_j, LONG_CUT)
         terms = {"long_range": cadex_losses.match_distance(moved.xy, batch.xy_j, kept)}
@@ -122,7 +122,7 @@ class CadexTrainer(Trainer):
             ) + cadex_losses.depth_slopes(stored.slope_j, prior.slope_j, inside)
         return {prefix + name: term for name, term in terms.items()}
 
-    def _stored(self, batch: RayBatch) -> tuple[_Stored, _Stored]:
+    def _stored(self, batch: Batch) -> tuple[_Stored, _Stored]:
         """The model's depth and the prior at both ends of matches."""
         depth = self.model.depth
         rows = torch.stack([*depth.cells(batch.xy_i, batch.i), *depth.cells(batch.xy_j, batch.j)])  # [6, N]

@@ -1,4 +1,4 @@
-"""Shared by the samplers: random streams that depend on (seed, step), held-out rows, and draws by integer weights.
+"""Shared by the samplers: the matches on the device, random streams of (seed, step), and draws by integer weights.
 
 Weights are integers so that running sums are exact on every device and in every order of addition. Rows of weight zero
 are therefore never drawn, and equal states give equal draws.
@@ -6,11 +6,13 @@ are therefore never drawn, and equal states give equal draws.
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 import torch
 from torch import Tensor
+
+from everypoint.artifacts.matches import OCCLUDED, Matches
 
 _GOLDEN = 2654435761  # Knuth's multiplier; it spreads the held-out rows evenly
 
@@ -23,6 +25,50 @@ class Course(NamedTuple):
     scale: float  # stretches published steps (see :mod:`everypoint.motion.optimize.ramps`)
     holdout: float = 0.0  # share of rows that are never drawn
     device: torch.device | str = "cpu"  # of the matches and of all draws
+
+
+class Batch(NamedTuple):
+    """Matches of one step. In a swapped match, i and j are those of the table in reverse order."""
+
+    rows: Tensor  # int64 [R], rows of the matches table
+    i: Tensor  # int64 [R], frame of the point
+    j: Tensor  # int64 [R], frame of the match
+    xy_i: Tensor  # float32 [R, 2], index coordinates
+    xy_j: Tensor  # float32 [R, 2]
+    omega: Tensor  # float32 [R], weight of the match; 0: no match in this direction
+    swapped: Tensor  # bool [R]
+    occluded: Tensor  # bool [R], the point is hidden in frame j, or in frame i of a swapped match
+
+
+class Sampler:
+    """Holds a table of matches on the device. Subclasses draw batches of the size that ``options`` gives."""
+
+    def __init__(self, matches: Matches, options: Any, course: Course) -> None:
+        self.options, self.seed, self.scale = options, course.seed, course.scale
+        self.device, self.frames = torch.device(course.device), matches.frames
+        self.pairs, self.offsets = (self._tensor(of.astype(np.int64)) for of in (matches.pairs, matches.offsets))
+        self.xy_i, self.xy_j = self._tensor(matches.xy_i), self._tensor(matches.xy_j)
+        self.occluded = self._tensor((matches.flags & OCCLUDED) > 0)
+        self._trainable = ~held_out(len(matches), course.holdout)
+        self.held_out = self._tensor(np.flatnonzero(~self._trainable))
+        self.all_rows = self._tensor(np.flatnonzero(self._trainable))  # grouped by pair, as the table
+
+    def _tensor(self, array: np.ndarray) -> Tensor:
+        return torch.from_numpy(array).to(self.device)
+
+    def gather(self, rows: Tensor) -> Batch:
+        """The matches of given rows [R], none swapped, each with omega 1."""
+        pair = torch.searchsorted(self.offsets, rows.contiguous(), right=True) - 1  # skips pairs without rows
+        i, j = self.pairs[pair].unbind(-1)
+        xy_i, xy_j, occluded = self.xy_i[rows], self.xy_j[rows], self.occluded[rows]
+        return Batch(rows, i, j, xy_i, xy_j, torch.ones_like(xy_i[:, 0]), torch.zeros_like(occluded), occluded)
+
+    def state(self) -> dict[str, Tensor]:
+        """What draws depend on besides (seed, step); a checkpoint needs it to resume exactly."""
+        return {}
+
+    def load_state(self, state: dict[str, Tensor]) -> None:
+        """Restore a :meth:`state`."""
 
 
 def mix(seed: int, step: int) -> int:

@@ -19,17 +19,18 @@ from everypoint.motion.models.files import save_model
 from everypoint.motion.models.pixels import normalise_depth
 from everypoint.motion.optimize.cadex_sampler import CadexSampler
 from everypoint.motion.optimize.cadex_trainer import CadexTrainer
+from everypoint.motion.optimize.camera import camera_motion
 from everypoint.motion.optimize.draws import Course
 from everypoint.motion.optimize.loop import Fitting
 from everypoint.motion.optimize.omnimotion_trainer import FieldTrainer
 from everypoint.motion.optimize.pictures import Pictures
 from everypoint.motion.optimize.pixels_trainer import PixelsTrainer
 from everypoint.motion.optimize.planes_trainer import PlanesTrainer
-from everypoint.motion.optimize.ramps import cadex_scale, scale_of
+from everypoint.motion.optimize.ramps import CADEX_STEPS, PUBLISHED_STEPS, scale_of
 from everypoint.motion.optimize.ray_sampler import RaySampler
 from everypoint.motion.optimize.sampler import MatchSampler
 from everypoint.motion.optimize.trainer import Trainer
-from everypoint.motion.optimize.warmstart import depth_from_motion, nearer_by_motion, warm_start
+from everypoint.motion.optimize.warmstart import depth_from_motion, motion_residual, nearer_by_motion
 from everypoint.numerics import products_in
 
 LEAST_MATCHES = 64
@@ -101,18 +102,19 @@ def prepare(
     chosen, options = preset.model, preset.optimize
     model = chosen.build(matches.frames, matches.size, seed)
     if chosen.kind == "planes":
-        start = warm_start(matches, seed)
-        model.set_camera(start.camera)
+        camera = camera_motion(matches, seed)
+        residual = motion_residual(matches, camera)
+        model.set_camera(camera)
         if chosen.motion_depth:
-            model.set_depth(depth_from_motion(matches, start.residual, model.depth.size, chosen.motion_depth))
-        draws = MatchSampler(matches, chosen.sampler, motion=start.residual, holdout=HOLDOUT, seed=seed, device=device)
+            model.set_depth(depth_from_motion(matches, residual, model.depth.size, chosen.motion_depth))
+        draws = MatchSampler(matches, chosen.sampler, Course(seed, options.steps, 1.0, HOLDOUT, device), residual)
         return PlanesTrainer(model.to(device), draws, options)
     if chosen.kind == "cadex" and chosen.median_depth and depth is not None:
         depth = depth[0] * (chosen.median_depth / np.median(depth[0][:, ::4, ::4].astype(np.float32))), depth[1]
     if chosen.uses_prior and chosen.motion_nearer:
         depth = nearer_by_motion(*(depth or (None, None)), matches, chosen.motion_nearer, seed)
-    stretch = cadex_scale if chosen.kind == "cadex" else scale_of
-    course = Course(seed, options.steps, stretch(options.steps, chosen.losses.ramp_steps), HOLDOUT, device)
+    published = CADEX_STEPS if chosen.kind == "cadex" else PUBLISHED_STEPS
+    course = Course(seed, options.steps, scale_of(options.steps, chosen.losses.ramp_steps, published), HOLDOUT, device)
     if chosen.kind == "cadex":
         if depth is not None:
             model.set_depth(depth[0])

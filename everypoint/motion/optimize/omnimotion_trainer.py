@@ -12,8 +12,8 @@ from everypoint.config.optimize import OptimizeOptions
 from everypoint.geometry import inside_index
 from everypoint.motion.models.omnimotion import OmniMotionModel, Traced
 from everypoint.motion.optimize import omnimotion_losses, ramps
-from everypoint.motion.optimize.draws import mix
-from everypoint.motion.optimize.ray_sampler import RayBatch, RaySampler
+from everypoint.motion.optimize.draws import Batch, mix
+from everypoint.motion.optimize.ray_sampler import RaySampler
 from everypoint.motion.optimize.ray_trainer import RayTrainer
 from everypoint.motion.optimize.trainer import Plan
 
@@ -23,7 +23,7 @@ _JITTER = 2**61  # random stream of the positions of samples along rays
 class Given(NamedTuple):
     """Everything random in a step."""
 
-    batch: RayBatch
+    batch: Batch
     places: Tensor  # [R, K] position of each sample in its interval
 
 
@@ -82,7 +82,7 @@ class FieldTrainer(RayTrainer):
         generator = torch.Generator(self.device).manual_seed(mix(self._jitter, step))
         return torch.rand(rays, self.model.samples, generator=generator, device=self.device)
 
-    def _colour(self, batch: RayBatch, traced: Traced, shape: tuple[int, int]) -> Tensor:
+    def _colour(self, batch: Batch, traced: Traced, shape: tuple[int, int]) -> Tensor:
         """Loss of the rendered colours and of their consecutive differences."""
         truth = frame_colours(self.images, batch.xy_i, batch.i).reshape(*shape, 3)
         rendered = traced.colour.reshape(*shape, 3)

@@ -7,7 +7,8 @@ from torch import Tensor
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.motion.models.pixels import PixelDepthModel
 from everypoint.motion.optimize import omnimotion_losses
-from everypoint.motion.optimize.ray_sampler import RayBatch, RaySampler
+from everypoint.motion.optimize.draws import Batch
+from everypoint.motion.optimize.ray_sampler import RaySampler
 from everypoint.motion.optimize.ray_trainer import RayTrainer
 from everypoint.motion.optimize.trainer import Plan
 
@@ -27,7 +28,7 @@ class PixelsTrainer(RayTrainer):
         super().__init__(model, sampler, options, (options.depth_learning_rate, model.depth.parameters()))
         self.prior = model.depth.maps().detach().clone()
 
-    def losses(self, given: RayBatch, plan: Plan) -> tuple[dict[str, Tensor], Tensor]:
+    def losses(self, given: Batch, plan: Plan) -> tuple[dict[str, Tensor], Tensor]:
         """Weighted loss terms (scalars) and the error [R] in px."""
         batch, weights, parts, sampler = given, plan.weights, self.model.parts(), self.sampler.options
         shape = (sampler.pairs, sampler.points)

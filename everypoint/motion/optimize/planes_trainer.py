@@ -8,7 +8,8 @@ from torch import Tensor
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.motion.models.planes_model import MotionModel
 from everypoint.motion.optimize import ramps
-from everypoint.motion.optimize.sampler import Batch, MatchSampler
+from everypoint.motion.optimize.draws import Batch
+from everypoint.motion.optimize.sampler import MatchSampler
 from everypoint.motion.optimize.trainer import Plan, Trainer
 
 CAMERA_RATE = 1e-5  # learning rate of the camera maps

@@ -16,14 +16,9 @@ FINAL = 0.02  # last rate of a cosine as a share of the first
 LONG_DEPTH, LONG_DEPTH_PRIOR, LONG_DEPTH_SLOPE = 100, 10, 100  # relative to the weight of all long-range terms
 
 
-def scale_of(steps: int, ramp_steps: float | None = None) -> float:
-    """Factor that stretches the published steps to a run of ``steps``, or of ``ramp_steps`` if given."""
-    return (steps if ramp_steps is None else ramp_steps) / PUBLISHED_STEPS
-
-
-def cadex_scale(steps: int, ramp_steps: float | None = None) -> float:
-    """:func:`scale_of` for CaDeX++."""
-    return (steps if ramp_steps is None else ramp_steps) / CADEX_STEPS
+def scale_of(steps: int, ramp_steps: float | None = None, published: int = PUBLISHED_STEPS) -> float:
+    """Factor that stretches the ``published`` steps to a run of ``steps``, or of ``ramp_steps`` if given."""
+    return (steps if ramp_steps is None else ramp_steps) / published
 
 
 def step_of(share: float, steps: int) -> int:
@@ -84,7 +79,7 @@ def long_cut(step: int, scale: float = 1.0) -> bool:
 
 def cadex_weights(step: int, steps: int, options: CadexLosses) -> dict[str, float]:
     """Weights of all terms at a step of a run of ``steps``, by the names of :class:`CadexLosses`."""
-    scale = cadex_scale(steps, options.ramp_steps)
+    scale = scale_of(steps, options.ramp_steps, CADEX_STEPS)
     far = long_range(step, scale, options.long_range)
     return {
         "flow": options.flow,

@@ -17,43 +17,24 @@ enough. A draw depends only on (seed, step) and on the sampler's state, which ar
 from __future__ import annotations
 
 from bisect import bisect_right
-from typing import NamedTuple
 
 import numpy as np
 import torch
 from torch import Tensor
 
-from everypoint.artifacts.matches import OCCLUDED, Matches
+from everypoint.artifacts.matches import Matches
 from everypoint.config.models import RayDraws
 from everypoint.errors import ArtifactError, InputError
 from everypoint.motion.optimize import ramps
-from everypoint.motion.optimize.draws import Course, between, by_weight, held_out, mix, random_numbers
+from everypoint.motion.optimize.draws import Batch, Course, Sampler, between, by_weight, mix, random_numbers
 from everypoint.motion.optimize.match_errors import MatchErrors
 
 _TURNS = 2**62  # not a step: random stream of the orders of frames
 _SECOND_TOP = 2.0**40  # integer weight that stands for a share of 1
 
 
-class RayBatch(NamedTuple):
-    """Matches of one step, R = B * P, pair by pair. In a swapped pair, i and xy_i belong to id2."""
-
-    rows: Tensor  # int64 [R], rows of the matches table
-    i: Tensor  # int64 [R], frame of the ray
-    j: Tensor  # int64 [R], frame of the match
-    xy_i: Tensor  # float32 [R, 2], index coordinates
-    xy_j: Tensor  # float32 [R, 2]
-    omega: Tensor  # float32 [R], weight of the match; 0: no match in this direction
-    swapped: Tensor  # bool [R]
-    occluded: Tensor  # bool [R], the point is hidden in frame j, or in frame i of a swapped pair
-
-
-class RaySampler:
-    """Holds the matches on the device and draws batches.
-
-    Args:
-        matches: the table.
-        options: size of the batch, and the share drawn by error.
-        course: of the run; ``scale`` stretches the growth of the window.
+class RaySampler(Sampler):
+    """Draws batches of R = B * P matches, pair by pair. The course's ``scale`` stretches the growth of the window.
 
     Raises :class:`InputError` if the table has no row to train on, and :class:`ArtifactError` if it lists a pair twice.
     """
@@ -64,27 +45,17 @@ class RaySampler:
     hard_quantile = 0.98  # errors above this quantile are clipped to it: the worst matches are wrong
 
     def __init__(self, matches: Matches, options: RayDraws, course: Course) -> None:
-        seed, steps, self.scale, holdout, device = course
-        self.options, self.seed, self.device, self.frames = options, seed, torch.device(device), matches.frames
-        self.pairs = torch.from_numpy(matches.pairs.astype(np.int64)).to(device)
-        self.offsets = torch.from_numpy(matches.offsets.astype(np.int64)).to(device)
-        self.xy_i = torch.from_numpy(matches.xy_i).to(device)
-        self.xy_j = torch.from_numpy(matches.xy_j).to(device)
-        self.occluded = torch.from_numpy((matches.flags & OCCLUDED) > 0).to(device)
-        held = held_out(len(matches), holdout)
-        self.held_out = torch.from_numpy(np.flatnonzero(held)).to(device)
-        self.all_rows = torch.from_numpy(np.flatnonzero(~held)).to(device)  # grouped by pair, as the table
-        self._first = torch.from_numpy(np.concatenate([[0], np.cumsum(~held)])[matches.offsets]).to(device)
-        self._prepare_frames(matches, self._first.diff().cpu().numpy())
-        self._turns = mix(seed, _TURNS)
-        self._hard_from = ramps.step_of(self.hard_start, steps)
-        self._hard_points = torch.from_numpy(_spread(options.points, options.hard_share)).to(device)
+        super().__init__(matches, options, course)
+        first = np.concatenate([[0], np.cumsum(self._trainable)])[matches.offsets]  # of each pair in ``all_rows``
+        self._first = self._tensor(first)
+        self._prepare_frames(matches, np.diff(first))
+        self._turns = mix(self.seed, _TURNS)
+        self._hard_from = ramps.step_of(self.hard_start, course.steps)
+        self._hard_points = self._tensor(_spread(options.points, options.hard_share))
         self._errors = None
         if options.hard_share:
-            first_frame, trainable = self.pairs[:, 0].contiguous(), torch.from_numpy(~held).to(device)
-            self._errors = MatchErrors(
-                self.offsets, first_frame, matches.frames, trainable, quantile=self.hard_quantile
-            )
+            first_frame, trainable = self.pairs[:, 0].contiguous(), self._tensor(self._trainable)
+            self._errors = MatchErrors(self.offsets, first_frame, self.frames, trainable, quantile=self.hard_quantile)
 
     def _prepare_frames(self, matches: Matches, rows: np.ndarray) -> None:
         """Build the tables of candidates per frame from the number of trainable rows [P] per pair."""
@@ -102,8 +73,8 @@ class RaySampler:
         np.minimum.at(nearest, i[use], np.abs(i - j)[use])
         order = np.argsort(nearest, kind="stable")[: np.count_nonzero(valid.any(1))]
         self._nearest_sorted = nearest[order].tolist()
-        self._valid, self._pair_of, self._nearest, self._by_nearest = (
-            torch.from_numpy(array).to(self.device) for array in (valid, pair_of, nearest, order)
+        self._valid, self._pair_of, self._nearest, self._by_nearest = map(
+            self._tensor, (valid, pair_of, nearest, order)
         )
 
     def largest_gap(self, step: int) -> int:
@@ -115,7 +86,7 @@ class RaySampler:
         """Whether a step draws in proportion to accumulated errors."""
         return self._errors is not None and step >= self._hard_from
 
-    def draw(self, step: int) -> RayBatch:
+    def draw(self, step: int) -> Batch:
         """The batch of a step."""
         pairs, points = self.options.pairs, self.options.points
         uniform = random_numbers(self.seed, step, pairs * (3 + points), self.device)
@@ -130,17 +101,13 @@ class RaySampler:
             rows = torch.where(self._hard_points, self._errors.rows(pair, u_point), rows)
         return self._batch(rows.flatten(), (u_swap < 0.5).repeat_interleave(points, output_size=pairs * points), gap)
 
-    def gather(self, rows: Tensor) -> RayBatch:
-        """The matches of given rows [R], none swapped, each with omega 1."""
-        return self._batch(rows, torch.zeros_like(rows, dtype=torch.bool), None)
-
     def sweep_rows(self, part: int, parts: int) -> Tensor:
         """Every ``parts``-th trainable row, from ``part`` on; the last row fills up parts that are shorter."""
         rows = len(self.all_rows)
         places = torch.arange(part, part + parts * -(-rows // parts), parts, device=self.device)
         return self.all_rows[places.clamp_(max=rows - 1)]
 
-    def fold(self, batch: RayBatch, error: Tensor) -> None:
+    def fold(self, batch: Batch, error: Tensor) -> None:
         """Update the running means with the errors [R] (px) of a batch, except where omega is 0."""
         if self._errors is not None:
             self._errors.fold(batch.rows, error, batch.omega > 0)
@@ -159,7 +126,6 @@ class RaySampler:
             self._errors.refresh()
 
     def state(self) -> dict[str, Tensor]:
-        """Everything that a checkpoint needs to resume exactly."""
         return {} if self._errors is None else self._errors.state()
 
     def load_state(self, state: dict[str, Tensor]) -> None:
@@ -184,24 +150,12 @@ class RaySampler:
         share = torch.where((away == 1) & (valid > 0), self.adjacent_floor, share)
         return by_weight((share * _SECOND_TOP).ceil().long(), uniform[:, None])[:, 0]
 
-    def _batch(self, rows: Tensor, swapped: Tensor, gap: int | None) -> RayBatch:
-        pair = torch.searchsorted(self.offsets, rows.contiguous(), right=True) - 1  # skips pairs without rows
-        i, j = self.pairs[pair].unbind(-1)
-        xy_i, xy_j, occluded = self.xy_i[rows], self.xy_j[rows], self.occluded[rows]
-        turned = swapped[:, None]
-        omega = torch.ones_like(xy_i[:, 0])
-        if gap is not None:
-            omega = torch.cos(((i - j).abs() - 1) * (torch.pi / 2 / gap)) * ~(swapped & occluded)
-        return RayBatch(
-            rows,
-            torch.where(swapped, j, i),
-            torch.where(swapped, i, j),
-            torch.where(turned, xy_j, xy_i),
-            torch.where(turned, xy_i, xy_j),
-            omega,
-            swapped,
-            occluded,
-        )
+    def _batch(self, rows: Tensor, swapped: Tensor, gap: float) -> Batch:
+        _, i, j, xy_i, xy_j, *_, occluded = self.gather(rows)
+        omega = torch.cos(((i - j).abs() - 1) * (torch.pi / 2 / gap)) * ~(swapped & occluded)
+        i, j = torch.where(swapped, j, i), torch.where(swapped, i, j)
+        xy_i, xy_j = torch.where(swapped[:, None], xy_j, xy_i), torch.where(swapped[:, None], xy_i, xy_j)
+        return Batch(rows, i, j, xy_i, xy_j, omega, swapped, occluded)
 
 
 def _spread(points: int, share: float) -> np.ndarray:

@@ -9,7 +9,8 @@ from torch import Tensor, nn
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.motion.models.nvp import FrameParts
 from everypoint.motion.optimize import omnimotion_losses, ramps
-from everypoint.motion.optimize.ray_sampler import RayBatch, RaySampler
+from everypoint.motion.optimize.draws import Batch
+from everypoint.motion.optimize.ray_sampler import RaySampler
 from everypoint.motion.optimize.trainer import Plan, Trainer
 
 SWEEP_EVERY = 0.2  # share of the steps between sweeps; a sweep also measures matches that were not drawn
@@ -60,11 +61,11 @@ class RayTrainer(Trainer):
                 if any(parameter.requires_grad for parameter in group):  # frozen codes have no gradient
                     nn.utils.clip_grad_norm_(group, self.options.gradient_clip)
 
-    def predicted(self, batch: RayBatch, parts: FrameParts) -> Tensor:
+    def predicted(self, batch: Batch, parts: FrameParts) -> Tensor:
         """Predicted points [R, 2]; samples of rays are evenly spaced."""
         return self.model.trace(batch.xy_i, batch.i, batch.j, parts).xy
 
-    def note(self, given: RayBatch, error: Tensor) -> None:
+    def note(self, given: Batch, error: Tensor) -> None:
         """Update the running means of the errors."""
         self.sampler.fold(given, error)
 
@@ -83,7 +84,7 @@ class RayTrainer(Trainer):
         rows = self.sampler.sweep_rows((step + 1) // every % parts, parts)
         self.sampler.note_sweep(rows, self._errors(rows))
 
-    def acceleration(self, batch: RayBatch, local: Tensor, canonical: Tensor, parts: FrameParts) -> Tensor:
+    def acceleration(self, batch: Batch, local: Tensor, canonical: Tensor, parts: FrameParts) -> Tensor:
         """Acceleration of samples [R, K, 3] over three frames, for a quarter of the points."""
         pairs = self.sampler.options.pairs
         frame, here, points = (omnimotion_losses.first_points(values, pairs) for values in (batch.i, local, canonical))

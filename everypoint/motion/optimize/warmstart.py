@@ -6,8 +6,6 @@ at different depths, so that the bijection can carry them to different places. T
 
 from __future__ import annotations
 
-from typing import NamedTuple
-
 import numpy as np
 import torch
 import torch.nn.functional as F
@@ -19,19 +17,6 @@ from everypoint.motion.optimize.camera import camera_motion, decoded
 
 NEARER_CELL = 8  # px; smaller cells would contain too few matches
 LARGEST_GAP = 2  # frames between the matches that show independent motion
-
-
-class WarmStart(NamedTuple):
-    """Camera motion, and how far each match is from it."""
-
-    camera: np.ndarray  # float64 [T, 3, 3], homographies from index coordinates of frame t to a common plane
-    residual: np.ndarray  # float32 [M], distance of each match to the camera's motion, px per frame of gap^0.5
-
-
-def warm_start(matches: Matches, seed: int) -> WarmStart:
-    """Fit the camera's motion and measure the distance of every match from it."""
-    camera = camera_motion(matches, seed)
-    return WarmStart(camera, motion_residual(matches, camera))
 
 
 def motion_residual(matches: Matches, camera: np.ndarray) -> np.ndarray:
@@ -87,7 +72,8 @@ def nearer_by_motion(
     prior = np.ones((matches.frames, 1, 1), np.float32) if prior is None else np.asarray(prior, np.float32)
     grid = tuple(max(cells, -(-side // NEARER_CELL)) for cells, side in zip(prior.shape[1:], matches.size, strict=True))
     coarse = tuple(-(-side // NEARER_CELL) for side in matches.size)
-    offset = depth_from_motion(matches, warm_start(matches, seed).residual, coarse, share)  # [T, h', w'], -share..0
+    residual = motion_residual(matches, camera_motion(matches, seed))
+    offset = depth_from_motion(matches, residual, coarse, share)  # [T, h', w'], -share..0
     factor = 1 + F.interpolate(torch.from_numpy(offset)[:, None], grid, mode="bilinear", align_corners=False)[:, 0]
     rows, columns = (nearest_cells(old, cells) for old, cells in zip(prior.shape[1:], grid, strict=True))
     finer = np.ix_(np.arange(len(prior)), rows, columns)

@@ -17,9 +17,9 @@ from everypoint.artifacts.matches import Matches
 from everypoint.config.presets import load_preset
 from everypoint.motion.models.cadex import CadexModel
 from everypoint.motion.optimize.cadex_trainer import CadexTrainer
+from everypoint.motion.optimize.draws import Batch
 from everypoint.motion.optimize.fit import prepare
 from everypoint.motion.optimize.ramps import CADEX_STEPS
-from everypoint.motion.optimize.ray_sampler import RayBatch
 from tests.unit.motion.optimize.compare_omnimotion import off
 from tests.unit.motion.optimize.made import terms_of
 from tests.unit.motion.optimize.published_cadex_step import Given, PublishedModel, PublishedStep
@@ -78,7 +78,7 @@ def _parameters(literal: PublishedModel, ours: CadexModel) -> list[tuple[Tensor,
     return found
 
 
-def given_of(batch: RayBatch, pairs: int) -> Given:
+def given_of(batch: Batch, pairs: int) -> Given:
     """Our batch as the literal step takes it; ``pairs`` 0: every match is a pair of its own."""
     pairs = pairs or len(batch.rows)
     i, j, *rest = (
@@ -97,13 +97,13 @@ def in_float64(trainer: CadexTrainer) -> None:
         setattr(trainer.sampler, name, lambda *given, drawn=drawn: _double(drawn(*given)))
 
 
-def _double(batch: RayBatch | None) -> RayBatch | None:
+def _double(batch: Batch | None) -> Batch | None:
     if batch is None:
         return None
     return batch._replace(**{name: getattr(batch, name).double() for name in ("xy_i", "xy_j", "omega")})
 
 
-def batches(trainer: CadexTrainer, step: int) -> tuple[RayBatch, RayBatch | None, Given, Given | None]:
+def batches(trainer: CadexTrainer, step: int) -> tuple[Batch, Batch | None, Given, Given | None]:
     """Our batches of a step, and the same as the literal step takes them."""
     batch, long = trainer.sampler.draw(step), trainer.sampler.draw_long(step)
     return batch, long, given_of(batch, trainer.sampler.options.pairs), None if long is None else given_of(long, 0)

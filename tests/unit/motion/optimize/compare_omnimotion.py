@@ -11,8 +11,8 @@ from torch import Tensor
 from everypoint.motion.models.nvp import NvpBijection
 from everypoint.motion.models.omnimotion import OmniMotionModel
 from everypoint.motion.optimize import ramps
+from everypoint.motion.optimize.draws import Batch
 from everypoint.motion.optimize.omnimotion_trainer import FieldTrainer, frame_colours
-from everypoint.motion.optimize.ray_sampler import RayBatch
 from tests.unit.motion.optimize.made import terms_of
 from tests.unit.motion.optimize.published_step import Given, PublishedModel, PublishedStep
 
@@ -68,7 +68,7 @@ def literal_of(model: OmniMotionModel) -> tuple[PublishedModel, dict[str, str]]:
     return literal.to(bijection.order.device), names
 
 
-def given_of(trainer: FieldTrainer, batch: RayBatch, step: int) -> Given:
+def given_of(trainer: FieldTrainer, batch: Batch, step: int) -> Given:
     """Our batch as the literal step takes it."""
     pairs = trainer.sampler.options.pairs
     colour = frame_colours(trainer.images, batch.xy_i, batch.i)

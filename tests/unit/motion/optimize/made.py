@@ -15,9 +15,9 @@ from everypoint.config.models import Planes
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.config.trackers import ModelPreset
 from everypoint.motion.optimize import fit as run
+from everypoint.motion.optimize.camera import camera_motion
 from everypoint.motion.optimize.planes_trainer import PlanesTrainer
 from everypoint.motion.optimize.trainer import Trainer
-from everypoint.motion.optimize.warmstart import WarmStart, warm_start
 
 SIZE = (32, 48)
 STEPS = 24
@@ -113,15 +113,15 @@ def tiny_preset(**changes) -> ModelPreset:
 
 
 @functools.cache
-def _started() -> tuple[Matches, WarmStart]:
+def _started() -> tuple[Matches, np.ndarray]:
     matches = camera_matches(square=(1.5, 0.5))
-    return matches, warm_start(matches, 0)
+    return matches, camera_motion(matches, 0)
 
 
 def trainer(preset: ModelPreset | None = None, seed: int = 0, device: str = "cpu") -> PlanesTrainer:
-    """Ready for step 0 on the same matches every time; their warm start is computed once."""
+    """Ready for step 0 on the same matches every time; the camera's motion is computed once."""
     matches, start = _started()
-    with mock.patch.object(run, "warm_start", return_value=start):
+    with mock.patch.object(run, "camera_motion", return_value=start):
         return run.prepare(matches, preset or tiny_preset(), device, seed)
 
 

@@ -24,7 +24,7 @@ FRAMES = 8
 def sampler(matches: Matches | None = None, **changes) -> CadexSampler:
     arguments = {"seed": 0, "steps": 22_000, "holdout": 0.0}
     arguments |= {name: changes.pop(name) for name in ("seed", "steps", "scale", "holdout") if name in changes}
-    arguments.setdefault("scale", ramps.cadex_scale(arguments["steps"]))
+    arguments.setdefault("scale", ramps.scale_of(arguments["steps"], published=ramps.CADEX_STEPS))
     changes = {"pairs": 40, "points": 5, "min_valid": 0.0} | changes
     kind = variant(CadexSampler, changes)
     return kind(video() if matches is None else matches, CadexDraws(**changes), Course(**arguments))

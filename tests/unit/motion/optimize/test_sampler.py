@@ -9,6 +9,7 @@ from scipy.stats import chisquare
 
 from everypoint.artifacts.matches import CYCLE, OCCLUDED, Matches
 from everypoint.config.models import PlanesDraws
+from everypoint.motion.optimize.draws import Course
 from everypoint.motion.optimize.sampler import MatchSampler
 from tests.unit.motion.optimize.made import camera_matches, table
 
@@ -32,12 +33,12 @@ def sampler(matches: Matches | None = None, motion: np.ndarray | None = None, **
     holdout, seed = changes.pop("holdout", 0.0), changes.pop("seed", 0)
     options = PlanesDraws(batch=changes.pop("batch", 1000))
     kind = type("Variant", (MatchSampler,), {"adjacent_share": 0.0, "motion_share": 0.0} | changes)
-    return kind(matches, options, motion=motion, holdout=holdout, seed=seed)
+    return kind(matches, options, Course(seed, 1, 1.0, holdout), motion)
 
 
 def frequencies(drawn: MatchSampler, steps: int) -> np.ndarray:
     rows = torch.cat([drawn.draw(step).rows for step in range(steps)])
-    return np.bincount(rows.numpy(), minlength=len(drawn.pair))
+    return np.bincount(rows.numpy(), minlength=len(drawn.xy_i))
 
 
 def clipped(weight: np.ndarray, quantile: float, trainable: np.ndarray | None = None) -> np.ndarray:

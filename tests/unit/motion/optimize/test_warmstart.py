@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 
 from everypoint.artifacts.matches import Matches
-from everypoint.motion.optimize.camera import adjust, camera_affines, is_sane, robust_affine
-from everypoint.motion.optimize.warmstart import depth_from_motion, motion_residual, nearer_by_motion, warm_start
+from everypoint.motion.optimize.camera import adjust, camera_affines, camera_motion, is_sane, robust_affine
+from everypoint.motion.optimize.warmstart import depth_from_motion, motion_residual, nearer_by_motion
 from tests.unit.motion.optimize.made import SQUARE, apply, camera_matches, camera_path, table
 
 KNOWN = np.array([[1.05, -0.08, 4.0], [0.06, 0.97, -2.5], [0, 0, 1]])
@@ -107,10 +107,10 @@ def test_a_missing_step_counts_as_a_still_camera_and_the_rest_goes_on(keep):
 
 def test_no_adjacent_pairs_at_all():
     matches = camera_matches(frames=6, gaps=(3,), square=(2.0, 0.0))
-    start = warm_start(matches, seed=0)
-    assert is_sane(start.camera, matches.size)
-    assert np.isfinite(start.residual).all()
-    depth = depth_from_motion(matches, start.residual, (4, 6), 0.5)
+    camera = camera_motion(matches, seed=0)
+    assert is_sane(camera, matches.size)
+    assert np.isfinite(motion_residual(matches, camera)).all()
+    depth = depth_from_motion(matches, motion_residual(matches, camera), (4, 6), 0.5)
     np.testing.assert_array_equal(depth, np.zeros((6, 4, 6)))  # no evidence within the largest gap: flat
 
 
@@ -132,7 +132,9 @@ def test_residual_is_the_distance_to_the_camera_over_the_root_of_the_gap():
 
 def test_what_moves_by_itself_starts_in_front():
     matches = camera_matches(frames=6, per_pair=1500, square=(2.0, 1.0))
-    depth = depth_from_motion(matches, warm_start(matches, seed=0).residual, (8, 12), 0.5)  # cells of 4 px
+    depth = depth_from_motion(
+        matches, motion_residual(matches, camera_motion(matches, seed=0)), (8, 12), 0.5
+    )  # cells of 4 px
     assert depth.shape == (6, 8, 12)
     assert depth.dtype == np.float32
     inside, outside = depth[:, 3:5, 4:6], np.concatenate([depth[:, :, :1], depth[:, :, -2:]], axis=2)
@@ -143,15 +145,15 @@ def test_what_moves_by_itself_starts_in_front():
 
 def test_a_still_picture_starts_flat():
     matches = camera_matches(frames=4, per_pair=800)
-    depth = depth_from_motion(matches, warm_start(matches, seed=0).residual, (8, 12), 0.5)
+    depth = depth_from_motion(matches, motion_residual(matches, camera_motion(matches, seed=0)), (8, 12), 0.5)
     assert np.abs(depth).max() < 0.05
 
 
 def test_cells_without_matches_have_a_depth():
     a = np.random.default_rng(0).uniform([0, 0], [10, 10], (100, 2))
     matches = table({(0, 1): (a, a + 1), (1, 0): (a + 1, a)}, 3)
-    start = warm_start(matches, seed=0)
-    depth = depth_from_motion(matches, start.residual, (8, 12), 0.5)
+    camera = camera_motion(matches, seed=0)
+    depth = depth_from_motion(matches, motion_residual(matches, camera), (8, 12), 0.5)
     assert np.isfinite(depth).all()
 
 
