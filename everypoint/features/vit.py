@@ -25,6 +25,7 @@ from everypoint.features.vit_weights import (
     ARCHITECTURES,
     IMAGENET_MEAN,
     MLP_RATIO,
+    empty_network,
     load_vit,
     position_table,
     weight_file,
@@ -38,10 +39,7 @@ def build_network(state: Mapping[str, Tensor], model: str, size: tuple[int, int]
     """The timm network for images of ``size`` (H, W), with weights from :func:`load_vit`."""
     network = ARCHITECTURES[model]
     grid = size[0] // network.patch, size[1] // network.patch
-    import timm  # takes seconds
-
-    with torch.device("meta"):  # do not waste time on random weights
-        vit = timm.create_model(network.timm, pretrained=False, num_classes=0, img_size=size)
+    vit = empty_network(model, size)
     positions = position_table(state["pos_embed"], model, grid)
     vit.load_state_dict({**state, "pos_embed": positions}, assign=True)
     replace_linear(vit)

@@ -15,15 +15,15 @@ from pathlib import Path
 
 import torch
 import torch.nn.functional as F
-from torch import Tensor
+from torch import Tensor, nn
 
 from everypoint.artifacts.weights import check_fit, load_tensors, rename_keys
 from everypoint.assets.fetch import is_offline, locate
 from everypoint.errors import AssetError, require
+from everypoint.networks.raft_encoder import shapes_of
 
 logger = logging.getLogger(__name__)
 
-BLOCKS = 12
 MLP_RATIO = 4
 IMAGENET_MEAN = (0.485, 0.456, 0.406)
 IMAGENET_STD = (0.229, 0.224, 0.225)
@@ -50,7 +50,6 @@ class Architecture:
     side: int  # patches per side of the training images, and so of the table of positions
     width: int = 384
     registers: int = 0
-    layer_scale: bool = True  # DINOv2: a learned factor per channel on both branches of a block
     std: tuple[float, float, float] = IMAGENET_STD
     short_side: int = 420  # default of OmniMotion's rule, in pixels
 
@@ -65,7 +64,7 @@ class Architecture:
         return 1 + self.registers
 
 
-_DINO = {"layer_scale": False, "std": DINO_STD, "short_side": 480}
+_DINO = {"std": DINO_STD, "short_side": 480}
 ARCHITECTURES = {
     "dino-vits16": Architecture("vit_small_patch16_224.dino", patch=16, side=14, **_DINO),
     "dino-vits8": Architecture("vit_small_patch8_224.dino", patch=8, side=28, **_DINO),
@@ -78,30 +77,21 @@ ARCHITECTURES = {
 }
 
 
+def empty_network(model: str, size: tuple[int, int] | None = None) -> nn.Module:
+    """The timm network without weights, for images of ``size`` (H, W); by default for those of its training."""
+    import timm  # takes seconds
+
+    with torch.device("meta"):  # do not waste time on random weights
+        return timm.create_model(ARCHITECTURES[model].timm, pretrained=False, num_classes=0, img_size=size)
+
+
 def expected_shapes(model: str, *, authors: bool) -> dict[str, tuple[int, ...]]:
     """Keys and shapes of a model's weights, in the authors' format (without DINOv2's ``mask_token``) or in timm's."""
-    net = ARCHITECTURES[model]
-    width = net.width
-    positions = net.side**2 + (1 if authors or not net.registers else 0)
-    shapes = {"cls_token": (1, 1, width), "pos_embed": (1, positions, width)}
-    if net.registers:
-        shapes["register_tokens" if authors else "reg_token"] = (1, net.registers, width)
-    shapes["patch_embed.proj.weight"] = (width, 3, net.patch, net.patch)
-    shapes["patch_embed.proj.bias"] = (width,)
-    linear = {
-        "attn.qkv": (3 * width, width),
-        "attn.proj": (width, width),
-        "mlp.fc1": (MLP_RATIO * width, width),
-        "mlp.fc2": (width, MLP_RATIO * width),
-    }
-    for block in (f"blocks.{index}" for index in range(BLOCKS)):
-        for name, (rows, columns) in linear.items():
-            shapes |= {f"{block}.{name}.weight": (rows, columns), f"{block}.{name}.bias": (rows,)}
-        for norm in ("norm1", "norm2"):
-            shapes |= {f"{block}.{norm}.weight": (width,), f"{block}.{norm}.bias": (width,)}
-        if net.layer_scale:
-            shapes |= {f"{block}.{scale}.gamma": (width,) for scale in ("ls1", "ls2")}
-    return shapes | {"norm.weight": (width,), "norm.bias": (width,)}
+    shapes, net = shapes_of(empty_network(model)), ARCHITECTURES[model]
+    if authors and net.registers:
+        shapes["register_tokens"] = shapes.pop("reg_token")
+        shapes["pos_embed"] = (1, 1 + net.side**2, net.width)
+    return shapes
 
 
 def load_vit(path: str | os.PathLike[str], model: str) -> dict[str, Tensor]:

@@ -13,7 +13,14 @@ from everypoint.assets.registry import registry
 from everypoint.config.features import Vit
 from everypoint.errors import AssetError
 from everypoint.features import vit_weights
-from everypoint.features.vit_weights import ARCHITECTURES, expected_shapes, load_vit, position_table, weight_file
+from everypoint.features.vit_weights import (
+    ARCHITECTURES,
+    empty_network,
+    expected_shapes,
+    load_vit,
+    position_table,
+    weight_file,
+)
 from tests.unit.features import plain_vit
 
 
@@ -43,14 +50,10 @@ def test_parameters_are_as_many_as_published(model, count, about):
 
 
 @pytest.mark.parametrize("model", ARCHITECTURES)
-def test_timm_builds_the_same_keys_and_shapes(model):
-    import timm
-
-    with torch.device("meta"):
-        net = timm.create_model(ARCHITECTURES[model].timm, pretrained=False, num_classes=0)
-    shapes = {key: tuple(tensor.shape) for key, tensor in net.state_dict().items()}
-    assert shapes == expected_shapes(model, authors=False)
-    assert net.num_prefix_tokens == ARCHITECTURES[model].prefix
+def test_timm_builds_the_architecture(model):
+    built, net = empty_network(model), ARCHITECTURES[model]
+    assert (built.embed_dim, built.num_prefix_tokens) == (net.width, net.prefix)
+    assert (built.patch_embed.patch_size, built.patch_embed.grid_size) == ((net.patch,) * 2, (net.side,) * 2)
 
 
 def test_every_model_of_the_options_has_an_architecture_and_an_asset():
