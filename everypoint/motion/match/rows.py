@@ -9,8 +9,9 @@ from typing import NamedTuple
 
 import numpy as np
 import torch
+from numpy.typing import ArrayLike
 
-from everypoint.artifacts.matches import Matches, MatchRows, to_fixed
+from everypoint.artifacts.matches import LONG_RANGE, Matches, MatchRows, to_fixed
 from everypoint.geometry import inside_index
 from everypoint.motion.match.appearance import FeatureMap, similarity
 
@@ -45,6 +46,13 @@ def grouped(
         size=size,
         frames=frames,
     )
+
+
+def long_range_rows(i: ArrayLike, j: ArrayLike, xy_i: np.ndarray, xy_j: np.ndarray, cosine: np.ndarray) -> MatchRows:
+    """Long-range matches of index points [M, 2], scored by their ``cosine`` [M]. Frames are [M], or one for all."""
+    frames = (np.full(len(cosine), frame, np.int32) for frame in (i, j))
+    values = (array.astype(np.float32) for array in (xy_i, xy_j, cosine.clip(0, 1)))
+    return MatchRows(*frames, *values, np.full(len(cosine), LONG_RANGE, np.uint8))
 
 
 def table_of(rows: MatchRows, size: tuple[int, int], frames: int, per_pair: int, seed: int) -> Matches:

@@ -24,12 +24,12 @@ from typing import NamedTuple
 import numpy as np
 
 from everypoint.artifacts import atomic
-from everypoint.artifacts.matches import CYCLE, LONG_RANGE, OCCLUDED, Matches, MatchRows, save_matches, to_fixed
+from everypoint.artifacts.matches import CYCLE, OCCLUDED, Matches, MatchRows, save_matches, to_fixed
 from everypoint.config.matches import MatchOptions
 from everypoint.errors import ArtifactError, InputError
 from everypoint.geometry import inside_index, pixel_grid, raster_to_index
 from everypoint.motion.match.reservoir import count_weights, draw, rows_per_pair
-from everypoint.motion.match.rows import PairRows, grouped, join_tables, table_of
+from everypoint.motion.match.rows import PairRows, grouped, join_tables, long_range_rows, table_of
 from everypoint.progress import Progress
 from everypoint.video.images import read_image, to_rgb8
 from everypoint.video.paths import image_files, natural_key, shown
@@ -172,15 +172,8 @@ def _long_range(folder: Path, names: Sequence[str]) -> MatchRows:
     table = np.unique(np.where(table[:, :1] > table[:, 3:4], table[:, [3, 4, 5, 0, 1, 2, 6]], table), axis=0)
     if len(table) and not np.isin(table[:, [0, 3]], np.arange(len(names))).all():
         raise InputError(f"{shown(folder / 'match')} does not fit the images", "it names other frames", AGAIN)
-    frames = order[table[:, [0, 3]].astype(np.int64)].astype(np.int32)
-    return MatchRows(
-        frame_i=frames[:, 0],
-        frame_j=frames[:, 1],
-        xy_i=raster_to_index(table[:, 1:3]).astype(np.float32),
-        xy_j=raster_to_index(table[:, 4:6]).astype(np.float32),
-        score=table[:, 6].clip(0, 1).astype(np.float32),
-        flags=np.full(len(table), LONG_RANGE, np.uint8),
-    )
+    i, j = order[table[:, [0, 3]].astype(np.int64)].T
+    return long_range_rows(i, j, raster_to_index(table[:, 1:3]), raster_to_index(table[:, 4:6]), table[:, 6])
 
 
 # ----------------------------------------------------------------------------------------------------------- files

@@ -10,23 +10,18 @@ from __future__ import annotations
 from typing import Any
 
 import numpy as np
-import torch
 
 from everypoint.artifacts.folder import sha256_of
 from everypoint.artifacts.matches import MatchRows
 from everypoint.assets.fetch import locate
-from everypoint.config.matches import AllTrackerMatches
-from everypoint.motion.sources.base import SparseVideo
+from everypoint.motion.sources.base import SparseSource, SparseVideo
 from everypoint.motion.sources.track_rows import PairReservoir
 from everypoint.trained.alltracker.video import AllTrackerVideo
 from everypoint.trained.point_tracks import query_groups
 
 
-class AllTrackerSource:
+class AllTrackerSource(SparseSource):
     """Matches from AllTracker's tracks."""
-
-    def __init__(self, options: AllTrackerMatches, per_pair: int, device: torch.device | str = "cpu") -> None:
-        self._options, self._per_pair, self._device = options, per_pair, device
 
     def describe(self) -> dict[str, Any]:
         own = self._options.depends() | {"weights": sha256_of(locate(self._options.weights))}

@@ -7,16 +7,13 @@ binds ``SOURCE`` to a class with the interface of :class:`SparseSource`.
 from __future__ import annotations
 
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+from typing import Any, NamedTuple
 
 import numpy as np
+import torch
 
 from everypoint.artifacts.matches import MatchRows
 from everypoint.artifacts.video import VideoMeta
-from everypoint.config.matches import MatchSource
-
-if TYPE_CHECKING:
-    import torch
 
 
 class SparseVideo(NamedTuple):
@@ -29,16 +26,15 @@ class SparseVideo(NamedTuple):
     place: Path | None = None  # the file of the user (tracks)
 
 
-class SparseSource(Protocol):
-    """A method that finds single matches, with its options and its device."""
+class SparseSource:
+    """A method that finds single matches, of which at most ``per_pair`` per pair of frames are used."""
 
-    def __init__(self, options: MatchSource, per_pair: int, device: torch.device | str) -> None:
-        """``per_pair``: at most this many matches per pair of frames are used."""
-        ...
+    def __init__(self, options: Any, per_pair: int, device: torch.device | str = "cpu") -> None:
+        self._options, self._per_pair, self._device = options, per_pair, torch.device(device)
 
     def describe(self) -> dict[str, Any]:
         """Everything that the matches depend on besides the video, as JSON-like values."""
-        ...
+        raise NotImplementedError
 
     def rows(self, video: SparseVideo, seed: int) -> MatchRows:
         """All matches of the video in any order, each once and in one direction, in index coordinates.
@@ -46,4 +42,4 @@ class SparseSource(Protocol):
         Matches may lie outside the frame. The caller removes those, limits the number per pair, adds the other
         direction and checks appearance. The result depends only on the arguments.
         """
-        ...
+        raise NotImplementedError

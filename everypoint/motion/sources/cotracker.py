@@ -13,15 +13,14 @@ other part. Otherwise they match only with each other. Unconfirmed frames produc
 
 from __future__ import annotations
 
+import functools
 import logging
 from typing import Any
 
 import numpy as np
-import torch
 
 from everypoint.artifacts.matches import CYCLE, MatchRows
-from everypoint.config.matches import CotrackerMatches
-from everypoint.motion.sources.base import SparseVideo
+from everypoint.motion.sources.base import SparseSource, SparseVideo
 from everypoint.motion.sources.track_rows import PairReservoir
 from everypoint.progress import Progress
 from everypoint.trained.cotracker.runner import CotrackerRunner
@@ -71,12 +70,12 @@ def confirmed_sets(
     return sets
 
 
-class CotrackerSource:
+class CotrackerSource(SparseSource):
     """Matches from CoTracker's tracks."""
 
-    def __init__(self, options: CotrackerMatches, per_pair: int, device: torch.device | str = "cpu") -> None:
-        self._options, self._per_pair = options, per_pair
-        self._runner = CotrackerRunner(options, device)
+    @functools.cached_property
+    def _runner(self) -> CotrackerRunner:
+        return CotrackerRunner(self._options, self._device)
 
     def describe(self) -> dict[str, Any]:
         own = self._options.model_dump(exclude={"weights"})

@@ -31,10 +31,11 @@ import torch.nn.functional as F
 from scipy.ndimage import binary_erosion
 from torch import Tensor
 
-from everypoint.artifacts.matches import LONG_RANGE, MatchRows
+from everypoint.artifacts.matches import MatchRows
 from everypoint.config.matches import Mutual
 from everypoint.geometry import nearest_cells, raster_to_index
-from everypoint.motion.sources.base import SparseVideo
+from everypoint.motion.match.rows import long_range_rows
+from everypoint.motion.sources.base import SparseSource, SparseVideo
 from everypoint.progress import Progress
 
 logger = logging.getLogger(__name__)
@@ -193,12 +194,8 @@ def inside_mask(mask: np.ndarray, grid: tuple[int, int]) -> np.ndarray:
 # ------------------------------------------------------------------------------------------- the source
 
 
-class MutualSource:
+class MutualSource(SparseSource):
     """Mutual nearest neighbours of the features chosen in the preset; published for DINOv2."""
-
-    def __init__(self, options: Mutual, per_pair: int, device: torch.device | str = "cpu") -> None:
-        self._options = options
-        self._device = torch.device(device)
 
     def describe(self) -> dict[str, Any]:
         return {"source": "mutual"} | self._options.model_dump(mode="json", exclude={"features"})
@@ -283,14 +280,7 @@ def _to_rows(
     centres = [
         raster_to_index((np.stack([ends % grid[1], ends // grid[1]], 1) + 0.5) * cell) for ends in (first, second)
     ]
-    return MatchRows(
-        frame_i=np.asarray(sources, np.int32)[source],
-        frame_j=np.full(len(source), j, np.int32),
-        xy_i=centres[0].astype(np.float32),
-        xy_j=centres[1].astype(np.float32),
-        score=score.clip(0, 1),
-        flags=np.full(len(source), LONG_RANGE, np.uint8),
-    )
+    return long_range_rows(np.asarray(sources)[source], j, *centres, score)
 
 
 SOURCE = MutualSource

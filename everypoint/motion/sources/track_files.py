@@ -25,7 +25,6 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import numpy as np
-import torch
 
 from everypoint.artifacts.atomic import load_npz
 from everypoint.artifacts.matches import Matches, MatchRows
@@ -34,7 +33,7 @@ from everypoint.artifacts.video import VideoMeta
 from everypoint.config.matches import TrackFiles
 from everypoint.errors import ArtifactError, InputError
 from everypoint.geometry import index_to_raster, inside_index, raster_to_index, scale_raster
-from everypoint.motion.sources.base import SparseVideo
+from everypoint.motion.sources.base import SparseSource, SparseVideo
 from everypoint.motion.sources.match_file import holds_matches, read_table
 from everypoint.motion.sources.track_rows import PairReservoir
 from everypoint.video.sidecars import used_frames
@@ -205,11 +204,8 @@ def _time_axis(path: Path, shape: Sequence[int], meta: VideoMeta) -> int:
 # ----------------------------------------------------------------------------------------------------------- source
 
 
-class TrackFileSource:
+class TrackFileSource(SparseSource):
     """Matches between all frames in which a track of the file is visible, up to a limit per pair."""
-
-    def __init__(self, options: TrackFiles, per_pair: int, device: torch.device | str = "cpu") -> None:
-        self._options, self._per_pair = options, per_pair
 
     def describe(self) -> dict[str, Any]:
         own = self._options.model_dump(mode="json", exclude={"file"})

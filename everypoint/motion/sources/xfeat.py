@@ -19,11 +19,11 @@ import torch.nn.functional as F
 from torch import Tensor
 
 from everypoint.artifacts.folder import sha256_of
-from everypoint.artifacts.matches import LONG_RANGE, MatchRows
-from everypoint.assets.pretrained import Pretrained
-from everypoint.config.matches import XFeat
+from everypoint.artifacts.matches import MatchRows
+from everypoint.assets.fetch import locate
 from everypoint.geometry import index_to_raster, raster_to_index, sample_resized, scale_raster
-from everypoint.motion.sources.base import SparseVideo
+from everypoint.motion.match.rows import long_range_rows
+from everypoint.motion.sources.base import SparseSource, SparseVideo
 from everypoint.motion.sources.mutual import mutual_nearest, pairs_apart
 from everypoint.motion.sources.xfeat_network import MULTIPLE, XFeatNetwork, heatmap, load_network
 from everypoint.numerics import full_precision
@@ -101,20 +101,17 @@ def offsets(probability: Tensor, xy: Tensor) -> Tensor:
     return torch.stack([share.sum(dim=1) @ step, share.sum(dim=2) @ step], dim=1)
 
 
-class XFeatSource(Pretrained):
+class XFeatSource(SparseSource):
     """Matches of XFeat between all pairs of frames far enough apart. Needs 1 MiB per frame for 4096 descriptors."""
-
-    def __init__(self, options: XFeat, per_pair: int, device: torch.device | str = "cpu") -> None:
-        super().__init__(options, device)
 
     @functools.cached_property
     def network(self) -> XFeatNetwork:
         """The network on its device, created on first use."""
-        return load_network(self.weights).to(self._device, memory_format=torch.channels_last)
+        return load_network(locate(self._options.weights)).to(self._device, memory_format=torch.channels_last)
 
     def describe(self) -> dict[str, Any]:
         chosen = self._options.model_dump(mode="json", exclude={"weights"})
-        return {"source": "xfeat", "weights": sha256_of(self.weights)} | chosen
+        return {"source": "xfeat", "weights": sha256_of(locate(self._options.weights))} | chosen
 
     def rows(self, video: SparseVideo, seed: int) -> MatchRows:
         """See :class:`everypoint.motion.sources.base.SparseSource`. ``seed`` has no effect."""
@@ -134,16 +131,9 @@ class XFeatSource(Pretrained):
 
     @torch.inference_mode()
     def _matches(self, i: int, first: KeyPoints, j: int, second: KeyPoints) -> MatchRows:
-        a, b, score = mutual_nearest(first.descriptors, second.descriptors, self._options.similarity)
-        a, b = a.cpu().numpy(), b.cpu().numpy()
-        return MatchRows(
-            frame_i=np.full(len(a), i, np.int32),
-            frame_j=np.full(len(a), j, np.int32),
-            xy_i=first.xy[a],
-            xy_j=second.xy[b],
-            score=score.cpu().numpy().clip(0, 1),
-            flags=np.full(len(a), LONG_RANGE, np.uint8),
-        )
+        found = mutual_nearest(first.descriptors, second.descriptors, self._options.similarity)
+        a, b, score = (part.cpu().numpy() for part in found)
+        return long_range_rows(i, j, first.xy[a], second.xy[b], score)
 
 
 SOURCE = XFeatSource
