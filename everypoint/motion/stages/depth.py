@@ -4,15 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from everypoint.artifacts.video import load_frames, load_meta
 from everypoint.config.base import method_from
 from everypoint.config.depth import DepthMethod
 from everypoint.jobs.device import prepare
-
-if TYPE_CHECKING:
-    import numpy as np
 
 VERSION = 1
 
@@ -34,12 +31,3 @@ def run(
 
     video, method = Path(frames).parent, method_from(DepthMethod, options)
     compute_depth(load_frames(video), load_meta(video), method, Path(output), prepare(device, threads), folder)
-
-
-def depth_mask(depth: str | None) -> np.ndarray | None:
-    """The outlier mask bool [T, h, w] that lies beside a depth prior; None without one."""
-    if depth is None:
-        return None
-    from everypoint.motion.depth.prior import load_depth
-
-    return load_depth(Path(depth))[1]

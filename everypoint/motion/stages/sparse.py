@@ -14,7 +14,7 @@ from everypoint.artifacts.matches import Matches, save_matches
 from everypoint.artifacts.video import load_frames, load_meta
 from everypoint.config.matches import SparseOptions
 from everypoint.jobs.device import prepare
-from everypoint.motion.stages.depth import depth_mask
+from everypoint.motion.depth.prior import load_depth
 
 VERSION = 1
 
@@ -48,7 +48,7 @@ def run(
     ((name, source),) = SparseOptions.model_validate(options["source"]).sources.items()
     meta, found = load_meta(folder), source.open(options["per_pair"], prepare(device, threads))
     maps = load_features(features) if features else None
-    video = SparseVideo(load_frames(folder), meta, maps, depth_mask(depth), file)
+    video = SparseVideo(load_frames(folder), meta, maps, load_depth(depth)[1] if depth else None, file)
     rows = found.rows(video, seed)
     table = rows if isinstance(rows, Matches) else table_of(rows, meta.size, meta.frames, options["per_pair"], seed)
     if not len(table):
