@@ -15,11 +15,13 @@ from typing import Any
 
 import numpy as np
 
+from everypoint.assets.datasets import dataset_path
 from everypoint.config.pips_training import PipsTestOptions
 from everypoint.evaluate.protocol import mean_over_videos
 from everypoint.evaluate.survival import pips_metrics
 from everypoint.geometry import raster_to_index
 from everypoint.trained.pips.clip import Sequence
+from everypoint.trained.pips.data import crohd, odyssey
 from everypoint.trained.pips.driver import Features, Plan, follow, resize_points
 from everypoint.trained.pips.network import PipsInference
 from everypoint.trained.pips.train_log import Pools
@@ -36,6 +38,17 @@ PUBLISHED = {  # the authors' figures for their checkpoint, from their repositor
     "odyssey": (31.3, 32.7, 33.0),
 }
 SHORT = {"tapvid": "tap01", "crohd": "cro02", "odyssey": "pod05"}  # in the names of runs
+
+
+def videos_of(name: str, options: PipsTestOptions) -> tuple[Iterator[Sequence], int | None]:
+    """The videos of a test set, and the largest possible number of them, if known."""
+    if name == "tapvid":
+        path = dataset_path(options.tapvid)
+        return tapvid_sequences(path, compat=options.compat), sum(len(index_of(part)) for part in pickles_of(path))
+    if name == "crohd":
+        return crohd.sequences(Path(options.crohd).expanduser(), corrected=not options.compat), None
+    root = Path(options.odyssey).expanduser()
+    return odyssey.full_sequences(root, "test", points=options.points), len(odyssey.sequence_folders(root, "test"))
 
 
 def tapvid_sequences(dataset: Path, *, compat: bool = False) -> Iterator[Sequence]:

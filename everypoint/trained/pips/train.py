@@ -9,17 +9,29 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import torch
 
 from everypoint.artifacts import atomic
 from everypoint.artifacts.checkpoint import Checkpoints
+from everypoint.artifacts.folder import fingerprint_of, sha256_of
+from everypoint.assets.fetch import locate
+from everypoint.config.pips_training import ExportOptions, PipsTrainOptions
+from everypoint.errors import ConfigError
 from everypoint.networks.training import Loop
+from everypoint.report.training import write_training_page
 from everypoint.trained.pips.clip import Sample
+from everypoint.trained.pips.data.clips import ClipDataset
+from everypoint.trained.pips.data.odyssey import OdysseyDataset
+from everypoint.trained.pips.distributed import Ranks
+from everypoint.trained.pips.network import PipsNetwork, load_network
 from everypoint.trained.pips.train_data import Samples, batches
 from everypoint.trained.pips.train_log import Pools, parameter_table, run_name, show
 from everypoint.trained.pips.trainer import PipsTrainer, Stepped
 
 logger = logging.getLogger(__name__)
+
+LARGER = 64  # pixels by which frames of PointOdyssey are higher and wider than the moving crop
 
 
 class Training(Loop):
@@ -97,3 +109,44 @@ class Training(Loop):
         line = f"{self._name}; step {step:06d}/{self.options.steps}; rtime {found.waited:.2f}; itime {seconds:.2f}; "
         line += f"loss {found.loss:.3f}; loss_t {mean('t/loss'):.2f}; d_t {mean('t/d_avg'):.1f}"
         logger.info("%s", line + (f"; d_v {mean('v/d_avg'):.1f}" if self.validation else ""))
+
+
+def train(options: PipsTrainOptions, seed: int, folder: Path, device: torch.device, ranks: Ranks) -> None:
+    """Train in one of the processes ``ranks``."""
+    weights = locate(options.weights) if options.weights else None
+    if options.source is None:
+        cure = "set export.root to the folder of PointOdyssey, or train.source to a folder of clips"
+        raise ConfigError("the training of PIPs++ has no data", cure=cure)
+    clips = _data_set(options, options.source, "train", seed, augment=options.augment)
+    torch.manual_seed(seed)
+    network = load_network(weights) if weights else PipsNetwork()
+    known = {"options": options.depends(), "seed": seed, "clips": len(clips)}
+    fingerprint = fingerprint_of(known | {"weights": sha256_of(weights) if weights else None})
+    samples = Samples(clips, options.batch, seed, transpose=options.augment)
+    trainer = PipsTrainer(network, options, device, ranks)
+    Training(trainer, samples, _validation(options, seed), folder, fingerprint).run()
+    if ranks.is_first:
+        write_training_page(folder / "train.html", folder / "train.jsonl", f"PIPs++, {folder.name} {options.name}")
+
+
+def _data_set(options: PipsTrainOptions, source: str, split: str, seed: int, *, augment: bool) -> Any:
+    """Exported clips, or a split of PointOdyssey itself."""
+    shared = options.model_dump(include={"frames", "points", "size", "strides"})
+    resize = options.size[0] + LARGER, options.size[1] + LARGER
+    # Not validated again: unlike an export, a training may list a stride twice.
+    samples = ExportOptions.model_construct(root=source, split=split, resize=resize, augment=augment, **shared)
+    return (ClipDataset if options.data == "clips" else OdysseyDataset)(samples, seed)
+
+
+def _validation(options: PipsTrainOptions, seed: int) -> list[Any]:
+    """Functions that each read one validation clip. The clips are always the same, evenly spread over the split val."""
+    source = options.validation or (options.source if options.data == "odyssey" else None)
+    if source is None or (options.data == "odyssey" and not (Path(source) / "val").is_dir()):
+        logger.warning("no validation clips are configured, so there is no validation")
+        return []
+    data = _data_set(options, source, "val", seed, augment=False)
+    count = min(options.validation_clips, len(data))
+    chosen = dict.fromkeys(np.linspace(0, len(data) - 1, count).round().astype(int).tolist())
+    good = [index for index in chosen if data.sample(index, 0).ok]
+    logger.info("validation: %d clips of %s", len(good), source)
+    return [lambda index=index: data.sample(index, 0) for index in good]

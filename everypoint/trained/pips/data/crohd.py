@@ -10,12 +10,12 @@ import logging
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
-from typing import NamedTuple
 
 import numpy as np
 
 from everypoint.errors import InputError
 from everypoint.trained.pips.clip import Sequence
+from everypoint.trained.pips.data.sampling import Trajectories
 from everypoint.video.images import read_image, to_rgb8
 
 LENGTH, LEAST = 1000, 128  # frames per clip, at most and at least
@@ -24,14 +24,6 @@ LEAST_PATH = 150.0  # pixels; shorter paths are dropped
 COLUMNS = 9
 
 log = logging.getLogger(__name__)
-
-
-class Heads(NamedTuple):
-    """The annotations of one video."""
-
-    xy: np.ndarray  # float32 [T, N, 2], centres; (0, 0) where a head has no row
-    seen: np.ndarray  # bool [T, N]
-    annotated: np.ndarray  # bool [T, N]: the head has a row in the file
 
 
 def sequences(
@@ -58,7 +50,7 @@ def sequences(
             frames = slice(start, min(start + length, count))
             if frames.stop - start < least:
                 continue
-            part = Heads(*(array[frames] for array in heads))
+            part = Trajectories(*(array[frames] for array in heads))
             trajs, visibs, valids = _tracks(part, size, corrected)
             name = f"{folder.name}_{start:06d}"
             if not trajs.shape[1]:
@@ -78,8 +70,11 @@ def video_folders(root: str | Path) -> list[Path]:
     )
 
 
-def read_heads(path: Path) -> Heads:
-    """The rows of ``gt.txt``. The last row's frame number is the length of the video."""
+def read_heads(path: Path) -> Trajectories:
+    """The centres of the heads in ``gt.txt``. The last row's frame number is the length of the video.
+
+    A head is ``known`` where it has a row, and at (0, 0) elsewhere.
+    """
     try:
         rows = np.loadtxt(path, delimiter=",", ndmin=2, dtype=np.float64)
     except (OSError, ValueError) as error:
@@ -90,21 +85,21 @@ def read_heads(path: Path) -> Heads:
         )
     frame, number = rows[:, 0].astype(np.int64) - 1, rows[:, 1].astype(np.int64) - 1
     shape = int(frame[-1]) + 1, int(number.max()) + 1
-    heads = Heads(np.zeros((*shape, 2), np.float32), np.zeros(shape, bool), np.zeros(shape, bool))
+    heads = Trajectories(np.zeros((*shape, 2), np.float32), np.zeros(shape, bool), np.zeros(shape, bool))
     heads.xy[frame, number] = rows[:, 2:4] + rows[:, 4:6] / 2
     heads.seen[frame, number] = rows[:, 8] > 0
-    heads.annotated[frame, number] = True
+    heads.known[frame, number] = True
     return heads
 
 
-def _tracks(heads: Heads, size: tuple[int, int], corrected: bool) -> tuple[np.ndarray, ...]:
+def _tracks(heads: Trajectories, size: tuple[int, int], corrected: bool) -> tuple[np.ndarray, ...]:
     """Positions, visibility and validity in one clip. Heads without a row are at (0, 0), too close to the border."""
     inner = ((heads.xy >= BORDER) & (heads.xy <= np.float32([size[1], size[0]]) - BORDER)).all(axis=-1)
     seen = heads.seen & inner
     steps = np.linalg.norm(np.diff(heads.xy, axis=0), axis=-1)
     if corrected:
-        steps[~(heads.annotated[1:] & heads.annotated[:-1])] = 0
-        placed, valid = heads.annotated, seen
+        steps[~(heads.known[1:] & heads.known[:-1])] = 0
+        placed, valid = heads.known, seen
     else:
         placed, valid = seen, inner
     kept = seen[:2].all(axis=0) & (steps.sum(axis=0) > LEAST_PATH)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Mapping, Sequence
-from pathlib import Path
 from typing import Any
 
 from everypoint.artifacts import atomic
@@ -32,15 +31,14 @@ def measure(
     from everypoint.jobs.device import prepare
     from everypoint.numerics import full_precision
     from everypoint.trained.pips.network import PipsInference, load_network
-    from everypoint.trained.pips.testing import measure_set, table
+    from everypoint.trained.pips.testing import measure_set, table, videos_of
 
     asked = PipsTestOptions.model_validate(dict(options))
     place = prepare(device, threads)
     network = load_network(weights or locate(asked.weights))
     inference = PipsInference(network, place, precision=asked.precision, memory=int(asked.memory_gib * 2**30))
     with full_precision():
-        sequences, total = _sequences(testset, asked)
-        result = measure_set(testset, sequences, total, inference, asked)
+        result = measure_set(testset, *videos_of(testset, asked), inference, asked)
     if not result["videos"]:
         raise InputError(f"no video of the test set {testset} can be scored", cure="see the warnings in the log")
     result["weights"] = str(weights or asked.weights)
@@ -48,26 +46,6 @@ def measure(
     for line in table(result).splitlines():
         logger.info("%s", line)
     atomic.write_json(output, result)
-
-
-def _sequences(name: str, options: PipsTestOptions) -> tuple[Any, int | None]:
-    """The videos of a test set, and the largest possible number of them, if known."""
-    if name == "tapvid":
-        from everypoint.assets.datasets import dataset_path
-        from everypoint.trained.pips.testing import tapvid_sequences
-        from everypoint.video.tapvid import index_of, pickles_of
-
-        path = dataset_path(options.tapvid)
-        return tapvid_sequences(path, compat=options.compat), sum(len(index_of(part)) for part in pickles_of(path))
-    if name == "crohd":
-        from everypoint.trained.pips.data import crohd
-
-        return crohd.sequences(Path(options.crohd).expanduser(), corrected=not options.compat), None
-    from everypoint.trained.pips.data import odyssey
-
-    root = Path(options.odyssey).expanduser()
-    total = len(odyssey.sequence_folders(root, "test"))
-    return odyssey.full_sequences(root, "test", points=options.points), total
 
 
 def summary(*, inputs: Sequence[str], output: str, text: str) -> None:
