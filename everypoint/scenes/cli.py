@@ -103,13 +103,13 @@ def run_heads(arguments: argparse.Namespace) -> int:
 def run(arguments: argparse.Namespace) -> int:
     """Render and write a scene. Raises :class:`everypoint.errors.EverypointError` for invalid arguments."""
     from everypoint.scenes.presets import preset
-    from everypoint.scenes.render import render
+    from everypoint.scenes.render import encoded, render
     from everypoint.scenes.truth import annotations
 
     name = arguments.name.replace("-", "_")
     scene = preset(name, _size(arguments.size), arguments.frames, _at_least(arguments.seed, 0, "--seed"))
     points, occluded = annotations(scene, _at_least(arguments.points, 1, "--points"), arguments.seed)
-    files = {arguments.out / name / f"{t:05d}.png": _png(picture) for t, picture in enumerate(render(scene))}
+    files = {arguments.out / name / f"{t:05d}.png": encoded(picture, ".png") for t, picture in enumerate(render(scene))}
     _refuse_others(arguments.out / name, {path.name for path in files})
     changed = sum(_write(path, data) for path, data in files.items())
     changed += _write_npz(arguments.out / f"{name}.annotations.npz", points=points, occluded=occluded)
@@ -152,12 +152,6 @@ def _write_npz(path: Path, **arrays: np.ndarray) -> bool:
         return False
     save_npz(path, **arrays)
     return True
-
-
-def _png(picture: np.ndarray) -> bytes:
-    import cv2
-
-    return cv2.imencode(".png", cv2.cvtColor(picture, cv2.COLOR_RGB2BGR))[1].tobytes()
 
 
 def _size(text: str) -> tuple[int, int]:

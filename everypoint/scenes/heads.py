@@ -8,13 +8,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import cv2
 import numpy as np
 
 from everypoint.artifacts import atomic
 from everypoint.errors import InputError
 from everypoint.scenes.motion import Curve, Pose
-from everypoint.scenes.render import render
+from everypoint.scenes.render import encoded, render
 from everypoint.scenes.scene import Layer, Scene, at
 from everypoint.scenes.shapes import Disc, Plane
 from everypoint.scenes.textures import make_texture
@@ -39,8 +38,7 @@ def write_heads(
         scene = head_scene(frames, size, heads, seed + n)
         folder = Path(root) / "HT21" / "train" / f"HT21-{n + 1:02d}"
         for t, picture in enumerate(render(scene, samples=2)):
-            data = cv2.imencode(".jpg", picture[..., ::-1])[1].tobytes()
-            atomic.write_bytes(folder / "img1" / f"{t + 1:06d}.jpg", data)
+            atomic.write_bytes(folder / "img1" / f"{t + 1:06d}.jpg", encoded(picture, ".jpg"))
         atomic.write_text(folder / "gt" / "gt.txt", gt_text(scene, heads))
 
 

@@ -10,14 +10,13 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Literal
 
-import cv2
 import numpy as np
 
 from everypoint.artifacts import atomic
 from everypoint.errors import InputError
 from everypoint.geometry import raster_to_index
 from everypoint.scenes.presets import PRESETS, preset
-from everypoint.scenes.render import render
+from everypoint.scenes.render import encoded, render
 from everypoint.scenes.scene import Scene, surface_at
 from everypoint.scenes.truth import ground_truth, pixel_centres, sample_points, surface_points
 
@@ -84,11 +83,17 @@ def write_sequence(folder: Path, scene: Scene, points: int, seed: int, layout: s
     greys = np.array([1 + round(254 * (objects.index(layer.name) + 1) / len(objects)) for layer in scene.layers])
     greys = np.minimum(greys, 255)
     for t, picture in enumerate(render(scene)):
-        layer, depth = _surfaces(scene, t)
-        _write(folder / "rgbs" / f"rgb_{t:05d}.jpg", picture[..., ::-1])
-        _write(folder / "depths" / f"depth_{t:05d}.png", np.rint(np.clip(depth / FAR, 0, 1) * 65535).astype(np.uint16))
-        _write(folder / "masks" / f"mask_{t:05d}.png", np.where(layer < 0, 0, greys[layer]).astype(np.uint8))
-        _write(folder / "normals" / f"normal_{t:05d}.jpg", _normals(scene, t)[layer][..., ::-1])
+        layer, _, nearness = surface_at(scene, t, pixel_centres(scene))
+        depth = np.divide(1.0, nearness, out=np.zeros_like(nearness), where=nearness > 0)  # 0 where there is no layer
+        layer, depth = layer.reshape(scene.size), depth.reshape(scene.size)
+        images = {
+            f"rgbs/rgb_{t:05d}.jpg": picture,
+            f"depths/depth_{t:05d}.png": np.rint(np.clip(depth / FAR, 0, 1) * 65535).astype(np.uint16),
+            f"masks/mask_{t:05d}.png": np.where(layer < 0, 0, greys[layer]).astype(np.uint8),
+            f"normals/normal_{t:05d}.jpg": _normals(scene, t)[layer],
+        }
+        for name, image in images.items():
+            atomic.write_bytes(folder / name, encoded(image, Path(name).suffix))
     arrays = annotations(scene, points, seed, layout)
     atomic.save_npz(folder / "info.npz", **{name: np.array(array.shape) for name, array in arrays.items()})
     atomic.save_npz(folder / "anno.npz", **arrays)
@@ -115,13 +120,6 @@ def annotations(scene: Scene, points: int, seed: int, layout: str = "v1.2") -> d
     if layout == "v1.0":
         return arrays | {"visibilities": np.where(valid, visible.astype(np.uint8), np.uint8(2))}
     return arrays | {"visibs": visible & valid, "valids": valid}
-
-
-def _surfaces(scene: Scene, t: int) -> tuple[np.ndarray, np.ndarray]:
-    """The visible layer int [H, W] and its depth float64 [H, W] at every pixel centre; -1 and 0 where there is none."""
-    layer, _, nearness = surface_at(scene, t, pixel_centres(scene))
-    depth = np.divide(1.0, nearness, out=np.zeros_like(nearness), where=nearness > 0)
-    return layer.reshape(scene.size), depth.reshape(scene.size)
 
 
 def _normals(scene: Scene, t: int) -> np.ndarray:
@@ -160,8 +158,3 @@ def _cameras(scene: Scene) -> tuple[np.ndarray, np.ndarray]:
         extrinsics[t, :3, :3] = axes.T
         extrinsics[t, :3, 3] = -axes.T @ eye
     return np.tile(intrinsics, (scene.frames, 1, 1)), extrinsics
-
-
-def _write(path: Path, image: np.ndarray) -> None:
-    """Write an image (BGR) in the format of its suffix."""
-    atomic.write_bytes(path, cv2.imencode(path.suffix, image)[1].tobytes())

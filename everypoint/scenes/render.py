@@ -34,6 +34,11 @@ def render(scene: Scene, frames: Iterable[int] | None = None, *, samples: int = 
     return pictures
 
 
+def encoded(image: np.ndarray, suffix: str) -> bytes:
+    """The bytes of an image file, ``.png`` or ``.jpg``, of an image [H, W, 3] RGB or [H, W] grey."""
+    return cv2.imencode(suffix, image[..., ::-1] if image.ndim == 3 else image)[1].tobytes()
+
+
 def _samples(scene: Scene, t: int, samples: int) -> np.ndarray:
     """Colours of the samples of one frame, float32 [H * samples, W * samples, 3]."""
     height, width = scene.size

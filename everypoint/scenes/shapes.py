@@ -1,21 +1,13 @@
-"""Flat shapes with an exact inside test, in the coordinates (u, v) of their plane."""
+"""Flat shapes with an exact inside test, in the coordinates (u, v) of their plane.
+
+``inside`` tells whether points lie in a shape or on its border. The convex hull of ``hull`` [K, 2] contains it.
+"""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Protocol
 
 import numpy as np
-
-
-class Shape(Protocol):
-    """A region of a plane."""
-
-    def inside(self, u: np.ndarray, v: np.ndarray) -> np.ndarray:
-        """Whether points lie in the shape or on its border, bool."""
-
-    def hull(self) -> np.ndarray | None:
-        """Points [K, 2] whose convex hull contains the shape; None if it is unbounded."""
 
 
 @dataclass(frozen=True)
@@ -79,6 +71,9 @@ class Polygon:
     def hull(self) -> np.ndarray:
         """The corners."""
         return np.array(self.corners, np.float64)
+
+
+Shape = Plane | Disc | Rectangle | Polygon
 
 
 def star(points: int, outer: float, inner: float) -> Polygon:
