@@ -13,6 +13,7 @@ from everypoint.artifacts import atomic
 from everypoint.config.flow import Raft
 from everypoint.config.matches import MatchOptions
 from everypoint.motion.match.table import build_matches
+from everypoint.motion.match.video import MatchVideo
 from everypoint.motion.optimize import fit as run
 from tests.unit.flow.weights import formula_weights
 from tests.unit.motion.match.worlds import translation
@@ -63,7 +64,8 @@ def test_the_filter_on_cuda_is_that_of_the_cpu():
     store = translation(4, (24, 32), (2.5, -1.25))
     features = np.random.default_rng(0).normal(0.5, 1, (4, 5, 6, 8)).astype(np.float16)
     first, second = (
-        build_matches(store, features, MatchOptions(per_pair=100), 0, device)[0] for device in ("cpu", "cuda")
+        build_matches(MatchVideo(store, features, MatchOptions(per_pair=100), device), 0)[0]
+        for device in ("cpu", "cuda")
     )
     assert np.array_equal(first.valid_count, second.valid_count)
     assert np.array_equal(first.fixed_j, second.fixed_j)

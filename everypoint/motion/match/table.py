@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 import numpy as np
 import torch
 
-from everypoint.artifacts.flows import FlowStore, decode_flow, encode_flow
+from everypoint.artifacts.flows import decode_flow, encode_flow
 from everypoint.artifacts.matches import CYCLE, OCCLUDED, Matches, to_fixed
 from everypoint.config.matches import MatchOptions
 from everypoint.motion.match.appearance import similarity
@@ -37,16 +37,7 @@ class _PairMask(NamedTuple):
 
 
 def build_matches(
-    store: FlowStore,
-    features: np.ndarray | None,
-    options: MatchOptions,
-    seed: int,
-    device: torch.device | str = "cpu",
-    *,
-    frames: int | None = None,
-    images: np.ndarray | None = None,
-    depth_mask: np.ndarray | None = None,
-    taken: int = 0,
+    video: MatchVideo, seed: int, *, frames: int | None = None, taken: int = 0
 ) -> tuple[Matches, dict[str, Any]]:
     """Filter the flows of all pairs of a video and choose matches from each.
 
@@ -57,21 +48,15 @@ def build_matches(
     and 2 bits per pixel and frame.
 
     Args:
-        store: the flows.
-        features: float16 [T, h, w, C] covering the frames, or None for no appearance check.
-        options: thresholds, rows per pair and weights.
+        video: the flows and what checks them.
         seed: seed of the random choice. The rows of a pair depend only on (seed, i, j) and its valid pixels.
-        device: device for the computation.
         frames: number of frames T; None for one more than the largest frame with a flow.
-        images: uint8 [T, H, W, 3], needed for ``options.chain``.
-        depth_mask: bool [T, h, w], the pixels that ``options.depth_mask`` allows.
         taken: number of rows from other sources that count against the budget.
 
     Returns:
         The table, with pairs ordered by (i, j), and the statistics (see :func:`statistics`).
     """
-    depth_mask = depth_mask if options.depth_mask else None
-    video = MatchVideo(store, features, options, device, images, depth_mask)
+    store, options, depth_mask = video.store, video.options, video.depth_mask
     pairs = {i: sorted(j for j in store.targets(i) if store.has(j, i)) for i in store.sources()}
     known = [(i, j) for i in store.sources() for j in store.targets(i)]
     total = sum(map(len, pairs.values()))

@@ -39,7 +39,7 @@ class MatchVideo:
     Args:
         store: the flows.
         features: float16 [T, h, w, C] covering the frames, or None for no appearance check.
-        options: thresholds.
+        options: thresholds, rows per pair and weights.
         device: device for the computation.
         images: uint8 [T, H, W, 3], the working frames; only needed for chaining.
         depth_mask: bool [T, h, w], true where depth is reliable; its cells tile the frame.
@@ -55,7 +55,7 @@ class MatchVideo:
         depth_mask: np.ndarray | None = None,
     ) -> None:
         self.store, self.options = store, options
-        self._images, self._depth_mask = images, depth_mask
+        self._images, self.depth_mask = images, depth_mask if options.depth_mask else None
         self._device = torch.device(device)
         self._maps = None if features is None else feature_maps(features, store.size, device)
         self._adjacent: dict[tuple[int, int], np.ndarray] = {}
@@ -84,13 +84,13 @@ class MatchVideo:
 
     def kept(self, i: int) -> Tensor:
         """The pixels of frame i that the depth mask allows, bool [H * W]; all without a mask."""
-        if self._depth_mask is None:
+        if self.depth_mask is None:
             return torch.ones(len(self.pixels), dtype=torch.bool, device=self._device)
-        h, w = self._depth_mask.shape[1:]
+        h, w = self.depth_mask.shape[1:]
         height, width = self.store.size
         cells = self.pixels.new_tensor([w / width, h / height])
         x, y = ((self.pixels + 0.5) * cells).long().unbind(-1)
-        mask = torch.from_numpy(np.array(self._depth_mask[i])).to(self._device)
+        mask = torch.from_numpy(np.array(self.depth_mask[i])).to(self._device)
         return mask[y.clamp(max=h - 1), x.clamp(max=w - 1)]
 
     def image(self, frame: int) -> Tensor:

@@ -41,7 +41,7 @@ def run(
     from everypoint.features.stored import load_features
     from everypoint.motion.match.rows import alike_rows, chosen_rows, join_tables
     from everypoint.motion.match.table import build_matches
-    from everypoint.motion.match.video import feature_maps
+    from everypoint.motion.match.video import MatchVideo, feature_maps
 
     video, place = load_meta(Path(meta).parent), prepare(device, threads)
     maps = load_features(features) if features else None
@@ -51,16 +51,11 @@ def run(
         tables = [chosen_rows(of, alike_rows(of, feature_maps(maps, video.size, place), threshold)) for of in tables]
     kept: dict[str, Any] = {"options": dict(options["matches"])}
     if flow:
+        store, rules = FlowStore([Path(folder) for folder in flow]), MatchOptions.model_validate(kept["options"])
+        images = load_frames(Path(frames).parent) if frames else None
+        mask = load_depth(depth)[1] if depth else None
         dense, kept = build_matches(
-            FlowStore([Path(folder) for folder in flow]),
-            maps,
-            MatchOptions.model_validate(dict(options["matches"])),
-            seed,
-            place,
-            frames=video.frames,
-            images=load_frames(Path(frames).parent) if frames else None,
-            depth_mask=load_depth(depth)[1] if depth else None,
-            taken=taken,
+            MatchVideo(store, maps, rules, place, images, mask), seed, frames=video.frames, taken=taken
         )
         tables = [dense, *tables]
     sources = ["flow"] * bool(flow) + [Path(path).parent.name for path in sparse]

@@ -121,8 +121,8 @@ def far_flows_broken(frames: int) -> MemoryStore:
 
 def test_the_chain_replaces_far_flows_that_are_not_trusted():
     store, images = far_flows_broken(4), textured(4, (2, 1))
-    plain, _ = build_matches(store, None, MatchOptions(), 0, images=images)
-    chained, report = build_matches(store, None, MatchOptions(chain=True), 0, images=images)
+    plain, _ = build_matches(MatchVideo(store, None, MatchOptions(), images=images), 0)
+    chained, report = build_matches(MatchVideo(store, None, MatchOptions(chain=True), images=images), 0)
     gap = np.abs(plain.pairs[:, 0] - plain.pairs[:, 1])
     assert (np.diff(plain.offsets)[gap == 3] == 0).all()
     rows = np.abs(chained.pairs[:, 0] - chained.pairs[:, 1])[chained.rows_pair] == 3
@@ -138,7 +138,9 @@ def test_the_chain_replaces_far_flows_that_are_not_trusted():
 def test_the_chain_stops_where_the_looks_change():
     images = textured(4, (2, 1))
     images[2:] = 255 - images[2:]  # another colour everywhere from frame 2 on
-    chained, _ = build_matches(far_flows_broken(4), None, MatchOptions(chain=True, chain_colour=0.05), 0, images=images)
+    chained, _ = build_matches(
+        MatchVideo(far_flows_broken(4), None, MatchOptions(chain=True, chain_colour=0.05), images=images), 0
+    )
     crossing = (chained.pairs.min(1) < 2) & (chained.pairs.max(1) >= 2) & (np.abs(np.diff(chained.pairs)[:, 0]) > 1)
     assert np.diff(chained.offsets)[crossing].sum() < 0.02 * 14 * 18 * crossing.sum()
 
@@ -165,8 +167,8 @@ def test_without_adjacent_flows_only_the_direct_ones_count():
     store = translation(4, SIZE, (1, 0))
     store = MemoryStore({pair: flow for pair, flow in store._flows.items() if abs(pair[0] - pair[1]) > 1})
     images = textured(4, (1, 0))
-    plain, _ = build_matches(store, None, MatchOptions(), 0, images=images)
-    chained, _ = build_matches(store, None, MatchOptions(chain=True), 0, images=images)
+    plain, _ = build_matches(MatchVideo(store, None, MatchOptions(), images=images), 0)
+    chained, _ = build_matches(MatchVideo(store, None, MatchOptions(chain=True), images=images), 0)
     assert np.array_equal(plain.valid_count, chained.valid_count)
     assert np.array_equal(plain.fixed_j, chained.fixed_j)
 
@@ -174,5 +176,5 @@ def test_without_adjacent_flows_only_the_direct_ones_count():
 def test_the_flows_are_not_changed():
     store, images = random_world(), textured(5)
     before = {pair: flow.copy() for pair, flow in store._flows.items()}
-    build_matches(store, None, OPTIONS, 0, images=images)
+    build_matches(MatchVideo(store, None, OPTIONS, images=images), 0)
     assert all(np.array_equal(flow, store._flows[pair], equal_nan=True) for pair, flow in before.items())

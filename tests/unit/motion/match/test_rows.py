@@ -10,7 +10,7 @@ from everypoint.config.matches import MatchOptions
 from everypoint.motion.match.reservoir import ROW_BYTES, rows_per_pair
 from everypoint.motion.match.rows import alike_rows, chosen_rows, join_tables, table_of
 from everypoint.motion.match.table import build_matches
-from everypoint.motion.match.video import feature_maps
+from everypoint.motion.match.video import MatchVideo, feature_maps
 from tests.unit.motion.match.worlds import translation
 
 SIZE, FRAMES = (20, 30), 5
@@ -107,7 +107,7 @@ def test_no_rows_are_a_table_too(tmp_path):
 
 
 def test_joined_tables_hold_all_rows_of_each_grouped_by_pair():
-    dense, _ = build_matches(translation(3, SIZE, (2, 1)), None, MatchOptions(per_pair=40), 0)
+    dense, _ = build_matches(MatchVideo(translation(3, SIZE, (2, 1)), None, MatchOptions(per_pair=40)), 0)
     sparse = table_of(random_rows(), SIZE, FRAMES, 20, 0)
     both = join_tables([dense, sparse], SIZE, FRAMES)
     assert len(both) == len(dense) + len(sparse)
@@ -148,7 +148,7 @@ def test_the_budget_bounds_the_rows():
     assert rows_per_pair(MatchOptions(per_pair=10**6, budget_mb=1), 10, taken=50_000) == 450_000 // (10 * ROW_BYTES)
     assert rows_per_pair(MatchOptions(), 0) == MatchOptions().per_pair
     assert rows_per_pair(MatchOptions(budget_mb=0.001), 10**6) == 1
-    table, report = build_matches(translation(3, SIZE, (1, 0)), None, MatchOptions(budget_mb=0.01), 0)
+    table, report = build_matches(MatchVideo(translation(3, SIZE, (1, 0)), None, MatchOptions(budget_mb=0.01)), 0)
     columns = (table.fixed_i, table.fixed_j, table.flags, table.score)
     assert report["per_pair"] == 10_000 // (6 * ROW_BYTES)
     assert 0.9 * 10_000 < sum(column.nbytes for column in columns) <= 10_000

@@ -11,6 +11,7 @@ from everypoint.artifacts.matches import CYCLE, OCCLUDED, load_matches, save_mat
 from everypoint.config.matches import MatchOptions
 from everypoint.motion.match import table
 from everypoint.motion.match.table import build_matches
+from everypoint.motion.match.video import MatchVideo
 from tests.unit.motion.match.worlds import (
     MemoryStore,
     classify_by_loops,
@@ -47,7 +48,7 @@ def random_world(frames: int = 4) -> MemoryStore:
 
 def test_rows_of_a_translation(tmp_path):
     store = written(translation(4, SIZE, (3, -2)), tmp_path / "flow")
-    matches, _ = build_matches(store, None, MatchOptions(per_pair=100), 0)
+    matches, _ = build_matches(MatchVideo(store, None, MatchOptions(per_pair=100)), 0)
     assert matches.pairs.tolist() == [[i, j] for i in range(4) for j in range(4) if i != j]
     assert np.diff(matches.offsets).tolist() == [100] * 12
     gaps = (matches.pairs[:, 1] - matches.pairs[:, 0])[matches.rows_pair]
@@ -64,7 +65,7 @@ def test_every_row_is_a_valid_pixel_with_its_flow_and_flag():
     store, options = random_world(), MatchOptions(per_pair=300)
     random = np.random.default_rng(0)
     features = random.normal(0.3, 1, (4, 3, 4, 5)).astype(np.float16)
-    matches, report = build_matches(store, features, options, 0)
+    matches, report = build_matches(MatchVideo(store, features, options), 0)
     seen = 0
     for p, (i, j) in enumerate(matches.pairs.tolist()):
         expected = classify_by_loops(store.flow(i, j), store.flow(j, i), abs(i - j), options, features[[i, j]])
@@ -82,7 +83,7 @@ def test_every_row_is_a_valid_pixel_with_its_flow_and_flag():
 
 
 def test_an_occluded_row_is_flagged_and_goes_where_its_surface_is(tmp_path):
-    matches, report = build_matches(occlusion_world(), None, MatchOptions(per_pair=10**6), 0)
+    matches, report = build_matches(MatchVideo(occlusion_world(), None, MatchOptions(per_pair=10**6)), 0)
     rows = (matches.rows_pair == 0) & (matches.flags == OCCLUDED)
     hidden = np.argwhere(square_mask(SIZE, (12, 8), 8) & ~square_mask(SIZE, (6, 8), 8))[:, ::-1]
     assert {tuple(xy) for xy in matches.xy_i[rows]} == {tuple(xy) for xy in hidden}
@@ -93,7 +94,7 @@ def test_an_occluded_row_is_flagged_and_goes_where_its_surface_is(tmp_path):
 def test_statistics_add_up_and_are_json():
     store = random_world()
     features = np.random.default_rng(0).normal(0.3, 1, (4, 3, 4, 5)).astype(np.float16)
-    matches, report = build_matches(store, features, MatchOptions(per_pair=50), 0)
+    matches, report = build_matches(MatchVideo(store, features, MatchOptions(per_pair=50)), 0)
     json.dumps(report)
     assert set(report["by_gap"]) == {1, 2, 3}
     assert [report["by_gap"][gap]["pairs"] for gap in (1, 2, 3)] == [6, 4, 2]
@@ -111,7 +112,7 @@ def test_statistics_add_up_and_are_json():
 def test_pairs_without_a_reverse_are_left_out_and_counted():
     flows = random_world(3)._flows
     del flows[2, 0]
-    matches, report = build_matches(MemoryStore(flows), None, MatchOptions(), 0)
+    matches, report = build_matches(MatchVideo(MemoryStore(flows), None, MatchOptions()), 0)
     assert [0, 2] not in matches.pairs.tolist()
     assert report["pairs_without_reverse"] == 1
     assert len(matches.pairs) == 4
@@ -121,8 +122,8 @@ def test_a_pair_does_not_depend_on_the_others_without_count_weights(monkeypatch)
     monkeypatch.setattr(table, "count_weights", lambda counts: np.ones(len(counts)))
     whole, options = random_world(), MatchOptions(per_pair=40)
     alone = MemoryStore({pair: whole._flows[pair] for pair in ((1, 3), (3, 1))})
-    among, _ = build_matches(whole, None, options, 5)
-    single, _ = build_matches(alone, None, options, 5)
+    among, _ = build_matches(MatchVideo(whole, None, options), 5)
+    single, _ = build_matches(MatchVideo(alone, None, options), 5)
     p = among.pairs.tolist().index([3, 1])
     rows = slice(*among.offsets[p : p + 2])
     assert np.array_equal(among.fixed_i[rows], single.fixed_i[single.rows_pair == 1])
@@ -141,7 +142,7 @@ def test_count_weights_prefer_pixels_with_few_matches(monkeypatch):
     for weighted in (True, False):
         if not weighted:
             monkeypatch.setattr(table, "count_weights", lambda counts: np.ones(len(counts)))
-        draws = [build_matches(store, None, MatchOptions(per_pair=64), seed)[0] for seed in range(12)]
+        draws = [build_matches(MatchVideo(store, None, MatchOptions(per_pair=64)), seed)[0] for seed in range(12)]
         right = np.concatenate([m.xy_i[m.rows_pair == 0][:, 0] >= 16 for m in draws])
         shares[weighted] = right.mean()
     light, heavy = 1 / np.sqrt(4), 1 / np.sqrt(2)
@@ -151,7 +152,9 @@ def test_count_weights_prefer_pixels_with_few_matches(monkeypatch):
 
 def test_same_seed_same_table_other_seed_other_rows():
     store = random_world()
-    first, again, other = (build_matches(store, None, MatchOptions(per_pair=30), seed)[0] for seed in (1, 1, 2))
+    first, again, other = (
+        build_matches(MatchVideo(store, None, MatchOptions(per_pair=30)), seed)[0] for seed in (1, 1, 2)
+    )
     assert equal(first, again)
     assert not np.array_equal(first.fixed_i, other.fixed_i)
     assert np.array_equal(first.valid_count, other.valid_count)
@@ -167,14 +170,14 @@ def test_the_order_of_the_shards_does_not_matter(tmp_path):
             writer.write(i, world.targets(i), np.stack([world.flow(i, j) for j in world.targets(i)]))
         writer.publish()
     tables = [
-        build_matches(FlowStore([tmp_path / str(k) for k in order]), None, MatchOptions(per_pair=30), 0)[0]
+        build_matches(MatchVideo(FlowStore([tmp_path / str(k) for k in order]), None, MatchOptions(per_pair=30)), 0)[0]
         for order in ((0, 1), (1, 0))
     ]
     assert equal(*tables)
 
 
 def test_without_features_nothing_is_vetoed():
-    _, report = build_matches(random_world(), None, MatchOptions(), 0)
+    _, report = build_matches(MatchVideo(random_world(), None, MatchOptions()), 0)
     assert report["all"]["appearance_vetoed"] == 0
 
 
@@ -184,7 +187,7 @@ def test_a_store_without_pairs_is_an_empty_table(tmp_path, frames):
         def __init__(self) -> None:
             self._flows, self.size = {}, SIZE
 
-    matches, report = build_matches(Empty(), None, MatchOptions(), 0, frames=frames)
+    matches, report = build_matches(MatchVideo(Empty(), None, MatchOptions()), 0, frames=frames)
     assert len(matches) == len(matches.pairs) == report["rows"] == 0
     assert matches.frames == (frames or 1)
     save_matches(tmp_path / "matches.npz", matches)
@@ -193,13 +196,13 @@ def test_a_store_without_pairs_is_an_empty_table(tmp_path, frames):
 
 def test_a_pair_without_a_valid_pixel_has_no_rows():
     away = constant(SIZE, (100, 0))
-    matches, report = build_matches(MemoryStore({(0, 1): away, (1, 0): away}), None, MatchOptions(), 0)
+    matches, report = build_matches(MatchVideo(MemoryStore({(0, 1): away, (1, 0): away}), None, MatchOptions()), 0)
     assert np.diff(matches.offsets).tolist() == [0, 0]
     assert report["all"]["kept"] == 0
 
 
 def test_round_trip_through_the_file(tmp_path):
-    matches, _ = build_matches(random_world(), None, MatchOptions(per_pair=30), 0)
+    matches, _ = build_matches(MatchVideo(random_world(), None, MatchOptions(per_pair=30)), 0)
     save_matches(tmp_path / "matches.npz", matches)
     loaded = load_matches(tmp_path / "matches.npz")
     assert equal(loaded, matches)

@@ -15,6 +15,7 @@ from everypoint.config.matches import MatchOptions
 from everypoint.config.trackers import ModelPreset
 from everypoint.errors import EXIT_TRY_AGAIN, InputError
 from everypoint.motion.match.table import build_matches
+from everypoint.motion.match.video import MatchVideo
 from everypoint.motion.models.files import load_model
 from everypoint.motion.optimize import camera
 from everypoint.motion.optimize import fit as run
@@ -75,7 +76,7 @@ def scene_matches(tmp_path_factory) -> Path:
     folder = tmp_path_factory.mktemp("scene")
     made = scene("two_planes", FRAMES)
     store = exact_store(made, folder / "flow", gaps=(1, 2, 4))
-    matches, _ = build_matches(store, None, MatchOptions(per_pair=600), 0, frames=FRAMES)
+    matches, _ = build_matches(MatchVideo(store, None, MatchOptions(per_pair=600)), 0, frames=FRAMES)
     save_matches(folder / "matches.npz", matches)
     return folder / "matches.npz"
 
