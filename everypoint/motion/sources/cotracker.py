@@ -31,45 +31,6 @@ logger = logging.getLogger(__name__)
 TRUSTED, AFTER, BEFORE = 1, 2, 3  # sets of frames of a track; frames in the same set match with each other
 
 
-def confirmed_sets(
-    runner: CotrackerRunner,
-    frames: np.ndarray,
-    queries: np.ndarray,
-    tracks: PointTracks,
-    usable: np.ndarray,
-    threshold: float,
-) -> np.ndarray:
-    """The cycle check, explained at the top of this file: which frames of each track match, uint8 [T, N].
-
-    Args:
-        runner: the tracker that made ``tracks``.
-        frames: uint8 [T, H, W, 3].
-        queries: [N, 3], (t, x, y) in index coordinates.
-        tracks: the tracks of the queries.
-        usable: bool [T, N], visible and inside the frame.
-        threshold: largest distance in pixels between both ways.
-
-    Returns:
-        0 for unconfirmed frames. Frames of a track match if they have the same number above 0.
-    """
-    times, query_frames = np.arange(len(frames))[:, None], queries[:, 0].astype(int)
-    sets = np.zeros(usable.shape, np.uint8)
-    for ahead, alone in ((True, AFTER), (False, BEFORE)):
-        half = usable & (times > query_frames if ahead else times < query_frames)
-        some = np.flatnonzero(half.any(axis=0))
-        half = half[:, some]
-        end = len(frames) - 1 - half[::-1].argmax(axis=0) if ahead else half.argmax(axis=0)
-        column = np.arange(len(some))
-        starts = np.column_stack([end, tracks.xy[end, some]])
-        back = runner.track(frames, starts, forward=not ahead, backward=ahead)
-        error = np.linalg.norm(back.xy - tracks.xy[:, some], axis=-1)  # [T, n]
-        close = (error <= threshold) & (back.confidence > 0)  # confidence 0: the tracker gave no valid position
-        returned = close[query_frames[some], column]
-        sets[:, some] += (half & close) * np.where(returned, TRUSTED, alone).astype(np.uint8)
-    sets[query_frames, np.arange(len(query_frames))] = TRUSTED
-    return sets
-
-
 class CotrackerSource(SparseSource):
     """Matches from CoTracker's tracks."""
 
@@ -90,11 +51,33 @@ class CotrackerSource(SparseSource):
         with Progress(len(groups), "cotracker", unit="groups of queries", logger=logger) as progress:
             for queries in groups:
                 tracks = self._runner.track(frames, queries)
-                usable = tracks.usable(size, options.visibility)
-                sets = confirmed_sets(self._runner, frames, queries, tracks, usable, options.cycle_threshold)
-                reservoir.add(tracks.xy, tracks.score, sets)
+                reservoir.add(tracks.xy, tracks.score, self._confirmed(frames, queries, tracks))
                 progress.advance()
         return reservoir.rows(CYCLE)
+
+    def _confirmed(self, frames: np.ndarray, queries: np.ndarray, tracks: PointTracks) -> np.ndarray:
+        """The cycle check, explained at the top of this file, of the tracks of queries [N, 3] (t, x, y index).
+
+        Returns uint8 [T, N], 0 for unconfirmed frames. Frames of a track match if they have the same number above 0.
+        """
+        usable = tracks.usable(frames.shape[1:3], self._options.visibility)
+        times, query_frames = np.arange(len(frames))[:, None], queries[:, 0].astype(int)
+        sets = np.zeros(usable.shape, np.uint8)
+        for ahead, alone in ((True, AFTER), (False, BEFORE)):
+            half = usable & (times > query_frames if ahead else times < query_frames)
+            some = np.flatnonzero(half.any(axis=0))
+            half = half[:, some]
+            end = len(frames) - 1 - half[::-1].argmax(axis=0) if ahead else half.argmax(axis=0)
+            column = np.arange(len(some))
+            starts = np.column_stack([end, tracks.xy[end, some]])
+            back = self._runner.track(frames, starts, forward=not ahead, backward=ahead)
+            error = np.linalg.norm(back.xy - tracks.xy[:, some], axis=-1)  # [T, n]
+            valid = back.confidence > 0  # confidence 0: the tracker gave no valid position
+            close = (error <= self._options.cycle_threshold) & valid
+            returned = close[query_frames[some], column]
+            sets[:, some] += (half & close) * np.where(returned, TRUSTED, alone).astype(np.uint8)
+        sets[query_frames, np.arange(len(query_frames))] = TRUSTED
+        return sets
 
 
 SOURCE = CotrackerSource

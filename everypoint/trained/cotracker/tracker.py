@@ -5,7 +5,6 @@ from __future__ import annotations
 import numpy as np
 import torch
 
-from everypoint.config.matches import CotrackerOptions
 from everypoint.config.trackers import CotrackerPreset
 from everypoint.tracking.base import Follow, TrackArrays, TrackInputs
 from everypoint.trained.cotracker.runner import CotrackerRunner
@@ -13,20 +12,17 @@ from everypoint.trained.point_tracks import judged
 
 
 def open_tracker(preset: CotrackerPreset, inputs: TrackInputs, device: torch.device | str) -> Follow:
-    """See :func:`everypoint.tracking.base.open_tracker`."""
-    return lambda queries: cotracker_tracks(inputs.frames, queries, preset, device)
-
-
-def cotracker_tracks(
-    frames: np.ndarray, queries: np.ndarray, options: CotrackerOptions, device: torch.device | str = "cpu"
-) -> TrackArrays:
-    """Track queries [N, 3] (t, x, y index) through frames uint8 [T, H, W, 3]; see :func:`judged`.
+    """See :func:`everypoint.tracking.base.open_tracker` and :func:`judged`.
 
     The models that give a boolean (all but cotracker3-offline) have confidence 0 or 1, and any threshold above 0 is
     that of CoTracker itself.
 
     Points of one call attend to each other. A grid of support points is always among them; beyond that a track depends
-    a little on the other queries of its call, which ``options.points_at_once`` queries in their order share.
+    a little on the other queries of its call, which ``preset.points_at_once`` queries in their order share.
     """
-    found = CotrackerRunner(options, device).track(frames, queries)
-    return judged(found, queries, frames.shape[1:3], options.visibility)
+
+    def follow(queries: np.ndarray) -> TrackArrays:
+        found = CotrackerRunner(preset, device).track(inputs.frames, queries)
+        return judged(found, queries, inputs.frames.shape[1:3], preset.visibility)
+
+    return follow

@@ -10,7 +10,7 @@ import pytest
 from everypoint.config.presets import load_preset
 from everypoint.errors import MissingPackageError
 from everypoint.tracking.base import TrackInputs, track
-from everypoint.trained.cotracker.tracker import cotracker_tracks
+from everypoint.trained.cotracker.tracker import open_tracker
 from tests.fakes import cotracker_weights, install_cotracker
 from tests.unit.flow.zooming import Zoom
 
@@ -57,7 +57,7 @@ def test_the_threshold_of_visibility(preset, zoom, model, score, threshold):
     frames = zoom.frames.copy()
     frames[5, ..., 2] = 25  # everything looks a little different: visibility 0.67, confidence 0.95
     chosen = preset(model=model, visibility=threshold)
-    found = cotracker_tracks(frames, QUERIES[:1], chosen)
+    found = open_tracker(chosen, TrackInputs(frames), "cpu")(QUERIES[:1])
     assert found.confidence[5, 0] == pytest.approx(score, abs=0.03)
     assert found.visible[:, 0].tolist() == [t != 5 or score >= threshold for t in range(8)]
 
@@ -65,7 +65,7 @@ def test_the_threshold_of_visibility(preset, zoom, model, score, threshold):
 @pytest.mark.parametrize("threshold", [0.6, 1.0])
 def test_a_query_is_visible_whatever_the_threshold_and_the_place(preset, zoom, threshold):
     outside = np.array([[2, -0.5, 47.5], [2, 70, 20]], np.float32)
-    found = cotracker_tracks(zoom.frames, outside, preset(visibility=threshold))
+    found = open_tracker(preset(visibility=threshold), TrackInputs(zoom.frames), "cpu")(outside)
     assert found.visible[2].all()
     np.testing.assert_array_equal(found.tracks[2], outside[:, 1:])
 
@@ -74,7 +74,7 @@ def test_what_lies_outside_is_not_visible_though_the_network_says_so(preset, zoo
     network = sys.modules["cotracker.predictor"].Network
     monkeypatch.setattr(network, "fault", lambda self, tracks, visibility, queries: (tracks, 0.99 + 0 * visibility))
     truth = zoom.truth(QUERIES)
-    found = cotracker_tracks(zoom.frames, QUERIES, preset())
+    found = open_tracker(preset(), TrackInputs(zoom.frames), "cpu")(QUERIES)
     outside = ~zoom.inside(truth, -0.1)
     outside[4, 3] = False  # its own frame
     assert outside.any()
@@ -83,7 +83,7 @@ def test_what_lies_outside_is_not_visible_though_the_network_says_so(preset, zoo
 
 
 def test_no_queries(preset, zoom):
-    found = cotracker_tracks(zoom.frames, np.empty((0, 3), np.float32), preset())
+    found = open_tracker(preset(), TrackInputs(zoom.frames), "cpu")(np.empty((0, 3), np.float32))
     assert (found.tracks.shape, found.visible.shape, found.confidence.shape) == ((8, 0, 2), (8, 0), (8, 0))
 
 
