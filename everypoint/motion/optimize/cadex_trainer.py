@@ -28,23 +28,18 @@ class Given(NamedTuple):
     long: Batch | None  # long-range matches
 
 
-class _Stored(NamedTuple):
-    """Values of the depth maps at both ends of N matches."""
+class _Ends(NamedTuple):
+    """N matches carried into frames j, and the depth maps at their ends."""
 
-    depth_i: Tensor  # [N] at the match in frame i
-    depth_j: Tensor  # [N] in frame j
-    slope_i: Tensor  # [N, 2] left minus own, upper minus own
-    slope_j: Tensor
+    moved: Transported
+    depth_j: Tensor  # [N]
+    prior_j: Tensor
+    slopes: Tensor  # [2, N, 2] in frame i and in frame j: left minus own, upper minus own
+    prior_slopes: Tensor
 
 
 class CadexTrainer(Trainer):
-    """Model, optimiser and sampler of one run. The depth maps that the model starts from are their prior.
-
-    Args:
-        model: on its device, with its depth set.
-        sampler: of matches, on the same device.
-        options: schedule and weights.
-    """
+    """The depth maps that the model starts from are their prior, so they must be set before."""
 
     fall = 5000, 0.33
 
@@ -80,56 +75,41 @@ class CadexTrainer(Trainer):
 
     def _dense_terms(self, batch: Batch, weights: Mapping[str, float | Tensor], parts: Parts) -> dict[str, Tensor]:
         least = self.model.options.losses.least_depth
-        stored, prior = self._stored(batch)
-        moved = self.model.carry(batch.xy_i, stored.depth_i, batch.i, batch.j, parts)
-        counts = moved.z.abs() >= least if least else None
-        terms = {"flow": omnimotion_losses.flow(moved.xy, batch.xy_j, batch.omega, self.model.frame_size, counts)}
+        ends = self._ends(batch, parts)
+        counts = ends.moved.z.abs() >= least if least else None
+        terms = {"flow": omnimotion_losses.flow(ends.moved.xy, batch.xy_j, batch.omega, self.model.frame_size, counts)}
         if "flow_difference" in weights:
             shape = self.sampler.options.pairs, self.sampler.options.points
-            by_pair = (values.unflatten(0, shape) for values in (moved.xy, batch.xy_j, batch.omega))
+            by_pair = (values.unflatten(0, shape) for values in (ends.moved.xy, batch.xy_j, batch.omega))
             terms["flow_difference"] = omnimotion_losses.flow_difference(*by_pair)
-        return terms | self._depth_terms(moved, stored, prior, ~batch.occluded, weights, "")
+        return terms | self._depth_terms(ends, ~batch.occluded, weights, "")
 
     def _long_terms(
         self, batch: Batch, weights: Mapping[str, float | Tensor], parts: Parts, *, cut: bool
     ) -> dict[str, Tensor]:
-        stored, prior = self._stored(batch)
-        moved = self.model.carry(batch.xy_i, stored.depth_i, batch.i, batch.j, parts)
+        ends = self._ends(batch, parts)
         kept = torch.ones_like(batch.occluded)
         if cut:
-            kept = cadex_losses.within_medians(moved.xy, batch.xy_j, LONG_CUT)
-        terms = {"long_range": cadex_losses.match_distance(moved.xy, batch.xy_j, kept)}
-        return terms | self._depth_terms(moved, stored, prior, kept, weights, "long_")
+            kept = cadex_losses.within_medians(ends.moved.xy, batch.xy_j, LONG_CUT)
+        terms = {"long_range": cadex_losses.match_distance(ends.moved.xy, batch.xy_j, kept)}
+        return terms | self._depth_terms(ends, kept, weights, "long_")
 
-    def _depth_terms(
-        self,
-        moved: Transported,
-        stored: _Stored,
-        prior: _Stored,
-        seen: Tensor,
-        weights: Mapping[str, float | Tensor],
-        prefix: str,
-    ) -> dict[str, Tensor]:
+    def _depth_terms(self, ends: _Ends, seen: Tensor, weights: Mapping, prefix: str) -> dict[str, Tensor]:
         terms = {}
         if f"{prefix}depth" in weights:
-            terms["depth"] = cadex_losses.depth_agreement(moved.z, stored.depth_j, seen)
+            terms["depth"] = cadex_losses.depth_agreement(ends.moved.z, ends.depth_j, seen)
         if f"{prefix}depth_prior" in weights:
-            terms["depth_prior"] = cadex_losses.depth_agreement(moved.z, prior.depth_j, seen)
+            terms["depth_prior"] = cadex_losses.depth_agreement(ends.moved.z, ends.prior_j, seen)
         if f"{prefix}depth_slope" in weights:
-            inside = inside_index(moved.xy, *self.model.frame_size)
-            terms["depth_slope"] = cadex_losses.depth_slopes(
-                stored.slope_i, prior.slope_i, inside
-            ) + cadex_losses.depth_slopes(stored.slope_j, prior.slope_j, inside)
+            inside = inside_index(ends.moved.xy, *self.model.frame_size)
+            in_i, in_j = (cadex_losses.depth_slopes(ends.slopes[k], ends.prior_slopes[k], inside) for k in (0, 1))
+            terms["depth_slope"] = in_i + in_j
         return {prefix + name: term for name, term in terms.items()}
 
-    def _stored(self, batch: Batch) -> tuple[_Stored, _Stored]:
-        """The model's depth and the prior at both ends of matches."""
+    def _ends(self, batch: Batch, parts: Parts) -> _Ends:
         depth = self.model.depth
-        rows = torch.stack([*depth.cells(batch.xy_i, batch.i), *depth.cells(batch.xy_j, batch.j)])  # [6, N]
-        found = []
-        for maps in (depth.map, self.prior):
-            values = maps.reshape(-1).index_select(0, rows.reshape(-1)).reshape(2, 3, -1)
-            own, around = values[:, 0], values[:, 1:]
-            slopes = (around - own[:, None]).transpose(1, 2)  # [2, N, 2]
-            found.append(_Stored(own[0], own[1], slopes[0], slopes[1]))
-        return found[0], found[1]
+        rows = torch.cat([*depth.cells(batch.xy_i, batch.i), *depth.cells(batch.xy_j, batch.j)])
+        stored, prior = (maps.reshape(-1).index_select(0, rows).reshape(2, 3, -1) for maps in (depth.map, self.prior))
+        slopes = [(values[:, 1:] - values[:, :1]).transpose(1, 2) for values in (stored, prior)]
+        moved = self.model.carry(batch.xy_i, stored[0, 0], batch.i, batch.j, parts)
+        return _Ends(moved, stored[1, 0], prior[1, 0], *slopes)

@@ -28,14 +28,7 @@ class Given(NamedTuple):
 
 
 class FieldTrainer(RayTrainer):
-    """Model, optimiser and sampler of one run.
-
-    Args:
-        model: on its device.
-        sampler: of matches, on the same device.
-        images: uint8 [T, H, W, 3], the working frames, on the same device.
-        options: schedule and weights.
-    """
+    """Also takes ``images`` uint8 [T, H, W, 3], the working frames, on the device of the model."""
 
     model: OmniMotionModel
 

@@ -14,13 +14,7 @@ from everypoint.motion.optimize.trainer import Plan
 
 
 class PixelsTrainer(RayTrainer):
-    """Model, optimiser and sampler of one run.
-
-    Args:
-        model: on its device. It should stay close to the depth that it starts with.
-        sampler: of matches, on the same device.
-        options: schedule and weights.
-    """
+    """Keeps the model close to the depth that it starts with."""
 
     model: PixelDepthModel
 

@@ -19,13 +19,9 @@ SWEEP_COST = 4  # a sweep measures at most a quarter of the matches drawn since 
 
 
 class RayTrainer(Trainer):
-    """Base class for models with OmniMotion's bijection.
+    """Base class for models with an :class:`~everypoint.motion.models.nvp.NvpBijection`.
 
-    Args:
-        model: its ``bijection`` is an :class:`~everypoint.motion.models.nvp.NvpBijection`.
-        sampler: of matches.
-        options: schedule and weights.
-        other: learning rate and parameters of the rest of the model.
+    ``other`` is the learning rate and the parameters of the rest of the model.
     """
 
     at_once, held_out_matches = 1024, 2048  # rays have many samples
