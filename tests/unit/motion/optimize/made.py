@@ -15,6 +15,7 @@ from everypoint.config.models import Planes
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.config.trackers import ModelPreset
 from everypoint.motion.optimize import fit as run
+from everypoint.motion.optimize import warmstart
 from everypoint.motion.optimize.camera import camera_motion
 from everypoint.motion.optimize.planes_trainer import PlanesTrainer
 from everypoint.motion.optimize.trainer import Trainer
@@ -116,6 +117,20 @@ def tiny_preset(**changes) -> ModelPreset:
 def _started() -> tuple[Matches, np.ndarray]:
     matches = camera_matches(square=(1.5, 0.5))
     return matches, camera_motion(matches, 0)
+
+
+@functools.cache
+def square_world() -> tuple[Matches, np.ndarray]:
+    """Matches of six frames in which the square moves, and the camera's motion for seed 0, which takes seconds."""
+    matches = camera_matches(frames=6, per_pair=1500, square=(2.0, 1.0))
+    return matches, camera_motion(matches, 0)
+
+
+def square_matches(monkeypatch) -> Matches:
+    """Those matches, for a test that fits no other camera; it gets the one that was fitted before."""
+    matches, camera = square_world()
+    monkeypatch.setattr(warmstart, "camera_motion", lambda *_: camera)
+    return matches
 
 
 def trainer(preset: ModelPreset | None = None, seed: int = 0, device: str = "cpu") -> PlanesTrainer:

@@ -21,7 +21,15 @@ from everypoint.motion.optimize import omnimotion_losses as ray_losses
 from everypoint.motion.optimize.cadex_trainer import CadexTrainer
 from everypoint.motion.optimize.fit import prepare
 from everypoint.motion.optimize.loop import Fitting
-from tests.unit.motion.optimize.made import SIZE, camera_matches, jsonl, same_state, terms_of, with_long_range
+from tests.unit.motion.optimize.made import (
+    SIZE,
+    camera_matches,
+    jsonl,
+    same_state,
+    square_matches,
+    terms_of,
+    with_long_range,
+)
 
 STEPS, FRAMES, PAIRS, POINTS = 20, 6, 3, 16
 MODEL = {"kind": "cadex", "blocks": 3, "plane_resolutions": (4, 9), "plane_channels": 4, "time_channels": 4}
@@ -260,8 +268,8 @@ def test_long_range_matches_hold_frames_together_that_flows_do_not_join():
 
 
 @pytest.mark.parametrize("prior", [None, (np.full((FRAMES, 1, 1), 2.0), np.ones((FRAMES, 1, 1), bool))])
-def test_what_moves_starts_in_front_of_a_prior_that_knows_nothing(prior):
-    matches = camera_matches(FRAMES, per_pair=1500, square=(2.0, 1.0))
+def test_what_moves_starts_in_front_of_a_prior_that_knows_nothing(prior, monkeypatch):
+    matches = square_matches(monkeypatch)
     flat, made = (
         run.prepare(matches, nearer(preset(), share), "cpu", 0, None, prior).model.depth.map for share in (0.0, 0.2)
     )
@@ -271,8 +279,8 @@ def test_what_moves_starts_in_front_of_a_prior_that_knows_nothing(prior):
     assert made[:, :, -1].min() > 0.95 * far
 
 
-def test_a_run_keeps_to_the_prior_with_what_moves_in_front():
-    matches, depth = camera_matches(FRAMES, per_pair=1500, square=(2.0, 1.0)), world()[1]
+def test_a_run_keeps_to_the_prior_with_what_moves_in_front(monkeypatch):
+    matches, depth = square_matches(monkeypatch), world()[1]
     made = run.prepare(matches, nearer(preset(), 0.2), "cpu", 0, None, depth)
     assert torch.equal(made.prior, made.model.depth.map)
     assert not torch.equal(made.prior, run.prepare(matches, preset(), "cpu", 0, None, depth).prior)

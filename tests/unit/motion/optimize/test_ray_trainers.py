@@ -17,7 +17,14 @@ from everypoint.motion.optimize import omnimotion_losses as ray_losses
 from everypoint.motion.optimize import ramps
 from everypoint.motion.optimize.loop import Fitting
 from everypoint.motion.optimize.omnimotion_trainer import frame_colours
-from tests.unit.motion.optimize.made import SIZE, camera_matches, jsonl, same_state, terms_of
+from tests.unit.motion.optimize.made import (
+    SIZE,
+    camera_matches,
+    jsonl,
+    same_state,
+    square_matches,
+    terms_of,
+)
 
 STEPS, FRAMES = 20, 6
 NVP = {"blocks": 3, "hidden": 16, "layers": 2, "code_features": 8}
@@ -120,8 +127,8 @@ def test_the_depth_term_reads_the_other_frame_at_the_match():
     assert terms["depth_prior"] == 0
 
 
-def test_one_depth_a_pixel_may_start_with_what_moves_in_front():
-    matches = camera_matches(FRAMES, per_pair=1500, square=(2.0, 1.0))
+def test_one_depth_a_pixel_may_start_with_what_moves_in_front(monkeypatch):
+    matches = square_matches(monkeypatch)
     plain = preset("pixels")
     nearer = plain.model_copy(update={"model": plain.model.model_copy(update={"motion_nearer": 0.2})})
     maps, flat = (run.prepare(matches, one, "cpu", 0).model.depth.maps() for one in (nearer, plain))

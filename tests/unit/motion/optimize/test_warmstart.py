@@ -8,7 +8,15 @@ import pytest
 from everypoint.artifacts.matches import Matches
 from everypoint.motion.optimize.camera import adjust, camera_affines, camera_motion, is_sane, robust_affine
 from everypoint.motion.optimize.warmstart import depth_from_motion, motion_residual, nearer_by_motion
-from tests.unit.motion.optimize.made import SQUARE, apply, camera_matches, camera_path, table
+from tests.unit.motion.optimize.made import (
+    SQUARE,
+    apply,
+    camera_matches,
+    camera_path,
+    square_matches,
+    square_world,
+    table,
+)
 
 KNOWN = np.array([[1.05, -0.08, 4.0], [0.06, 0.97, -2.5], [0, 0, 1]])
 CORNERS = np.array([[0, 0], [47, 0], [0, 31], [47, 31]], float)
@@ -131,10 +139,8 @@ def test_residual_is_the_distance_to_the_camera_over_the_root_of_the_gap():
 
 
 def test_what_moves_by_itself_starts_in_front():
-    matches = camera_matches(frames=6, per_pair=1500, square=(2.0, 1.0))
-    depth = depth_from_motion(
-        matches, motion_residual(matches, camera_motion(matches, seed=0)), (8, 12), 0.5
-    )  # cells of 4 px
+    matches, camera = square_world()
+    depth = depth_from_motion(matches, motion_residual(matches, camera), (8, 12), 0.5)  # cells of 4 px
     assert depth.shape == (6, 8, 12)
     assert depth.dtype == np.float32
     inside, outside = depth[:, 3:5, 4:6], np.concatenate([depth[:, :, :1], depth[:, :, -2:]], axis=2)
@@ -161,13 +167,9 @@ MOVING = np.s_[:, 1, 2]  # a cell of 8 px that the square covers in all frames
 STILL = np.s_[:, :, 5]
 
 
-def square_matches(frames: int = 6) -> Matches:
-    return camera_matches(frames=frames, per_pair=1500, square=(2.0, 1.0))
-
-
 @pytest.mark.parametrize("prior", [None, np.full((6, 1, 1), 5.0, np.float16)], ids=["none", "constant"])
-def test_a_prior_that_knows_nothing_gets_what_moves_in_front(prior):
-    depth, mask = nearer_by_motion(prior, None, square_matches(), 0.2, seed=0)
+def test_a_prior_that_knows_nothing_gets_what_moves_in_front(prior, monkeypatch):
+    depth, mask = nearer_by_motion(prior, None, square_matches(monkeypatch), 0.2, seed=0)
     unit = 1 if prior is None else 5
     assert depth.shape == (6, 4, 6)
     assert depth.dtype == np.float32
@@ -178,11 +180,11 @@ def test_a_prior_that_knows_nothing_gets_what_moves_in_front(prior):
     assert depth.max() <= unit
 
 
-def test_a_prior_that_knows_more_keeps_its_cells_and_its_mask():
+def test_a_prior_that_knows_more_keeps_its_cells_and_its_mask(monkeypatch):
     random = np.random.default_rng(0)
     prior, mask = random.uniform(1, 9, (6, 16, 24)).astype(np.float16), random.random((6, 16, 24)) < 0.5
-    depth, known = nearer_by_motion(prior, mask, square_matches(), 0.2, seed=0)
-    flat, _ = nearer_by_motion(None, None, square_matches(), 0.2, seed=0)
+    depth, known = nearer_by_motion(prior, mask, square_matches(monkeypatch), 0.2, seed=0)
+    flat, _ = nearer_by_motion(None, None, square_matches(monkeypatch), 0.2, seed=0)
     ratio = depth / prior
     np.testing.assert_array_equal(known, mask)
     np.testing.assert_allclose(ratio[:, :, -1], np.repeat(flat[:, :, -1], 4, 1), atol=0.01)  # still: the prior's own
