@@ -1,5 +1,7 @@
 """The place of a result: ``RESULTS/video/stage/key/shard/file``, without the parts that its stage does not have."""
 
+import os
+from pathlib import Path
 from typing import Self
 
 
@@ -25,3 +27,8 @@ class Result(str):
     def job(self) -> tuple[str, str, str, str]:
         """What the results of one job have in common."""
         return self.stage, self.video, self.key, self.shard
+
+
+def record_path(log: str | os.PathLike[str]) -> Path:
+    """Where a failure is noted, beside the job's log; absent when the last try succeeded or was interrupted."""
+    return Path(log).with_suffix(".error.json")

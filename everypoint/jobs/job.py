@@ -17,16 +17,12 @@ from typing import Any
 from everypoint import __version__, progress
 from everypoint.artifacts import atomic, events
 from everypoint.artifacts.locks import take, wait_for
+from everypoint.artifacts.result import record_path
 from everypoint.config.load import deep_merge
 from everypoint.errors import EXIT_INTERRUPTED, EXIT_TRY_AGAIN, ArtifactError, EverypointError, ResourceError
 from everypoint.jobs import devices, memory, slurm
 
 logger = logging.getLogger(__name__)
-
-
-def record_path(log: str | os.PathLike[str]) -> Path:
-    """Where a failure is noted, beside the job's log; absent when the last try succeeded or was interrupted."""
-    return Path(log).with_suffix(".error.json")
 
 
 def run(snakemake: Any, stage: Callable[..., None], **arguments: Any) -> None:

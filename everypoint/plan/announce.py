@@ -10,9 +10,9 @@ import logging
 from typing import Any
 
 from everypoint.artifacts import atomic, events
+from everypoint.artifacts.result import record_path
 from everypoint.config.cost import START
 from everypoint.errors import ArtifactError
-from everypoint.jobs.job import record_path
 from everypoint.plan.estimate import estimate
 from everypoint.plan.needs import Needs
 from everypoint.plan.plan import Plan

@@ -5,14 +5,12 @@ from __future__ import annotations
 import sys
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from everypoint.errors import EverypointError
 from everypoint.plan.plan import Plan
-from everypoint.stages.report import gather, write
-
-if TYPE_CHECKING:
-    from everypoint.report.data import VideoReport
+from everypoint.report.collect import collect
+from everypoint.report.data import VideoReport
+from everypoint.stages.report import write
 
 
 def partial(plan: Plan) -> None:
@@ -26,7 +24,7 @@ def partial(plan: Plan) -> None:
     results = Path(plan.results)
     (results / "report" / "summary.json").unlink(missing_ok=True)
     try:
-        found = gather(results, plan.all_made(), plan.report_presets())
+        found = collect(results, plan.all_made(), plan.report_presets())
         _tell(found)
         write(results, found, plan.report_presets(), plan.config.report)
         _say(f"everypoint: the report of what is finished is {results}/report.html")

@@ -17,7 +17,7 @@ from typing import Any
 from rich.console import Console
 
 from everypoint.artifacts import events
-from everypoint.jobs.job import record_path
+from everypoint.artifacts.result import record_path
 from everypoint.plan.results import make_folder
 from everypoint.plan.view import View
 

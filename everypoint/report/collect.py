@@ -1,120 +1,130 @@
 """Read a results folder into :class:`VideoReport` objects.
 
-Missing files are left out, and damaged ones become warnings on their video, so that the report can always be written.
+Missing files become failures, and damaged ones warnings on their video, so that the report can always be written.
 """
 
 from __future__ import annotations
 
+import contextlib
 import json
 import logging
-import os
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from everypoint.artifacts import atomic
 from everypoint.artifacts.notes import notes_of
+from everypoint.artifacts.result import Result, record_path
 from everypoint.artifacts.video import load_meta
 from everypoint.errors import ArtifactError
-from everypoint.report.data import Failure, PresetReport, StageTime, VideoReport, summed
-from everypoint.report.scores import finite
+from everypoint.report.data import Failure, PresetReport, StageTime, VideoReport, finite, summed
+from everypoint.video.paths import natural_key
+
+SHARED = ("shots", "frames", "queries")  # logs of the stages that every preset of a video needs
 
 logger = logging.getLogger(__name__)
 
 
-@dataclass(frozen=True)
-class Benchmark:
-    """A benchmark file of a Snakemake job, with the rule and key shown in the report."""
-
-    rule: str
-    key: str
-    path: Path
-
-
-def collect(
-    results: str | os.PathLike[str],
-    videos: Sequence[str],
-    presets: Mapping[str, str | None],
-    *,
-    benchmarks: Mapping[str, Sequence[Benchmark]] | None = None,
-    failures: Mapping[str, Mapping[str, Failure]] | None = None,
-) -> list[VideoReport]:
-    """Read what the stages wrote for each video.
+def collect(results: Path, made: Mapping[str, Sequence[Result]], presets: Mapping[str, Any]) -> list[VideoReport]:
+    """All that is there of each video, and why the rest is not.
 
     Args:
         results: the folder with one folder per video.
-        videos: names of the videos, in the order of the report.
-        presets: preset -> the key of its matches (``matches/<key>/filter.json``), or None if it has no matches.
-        benchmarks: video -> benchmark files of its jobs; missing files are left out.
-        failures: video -> preset -> why it failed; the empty preset stands for the whole video.
+        made: video -> the files that this run makes of it, in the order of the report. Others, which an earlier
+            configuration left behind, are not shown.
+        presets: see :meth:`everypoint.plan.plan.Plan.report_presets`.
     """
-    return [
-        _video(Path(results) / name, presets, (benchmarks or {}).get(name, ()), (failures or {}).get(name, {}))
-        for name in videos
-    ]
+    return [_video(results / name, files, presets) for name, files in made.items()]
 
 
-def _video(
-    folder: Path,
-    presets: Mapping[str, str | None],
-    benchmarks: Iterable[Benchmark],
-    failures: Mapping[str, Failure],
-) -> VideoReport:
-    warnings: list[str] = []
-    reports = {preset: _preset(folder, preset, key, failures.get(preset), warnings) for preset, key in presets.items()}
-    meta = _read(folder / "frames" / "video.json", warnings, lambda path: load_meta(path.parent))
-    frames = folder / "frames" / "frames.npy"
-    for warning in warnings:
+def _video(folder: Path, made: Sequence[Result], presets: Mapping[str, Any]) -> VideoReport:
+    logs, damaged = folder / "logs", list[str]()
+    frames = path if (path := folder / "frames" / "frames.npy").is_file() else None
+    if failure := _failure(logs, SHARED):  # all other files are those of an earlier run
+        return VideoReport(folder.name, warnings=notes_of(folder), failure=failure, frames=frames)
+    results = {
+        preset: _preset(logs, parts["logs"], [of for of in made if of.key in ("", preset, parts["matches"])], damaged)
+        for preset, parts in presets.items()
+    }
+    meta = _read(folder / "frames" / "video.json", damaged, lambda path: load_meta(path.parent))
+    for warning in damaged:
         logger.warning("%s: %s", folder.name, warning)
+    jobs = dict.fromkeys([*SHARED, *(log for parts in presets.values() for log in parts["logs"])])
     return VideoReport(
-        name=folder.name,
-        meta=meta,
-        results={preset: report for preset, report in reports.items() if report != PresetReport()},
-        stages=summed(filter(None, map(_stage_time, benchmarks))),
-        warnings=[*warnings, *notes_of(folder)],
-        failure=failures.get(""),
-        frames=frames if frames.is_file() else None,
+        folder.name, meta, results, summed(_times(logs, jobs)), damaged + notes_of(folder), frames=frames
     )
 
 
-def _preset(folder: Path, preset: str, key: str | None, failure: Failure | None, warnings: list[str]) -> PresetReport:
-    names = {"overlay": "overlay/{}/overlay.mp4", "trails": "overlay/{}/trails.mp4"}
-    names |= {"tracks": "tracks/{}/tracks.npz", "table": "tracks/{}/tracks.csv", "measures": "measure/{}/measures.csv"}
-    paths = {name: folder / path.format(preset) for name, path in names.items()}
-    metrics = _read(folder / "evaluate" / preset / "metrics.json", warnings)
+def _preset(logs: Path, jobs: Iterable[str], made: Sequence[Result], warnings: list[str]) -> PresetReport:
+    """The results of a preset, or only its failure if one of its jobs failed or one of its files is missing."""
+    if failure := _failure(logs, jobs):
+        return PresetReport(failure=failure)
+    if missing := next((item for item in made if not Path(item).exists()), None):
+        why = f"{missing.inside} was not made; the log of its stage says why."
+        return PresetReport(failure=Failure(missing.stage, why, str(logs)))
+    files = {Path(item).name: Path(item) for item in made}
+    metrics = _read(files.get("metrics.json"), warnings)
     return PresetReport(
         metrics=metrics if metrics and metrics["modes"] else None,  # there are no modes without ground truth
-        **{name: path for name, path in paths.items() if path.is_file()},
-        filter_stats=_read(folder / "matches" / key / "filter.json", warnings) if key else None,
-        train_rows=_rows(folder / "optimize" / preset / "train.jsonl", warnings),
-        failure=failure,
-        exports=tuple(sorted((folder / "export" / preset).glob("*"))),
+        overlay=files.get("overlay.mp4"),
+        trails=files.get("trails.mp4"),
+        filter_stats=_read(files.get("filter.json"), warnings),
+        train_rows=_read(files.get("train.jsonl"), warnings, _rows) or (),
+        tracks=files.get("tracks.npz"),
+        table=files.get("tracks.csv"),
+        exports=sorted({Path(item) for item in made if item.stage == "export"}),
+        measures=files.get("measures.csv"),
     )
 
 
-def _read(path: Path, warnings: list[str], load: Callable[[Path], Any] = atomic.read_json) -> Any:
-    """The content of a file; None if it is missing or, with a warning, if it is damaged."""
+def _read(path: Path | None, warnings: list[str], load: Callable[[Path], Any] = atomic.read_json) -> Any:
+    """The content of a file; None if there is none or, with a warning, if it is damaged."""
     try:
-        return load(path) if path.is_file() else None
+        return load(path) if path and path.is_file() else None
     except ArtifactError as error:
         warnings.append(str(error))
         return None
 
 
-def _rows(path: Path, warnings: list[str]) -> tuple[dict[str, Any], ...]:
-    """Read the rows of a JSONL file; none if the file is missing or, with a warning, if it is damaged."""
+def _rows(path: Path) -> list[dict[str, Any]]:
+    """The rows of a JSONL file."""
     try:
-        return tuple(map(json.loads, path.read_text().splitlines())) if path.is_file() else ()
+        return [json.loads(line) for line in path.read_text().splitlines()]
     except ValueError as error:
-        warnings.append(f"{path} is damaged: {error}.")
-        return ()
+        raise ArtifactError(f"{path} is damaged", str(error)) from error
 
 
-def _stage_time(benchmark: Benchmark) -> StageTime | None:
-    """The cost of a job; None if its benchmark is missing or damaged."""
-    try:
-        measured = atomic.read_json(benchmark.path)
-    except ArtifactError:
-        return None
-    return StageTime(benchmark.rule, benchmark.key, measured["s"], finite(measured["max_rss"]))
+def _failure(logs: Path, jobs: Iterable[str]) -> Failure | None:
+    """The first of these jobs that failed when it was last tried."""
+    for job in shard_logs(logs, jobs):
+        path = record_path(logs / f"{job}.log")
+        if path.exists():
+            try:
+                record = atomic.read_json(path)
+            except ArtifactError as error:
+                return Failure(job.partition(".")[0], str(error), str(path))
+            return Failure(record["rule"], record["sentence"], record["log"])
+    return None
+
+
+def _times(logs: Path, jobs: Iterable[str]) -> Iterator[StageTime]:
+    """The cost of each job whose benchmark is there and undamaged. Shards of one stage have one key."""
+    for job in shard_logs(logs, jobs):
+        rule, _, key = job.partition(".")
+        with contextlib.suppress(ArtifactError):
+            measured = atomic.read_json(logs / f"{job}.jsonl")
+            yield StageTime(rule, key.partition(".")[0], measured["s"], finite(measured["max_rss"]))
+
+
+def shard_logs(folder: Path, logs: Iterable[str]) -> Iterator[str]:
+    """Names of logs; those of all shards in place of ``flow.KEY.*``, of the newest cut where there were several."""
+    for log in logs:
+        if not log.endswith(".*"):
+            yield log
+            continue
+        cuts: dict[int, list[Path]] = {}
+        for path in folder.glob(f"{log[:-1]}*of*.log"):
+            cuts.setdefault(int(path.stem.rpartition("of")[2]), []).append(path)
+        if cuts:
+            newest = max(cuts.values(), key=lambda paths: max(path.stat().st_mtime for path in paths))
+            yield from sorted((path.stem for path in newest), key=natural_key)

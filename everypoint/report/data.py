@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -118,3 +119,8 @@ def presets_of(videos: Sequence[VideoReport]) -> list[str]:
 def modes_of(videos: Sequence[VideoReport]) -> list[str]:
     """All measured query modes, in order of first appearance."""
     return list(dict.fromkeys(mode for video in videos for result in video.results.values() for mode in result.scores))
+
+
+def finite(value: object) -> float | None:
+    """The value as a float; None if it is not a finite number."""
+    return float(value) if isinstance(value, (int, float)) and math.isfinite(value) else None

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from everypoint.evaluate.protocol import mean_over_videos
-from everypoint.report.data import VideoReport, modes_of, presets_of
+from everypoint.report.data import VideoReport, finite, modes_of, presets_of
 
 
 @dataclass(frozen=True)
@@ -46,11 +45,6 @@ BY_THRESHOLD = tuple(
     for stem, label, text in (("pts_within", "δ", "visible points within"), ("jaccard", "J", "Jaccard at"))
     for threshold in (1, 2, 4, 8, 16)
 )
-
-
-def finite(value: object) -> float | None:
-    """The value as a float; None if it is not a finite number."""
-    return float(value) if isinstance(value, (int, float)) and math.isfinite(value) else None
 
 
 @dataclass(frozen=True)

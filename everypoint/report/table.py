@@ -8,8 +8,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from everypoint.artifacts.tracks import spreadsheet_safe
-from everypoint.report.data import VideoReport
-from everypoint.report.scores import BY_THRESHOLD, MAIN, common_protocol, finite, flat_protocol, means_of
+from everypoint.report.data import VideoReport, finite
+from everypoint.report.scores import BY_THRESHOLD, MAIN, common_protocol, flat_protocol, means_of
 
 KNOWN = tuple(metric.key for metric in (*MAIN, *BY_THRESHOLD))
 

@@ -7,8 +7,8 @@ from pathlib import PurePath
 from typing import Any
 
 from everypoint.progress import duration
-from everypoint.report.data import PresetReport, VideoReport
-from everypoint.report.scores import MAIN, Mean, Means, Metric, common_protocol, finite, protocol_short
+from everypoint.report.data import PresetReport, VideoReport, finite
+from everypoint.report.scores import MAIN, Mean, Means, Metric, common_protocol, protocol_short
 
 
 def score_rows(means: Means, metrics: Sequence[Metric] = MAIN) -> list[dict[str, Any]]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from everypoint.stages.report import shard_logs
+from everypoint.report.collect import shard_logs
 from tests.unit.flow.weights import formula_weights
 from tests.workflow.conftest import TINY, add_scene, sha256
 

@@ -9,13 +9,28 @@ import numpy as np
 import pytest
 
 from everypoint.artifacts import atomic
-from everypoint.report.collect import Benchmark, collect
+from everypoint.artifacts.result import Result, record_path
+from everypoint.report.collect import collect
 from everypoint.report.data import Failure, StageTime
 from everypoint.report.software import software_used, weights_used
 from tests.unit.artifacts.made import save_video
 from tests.unit.report.made import meta, metrics
 
-PRESETS = {"chain": None, "best": "raft-0a1b2c"}
+PRESETS = {
+    "chain": {"matches": None, "logs": ["tracks.chain"]},
+    "best": {"matches": "raft-0a1b2c", "logs": ["flow.raft.*", "optimize.best", "tracks.best"]},
+}
+
+
+def made(results: Path, video: str = "dog") -> dict[str, list[Result]]:
+    files = [
+        ("frames", "", "video.json"),
+        ("matches", "raft-0a1b2c", "filter.json"),
+        ("optimize", "best", "train.jsonl"),
+    ]
+    for preset in PRESETS:
+        files += [("evaluate", preset, "metrics.json"), ("overlay", preset, "overlay.mp4")]
+    return {video: [Result.of(str(results), video, stage, key, file=file) for stage, key, file in files]}
 
 
 @pytest.fixture
@@ -28,26 +43,16 @@ def results(tmp_path: Path) -> Path:
     atomic.write_json(folder / "matches/raft-0a1b2c/filter.json", {"by_gap": {"1": {"kept": 0.9}}})
     rows = "".join(json.dumps({"step": step, "loss": 1.0}) + "\n" for step in range(3))
     atomic.write_text(folder / "optimize/best/train.jsonl", rows)
-    atomic.write_text(folder / "logs/flow.jsonl", '{"s": 12.5, "max_rss": 900.1, "h:m:s": "0:00:12"}\n')
-    atomic.write_text(folder / "logs/flow2.jsonl", '{"s": 7.5, "max_rss": 1000.5, "h:m:s": "0:00:07"}\n')
+    atomic.write_text(folder / "logs/flow.raft.1of2.jsonl", '{"s": 12.5, "max_rss": 900.1, "h:m:s": "0:00:12"}\n')
+    atomic.write_text(folder / "logs/flow.raft.2of2.jsonl", '{"s": 7.5, "max_rss": 1000.5, "h:m:s": "0:00:07"}\n')
     atomic.write_text(folder / "logs/queries.jsonl", '{"s": 0.1, "max_rss": "NA"}\n')
+    for shard in ("1of2", "2of2"):
+        (folder / f"logs/flow.raft.{shard}.log").touch()
     return folder.parent
 
 
-def _benchmarks(results: Path) -> dict[str, list[Benchmark]]:
-    logs = results / "dog/logs"
-    return {
-        "dog": [
-            Benchmark("flow", "raft", logs / "flow.jsonl"),
-            Benchmark("flow", "raft", logs / "flow2.jsonl"),
-            Benchmark("queries", "", logs / "queries.jsonl"),
-            Benchmark("tracks", "best", logs / "absent.jsonl"),
-        ]
-    }
-
-
 def test_everything_is_found(results: Path) -> None:
-    (dog,) = collect(results, ["dog"], PRESETS, benchmarks=_benchmarks(results))
+    (dog,) = collect(results, made(results), PRESETS)
     assert dog.name == "dog"
     assert dog.meta.frames == 8
     assert list(dog.results) == ["chain", "best"]
@@ -58,7 +63,7 @@ def test_everything_is_found(results: Path) -> None:
     assert best.filter_stats["by_gap"]["1"]["kept"] == 0.9
     assert [row["step"] for row in best.train_rows] == [0, 1, 2]
     assert dog.results["chain"].filter_stats is None
-    assert list(dog.stages) == [StageTime("flow", "raft", 20.0, 1000.5), StageTime("queries", "", 0.1, None)]
+    assert list(dog.stages) == [StageTime("queries", "", 0.1, None), StageTime("flow", "raft", 20.0, 1000.5)]
     assert dog.all_warnings == ["shot cut at frame 3: ignore tracks that cross it"]
 
 
@@ -66,27 +71,47 @@ def test_a_damaged_file_is_a_warning_and_nothing_else(results: Path) -> None:
     atomic.write_text(results / "dog/evaluate/best/metrics.json", '{"modes": ')
     atomic.write_text(results / "dog/matches/raft-0a1b2c/filter.json", "[1")
     atomic.write_text(results / "dog/optimize/best/train.jsonl", 'oops\n{"step": 1, "loss": 2}\n')
-    atomic.write_text(results / "dog/logs/flow.jsonl", "not json")
-    (dog,) = collect(results, ["dog"], PRESETS, benchmarks=_benchmarks(results))
+    atomic.write_text(results / "dog/logs/flow.raft.1of2.jsonl", "not json")
+    (dog,) = collect(results, made(results), PRESETS)
     assert dog.results["best"].metrics is None
     assert dog.results["chain"].metrics is not None
     assert dog.results["best"].train_rows == ()
     assert len(dog.warnings) == 3
-    assert dog.stages[0] == StageTime("flow", "raft", 7.5, 1000.5)
+    assert dog.stages[1] == StageTime("flow", "raft", 7.5, 1000.5)
 
 
 def test_failures_reach_their_preset_or_the_video(results: Path) -> None:
-    failures = {"dog": {"best": Failure("optimize", "Not finite.")}, "text": {"": Failure("frames", "It is text.")}}
-    dog, text = collect(results, ["dog", "text"], PRESETS, failures=failures)
+    for log, rule, sentence in (
+        ("dog/logs/optimize.best.log", "optimize", "Not finite."),
+        ("text/logs/frames.log", "frames", "It is text."),
+    ):
+        atomic.write_json(record_path(results / log), {"rule": rule, "sentence": sentence, "log": ""})
+    dog, text = collect(results, made(results) | made(results, "text"), PRESETS)
+    assert dog.results["best"].metrics is None  # of an earlier run
     assert dog.failures == [("best", Failure("optimize", "Not finite."))]
     assert text.failures == [("", Failure("frames", "It is text."))]
     assert text.meta is None
     assert text.results == {}
 
 
+def test_a_missing_file_is_a_failure_of_its_preset(results: Path) -> None:
+    (results / "dog/overlay/chain/overlay.mp4").unlink()
+    (dog,) = collect(results, made(results), PRESETS)
+    why = "overlay/chain/overlay.mp4 was not made; the log of its stage says why."
+    assert dog.failures == [("chain", Failure("overlay", why, f"{results}/dog/logs"))]
+
+
+def test_what_another_configuration_left_behind_is_not_shown(results: Path) -> None:
+    for file in ("overlay/best/trails.mp4", "export/best/nuke/a.txt", "export/best/csv/tracks.csv"):
+        atomic.write_bytes(results / "dog" / file, b"x")
+    files = [*made(results)["dog"], Result.of(str(results), "dog", "export", "best", "csv")]
+    (dog,) = collect(results, {"dog": files}, PRESETS)
+    assert (dog.results["best"].trails, dog.results["best"].exports) == (None, [results / "dog/export/best/csv"])
+
+
 def test_metrics_without_modes_mean_no_ground_truth(results: Path) -> None:
     atomic.write_json(results / "dog/evaluate/best/metrics.json", {"protocol": {}, "modes": {}, "per_frame": {}})
-    (dog,) = collect(results, ["dog"], PRESETS)
+    (dog,) = collect(results, made(results), PRESETS)
     assert dog.results["best"].metrics is None
 
 

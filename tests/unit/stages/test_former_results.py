@@ -11,6 +11,7 @@ from everypoint.artifacts.tracks import load_tracks, save_tracks
 from everypoint.artifacts.video import load_meta
 from everypoint.config.load import load_config
 from everypoint.config.sections import EvaluateOptions, QueryOptions
+from everypoint.plan.make import make_plan
 from everypoint.report.collect import collect
 from everypoint.stages import queries as stage
 from everypoint.video.discover import discover
@@ -68,6 +69,8 @@ def test_a_run_of_an_earlier_release():
     annotations = load_npz(stored / "annotations.npz")
     np.testing.assert_array_equal(truth, annotations["points"])
     np.testing.assert_array_equal(occluded, annotations["occluded"])
-    (video,) = collect(results, [entry.name], dict.fromkeys(config.methods))
+    plan = make_plan(config.model_dump() | {"videos": str(folder / "videos"), "results": str(results)}, "that run")
+    (video,) = collect(results, plan.all_made(), plan.report_presets())
+    assert video.failures == []
     assert list(video.results) == list(config.methods)
     assert video.all_warnings == []

@@ -152,6 +152,6 @@ def test_what_is_noticed_reaches_the_report(folder, tmp_path):
         frames=str(tmp_path / "out" / "frames" / "frames.npy"),
         output=str(tmp_path / "out" / "queries" / "queries.npz"),
     )
-    (video,) = collect(tmp_path, ["out"], {})
+    (video,) = collect(tmp_path, {"out": []}, {})
     left_out = "clip.queries.csv: 1 of 2 rows are left out, because their frames are not in use"
     assert video.all_warnings == ["it is interlaced", left_out]
