@@ -122,11 +122,7 @@ class Log:
     duration: float | None = None  # seconds
     listing: bool = False  # the streams follow; what is above them is free text
     alpha_mode: bool = False
-    woven: tuple[int, int, int] = (
-        0,
-        0,
-        0,
-    )  # pictures with the top or bottom half earlier, and whole ones
+    woven: tuple[int, int, int] = (0, 0, 0)  # pictures with the top or bottom half earlier, and whole ones
     errors: list[str] = field(default_factory=list)
     damaged: int = 0  # frames that the decoder reports as corrupt
 

@@ -19,7 +19,7 @@ from everypoint.video.held import Held
 from everypoint.video.memory import SHARE
 from everypoint.video.packets import FrameIndex, frame_index
 from everypoint.video.process import Log
-from everypoint.video.seek import SeekableStills, SeekableVideo
+from everypoint.video.seek import Seekable, SeekableStills, SeekableVideo
 from everypoint.video.sizes import MAX_FRAMES, chosen_frames, working_size
 from everypoint.video.stills import STILL_FPS, is_stills, open_stills
 
@@ -27,8 +27,10 @@ LEAST = 16  # frames in memory, however large they are
 SOON = 50  # a first frame before this one is decoded while we read the packets,
 SMALL = 100e6  # in files of up to so many bytes: in larger ones that takes longer, and both would compete
 
+Opened = tuple[VideoMeta, Seekable, np.ndarray | None]  # with the first frames, if opening has decoded them
 
-class Reader:
+
+class Reader(Held):
     """The frames of a video, read where they are asked for.
 
     A thread decodes them: all of them if they fit into memory, else those around the frame that people look at.
@@ -46,7 +48,9 @@ class Reader:
 
     def __init__(self, entry: Entry, options: FramesOptions, megabytes: float = 2000) -> None:
         self._entry, self._options, self._megabytes = entry, options, megabytes
-        self.meta, self._held = self._open_stills() if is_stills(entry) else self._open_video()
+        self.meta, source, kept = self._open_stills() if is_stills(entry) else self._open_video()
+        memory = self._memory(self.meta.frames, self.meta.size) if kept is None else kept
+        super().__init__(source, self.meta.frames, memory, filled=0 if kept is None else len(kept))
 
     def __len__(self) -> int:
         return self.meta.frames
@@ -58,41 +62,24 @@ class Reader:
         """
         if isinstance(t, slice):
             chosen = range(*t.indices(len(self)))
-            if self._held.whole:
+            if self.whole:
                 for index in chosen:
-                    self._held.get(index)
-                return self._held.memory[t]
-            return np.stack([self._held.get(index) for index in chosen]) if chosen else self._held.memory[:0]
+                    self.get(index)
+                return self.memory[t]
+            return np.stack([self.get(index) for index in chosen]) if chosen else self.memory[:0]
         if not -len(self) <= t < len(self):
             raise IndexError(f"frame {t} of {len(self)}")
-        return self._held.get(t % len(self))
-
-    def has(self, t: int) -> bool:
-        """Whether frame t comes without waiting."""
-        return self._held.has(t)
-
-    def look(self, t: int) -> None:
-        """Say that a person looks at frame t now: it and those after it are decoded first."""
-        self._held.look(t)
-
-    def pause(self, seconds: float) -> None:
-        """Decode no frames far from the look for so long."""
-        self._held.pause(seconds)
-
-    def close(self) -> None:
-        """End ffmpeg at once. Frames in memory can still be read."""
-        self._held.close()
+        return self.get(t % len(self))
 
     # ------------------------------------------------------------------------------------------------ opening
 
-    def _open_stills(self) -> tuple[VideoMeta, Held]:
+    def _open_stills(self) -> Opened:
         stills = open_stills(self._entry, self._options)
         original = stills[0].shape[:2] if len(stills) else (0, 0)
         meta = decode.described(self._entry, self._options, original, STILL_FPS, stills.times, stills.notes)
-        held = Held(SeekableStills(stills, meta.size), len(stills), self._memory(len(stills), meta.size))
-        return _Unhashed.of(meta, stills.source_hash), held
+        return _Unhashed.of(meta, stills.source_hash), SeekableStills(stills, meta.size), None
 
-    def _open_video(self) -> tuple[VideoMeta, Held]:
+    def _open_video(self) -> Opened:
         stream, options = probe(self._entry.path), self._options
         size = working_size(*stream.size, options)
         begun = FrameStream(stream, options.start, options.stride, options.max_frames, size)
@@ -102,27 +89,24 @@ class Reader:
                 begun.start()
             index = frame_index(stream)
             if index is not None and agrees(stream, index):
-                return self._indexed(stream, index, size, begun if early else None)
+                return self._indexed(stream, index, begun if early else None)
         except BaseException:
             begun.close()
             raise
         begun.close()
-        return self._count(stream)
+        return self._counted(stream)
 
-    def _indexed(
-        self, stream: Stream, index: FrameIndex, size: tuple[int, int], begun: FrameStream | None
-    ) -> tuple[VideoMeta, Held]:
+    def _indexed(self, stream: Stream, index: FrameIndex, begun: FrameStream | None) -> Opened:
         """Open a video whose packets name all frames."""
         options = self._options
         times = [index.stamps[number] / 1e6 for number in chosen_frames(len(index.stamps), options)]
         notes = decode.shape_notes(stream) + decode.damage(Log(), stream, times, options)
         fps = decode.rate_of(times, stream.fps or STILL_FPS, options.stride)
         meta = decode.described(self._entry, options, stream.size, fps, times, notes)
-        source = SeekableVideo(stream, options, len(times), size, index, begun)
-        held = Held(source, len(times), self._memory(len(times), meta.size))
-        return _Unhashed.of(meta, lambda: sha256_of(stream.path)), held
+        source = SeekableVideo(stream, options, len(times), meta.size, index, begun)
+        return _Unhashed.of(meta, lambda: sha256_of(stream.path)), source, None
 
-    def _count(self, stream: Stream) -> tuple[VideoMeta, Held]:
+    def _counted(self, stream: Stream) -> Opened:
         """Open a video whose packets do not tell how many frames it has: decode it once, and keep what fits."""
         kept, count = np.empty((0, 1, 1, 3), np.uint8), 0
 
@@ -135,8 +119,7 @@ class Reader:
             count += 1
 
         meta = decode.stream_frames(self._entry, self._options.model_copy(update={"on_cut": "ignore"}), keep)
-        source = SeekableVideo(stream, self._options, count, meta.size, None)
-        return meta, Held(source, count, kept[:count], min(count, len(kept)))
+        return meta, SeekableVideo(stream, self._options, count, meta.size, None), kept[:count]
 
     def _memory(self, count: int, size: tuple[int, int]) -> np.ndarray:
         """Memory for frames, which the system provides as it is filled."""

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Generator
-from typing import Protocol
 
 import numpy as np
 
@@ -22,45 +22,38 @@ LEAD = 2  # frames before it that deinterlacing a frame may look at
 _BACK = (0, 1, 4)  # keyframes before the right one to try, because some containers are searched roughly
 
 
-class Seekable(Protocol):
+class Seekable(ABC):
     """A video that can be read from any frame on."""
 
+    _stopped = False
+
+    @abstractmethod
     def frames(self, first: int) -> Generator[np.ndarray, None, None]:
         """The frames in use from number ``first`` on, uint8 [H, W, 3] at working size. The next may reuse the array."""
-        ...
 
     def key(self, t: int) -> int:
         """The frame at which decoding starts if frame t is needed first."""
-        ...
+        return t
 
     def stop(self) -> None:
         """End the present iteration at once. Any thread may call this."""
-        ...
+        self._stopped = True
 
 
-class SeekableStills:
+class SeekableStills(Seekable):
     """A video that is stored picture by picture."""
 
     def __init__(self, stills: Stills, size: tuple[int, int]) -> None:
-        self._stills, self._size, self._stopped = stills, size, False
+        self._stills, self._size = stills, size
 
     def frames(self, first: int) -> Generator[np.ndarray, None, None]:
-        """See :class:`Seekable`."""
         for index in range(first, len(self._stills)):
             if self._stopped:
                 return
             yield resize_frame(self._stills[index], self._size)
 
-    def key(self, t: int) -> int:
-        """See :class:`Seekable`."""
-        return t
 
-    def stop(self) -> None:
-        """See :class:`Seekable`."""
-        self._stopped = True
-
-
-class SeekableVideo:
+class SeekableVideo(Seekable):
     """A video file. With an ``index`` ffmpeg jumps to the last keyframe; without one it decodes from the start.
 
     Every jump is checked by the time of its first frame. Where ffmpeg lands too late, we jump further back, and decode
@@ -81,11 +74,9 @@ class SeekableVideo:
         self._tries: tuple[int, ...] = _BACK if index else ()
         self._early = _EARLIER if index and index.reordered and stream.container == "matroska/webm" else 0.0
         self._begun, self._run = begun, begun  # at the first frame in use
-        self._stopped = False
         self._last: np.ndarray | None = None
 
     def frames(self, first: int) -> Generator[np.ndarray, None, None]:
-        """See :class:`Seekable`."""
         at = first
         while at < self._count and not self._stopped:
             run = self._open(at)
@@ -112,14 +103,12 @@ class SeekableVideo:
                     yield self._last
 
     def key(self, t: int) -> int:
-        """See :class:`Seekable`."""
         if not self._index or not self._tries:
             return 0
         return (self._index.key(self._number(t), self._tries[0]) - self._options.start) // self._options.stride
 
     def stop(self) -> None:
-        """See :class:`Seekable`."""
-        self._stopped = True
+        super().stop()
         for run in (self._begun, self._run):
             if run is not None:
                 run.stop()
