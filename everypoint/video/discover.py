@@ -132,11 +132,6 @@ def _single_sequence(root: Path, sources: list[Source]) -> Source | None:
     return None
 
 
-def left_out(root: Path) -> dict[str, str]:
-    """What is in a folder of videos but is no video and belongs to none, with the reason, as in "they are pipes"."""
-    return _scan(root)[1]
-
-
 def _why_not(name: str) -> str:
     suffix = os.path.splitext(name)[1].lower()
     if is_meant(name):

@@ -19,17 +19,17 @@ import numpy as np
 from everypoint.artifacts import atomic
 from everypoint.artifacts.points import NO_CORRECTIONS, Corrections, Role
 from everypoint.artifacts.video import VideoMeta
+from everypoint.config.sections import FramesOptions
 from everypoint.errors import InputError
-from everypoint.video import tiff
 from everypoint.video.discover import Entry
 from everypoint.video.ffmpeg import probe
 from everypoint.video.numbers import Numbers
-from everypoint.video.paths import image_files, shown
-from everypoint.video.query_rows import check_rows, frame_of, open_points, outside_frame, read_rows, rows_of, warn_of
+from everypoint.video.paths import shown
+from everypoint.video.query_rows import check_rows, frame_of, outside_frame, read_rows, rows_of, warn_of
 from everypoint.video.roles import ROLE_COLUMNS, changed_cells, roles_in
 from everypoint.video.sidecars import used_frames
-from everypoint.video.table import Table
-from everypoint.video.tapvid import load_item
+from everypoint.video.stills import is_stills, open_stills
+from everypoint.video.table import Table, open_points
 
 log = logging.getLogger(__name__)
 
@@ -87,12 +87,8 @@ def read_queries_csv(entry: Entry, meta: VideoMeta) -> tuple[np.ndarray, list[st
 
 def _last_frame(entry: Entry, meta: VideoMeta) -> int | None:
     """The last frame number of the source. For a video file of which more may follow, 5 % are added."""
-    if entry.kind == "images":
-        return len(image_files(entry.path)) - 1
-    if entry.kind == "tapvid":
-        return len(load_item(entry.path, entry.key).video) - 1
-    if entry.path.suffix.lower() in tiff.SUFFIXES:
-        return len(tiff.pages_of(entry.path)) - 1
+    if is_stills(entry):
+        return len(open_stills(entry, FramesOptions())) - 1
     expected, used = probe(entry.path).expected_frames, int(used_frames(meta)[-1])
     if expected is None:
         return None

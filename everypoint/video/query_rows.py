@@ -7,7 +7,6 @@ import math
 import unicodedata
 from array import array
 from collections.abc import Iterator
-from pathlib import Path
 from typing import NamedTuple
 
 import numpy as np
@@ -15,25 +14,14 @@ import numpy as np
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.text import WESTERN
 from everypoint.errors import InputError
-from everypoint.video.beside import WORKBOOKS
 from everypoint.video.numbers import Numbers
 from everypoint.video.paths import shown
-from everypoint.video.table import Table, read_table
+from everypoint.video.table import Table
 
 log = logging.getLogger(__name__)
 
 SEEN = {"": True} | dict.fromkeys(("1", "1.0", "true", "yes", "wahr", "ja", "vrai", "oui"), True)  # column visible
 SEEN |= dict.fromkeys(("0", "0.0", "false", "no", "falsch", "nein", "faux", "non"), False)
-NAMES = {  # under which people write these columns, too
-    "t": ("frame", "frames", "framenumber", "frameno", "frameindex", "frameid"),
-    "x": (),
-    "y": (),
-    "id": ("name", "point", "pointid", "pointname", "track", "trackid", "trackname"),
-    "visible": ("visibility",),
-    "group": ("individual", "animal"),
-    "line_to": ("lineto",),
-    "colour": ("color",),
-}
 
 
 class Rows(NamedTuple):
@@ -46,14 +34,6 @@ class Rows(NamedTuple):
     x: np.ndarray  # float [R]; NaN for hidden points whose place is unknown
     y: np.ndarray
     visible: np.ndarray  # bool [R]
-
-
-def open_points(path: Path) -> Table:
-    """The table of points in a file, with its header read."""
-    if path.suffix.lower() in WORKBOOKS:
-        cure = f"save it as 'CSV UTF-8' under the name {shown(path.stem)}.csv"
-        raise InputError(f"{shown(path.name)} cannot be read", "it is a workbook", cure)
-    return read_table(path, NAMES, ("t", "x", "y"), "t,x,y,id")
 
 
 def rows_of(table: Table) -> Iterator[tuple[int, str, list[str]]]:

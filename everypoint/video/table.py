@@ -8,12 +8,13 @@ import io
 import itertools
 import re
 import unicodedata
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from everypoint.config.text import decoded
 from everypoint.errors import InputError
+from everypoint.video.beside import WORKBOOKS
 from everypoint.video.paths import bytes_of, shown
 
 SEPARATORS = ",;\t|"
@@ -22,7 +23,16 @@ MOST_MB = 200  # of a file, about five million rows
 _LINE = re.compile(r"[^\r\n]*(?:\r\n|\r|\n|$)")
 _UNIT = re.compile(r"[\s_]*[(\[]?(?:px|pixels?)[)\]]?$")  # behind a column's name
 
-Names = Mapping[str, Collection[str]]  # a column -> other names under which people write it
+NAMES = {  # the columns that mean something, and other names under which people write them
+    "t": ("frame", "frames", "framenumber", "frameno", "frameindex", "frameid"),
+    "x": (),
+    "y": (),
+    "id": ("name", "point", "pointid", "pointname", "track", "trackid", "trackname"),
+    "visible": ("visibility",),
+    "group": ("individual", "animal"),
+    "line_to": ("lineto",),
+    "colour": ("color",),
+}
 
 
 @dataclass(frozen=True)
@@ -97,44 +107,42 @@ class Table:
         return InputError(f"line {line} of {self.name} is wrong", why, cure)
 
 
-def read_table(path: Path, known: Names, needed: Collection[str], example: str) -> Table:
-    """Open a table and find its header: the first line that names all ``needed`` columns.
+def open_points(path: Path) -> Table:
+    """Open a table of points and find its header: the first line that names the columns t, x and y.
 
-    Args:
-        path: a text file.
-        known: the columns that mean something, with their other names. The rest is kept but not looked at.
-        needed: those without which there is no table.
-        example: a header, for the message.
-
-    Raises :class:`InputError` when there is none, or the file is too large or no text.
+    Columns that are not in ``NAMES`` are kept but not looked at. Raises :class:`InputError` when there is no header, or
+    the file is too large or no text.
     """
     name = shown(path.name)
+    if path.suffix.lower() in WORKBOOKS:
+        cure = f"save it as 'CSV UTF-8' under the name {shown(path.stem)}.csv"
+        raise InputError(f"{name} cannot be read", "it is a workbook", cure)
     if path.exists() and path.stat().st_size > MOST_MB * 1e6:
         raise InputError(f"{name} is too large", f"a table may have up to {MOST_MB} MB", "delete rows or columns")
     if not (data := bytes_of(path)).strip():
-        raise InputError(f"{name} has no header", "it is empty", f"write a line {example} and a row for each point")
+        raise InputError(f"{name} has no header", "it is empty", "write a line t,x,y,id and a row for each point")
     text, encoding = decoded(data, name, InputError, "'CSV UTF-8'")
     above, best = 0, (0, 0, "")
     for number, line in zip(range(1, TITLE_LINES + 1), _LINE.finditer(text), strict=False):
         for separator in SEPARATORS:
             header = next(csv.reader([line[0]], delimiter=separator, skipinitialspace=True), [])
-            columns = columns_of(header, known)
-            missing = ", ".join(column for column in needed if column not in columns)
+            columns = _columns(header)
+            missing = ", ".join(column for column in "txy" if column not in columns)
             if not missing:
                 return Table(name, header, columns, separator, encoding, text[:above], number, text, line.end())
             best = max(best, (len(columns), number, missing), key=lambda found: found[0])
         above = line.end()
-    cure = f"its first line must contain {example}"
+    cure = "its first line must contain t,x,y,id"
     if best[0] > 1:
         raise InputError(f"{name} has no header", f"line {best[1]} lacks the column {best[2]}", cure)
     raise InputError(f"{name} has no header", cure)
 
 
-def columns_of(header: list[str], known: Names) -> dict[str, int]:
+def _columns(header: list[str]) -> dict[str, int]:
     """The number of each known column. Its own name comes before the others, and the last of equal names counts."""
     written = {_plain(cell): number for number, cell in enumerate(header)}
     found = {}
-    for column, others in known.items():
+    for column, others in NAMES.items():
         number = next((written[name] for name in (column, *others) if name in written), None)
         if number is not None:
             found[column] = number

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from everypoint.video.beside import Beside
-from everypoint.video.discover import discover, left_out
+from everypoint.video.discover import discover
 
 
 @pytest.mark.parametrize(
@@ -68,12 +68,11 @@ def test_tables_that_may_be_meant_are_named(tmp_path, caplog, name, named):
     assert caplog.messages == ([says] if named else [])
 
 
-def test_in_a_folder_files_without_a_video_are_left_out_with_the_reason(tmp_path):
+def test_in_a_folder_files_without_a_video_are_left_out_with_the_reason(tmp_path, caplog):
     for name in ("clip.mp4", "clip.queries.csv", "clip_queries.csv", "lost.mask.png", "notes.txt"):
         (tmp_path / name).touch()
-    found = left_out(tmp_path)
-    assert [name for name, why in found.items() if "is called clip.queries.csv" in why] == [
-        "clip_queries.csv",
-        "lost.mask.png",
-    ]
-    assert list(found) == ["clip_queries.csv", "lost.mask.png", "notes.txt"]
+    discover(tmp_path)
+    meant, other = caplog.messages
+    assert "is called clip.queries.csv" in meant
+    assert meant.endswith(": clip_queries.csv, lost.mask.png")
+    assert other == "skipped, because they are neither videos nor folders of images: notes.txt"

@@ -12,7 +12,7 @@ from everypoint.config.sections import FramesOptions
 from everypoint.errors import InputError
 from everypoint.video.containers import CONTAINERS, container_of
 from everypoint.video.decode import read_frames
-from everypoint.video.discover import Entry, discover, left_out
+from everypoint.video.discover import Entry, discover
 from everypoint.video.ffmpeg import probe
 from everypoint.video.process import ffmpeg_path
 from everypoint.video.reader import Reader
@@ -83,14 +83,14 @@ def test_every_format_is_told_by_its_first_bytes_alone(tmp_path):
 def test_what_is_left_out_is_named_with_the_reason(tmp_path, caplog):
     for name in ("GX01.MP4", "GX01.LRV", "old.rm", "photo.jpg", "notes.txt"):
         (tmp_path / name).write_bytes(b"x")
-    assert left_out(tmp_path) == {
+    reasons = {
         "GX01.LRV": "they are previews that a camera has stored beside its videos",
         "old.rm": "their format is not read; convert them to mp4, or to a folder of images",
         "photo.jpg": "they are single images; the images of a video need a folder of their own",
         "notes.txt": "they are neither videos nor folders of images",
     }
     discover(tmp_path)
-    assert "skipped, because they are previews that a camera has stored beside its videos: GX01.LRV" in caplog.text
+    assert sorted(caplog.messages) == sorted(f"skipped, because {why}: {name}" for name, why in reasons.items())
 
 
 # ------------------------------------------------------------------------------------------------ which stream
