@@ -91,27 +91,19 @@ def _file_of(arguments: argparse.Namespace, truths: list[GroundTruth], truth: Gr
 
 
 def _evaluate(path: Path, truth: GroundTruth, arguments: argparse.Namespace) -> dict[str, Any]:
-    import numpy as np
-
-    from everypoint.evaluate import protocol
     from everypoint.evaluate.files import load_prediction
+    from everypoint.evaluate.protocol import evaluate_tracks
     from everypoint.evaluate.sampling import sample_queries
 
     mode, stride = arguments.query_mode, arguments.stride
-    sampled = sample_queries(truth.points, truth.occluded, mode, stride)
-    frames, size = truth.occluded.shape[1], _parse_size(arguments.size)
-    prediction = load_prediction(path, frames, len(sampled.ids), order=arguments.order, size=size)
-    if prediction.rows_known_by == "ids":
-        rows = protocol.rows_by_id(prediction.tracks, sampled)
-    elif prediction.rows_known_by == "queries":
-        rows = protocol.rows_by_query(prediction.tracks, sampled)
-    else:
-        rows = np.arange(len(sampled.ids))
-    scores, curves = protocol.score_rows(prediction.tracks, rows, sampled, mode)
-    described = protocol.describe_protocol(prediction.tracks, truth.occluded, [mode], stride)
-    described["rows_matched_by"] = prediction.rows_known_by
-    described["visibility"] = "predicted" if prediction.has_visibility else "none given: visible inside the frame"
-    return {"video": truth.name, "protocol": described, "modes": {mode: scores}, "per_frame": {mode: curves}}
+    queries = len(sample_queries(truth.points, truth.occluded, mode, stride).ids)
+    found = load_prediction(
+        path, truth.occluded.shape[1], queries, order=arguments.order, size=_parse_size(arguments.size)
+    )
+    result = evaluate_tracks(found.tracks, truth.points, truth.occluded, [mode], stride, rows_by=found.rows_known_by)
+    result["protocol"]["rows_matched_by"] = found.rows_known_by
+    result["protocol"]["visibility"] = "predicted" if found.has_visibility else "none given: visible inside the frame"
+    return {"video": truth.name} | result
 
 
 def _parse_size(text: str | None) -> tuple[int, int] | None:

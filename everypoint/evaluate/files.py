@@ -13,6 +13,7 @@ from everypoint.artifacts.atomic import load_npz
 from everypoint.artifacts.pickles import load_arrays_pickle
 from everypoint.artifacts.tracks import Tracks, load_tracks
 from everypoint.errors import InputError
+from everypoint.evaluate.protocol import RowsBy
 from everypoint.video.tapvid import check_annotations
 
 Order = Literal["auto", "tn", "nt"]
@@ -35,7 +36,7 @@ class Prediction:
     """Predicted tracks, and how their rows match the queries: by ``ids``, by ``queries``, or by ``order``."""
 
     tracks: Tracks
-    rows_known_by: Literal["ids", "queries", "order"]
+    rows_known_by: RowsBy
     has_visibility: bool = True
 
 

@@ -7,7 +7,7 @@ Scores always refer to 256x256 pixels, whatever the size of the video.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import Any
+from typing import Any, Literal
 
 import numpy as np
 
@@ -25,6 +25,7 @@ from everypoint.evaluate.tapvid import (
     temporal_coherence,
 )
 
+RowsBy = Literal["ids", "queries", "order"]
 QUERY_TOLERANCE = 0.05  # largest distance between the query of a track and the annotated one, in pixels at 256x256
 
 
@@ -67,21 +68,23 @@ def evaluate_tracks(
     stride: int = 5,
     *,
     working_size: tuple[int, int] | None = None,
+    rows_by: RowsBy = "ids",
 ) -> dict[str, Any]:
     """All metrics for the tracks of one video.
 
     Args:
-        tracks: the tracks. Only those with ids from :func:`queries_from_annotations` are scored.
+        tracks: the tracks. Only those that belong to a query of :func:`queries_from_annotations` are scored.
         points: [N, T, 2], raster (x, y) divided by (W, H), over the same frames as the tracks; may be nan where
             occluded.
         occluded: bool [N, T].
         modes: query modes, scored separately.
         stride: frames between queries in mode ``strided``.
         working_size: (H, W) of the frames that the method saw, for the protocol only.
+        rows_by: how the track of a query is found: by its id, by its frame and position, or by the order of both.
 
     Returns:
-        ``protocol`` (a dict), ``modes`` (mode -> scores, see :func:`score_rows`) and ``per_frame`` (mode -> curves
-        ``average_jaccard`` and ``error_median``, lists over frames).
+        ``protocol`` (the conditions of the measurement), ``modes`` (mode -> scores, see :func:`score_rows`) and
+        ``per_frame`` (mode -> curves ``average_jaccard`` and ``error_median``, lists over frames).
 
     Raises:
         InputError: the number of frames differs, or a query has no track or one made for another point.
@@ -93,16 +96,25 @@ def evaluate_tracks(
             f"occluded {occluded.shape}",
             "use annotations of the frames that were tracked",
         )
-    result: dict[str, Any] = {
-        "protocol": describe_protocol(tracks, occluded, modes, stride, working_size),
-        "modes": {},
-        "per_frame": {},
-    }
+    find_rows = rows_by_id if rows_by == "ids" else rows_by_query
+    scores, curves = {}, {}
     for mode in modes:
         sampled = sample_queries(points, occluded, mode, stride)
-        rows = rows_by_id(tracks, sampled)
-        result["modes"][mode], result["per_frame"][mode] = score_rows(tracks, rows, sampled, mode)
-    return result
+        rows = np.arange(len(sampled.ids)) if rows_by == "order" else find_rows(tracks, sampled)
+        scores[mode], curves[mode] = score_rows(tracks, rows, sampled, mode)
+    size = working_size or tracks.meta.get("working_size")
+    protocol = {
+        "query_modes": list(modes),
+        "query_stride": stride,
+        "frames": int(occluded.shape[1]),
+        "annotated_tracks": int(occluded.shape[0]),
+        "original_size": list(tracks.frame_size),
+        "working_size": list(size) if size else None,
+        "scored_size": list(SCORED_SIZE),
+        "thresholds": list(THRESHOLDS),
+        "pips_tracks": "queried at frame 0, valid where visible in truth",
+    }
+    return {"protocol": protocol, "modes": scores, "per_frame": curves}
 
 
 def score_rows(
@@ -211,28 +223,6 @@ def _annotated_queries(sampled: SampledQueries) -> np.ndarray:
 
 def _triple(query: np.ndarray) -> str:
     return f"({query[0]:g}, {query[1]:.2f}, {query[2]:.2f})"
-
-
-def describe_protocol(
-    tracks: Tracks,
-    occluded: np.ndarray,
-    modes: Sequence[QueryMode],
-    stride: int,
-    working_size: tuple[int, int] | None = None,
-) -> dict[str, Any]:
-    """The conditions of a measurement, as plain values for ``metrics.json``."""
-    size = working_size or tracks.meta.get("working_size")
-    return {
-        "query_modes": list(modes),
-        "query_stride": stride,
-        "frames": int(occluded.shape[1]),
-        "annotated_tracks": int(occluded.shape[0]),
-        "original_size": list(tracks.frame_size),
-        "working_size": list(size) if size else None,
-        "scored_size": list(SCORED_SIZE),
-        "thresholds": list(THRESHOLDS),
-        "pips_tracks": "queried at frame 0, valid where visible in truth",
-    }
 
 
 def protocol_line(protocol: dict[str, Any], mode: QueryMode) -> str:
