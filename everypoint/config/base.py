@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from importlib.metadata import entry_points
 from typing import Annotated, Any, ClassVar, TypeVar, get_args
 
-from pydantic import BaseModel, BeforeValidator, ConfigDict, GetJsonSchemaHandler, SerializeAsAny
+from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, GetJsonSchemaHandler, SerializeAsAny
 from pydantic.fields import FieldInfo
 
 from everypoint.config.cost import Cost, Size
@@ -25,6 +25,16 @@ Added = Annotated[Value, "added"]
 """The type of an option whose default is how things were before it existed, so that finished results stay valid."""
 Weights = Annotated[str, "weights"]
 """The type of an option that names an asset or a file with weights. The report lists them with their licence."""
+
+
+def _each_once(items: tuple[Any, ...]) -> tuple[Any, ...]:
+    if double := sorted({str(item) for item in items if items.count(item) > 1}):
+        raise ValueError(f"{', '.join(double)} is listed twice")
+    return items
+
+
+Distinct = Annotated[tuple[Value, ...], Field(min_length=1), AfterValidator(_each_once)]
+"""The type of a list of at least one item, none of them twice: ``Distinct[str]``."""
 
 
 class Options(BaseModel):

@@ -7,7 +7,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import Field, PositiveFloat, PositiveInt, field_validator, model_validator
 
-from everypoint.config.base import Options, Runtime
+from everypoint.config.base import Distinct, Options, Runtime
 from everypoint.config.load import checked
 from everypoint.config.pips import Size
 from everypoint.config.sections import JobsOptions
@@ -34,7 +34,7 @@ class ExportOptions(Options):
         (432, 560),
         description="[height, width] of the frames before random scaling and cropping; at least 16 more than size.",
     )
-    strides: Annotated[tuple[PositiveInt, ...], Field(min_length=1)] = Field(
+    strides: Distinct[PositiveInt] = Field(
         (1, 2, 4), description="Steps between the source frames of a clip. Each stride gives its own clips."
     )
     step: PositiveInt = Field(2, description="Source frames between the starts of two clips.")
@@ -50,12 +50,6 @@ class ExportOptions(Options):
     shards: PositiveInt | None = Field(
         None, description="Number of jobs that share the export. Null: derived from jobs.minutes."
     )
-
-    @model_validator(mode="after")
-    def _strides_once(self) -> ExportOptions:
-        if len(set(self.strides)) < len(self.strides):
-            raise ValueError("a stride is listed twice")
-        return self
 
 
 class PipsTrainOptions(Options):

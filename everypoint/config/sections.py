@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Annotated, Literal
 
-from pydantic import Field, PositiveFloat, PositiveInt, field_validator
+from pydantic import Field, PositiveFloat, PositiveInt
 
-from everypoint.config.base import Options
+from everypoint.config.base import Distinct, Options
 
 
 class FramesOptions(Options):
@@ -46,18 +46,11 @@ class QueryOptions(Options):
 class EvaluateOptions(Options):
     """How tracks are compared with ground truth."""
 
-    query_modes: Annotated[tuple[Literal["first", "strided"], ...], Field(min_length=1)] = Field(
+    query_modes: Distinct[Literal["first", "strided"]] = Field(
         ("strided",),
         description="Queries of TAP-Vid. first: where a point is first visible; strided: every few frames.",
     )
     query_stride: PositiveInt = Field(5, description="Frames between strided queries.")
-
-    @field_validator("query_modes")
-    @classmethod
-    def _each_once(cls, modes: tuple[str, ...]) -> tuple[str, ...]:
-        if len(set(modes)) < len(modes):
-            raise ValueError("list each mode once")
-        return modes
 
 
 class OverlayOptions(Options):

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Annotated, Any, Literal
 
-from pydantic import Field, field_validator
+from pydantic import Field
 
-from everypoint.config.base import Options
+from everypoint.config.base import Distinct, Options
 from everypoint.config.exports import FormatName
 from everypoint.config.measure import MeasureOptions
 from everypoint.config.sections import (
@@ -38,7 +38,7 @@ class Config(Options):
         None, description="A TAP-Vid data set: the path of its pickle, or a name such as tapvid-davis."
     )
     results: Annotated[str, Field(min_length=1)] = Field("results", description="Folder in which results are written.")
-    methods: Annotated[tuple[str, ...], Field(min_length=1)] = Field(
+    methods: Distinct[str] = Field(
         ("quick",), description="Presets to run on every video. docs/methods.md compares them."
     )
     device: Literal["auto", "cpu", "cuda"] = Field(
@@ -65,11 +65,3 @@ class Config(Options):
         {},
         description="Changed options of frames, queries and measure for single videos: {clip: {frames: {start: 10}}}.",
     )
-
-    @field_validator("methods")
-    @classmethod
-    def _each_once(cls, methods: tuple[str, ...]) -> tuple[str, ...]:
-        double = sorted({name for name in methods if methods.count(name) > 1})
-        if double:
-            raise ValueError(f"{', '.join(double)} is listed twice")
-        return methods

@@ -105,7 +105,7 @@ def test_values_arrive(tmp_path):
         ({"evaluate": {"query_modes": []}}, "f.yaml: evaluate.query_modes is [], but it should have at least 1 item."),
         (
             {"evaluate": {"query_modes": ["first", "first"]}},
-            "f.yaml: evaluate.query_modes is ['first', 'first'], but list each mode once.",
+            "f.yaml: evaluate.query_modes is ['first', 'first'], but first is listed twice.",
         ),
         (
             {"frames": {"cut_threshold": 7}},
