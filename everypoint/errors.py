@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import difflib
 import importlib
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from types import ModuleType
 
 EXIT_INTERRUPTED = 130  # 128 + SIGINT, as shells report it
@@ -95,3 +95,8 @@ def nearest(name: str, known: Iterable[str]) -> str:
     if close:
         return f"did you mean {close[0]!r}"
     return f"known are {', '.join(known)}" if known else "there is none to choose from"
+
+
+def some(items: Sequence[object], most: int = 1) -> str:
+    """The first of many items for a message: ``a, b and 3 more``."""
+    return ", ".join(map(str, items[:most])) + (f" and {len(items) - most} more" if len(items) > most else "")

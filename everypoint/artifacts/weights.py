@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
-from everypoint.errors import AssetError
+from everypoint.errors import AssetError, some
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -88,14 +88,10 @@ def check_fit(state: Mapping[str, Tensor], expected: Mapping[str, tuple[int, ...
         "has unknown": [key for key in shapes if key not in expected],
         "has the wrong shape in": [f"{key} ({_by(shapes[key])} for {_by(expected[key])})" for key in wrong],
     }
-    sentences = [f"it {verb} {_some(keys)}" for verb, keys in problems.items() if keys]
+    sentences = [f"it {verb} {some(keys)}" for verb, keys in problems.items() if keys]
     if sentences:
         raise AssetError(f"{name} does not fit {network}", " and ".join(sentences), "use weights made for it")
 
 
 def _by(shape: tuple[int, ...]) -> str:
     return "x".join(map(str, shape)) or "a number"
-
-
-def _some(keys: list[str]) -> str:
-    return keys[0] + (f" and {len(keys) - 1} more" if len(keys) > 1 else "")

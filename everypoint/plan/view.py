@@ -12,6 +12,7 @@ from rich.progress_bar import ProgressBar
 from rich.table import Table
 from rich.text import Text
 
+from everypoint.errors import some
 from everypoint.plan.status import Job, Status, progress
 from everypoint.progress import duration
 
@@ -223,9 +224,5 @@ def places(status: Status) -> list[str]:
         "measures": [folder / "measure" / preset / "measures.csv" for folder, preset in folders],
         "overlay": [folder / "overlay" / preset / "overlay.mp4" for folder, preset in folders],
     }
-    lines = []
-    for name, paths in found.items():
-        if there := [path for path in paths if path.exists()]:
-            more = f" and {len(there) - 1} more" if len(there) > 1 else ""
-            lines.append(f"  {name:<8} {there[0]}{more}")
-    return lines
+    there = {name: [path for path in paths if path.exists()] for name, paths in found.items()}
+    return [f"  {name:<8} {some(paths)}" for name, paths in there.items() if paths]

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
-from everypoint.errors import InputError
+from everypoint.errors import InputError, some
 from everypoint.video.beside import NO_VIDEO, Beside, is_meant
 from everypoint.video.names import Source, names_of
 from everypoint.video.paths import (
@@ -102,8 +102,7 @@ def _from_videos(root: Path) -> list[Source]:
         return [Source(root.stem, root.name, "video", root, sidecars=Beside(root.parent).of(root.stem, root.name))]
     if not root.is_dir():
         raise InputError(f"the folder {shown(root)} does not exist", cure="create it and put videos into it")
-    sources, left_out = _scan(root)
-    notes = _notes(left_out)
+    sources, notes = _scan(root)
     single = _single_sequence(root, sources)
     if single is not None:
         return [single]
@@ -145,8 +144,8 @@ def _why_not(name: str) -> str:
     return "they are neither videos nor folders of images"
 
 
-def _scan(root: Path) -> tuple[list[Source], dict[str, str]]:
-    """The videos of a folder, and why the other files are left out."""
+def _scan(root: Path) -> tuple[list[Source], list[str]]:
+    """The videos of a folder, and one sentence per reason why other files are left out."""
     items = {item.name: item for item in os.scandir(root) if not item.name.startswith(".")}
     special = [name for name, item in items.items() if is_special(item)]
     items = {name: item for name, item in items.items() if name not in special}
@@ -173,20 +172,11 @@ def _scan(root: Path) -> tuple[list[Source], dict[str, str]]:
         else:
             others.append(name)
     used = beside.used | {f"{source.stem}.tracks.npz" for source in sources}
-    reasons = dict.fromkeys(linked, "they link to places outside the folder")
-    reasons |= dict.fromkeys(sorted(special), "they are pipes or devices, not files")
-    return sources, reasons | {name: _why_not(name) for name in others if name not in used}
-
-
-def _notes(left_out: dict[str, str]) -> list[str]:
-    """One sentence per reason."""
-    reasons = dict.fromkeys(left_out.values())
-    return [f"skipped, because {why}: {_some([n for n, own in left_out.items() if own == why])}" for why in reasons]
-
-
-def _some(names: list[str]) -> str:
-    more = f" and {len(names) - 5} more" if len(names) > 5 else ""
-    return ", ".join(shown(name) for name in names[:5]) + more
+    left = {"they link to places outside the folder": linked, "they are pipes or devices, not files": sorted(special)}
+    for name in others:
+        if name not in used:
+            left.setdefault(_why_not(name), []).append(name)
+    return sources, [f"skipped, because {why}: {shown(some(names, 5))}" for why, names in left.items() if names]
 
 
 def _is_folder(path: Path, root: Path) -> bool:

@@ -8,7 +8,7 @@ import re
 import statistics
 from pathlib import Path
 
-from everypoint.errors import InputError
+from everypoint.errors import InputError, some
 
 VIDEO_SUFFIXES = frozenset(  # of the formats in everypoint/video/containers.py
     {".mp4", ".m4v", ".mov", ".qt", ".3gp", ".3g2", ".f4v", ".mkv", ".webm", ".avi", ".divx", ".gif"}
@@ -92,8 +92,7 @@ def places_of(stems: list[str]) -> tuple[list[int], str]:
     if step < 1 or any(other % step for other in steps) or sum(steps) // step >= 2 * len(steps):
         return plain
     missing = sorted(set(range(numbers[0], numbers[-1], step)) - set(numbers))
-    text = ", ".join(map(str, missing[:5])) + (f" and {len(missing) - 5} more" if len(missing) > 5 else "")
-    return [(number - numbers[0]) // step for number in numbers], text
+    return [(number - numbers[0]) // step for number in numbers], some(missing, 5)
 
 
 def _once(folder: Path, names: list[str]) -> list[str]:
