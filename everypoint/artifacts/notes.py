@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import logging
+import logging.handlers
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -15,26 +17,18 @@ from everypoint.errors import ArtifactError
 FILE = "notes.json"
 
 
-class _Kept(logging.Handler):
-    def __init__(self) -> None:
-        super().__init__(logging.WARNING)
-        self.texts: list[str] = []
-
-    def emit(self, record: logging.LogRecord) -> None:
-        self.texts.append(record.getMessage())
-
-
 @contextlib.contextmanager
 def noted(folder: Path) -> Iterator[None]:
     """Write the warnings that everypoint logs in this context into a folder of results."""
-    kept, logger = _Kept(), logging.getLogger("everypoint")
+    kept, logger = logging.handlers.BufferingHandler(sys.maxsize), logging.getLogger("everypoint")
+    kept.setLevel(logging.WARNING)
     logger.addHandler(kept)
     (folder / FILE).unlink(missing_ok=True)  # of an earlier try
     try:
         yield
     finally:
         logger.removeHandler(kept)
-    atomic.write_json(folder / FILE, list(dict.fromkeys(kept.texts)))
+    atomic.write_json(folder / FILE, list(dict.fromkeys(record.getMessage() for record in kept.buffer)))
 
 
 def notes_of(video: Path) -> list[str]:

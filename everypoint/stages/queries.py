@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -79,46 +79,28 @@ def default_queries(entry: Entry, meta: VideoMeta, options: QueryOptions) -> Que
     return grid_queries(meta, options.grid, options.query_frame, mask)
 
 
-def csv_queries(entry: Entry, meta: VideoMeta, *, shot: bool) -> tuple[list[Queries], Corrections]:
-    """The queries of the file beside the video; none is an error, except for a shot, whose frames may have none."""
-    from everypoint.video.queries_csv import read_queries_csv
-
-    queries, ids, corrections = read_queries_csv(entry, meta)
-    if len(queries):
-        return [(queries, np.array(ids), np.full(len(ids), "csv"))], corrections
-    if entry.queries is not None and not shot:
-        raise InputError(
-            f"{entry.queries.name} holds no query at a frame that is used", cure="check start, stride and max_frames"
-        )
-    return [], corrections
-
-
-def annotated_queries(
-    meta: VideoMeta, points: np.ndarray, occluded: np.ndarray, options: EvaluateOptions
-) -> list[Queries]:
-    """TAP-Vid's queries of ground truth, all modes together; none when no point is visible in a query frame."""
-    from everypoint.evaluate.protocol import queries_from_annotations
-
-    modes, stride = options.query_modes, options.query_stride
-    found = queries_from_annotations(points, occluded, modes, stride, meta.original_size)
-    return [found] if len(found[0]) else []
-
-
 def collect(
     entry: Entry, meta: VideoMeta, options: QueryOptions, evaluate: EvaluateOptions, *, shot: bool = False
 ) -> tuple[Queries, tuple[np.ndarray, np.ndarray], Corrections]:
-    """The queries of a video (its file and its ground truth, else a grid), annotations (N may be 0), corrections."""
+    """The queries of a video (its file and its ground truth, else a grid), annotations (N may be 0), corrections.
+
+    A file without a query is an error, except for a shot, whose frames may have none.
+    """
+    from everypoint.evaluate.protocol import queries_from_annotations
+    from everypoint.video.queries_csv import read_queries_csv
     from everypoint.video.sidecars import read_annotations
 
-    points, occluded = read_annotations(entry, meta)
-    given, corrections = csv_queries(entry, meta, shot=shot)  # first, so that corrections count their queries
-    parts = given + annotated_queries(meta, points, occluded, evaluate)
-    return _joined(parts or [default_queries(entry, meta, options)]), (points, occluded), corrections
-
-
-def _joined(parts: Sequence[Queries]) -> Queries:
+    truth = read_annotations(entry, meta)
+    listed, names, corrections = read_queries_csv(entry, meta)
+    if entry.queries is not None and not names and not shot:
+        raise InputError(
+            f"{entry.queries.name} holds no query at a frame that is used", cure="check start, stride and max_frames"
+        )
+    given = listed, np.array(names), np.full(len(names), "csv")  # first, so that corrections count their queries
+    annotated = queries_from_annotations(*truth, evaluate.query_modes, evaluate.query_stride, meta.original_size)
+    parts = [part for part in (given, annotated) if len(part[0])] or [default_queries(entry, meta, options)]
     queries, ids, sets = (np.concatenate(column) for column in zip(*parts, strict=True))
-    return queries.astype(np.float32), ids.astype(np.str_), sets.astype(np.str_)
+    return (queries, ids, sets), truth, corrections
 
 
 def run(
