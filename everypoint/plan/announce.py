@@ -15,7 +15,6 @@ from everypoint.config.cost import START
 from everypoint.errors import ArtifactError
 from everypoint.plan.estimate import estimate
 from everypoint.plan.needs import Needs
-from everypoint.plan.plan import Plan
 from everypoint.plan.videos import UNKNOWN
 
 SNAKEMAKE = "snakemake.logging"
@@ -31,36 +30,17 @@ def announce_warnings() -> None:
 
 
 def announce_jobs(workflow: Any, needs: Needs) -> None:
-    """Pass on what the run will make, and later how its jobs go."""
+    """Pass on what the run will make, and later how its jobs go. A dry run prints what the run will take."""
     if events.wanted():
         plan = needs.plan
         videos = [part for video in plan.videos.entries for part in plan.videos.parts(video)]
         events.tell("plan", results=plan.results, videos=videos, presets=list(plan.presets))
-        logging.getLogger(SNAKEMAKE).addHandler(Jobs(workflow, needs))
-
-
-def announce_estimate(workflow: Any, plan: Plan) -> None:
-    """Let a dry run say what the run will take, as soon as Snakemake knows which jobs there are."""
-    logging.getLogger(SNAKEMAKE).addHandler(DryRuns(workflow, plan))
+    logging.getLogger(SNAKEMAKE).addHandler(Jobs(workflow, needs))
 
 
 def to_be_made(workflow: Any) -> set[str]:
     """All files that the jobs of this run will write."""
     return {str(path) for job in workflow.dag.needrun_jobs() for path in job.output}
-
-
-class DryRuns(logging.Handler):
-    """Adds an estimate to the list of jobs of a dry run."""
-
-    def __init__(self, workflow: Any, plan: Plan) -> None:
-        super().__init__()
-        self._workflow, self._plan = workflow, plan
-
-    def emit(self, record: logging.LogRecord) -> None:
-        if getattr(record, "event", None) == "run_info" and self._workflow.dryrun:
-            logger = logging.getLogger(SNAKEMAKE)
-            logger.removeHandler(self)  # the list of jobs comes again at the end
-            logger.info("\n".join(estimate(self._plan, to_be_made(self._workflow)).lines))
 
 
 class Warnings(logging.Handler):
@@ -72,7 +52,7 @@ class Warnings(logging.Handler):
 
 
 class Jobs(logging.Handler):
-    """Passes on Snakemake's events about jobs. A job is named by its log."""
+    """Passes on Snakemake's events about jobs, each named by its log. Adds an estimate to a dry run's list of jobs."""
 
     def __init__(self, workflow: Any, needs: Needs) -> None:
         super().__init__()
@@ -81,7 +61,11 @@ class Jobs(logging.Handler):
 
     def emit(self, record: logging.LogRecord) -> None:
         match getattr(record, "event", None):
-            case "job_info":
+            case "run_info" if self._workflow.dryrun:  # Snakemake now knows which jobs there are
+                logger = logging.getLogger(SNAKEMAKE)
+                logger.removeHandler(self)  # the list of jobs comes again at the end
+                logger.info("\n".join(estimate(self._needs.plan, to_be_made(self._workflow)).lines))
+            case "job_info" if events.wanted():
                 if record.jobid not in self._logs:  # the first job, or the first one after a checkpoint
                     self._list(record.jobid)
                 self._tell("started", record.jobid)

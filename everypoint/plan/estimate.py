@@ -100,15 +100,18 @@ def estimate(plan: Plan, outdated: Container[str] = ()) -> Estimate:
     drawn = [job.work.bytes for job in every if job.stage == "overlay"]
     page = costs.report(sum(drawn), 2 * len(drawn))
     whole, rest = total(every), total(job for job in every if not job.done)
-    free = _free(plan.results)
+    to_come, free = rest.bytes + page, _free(plan.results)
     lines = _table(plan, jobs, whole)
     lines.append(f"on disk: {_by_stage(every)}; report {amount(page)}")
     if rest != whole:
         lines.append(f"still to come: {hours(rest)}, {amount(rest.bytes)}")
     lines.append(f"free in {plan.results}: {amount(free)}")
-    if rest.bytes + page > free:
-        lines.append(warning(rest.bytes + page, free, plan.results))
-    return Estimate(lines, whole.bytes + page, rest.bytes + page, free)
+    if to_come > free:
+        lines.append(
+            f"WARNING: {amount(to_come)} are to be written and {amount(free)} are free in {plan.results}: free space, "
+            "choose another results folder, or run fewer videos at a time and delete their flow/ and features/ between"
+        )
+    return Estimate(lines, whole.bytes + page, to_come, free)
 
 
 def warn_of_disk(plan: Plan, outdated: Container[str] = ()) -> None:
@@ -116,14 +119,6 @@ def warn_of_disk(plan: Plan, outdated: Container[str] = ()) -> None:
     found = estimate(plan, outdated)
     if found.to_come > found.free:
         logger.warning("%s", found.lines[-1])
-
-
-def warning(needed: float, free: float, folder: str) -> str:
-    """The line for a disk that is too small."""
-    return (
-        f"WARNING: {amount(needed)} are to be written and {amount(free)} are free in {folder}: free space, choose "
-        "another results folder, or run fewer videos at a time and delete their flow/ and features/ between"
-    )
 
 
 def _table(plan: Plan, jobs: Mapping[str, list[Job]], whole: Work) -> list[str]:

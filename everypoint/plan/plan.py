@@ -104,8 +104,10 @@ class Plan:
         return self.videos.queries_of(wildcards.video).depends()
 
     def beside(self, wildcards: Any) -> str:
-        """A digest of the files beside a video, a parameter of rule queries."""
-        return self.videos.beside(wildcards.video)
+        """A digest of the annotations, queries and mask beside a video, a parameter of rule queries."""
+        entry = self.videos.entry(wildcards.video)
+        mask = entry.mask if self.videos.queries_of(wildcards.video).mask != "ignore" else None
+        return self.videos.content(*filter(None, (entry.annotations, entry.queries, mask)))
 
     # --------------------------------------------------------------------------- rules: flow, features, depth
 

@@ -101,12 +101,6 @@ class Videos:
         """The source of a video or shot."""
         return self.entries[self.parent(name)[0]]
 
-    def beside(self, name: str) -> str:
-        """A digest of the files that lie beside a source: annotations, queries, mask."""
-        entry = self.entry(name)
-        mask = entry.mask if self.queries_of(name).mask != "ignore" else None
-        return self.content(*filter(None, (entry.annotations, entry.queries, mask)))
-
     def content(self, *paths: Path) -> str:
         """A digest of files and folders, see :mod:`everypoint.video.content`. Within one plan it stays the same."""
         if paths not in self._contents:
