@@ -32,7 +32,7 @@ from everypoint.tracking.step4_finish import doubt, finish
 
 LOOKS = {"quick": "raft", "best": "joined"}
 SCENES = {"quick": [*THIN, *PRESETS], "best": ["rods4", "foot", "hand"]}
-CAUTION = {"quick": 10, "best": 16}  # times that a lost point counts if it is shown; `best` has fewer and harder ones
+CAUTION = 10  # times that a lost point counts in the fit of their risk if it is shown, because they are few
 RIDGE = 2.5  # draws weights towards 0; the frames of a track are far from independent
 
 
@@ -87,7 +87,7 @@ def observe(case: cases.Case, preset: str) -> Seen:
     return Seen(case, signs, xy, signs["seen"] > 0, off, doubt.RIGHT * side)
 
 
-def fit(seen: list[Seen], caution: float) -> doubt.Weights:
+def fit(seen: list[Seen]) -> doubt.Weights:
     """Two logistic regressions for the confidence, and a gamma regression for the error of visible points."""
     x, right, lost, off, visible, in_sight = (
         np.concatenate([attrgetter(name)(one)[one.counts] for one in seen])
@@ -107,18 +107,19 @@ def fit(seen: list[Seen], caution: float) -> doubt.Weights:
     def logistic(true: np.ndarray, counts: np.ndarray) -> dict[str, float]:
         return solved(lambda z: (np.logaddexp(0, z) - true * z, expit(z) - true), counts)
 
+    risk = logistic(lost, np.where(lost & visible, CAUTION, 1))
     return {
-        "kept": logistic(~lost, np.where(lost & visible, caution, 1)),
-        "near": logistic(right, ~lost),
+        "right": logistic(right, np.ones(len(x))),
+        "lost": risk | {"seen": round(risk["seen"] - np.log(CAUTION), 3)},
         "error": solved(lambda z: (z + off * np.exp(-z), 1 - off * np.exp(-z)), visible & in_sight),
     }
 
 
-def check(clips: list[Seen], scenes: list[Seen], caution: float) -> str:
+def check(clips: list[Seen], scenes: list[Seen]) -> str:
     """Tables of how right the predictions for visible points are, each clip by weights fitted without it."""
     columns, scores = [], []
     for one in clips:
-        weights = fit([other for other in clips + scenes if other is not one], caution)
+        weights = fit([other for other in clips + scenes if other is not one])
         sure, error = doubt.predicted(one.signs, weights)
         shown = one.counts & (sure > np.where(one.visible, finish.HIDDEN, finish.SHOWN))
         columns.append([of[shown] for of in (sure, error, one.right, np.where(one.case.visible, one.off, np.nan))])
@@ -156,9 +157,9 @@ def main() -> None:
     sizes = {name: ((480, 854), 16) if name in THIN else ((256, 256), 24) for name in SCENES[preset]}
     clips = [observe(cases.real(name), preset) for name in NAMES]
     scenes = [observe(cases.rendered(name, *size), preset) for name, size in sizes.items()]
-    print(provenance(), check(clips, scenes, CAUTION[preset]), sep="\n\n")
+    print(provenance(), check(clips, scenes), sep="\n\n")
     if arguments.write:
-        named = fit(clips + scenes, CAUTION[preset])
+        named = fit(clips + scenes)
         atomic.write_text(
             doubt.WEIGHTS, json.dumps(atomic.read_json(doubt.WEIGHTS) | {LOOKS[preset]: named}, indent=1) + "\n"
         )

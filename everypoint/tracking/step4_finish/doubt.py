@@ -1,7 +1,8 @@
 """How far tracks can be trusted: the probability that a point is in sight and in its place, and its expected error.
 
-A point is right if it is not lost, that is far off, and then also in sight and near. Each of these two chances is a
-weighted sum of a few signs through a logistic function, and the error is one through an exponential function.
+The probability is a weighted sum of a few signs through a logistic function, and the error is one through an exponential
+function. A point that is lost, that is far off, does more harm than one that is slightly off or wrongly shown. So a
+third sum estimates that risk alone, and a point is never certain while the risk is considerable.
 ``benchmarks/calibration.py`` fits the weights in ``doubt.json`` and checks them on clips that it leaves out.
 """
 
@@ -13,23 +14,23 @@ from pathlib import Path
 
 import numpy as np
 from scipy.ndimage import uniform_filter1d
-from scipy.special import expit, logit
+from scipy.special import expit
 
 from everypoint.artifacts.tracks import DOUBTFUL
 from everypoint.tracking.base import TrackArrays
-from everypoint.tracking.patches import NOISE, sample, warps
+from everypoint.tracking.patches import NOISE, pixels, warps
 from everypoint.tracking.step1_walk.boundary import circles
 from everypoint.tracking.step1_walk.evidence import Evidence
 from everypoint.tracking.step4_finish.hold import Held
 
 WEIGHTS = Path(__file__).with_suffix(".json")
 RIGHT = 8 / 854  # of the frame's longer side: a point that is nearer to its place is right
-RING = 16.0  # px to the places from which a point should stand out
+RING = 16.0  # px to the places from which a point should stand out, and whose motion it should share
 AROUND = 8.0  # px to the flows that show whether a point lies at the edge of something that moves
 AGREE = 1.5  # px between a flow and a track at which they half agree
 JOLT = 9.0  # px by which the motion of a point may change from frame to frame
-RADIUS, SPACING = 5, 1.5  # samples on each side of a point that are compared with its query's, and px between them
-MILDER = 0.4  # share of the log-odds below DOUBTFUL that counts, see ``predicted``
+MILDER = 0.6  # share of the log-odds against a seen point that counts: in other clips than the fitted they are too harsh
+RISKY = 0.015  # chance of being lost from which on a point is doubtful
 SMOOTH = 5  # frames over which noisy signs are averaged
 
 Signs = dict[str, np.ndarray]  # each [T, N]
@@ -41,7 +42,7 @@ def signs_of(
 ) -> Signs:
     """What speaks for and against the tracks [T, N] of queries [N, 3]; their patches placed them where they ``won``."""
     xy, own = found.tracks, queries[:, 0].astype(int)
-    appearance = evidence.appearance(queries)
+    appearance, asked = evidence.appearance(queries), (own, np.arange(len(own)))
     query = appearance.at(own, queries[:, 1:])
     ring = np.max([appearance.likeness(query, xy + offset) for offset in circles(RING)[:8]], axis=0)
     agrees = np.pad(1 / (1 + (_misses(evidence, xy) / AGREE) ** 2), ((1, 1), (0, 0)), "edge")
@@ -50,17 +51,18 @@ def signs_of(
         "like itself": appearance.likeness(appearance.typical(found), xy),
         "flows agree": (agrees[1:] + agrees[:-1]) / 2,
         "at an edge": edge,
-        "left an edge": np.maximum(edge[own, np.arange(len(own))] - uniform_filter1d(edge, SMOOTH, 0), 0),
+        "left an edge": np.maximum(edge[asked] - uniform_filter1d(edge, SMOOTH, 0), 0),
     }
     by_patch = {
         "held": np.ones(won.shape),
         "misfit": np.log(0.02 + held.misfit),
         "deviation": np.log(0.02 + held.deviation),
-        "held with the flows": by_flows["flows agree"],
     }
     like, hollow = appearance.likeness(query, xy), np.log(np.maximum(held.hollow, 1))
     away = np.abs(np.arange(len(xy))[:, None] - own).clip(min=1)
     jolt = np.linalg.norm(np.diff(np.pad(xy, ((1, 1), (0, 0), (0, 0)), "reflect", reflect_type="odd"), 2, 0), axis=-1)
+    moves, beside = _own_motion(evidence, xy)
+    colours = np.array([pixels(images[t], warps(at), 1).mean(1) for t, at in enumerate(xy)])
     signs = {
         "always": np.ones(won.shape),
         "time": np.log1p(away),
@@ -68,10 +70,12 @@ def signs_of(
         "cost of the walk": np.log(1.01 - found.confidence),
         "stands out": uniform_filter1d(like - ring, SMOOTH, 0),
         "jolts": np.log(np.maximum(jolt / JOLT, 1)),
-        "moves by itself": np.log(0.5 + _own_motion(evidence, xy)),
+        "moves by itself": np.log(0.5 + moves),
+        "outrun at the query": np.broadcast_to(np.log((1 + beside) / (1 + moves))[asked].clip(min=0), won.shape),
+        "other colour": np.log(2 * NOISE + np.linalg.norm(colours - colours[asked], axis=-1)),
+        "changes": np.log(0.02 + held.step),
         "left behind": uniform_filter1d(hollow, SMOOTH, 0),
         "left behind on the way": on_the_way(np.add, hollow, own) / away,
-        "same pixels on the way": on_the_way(np.add, _correlation(images, xy, own), own) / away,
         "most unlike on the way": on_the_way(np.maximum, 1 - like, own),
     }
     signs |= {name: sign * ~won for name, sign in by_flows.items()}
@@ -84,17 +88,13 @@ def rate(signs: Signs, looks: str) -> tuple[np.ndarray, np.ndarray]:
 
 
 def predicted(signs: Signs, weights: Weights) -> tuple[np.ndarray, np.ndarray]:
-    """The same by any weights.
-
-    Points that are seen but lost count several times in the fit, so that few of them pass as certain. That makes the
-    low chances of seen points too low; they are raised again.
-    """
-    kept, near, off = (
-        sum(weights[what][name] * sign for name, sign in signs.items()) for what in ("kept", "near", "error")
+    """The same by any weights."""
+    right, lost, off = (
+        sum(weights[what][name] * sign for name, sign in signs.items()) for what in ("right", "lost", "error")
     )
-    sure = logit(expit(kept) * expit(near)) - logit(DOUBTFUL)
-    confidence = expit(logit(DOUBTFUL) + np.where((sure < 0) & (signs["seen"] > 0), MILDER * sure, sure))
-    return confidence.astype(np.float32), np.exp(off).astype(np.float32)
+    right, risk = np.where((right < 0) & (signs["seen"] > 0), MILDER * right, right), expit(lost)
+    most = np.where(risk > RISKY, DOUBTFUL * (1 - risk / 4), 1)  # the greater the risk, the more doubtful
+    return np.minimum(expit(right), most).astype(np.float32), np.exp(off).astype(np.float32)
 
 
 def on_the_way(join: np.ufunc, values: np.ndarray, own: np.ndarray) -> np.ndarray:
@@ -132,21 +132,13 @@ def _spread(evidence: Evidence, xy: np.ndarray) -> np.ndarray:
     return np.linalg.norm(flows - flows.mean(0), axis=-1).mean(0)
 
 
-def _own_motion(evidence: Evidence, xy: np.ndarray) -> np.ndarray:
-    """By how many px [T, N] tracks move against most of the frame. Lost points tend to stay on the background."""
+def _own_motion(evidence: Evidence, xy: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+    """By how many px [T, N] tracks move against most of the frame, and the fastest thing beside them does.
+
+    Lost points tend to stay on the background, and most of all those whose query lies on the outline of such a thing.
+    """
     t, (height, width) = np.arange(len(xy)), evidence.size
-    grid = (np.indices((12, 8)).reshape(2, -1).T + 0.5) * [width / 12, height / 8]
-    common = np.median(_flow(evidence, t, np.abs(t - 1), np.tile(grid.astype(np.float32), (len(t), 1, 1))), axis=1)
-    return np.linalg.norm(xy[np.abs(t - 1)] - xy - common[:, None], axis=-1)
-
-
-def _correlation(images: np.ndarray, xy: np.ndarray, own: np.ndarray) -> np.ndarray:
-    """How the pixels around tracks correlate [T, N] with those in their frames ``own`` [N]; 0 on plain surfaces."""
-
-    def pattern(t: int) -> np.ndarray:
-        colours = sample(images[t], warps(xy[t], SPACING * np.eye(2)), RADIUS)
-        varies = (colours - colours.mean(-1, keepdims=True)).reshape(len(own), -1) / (2 * RADIUS + 1)
-        return varies / (np.linalg.norm(varies, axis=1, keepdims=True) + NOISE)
-
-    queries = sum(pattern(t) * (own == t)[:, None] for t in np.unique(own))
-    return np.array([np.vecdot(pattern(t), queries) for t in range(len(xy))])
+    other, grid = np.abs(t - 1), (np.indices((12, 8)).reshape(2, -1).T + 0.5) * [width / 12, height / 8]
+    common = np.median(_flow(evidence, t, other, np.tile(grid.astype(np.float32), (len(t), 1, 1))), axis=1)[:, None]
+    around = [_flow(evidence, t, other, xy + offset) for offset in circles(RING)[:8]]
+    return np.linalg.norm(xy[other] - xy - common, axis=-1), np.linalg.norm(around - common, axis=-1).max(0)
