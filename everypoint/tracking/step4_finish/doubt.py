@@ -1,8 +1,8 @@
 """How far tracks can be trusted: the probability that a point is in sight and in its place, and its expected error.
 
-The probability is a weighted sum of a few signs through a logistic function, and the error is one through an exponential
-function. A point that is lost, that is far off, does more harm than one that is slightly off or wrongly shown. So a
-third sum estimates that risk alone, and a point is never certain while the risk is considerable.
+The probability is a weighted sum of a few signs through a logistic function, and the error is one through an
+exponential function. A point that is lost, that is far off, does more harm than one that is slightly off or wrongly
+shown. So a third sum estimates that risk alone, and a point is never certain while the risk is considerable.
 ``benchmarks/calibration.py`` fits the weights in ``doubt.json`` and checks them on clips that it leaves out.
 """
 
@@ -29,7 +29,9 @@ RING = 16.0  # px to the places from which a point should stand out, and whose m
 AROUND = 8.0  # px to the flows that show whether a point lies at the edge of something that moves
 AGREE = 1.5  # px between a flow and a track at which they half agree
 JOLT = 9.0  # px by which the motion of a point may change from frame to frame
-MILDER = 0.6  # share of the log-odds against a seen point that counts: in other clips than the fitted they are too harsh
+MILDER = (
+    0.6  # share of the log-odds against a seen point that counts: in other clips than the fitted they are too harsh
+)
 RISKY = 0.015  # chance of being lost from which on a point is doubtful
 SMOOTH = 5  # frames over which noisy signs are averaged
 

@@ -33,6 +33,7 @@ UNLIKE = 0.1  # ... and less, for them to object
 DEFORMED = 0.35  # change of shape from frame to frame that no surface makes
 STIFF = 20.0  # resists changes of shape away from the track: a thin thing tells little of its shape
 LEARN = 0.45  # share of a new frame in what is known of a patch
+JOLT, TWIN = 8.0, 0.1  # px from its expected place at which a patch may be on a twin, and by what misfit twins differ
 PATIENCE = 3  # frames for which a lost patch is searched
 
 
@@ -104,6 +105,7 @@ class _Holder:
         self._belongs = np.ones_like(first.core)  # how much each pixel has moved with the point
         self._warp, self._motion = warps(xy), np.zeros_like(xy, np.float32)
         self._away = np.zeros(len(xy), bool)  # from the track
+        self._steady = np.zeros(len(xy), bool)  # whether it has held in the last two frames, so its motion is known
         self.lost = np.zeros(len(xy), int)  # for so many frames
 
     def step(self, image: np.ndarray, rows: np.ndarray, tracked: np.ndarray) -> Held:
@@ -121,30 +123,39 @@ class _Holder:
         holds = (best.misfit < LOOSE) & ~deformed
         self._warp[rows[~holds], :, 2] += self._motion[rows[~holds]]
         self.lost[rows[~holds]] += 1
+        self._steady[rows] = self.lost[rows] == 0
         self._learn(image, rows[holds], tracked[holds], Aligned(*(of[holds] for of in best)))
         return Held(best.warp, best.misfit + deformed, query.misfit(best.colours), on_track, best.deviation, hollow)
 
     def _try_elsewhere(
         self, patches: Patches, image: np.ndarray, rows: np.ndarray, tracked: np.ndarray, best: Aligned
     ) -> None:
-        """Replace in ``best`` what fits better where the patch's own motion leads, or around there."""
+        """Replace in ``best`` what fits better where the patch's own motion leads, or around there.
+
+        Among places that fit equally well, such as the fingers of a hand, the one that continues the motion wins.
+        """
         enough = np.where(self._away[rows], STAY_AWAY, LEAVE) * best.misfit
         expected = warps(self._warp[rows, :, 2] + self._motion[rows], self._warp[rows, :, :2])
-        elsewhere = np.linalg.norm(expected[..., 2] - best.xy, axis=-1) > SAME / 2
+        apart = np.linalg.norm(expected[..., 2] - best.xy, axis=-1)
+        jolted = self._steady[rows] & (apart > JOLT)
         for searches in (False, True):
-            some = np.flatnonzero((best.misfit > CLEAR) & (self.lost[rows] < PATIENCE) & (searches | elsewhere))
+            unclear = (best.misfit > CLEAR) & (self.lost[rows] < PATIENCE)
+            some = np.flatnonzero(unclear if searches else jolted | (unclear & (apart > SAME / 2)))
             if not len(some):
                 continue
             own = patches.of(some)
             other = align(own, image, search(own, image, expected[some], REACH) if searches else expected[some], STIFF)
             same = np.linalg.norm(other.xy - tracked[some], axis=-1) < SAME
             better = (other.misfit < best.misfit[some]) & (same | (other.misfit < enough[some]))
+            if not searches:
+                smooth = (np.linalg.norm(other.xy - expected[some, :, 2], axis=-1) < NEAR) & (other.deviation < PLACED)
+                better |= jolted[some] & smooth & (other.misfit < np.minimum(best.misfit[some] + TWIN, CLEAR))
             for old, new in zip(best, other, strict=True):
                 old[some[better]] = new[better]
 
     def _learn(self, image: np.ndarray, rows: np.ndarray, tracked: np.ndarray, found: Aligned) -> None:
         """Remember where patches that hold are now, and how they look."""
-        steady = self.lost[rows] == 0
+        steady = self._steady[rows]
         self._motion[rows[steady]] = (found.xy - self._warp[rows, :, 2])[steady]
         self._warp[rows], self.lost[rows] = found.warp, 0
         self._away[rows] = np.linalg.norm(found.xy - tracked, axis=-1) > 1.5 * SAME

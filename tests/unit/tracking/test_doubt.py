@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import json
+
 import numpy as np
+from scipy.special import logit
 
 import everypoint
 from everypoint.artifacts.tracks import DOUBTFUL
@@ -10,6 +13,7 @@ from everypoint.config.presets import load_preset
 from everypoint.scenes import truth
 from everypoint.scenes.presets import preset
 from everypoint.scenes.render import render
+from everypoint.tracking.step4_finish import doubt
 from tests.unit.flow.weights import things
 
 
@@ -28,3 +32,18 @@ def test_confidence_and_error_tell_right_from_wrong():
     assert abs(found.confidence.mean() - right.mean()) < 0.1
     assert 1 / 3 < found.error[sure].mean() / off[sure].mean() < 3
     np.testing.assert_array_equal(np.isfinite(found.error), found.visible)
+
+
+def test_a_point_that_may_be_lost_is_doubtful_however_likely_it_is_right():
+    signs = {"seen": np.ones(3), "risk": logit([0.001, 0.03, 0.2])}
+    weights = {what: {"seen": 0.0, "risk": 0.0} for what in ("right", "lost", "error")}
+    weights["right"]["seen"], weights["lost"]["risk"] = logit(0.95), 1.0
+    confidence = doubt.predicted(signs, weights)[0]
+    assert confidence[0] == np.float32(0.95)
+    assert DOUBTFUL > confidence[1] > confidence[2] > 0.6
+
+
+def test_both_presets_weigh_the_same_signs():
+    """Other tests run only ``quick``; weights of ``best`` that were not fitted again would go unnoticed."""
+    names = {(what, *of) for weights in json.loads(doubt.WEIGHTS.read_text()).values() for what, of in weights.items()}
+    assert len(names) == 3

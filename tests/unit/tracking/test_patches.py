@@ -43,6 +43,17 @@ def test_patches_hold_things_whose_flows_stay_behind(name, share):
     assert np.mean(np.linalg.norm(competed(frames, queries, behind) - true, axis=-1) < 3) > share
 
 
+def test_a_patch_does_not_follow_the_flows_to_a_twin():
+    """Equal things pass at 10 px per frame, 30 px apart. From the third frame on the flows have the next one."""
+    row = np.tile(
+        cv2.GaussianBlur(np.random.default_rng(0).integers(0, 256, (60, 30, 3), np.uint8), (0, 0), 1), (1, 7, 1)
+    )
+    frames = np.stack([np.roll(row, 10 * t, axis=1) for t in range(6)])
+    true = np.float32([[[60 + 10 * t, 30]] for t in range(6)])
+    hopped = true + np.float32([30, 0]) * (np.arange(6) >= 2)[:, None, None]
+    np.testing.assert_allclose(competed(frames, np.float32([[0, 60, 30]]), np.float32(hopped)), true, atol=0.1)
+
+
 def test_a_point_is_held_alike_alone_and_among_others():
     frames, queries, true = thin("rods8")
     alone = competed(frames, queries[3:4], true[:, 3:4] + 1)
