@@ -164,7 +164,7 @@ def table(counts: Sequence[int]) -> str:
                 *map(statistics.median, (clicks, corrections, middle)),
                 max(clicks + corrections + middle),
             ]
-            rows.append([str(count), *(f"{value:.2f} s" for value in seconds)])
+            rows.append([str(count), *("" if math.isnan(value) else f"{value:.2f} s" for value in seconds)])
     header = ["frames", "ffmpeg decodes the clip", "command to first answer", "to its last frame"]
     header += ["later click, median", "correction, median", "click in the middle, median", "slowest"]
     return markdown(header, rows)

@@ -43,6 +43,9 @@ class WalkOptions(Options):
         description="A step in which the similarity to the query (cosine) falls by more than this, while the pixels "
         "change too, counts as drift onto another surface. 0 disables the check.",
     )
+    refuse_leaps: Added[bool] = Field(
+        False, description="Refuse a step over several frames if the flows from frame to frame lead somewhere else."
+    )
 
 
 class CompanionOptions(Options):

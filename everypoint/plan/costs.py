@@ -174,7 +174,8 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
         return Cost(flows, PLAIN_MB + video + held + memory, START, walk)
     encoded = 512 * size.pixels / 64 * (size.frames + min(size.frames, CONTEXTS)) / 2**20
     by_network = _composed_pairs(size, preset) if preset.points.flows else 0
-    seconds = flows + 2.1 * size.frames * size.megapixels + 7e-4 * carried + 6.0 * size.megapixels * by_network
+    encoding = (0.9 if preset.points.precision == "int8" else 2.1) * size.frames * size.megapixels
+    seconds = flows + encoding + 7e-4 * carried + 6.0 * size.megapixels * by_network
     memory += TORCH_MB + 300 + video + held + encoded + by_network * size.megapixels
     if preset.patches:
         seconds, memory = seconds + 3e-4 * carried, memory + (0.09 + 0.003 * size.frames) * min(points, 1600)

@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from everypoint.flow.raft.frames import EncodedFrames
 
 DENSE = 256  # frames through which every pixel can be tracked: their flows fit in memory
-FEW = 8  # points that do not need all of every frame
+FEW = 8  # points that may need neither all frames nor companions
 
 
 class ClipTracker:
@@ -244,7 +244,7 @@ class ClipTracker:
         points = self.preset.points if isinstance(self.preset, WalkPreset) else None
         if points is None:
             return 0.0, 0.0, 0.0
-        return (0.07, 0.08, 0.04) if points.flows else (0.5, 0.0, 0.46)
+        return (0.07, 0.08, 0.04) if points.flows else (0.55, 0.0, 0.36)
 
     @property
     def _images(self) -> np.ndarray | EnlargedFrames:

@@ -127,8 +127,9 @@ def _by_flows(
     holds &= looks.same_surface
     if options.slip_fall and away > 1:  # not in the first step, because queries are often blurred
         holds &= ~slipped(evidence.images, (source, target), before, xy, looks.fall, options.slip_fall)
-    way = 2 * rows + (target > source)  # each query walks in both directions at once
-    holds &= ~leapt(evidence, way, (source, before), (target, xy), holds, looks.similarity)
+    if options.refuse_leaps:
+        way = 2 * rows + (target > source)  # each query walks in both directions at once
+        holds &= ~leapt(evidence, way, (source, before), (target, xy), holds, looks.similarity)
     price = cost[source, rows] + options.step_cost + np.minimum(error, LARGEST_ERROR) ** 2
     return Arrivals(xy, price.astype(np.float32), options.appearance_cost * (1 - looks.similarity), holds)
 

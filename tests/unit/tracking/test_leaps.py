@@ -32,7 +32,8 @@ class Flows:
 
 
 def walked(covered, start=0):
-    found = walk_tracks(Evidence(Flows(covered), WalkOptions()), np.float32([[start, POINT, 30]]), FRAMES)
+    evidence = Evidence(Flows(covered), WalkOptions(refuse_leaps=True))
+    found = walk_tracks(evidence, np.float32([[start, POINT, 30]]), FRAMES)
     return found.tracks[:, 0, 0], found.visible[:, 0]
 
 
