@@ -11,6 +11,7 @@ import math
 import platform
 
 import cv2
+import numpy as np
 import torch
 from torch import Tensor, nn
 
@@ -19,7 +20,7 @@ from everypoint.networks.raft_encoder import ResidualEncoder
 
 STEP = 1 / 20  # of the maps, in standard deviations
 LARGEST = 63  # weight: without VNNI instructions two products with bytes are added in 16 bits
-PROBED = 3000  # pixels of a map, at least, from which its mean and variance are estimated
+PROBED = 2800  # pixels of a map, at least, from which its mean and variance are estimated
 
 
 def suits(device: torch.device) -> bool:
@@ -57,11 +58,13 @@ class _Convolution:
         """The convolution with an instance norm after it."""
         every = max(1, math.isqrt(x[0, 0].numel() // math.prod(self._stride) // PROBED))
         probed = self(x, every=every)
-        rows = probed[0].permute(1, 2, 0).flatten(0, 1).numpy()  # numpy sums on one thread
-        mean, scale = torch.from_numpy(rows.mean(0)), torch.from_numpy((rows.var(0) + EPS) ** -0.5)
+        rows = probed[0].permute(1, 2, 0).view(-1, len(self._unit)).numpy()  # numpy sums on one thread
+        centre = rows.mean(0)
+        rows -= centre
+        scale = torch.from_numpy((np.einsum("pc,pc->c", rows, rows) / len(rows) + EPS) ** -0.5)
         if every > 1:
-            return self(x, scale, -mean * scale, relu=relu)
-        probed.sub_(mean[:, None, None]).mul_(scale[:, None, None])
+            return self(x, scale, -torch.from_numpy(centre) * scale, relu=relu)
+        probed *= scale[:, None, None]
         return _to_bytes(probed.div_(STEP)) if relu else probed
 
 

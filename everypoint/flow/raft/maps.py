@@ -58,7 +58,7 @@ class FeatureMaps:
     def _encode(self, t: int) -> None:
         maps = self._encoder(self._image(t)[None])[0].permute(1, 2, 0)
         length = maps.norm(dim=-1, keepdim=True)
-        self.values[t], self.lengths[t] = (maps / length).half().cpu().numpy(), length.cpu().numpy()
+        self.values[t], self.lengths[t] = maps.div_(length).half().cpu().numpy(), length.cpu().numpy()
         self._known[t] = True
         if self._numbers:
             self._held[self._numbers[t]] = self.values[t].copy(), self.lengths[t].copy()  # views would keep all frames
