@@ -88,8 +88,8 @@ class ByteEncoder:
             if "downsample" in block:
                 x = _to_bytes(block["downsample"].normalised(x, relu=False).div_(STEP).add_(y))
             else:
-                rows = [of.permute(0, 2, 3, 1).view(of.shape[2], -1).numpy() for of in (x, y)]
-                cv2.add(*rows, dst=rows[0])  # saturates, unlike torch
+                total, new = (of.permute(0, 2, 3, 1).view(of.shape[2], -1).numpy() for of in (x, y))
+                cv2.add(total, new, dst=total)  # changes x; it saturates, unlike torch
         return self._last(x, bias=self._last.bias)
 
 
