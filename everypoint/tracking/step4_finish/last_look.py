@@ -23,8 +23,9 @@ from everypoint.tracking.patches import Patches, align, cut, warps, windows
 if TYPE_CHECKING:
     from everypoint.video.originals import Originals
 
-# Lengths are in px of the working frame, so patches show the same in every size of video.
-RADIUS, SPACING = 14, 0.6  # samples on each side of a point, and the length between them
+# Lengths are in px of the working frame, unless they say otherwise.
+RADIUS = 14  # samples on each side of a point
+DENSE, SPACING = 1.9, (0.4, 0.6)  # px of the original between them, as far as that is within these lengths
 CONFIRMS = 0.35  # largest misfit of a measurement ...
 PLACED = 0.2  # ... its largest deviation ...
 FARTHEST = 2.0  # ... and how far it may move a point
@@ -118,17 +119,21 @@ class _Group:
     def _scale(self, image: np.ndarray) -> np.ndarray:
         return np.divide(image.shape[:2], self._size)[::-1]
 
+    def _spacing(self, image: np.ndarray) -> float:
+        """Larger frames get patches that show less of the scene, and so lie on one surface nearer to its edge."""
+        return float(np.clip(DENSE / self._scale(image).max(), *SPACING))
+
     def _warps(
         self, t: int | np.ndarray, rows: np.ndarray, image: np.ndarray, shapes: np.ndarray | None = None
     ) -> np.ndarray:
         """Warps [n, 2, 3] to where some points are tracked in an original frame."""
         scale = self._scale(image)
         xy = raster_to_index(index_to_raster(self._found.tracks[t, rows]) * scale)
-        return warps(xy, SPACING * scale[:, None] * (np.eye(2) if shapes is None else shapes))
+        return warps(xy, self._spacing(image) * scale[:, None] * (np.eye(2) if shapes is None else shapes))
 
     def _aligned(self, patches: Patches, image: np.ndarray, start: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
         """How far an alignment moves points [n, 2], and its error [n]; inf where it does not confirm them."""
         found = align(patches, image, start)
-        moved, deviation = (found.xy - start[..., 2]) / self._scale(image), SPACING * found.deviation
+        moved, deviation = (found.xy - start[..., 2]) / self._scale(image), self._spacing(image) * found.deviation
         counts = (found.relit < CONFIRMS) & (deviation < PLACED) & (np.linalg.norm(moved, axis=-1) < FARTHEST)
         return np.where(counts[:, None], moved, 0), np.where(counts, UNDERRATED * deviation, np.inf)
