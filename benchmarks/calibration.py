@@ -12,7 +12,7 @@ import argparse
 import json
 from collections.abc import Callable
 from operator import attrgetter
-from typing import Any, NamedTuple
+from typing import NamedTuple
 from unittest import mock
 
 import cases
@@ -25,24 +25,28 @@ from tracking import NAMES
 import everypoint
 from everypoint.artifacts import atomic
 from everypoint.artifacts.tracks import DOUBTFUL
-from everypoint.geometry import inside_index, raster_to_index
+from everypoint.geometry import index_to_raster, inside_index
 from everypoint.scenes.presets import PRESETS
 from everypoint.scenes.thin import THIN
-from everypoint.tracking.step4_finish import doubt, finish
+from everypoint.tracking.base import Rated
+from everypoint.tracking.step4_finish import doubt
+from everypoint.tracking.step4_finish.verdict import Trial
 
 LOOKS = {"quick": "raft", "best": "joined"}
-SCENES = {"quick": [*THIN, *PRESETS], "best": ["rods4", "foot", "hand"]}
+# The wheel is in neither: it shows in exact.py how the confidence meets a kind of loss that it was not fitted to.
+SCENES = {"quick": [name for name in THIN | PRESETS if name != "wheel"], "best": ["rods4", "foot", "hand"]}
 CAUTION = 10  # times that a lost point counts in the fit of their risk if it is shown, because they are few
+RARE = 0.02  # share of the right positions that exceed the limit of an alarm
 RIDGE = 2.5  # draws weights towards 0; the frames of a track are far from independent
+
+Loss = Callable[[np.ndarray], tuple[np.ndarray, np.ndarray]]  # weighted sums -> their losses, and the slopes of these
 
 
 class Seen(NamedTuple):
     """A case as a preset has tracked it. Arrays are [T, N]."""
 
     case: cases.Case
-    signs: doubt.Signs
-    xy: np.ndarray
-    visible: np.ndarray  # before the confidence has its say
+    trial: Trial
     off: np.ndarray  # px of the tracked frames
     limit: float  # such px within which a point is right
 
@@ -59,59 +63,85 @@ class Seen(NamedTuple):
     @property
     def counts(self) -> np.ndarray:
         """Where there is something to predict."""
-        return self.case.asked & inside_index(raster_to_index(self.xy), *self.case.frames.shape[1:3])
-
-    @property
-    def table(self) -> np.ndarray:
-        """All signs, [T, N, K]."""
-        return np.stack(list(self.signs.values()), -1)
+        return self.case.asked & inside_index(self.trial.tracks, *self.trial.size)
 
 
 def observe(case: cases.Case, preset: str) -> Seen:
     """Track a case, and note the signs."""
-    calls, signs_of = [], doubt.signs_of
+    trials = []
 
-    def noting(found: Any, *others: Any) -> doubt.Signs:
-        calls.append(signs_of(found, *others))
-        return calls[-1]
-
-    def unrated(signs: doubt.Signs, _: str) -> np.ndarray:
-        return np.ones((2, *signs["seen"].shape), np.float32)
+    def noting(trial: Trial, _: doubt.Weights) -> Rated:
+        trials.append(trial._replace(companions=list(trial.companions)))
+        return Rated(trial.tracks, trial.signs["seen"] > 0, trial.signs["always"], trial.signs["always"])
 
     clip = everypoint.open_clip(case.frames, preset, on_cut="ignore")
-    with mock.patch.multiple(doubt, signs_of=noting, rate=unrated):
+    with mock.patch.object(Trial, "verdict", noting):
         xy = clip.track(case.queries).xy
-    signs = {name: np.hstack([call[name] for call in calls]) for name in calls[0]}
-    side = max(clip.preset.tracked_size(clip.meta.size))
-    off = np.linalg.norm(xy - case.xy, axis=-1) * side / max(clip.meta.size)
-    return Seen(case, signs, xy, signs["seen"] > 0, off, doubt.RIGHT * side)
+    (trial,) = trials
+    off = np.linalg.norm(xy - case.xy, axis=-1) * max(trial.size) / max(clip.meta.size)
+    return Seen(case, trial, off, doubt.RIGHT * max(trial.size))
 
 
-def fit(seen: list[Seen]) -> doubt.Weights:
-    """Two logistic regressions for the confidence, and a gamma regression for the error of visible points."""
-    x, right, lost, off, visible, in_sight = (
-        np.concatenate([attrgetter(name)(one)[one.counts] for one in seen])
-        for name in ("table", "right", "lost", "off", "visible", "case.visible")
-    )
-    scale = np.where(x.std(0) > 0, x.std(0), 0.1)  # so that the ridge treats all signs alike
-    x = x / scale
+class Table(NamedTuple):
+    """Signs [M] of some positions."""
 
-    def solved(loss: Callable[[np.ndarray], tuple[np.ndarray, np.ndarray]], counts: np.ndarray) -> dict[str, float]:
+    signs: doubt.Signs
+
+    @classmethod
+    def of(cls, signs: list[doubt.Signs], chosen: list[np.ndarray]) -> Table:
+        """The chosen positions of several cases."""
+        return cls({name: _joined([one[name] for one in signs], chosen) for name in signs[0]})
+
+    def solved(self, loss: Loss, counts: np.ndarray | float = 1.0) -> dict[str, float]:
+        """The weights of least loss, in which each position ``counts`` so many times."""
+        x = np.stack(list(self.signs.values()), -1).astype(float)
+        scale = np.where(x.std(0) > 0, x.std(0), 0.1)  # so that the ridge treats all signs alike
+        x /= scale
+
         def total(w: np.ndarray) -> tuple[float, np.ndarray]:
             value, slope = loss(x @ w)
-            return counts @ value + RIDGE * w @ w, (counts * slope) @ x + 2 * RIDGE * w
+            return np.sum(counts * value) + RIDGE * w @ w, (counts * slope) @ x + 2 * RIDGE * w
 
         weights = minimize(total, np.zeros(len(scale)), jac=True).x / scale
-        return dict(zip(seen[0].signs, weights.round(3).tolist(), strict=True))
+        return dict(zip(self.signs, weights.round(3).tolist(), strict=True))
 
-    def logistic(true: np.ndarray, counts: np.ndarray) -> dict[str, float]:
-        return solved(lambda z: (np.logaddexp(0, z) - true * z, expit(z) - true), counts)
+    def logistic(self, true: np.ndarray, counts: np.ndarray | float = 1.0) -> dict[str, float]:
+        """The weights of the log-odds of ``true`` [M]."""
+        return self.solved(lambda z: (np.logaddexp(0, z) - true * z, expit(z) - true), counts)
 
-    risk = logistic(lost, np.where(lost & visible, CAUTION, 1))
+
+def _joined(values: list[np.ndarray], chosen: list[np.ndarray]) -> np.ndarray:
+    return np.concatenate([of[some] for of, some in zip(values, chosen, strict=True)])
+
+
+def fit(clips: list[Seen], scenes: list[Seen]) -> doubt.Weights:
+    """All weights. Those of the kin learn from each clip as it is rated without it: then its signs are too harsh."""
+    seen, weights = clips + scenes, _of_own_signs(clips + scenes)
+    compared = [one.trial.compared(_of_own_signs(_without(one, seen))) for one in clips]
+    compared += [one.trial.compared(weights) for one in scenes]
+    unlikely = [one.unlikely for one in compared]
+    beside_kin = Table.of([one.signs for one in compared], unlikely)
+    return weights | {"kin": beside_kin.logistic(_joined([one.right for one in seen], unlikely))}
+
+
+def _without(one: Seen, seen: list[Seen]) -> list[Seen]:
+    return [other for other in seen if other is not one]
+
+
+def _of_own_signs(seen: list[Seen]) -> doubt.Weights:
+    """Logistic regressions for the confidence, and a gamma regression for the error of visible points."""
+    counts = [one.counts for one in seen]
+    table = Table.of([one.trial.signs for one in seen], counts)
+    right, lost, off, in_sight = (
+        _joined(list(map(attrgetter(name), seen)), counts) for name in ("right", "lost", "off", "case.visible")
+    )
+    visible = table.signs["seen"] > 0
+    risk = table.logistic(lost, np.where(lost & visible, CAUTION, 1))
     return {
-        "right": logistic(right, np.ones(len(x))),
+        "right": table.logistic(right),
         "lost": risk | {"seen": round(risk["seen"] - np.log(CAUTION), 3)},
-        "error": solved(lambda z: (z + off * np.exp(-z), 1 - off * np.exp(-z)), visible & in_sight),
+        "error": table.solved(lambda z: (z + off * np.exp(-z), 1 - off * np.exp(-z)), visible & in_sight),
+        "limits": {name: round(float(np.quantile(table.signs[name][right], 1 - RARE)), 3) for name in doubt.ALARMS},
     }
 
 
@@ -119,11 +149,10 @@ def check(clips: list[Seen], scenes: list[Seen]) -> str:
     """Tables of how right the predictions for visible points are, each clip by weights fitted without it."""
     columns, scores = [], []
     for one in clips:
-        weights = fit([other for other in clips + scenes if other is not one])
-        sure, error = doubt.predicted(one.signs, weights)
-        shown = one.counts & (sure > np.where(one.visible, finish.HIDDEN, finish.SHOWN))
+        xy, visible, sure, error = one.trial.verdict(fit(_without(one, clips), scenes))
+        shown = visible & one.case.asked
         columns.append([of[shown] for of in (sure, error, one.right, np.where(one.case.visible, one.off, np.nan))])
-        scores.append(one.case.scores(one.xy, shown))
+        scores.append(one.case.scores(index_to_raster(xy), shown))
     sure, error, right, off = map(np.concatenate, zip(*columns, strict=True))
     tenths = [sure // 0.1 == n for n in np.unique(sure // 0.1)]
     spans = [np.isfinite(off) & (np.digitize(error, [1, 2, 4, 8, 16]) == n) for n in range(6)]
@@ -159,7 +188,7 @@ def main() -> None:
     scenes = [observe(cases.rendered(name, *size), preset) for name, size in sizes.items()]
     print(provenance(), check(clips, scenes), sep="\n\n")
     if arguments.write:
-        named = fit(clips + scenes)
+        named = fit(clips, scenes)
         atomic.write_text(
             doubt.WEIGHTS, json.dumps(atomic.read_json(doubt.WEIGHTS) | {LOOKS[preset]: named}, indent=1) + "\n"
         )

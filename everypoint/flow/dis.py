@@ -6,6 +6,7 @@ Source: Kroeger et al., Fast Optical Flow using Dense Inverse Search, ECCV 2016.
 from __future__ import annotations
 
 import contextlib
+import functools
 import math
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
@@ -26,11 +27,12 @@ _PRESETS = {
     "medium": cv2.DISOPTICAL_FLOW_PRESET_MEDIUM,
 }
 Read = Callable[[int, int], CoarseFlow]  # of a source and a target
+Greys = dict[tuple[int, ...], dict[int, np.ndarray]]  # size -> frame -> its luma; the grids of a session share them
 SMALLEST_SIDE = 32  # below this the coarsest level of the search holds no patch; frames are enlarged to it
 GREYS_HELD = 100  # frames: more than the longest gap of a usual plan, both ways
 SMOOTHNESS_NEAR = 10.0  # OpenCV's alpha for neighbouring frames; its default is 20
 LEAN = 4, 12, 3  # px between patches, steps of each, and rounds of smoothing; medium has 3, 25 and 5
-POLISH = 6, 8, 1  # the same in the last look of `lean` at neighbouring frames
+POLISH = 6, 8, 1  # the same where `lean` polishes the flow between neighbouring frames at full resolution
 
 
 @contextlib.contextmanager
@@ -50,7 +52,7 @@ def _one_thread() -> Iterator[None]:
 class _Grid:
     """A search and the size of the images that it gets, some level of a pyramid of the frames."""
 
-    def __init__(self, quality: str, sides: Sequence[int], *, full: bool = False, near: bool = False) -> None:
+    def __init__(self, quality: str, sides: Sequence[int], greys: Greys, *, full: bool = False, near: bool = False) -> None:
         self.search = cv2.DISOpticalFlow_create(_PRESETS[quality])
         level = 0 if full else _finest_level(self.search, sides)
         self.size = tuple(side >> level for side in sides)
@@ -62,7 +64,9 @@ class _Grid:
             self.search.setPatchStride(stride)
             self.search.setGradientDescentIterations(steps)
             self.search.setVariationalRefinementIterations(rounds)
-        self._greys: dict[int, np.ndarray] = {}
+            if full:
+                self.search.setCoarsestScale(0)
+        self._greys = greys.setdefault(self.size, {})
 
     def grey(self, frames: np.ndarray, index: int) -> np.ndarray:
         """The luma of a frame of [T, H, W, 3], uint8 [h, w]."""
@@ -90,13 +94,11 @@ class DisSession:
     def __init__(self, frames: np.ndarray, options: Dis) -> None:
         self._frames, self._size, self._options = frames, tuple(frames.shape[1:3]), options
         sides, quality = [max(side, SMALLEST_SIDE) for side in self._size], options.quality
-        self._grid = _Grid(quality, sides)
-        # A search remembers the last start that it was given, also where the next call gives it none.
-        self._started = _Grid(quality, sides)
-        self._near = _Grid(quality, sides, full=True, near=True) if options.is_fine else self._grid
-        self._rough = _Grid(quality, sides, near=True) if quality == "lean" else None
-        if self._rough:
-            self._near.search.setCoarsestScale(0)
+        grid = functools.partial(_Grid, quality, sides, {})
+        self._grid = grid()
+        self._started = grid()  # a search remembers the last start that it was given, also where a call gives it none
+        self._near = grid(full=True, near=True) if options.is_fine else self._grid
+        self._rough = grid(near=True) if quality == "lean" else None
 
     def grid(self, gap: int) -> tuple[int, int]:
         """Size (h, w) of the flows over ``gap`` frames, as :meth:`coarse` returns them."""

@@ -19,7 +19,7 @@ NAMES = (
     "parallax",
     "rotation",
     "plain_wall",
-    *("rods4", "rods8", "rods16", "foot", "hand"),
+    *("rods4", "rods8", "rods16", "foot", "hand", "wheel"),
 )  # the keys of PRESETS and THIN, whose modules would import OpenCV
 
 

@@ -59,6 +59,17 @@ def hand(seed: int) -> Scene:
     return Scene((wall, face, Layer("palm", Disc(32 * PIXEL), skin, wave), *fingers), SWAY, noise=1.0)
 
 
+def wheel(seed: int) -> Scene:
+    """A wheel with five equal spokes of 6 px rolls by, and turns by 24 degrees per frame: a third of their distance."""
+    wall = Layer("wall", Plane(), make_texture(seed * 100 + 1, 4.5, hue=0.15), Pose(at(0, 0, 4.5)))
+    rolls = Pose(Curve((-0.6, 0, DEPTH), (2 * np.pi * 30 * PIXEL, 0, 0)), Curve((0, 0, 0), (0, 0, 2 * np.pi)))
+    body = Pose(Curve((-0.6, 0, DEPTH + 0.02), (2 * np.pi * 30 * PIXEL, 0, 0)))
+    steel, spoke = make_texture(seed * 100 + 2, 2.6, hue=0.6), Rectangle(3 * PIXEL, 15 * PIXEL)
+    spokes = [Layer("spokes", spoke, steel, rolls, _spoke(n * 2 * np.pi / 5, 15 * PIXEL)) for n in range(5)]
+    car = Layer("car", Rectangle(120 * PIXEL, 50 * PIXEL), make_texture(seed * 100 + 3, 2.6, hue=0.02), body)
+    return Scene((wall, car, *spokes), noise=1.0)
+
+
 def _spoke(angle: float, distance: float) -> np.ndarray:
     """The place of a part that lies ``distance`` above the object's origin, turned around it by ``angle``."""
     return rotation(0, 0, angle) @ np.array([[1.0, 0, 0], [0, 1, -distance], [0, 0, 0]])
@@ -68,4 +79,5 @@ THIN: dict[str, Callable[[int], Scene]] = {
     **{f"rods{width}": functools.partial(rods, width) for width in (4, 8, 16)},
     "foot": foot,
     "hand": hand,
+    "wheel": wheel,
 }

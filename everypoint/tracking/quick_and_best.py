@@ -59,7 +59,8 @@ def open_tracker(preset: WalkPreset, inputs: TrackInputs, device: torch.device |
     follow, kind = (returning, "raft") if preset.looks is None else (recognising, "joined")
     if not preset.patches:
         return follow
-    return Finished(follow, inputs.frames, walker.evidence, kind, inputs.originals, inputs.threads).track
+    companions = () if walker.companions is None else walker.companions
+    return Finished(follow, inputs, walker.evidence, companions, kind).track
 
 
 class Walk:
@@ -77,12 +78,12 @@ class Walk:
         self._frames, self._readout, self._matcher = len(inputs.frames), preset.readout, matcher
         given = inputs.features, inputs.frames, inputs.rival
         self.evidence = Evidence(needed(inputs.flows, "flows"), preset.walk, *given)
-        self._companions: Later | None = None
+        self.companions: Later | None = None
         if preset.readout.companions.every:
             plain = Evidence(self.evidence.store, preset.walk.model_copy(update={"boundary_radius": 0.0}), *given)
-            self._companions = Later(lambda: walk_companions(plain, self._frames, preset.readout.companions))
+            self.companions = Later(lambda: walk_companions(plain, self._frames, preset.readout.companions))
             if inputs.at_once:
-                len(self._companions)
+                len(self.companions)
 
     def track(
         self, queries: np.ndarray, proposed: TrackArrays | None = None, direct: TrackArrays | None = None
@@ -96,7 +97,7 @@ class Walk:
         """
         judged = None if direct is None else judge(direct, self.evidence)
         walked = walk_tracks(self.evidence, queries, self._frames, judged)
-        return fuse(walked, proposed, self.evidence, queries, self._readout, self._companions, self._matcher, judged)
+        return fuse(walked, proposed, self.evidence, queries, self._readout, self.companions, self._matcher, judged)
 
 
 def walk_companions(evidence: Evidence, frames: int, options: CompanionOptions) -> list[Block]:
@@ -108,6 +109,10 @@ def walk_companions(evidence: Evidence, frames: int, options: CompanionOptions) 
             if len(own):
                 part = evidence.between(followed.start, followed.stop)
                 moved = own - np.float32([followed.start, 0, 0])
-                found.append(Block(followed.start, walk_tracks(part, moved, len(followed))))
+                walked, appearance = walk_tracks(part, moved, len(followed)), part.appearance(moved)
+                alike = np.zeros(walked.visible.shape, np.float32)
+                for t, rows in enumerate(map(np.flatnonzero, walked.visible)):
+                    alike[t, rows] = appearance.similarity(rows, walked.tracks[t, rows], t)
+                found.append(Block(followed.start, walked._replace(confidence=alike)))
             progress.advance(len(own))
     return found

@@ -47,7 +47,7 @@ class FeatureMaps:
 
     def need_frames(self, frames: ArrayLike, advance: Callable[[int], None] = lambda _: None) -> None:
         """Encode those of some frames that are unknown. ``advance`` is told how many more are ready."""
-        wanted = np.unique(frames).astype(int)
+        wanted = np.flatnonzero(np.bincount(np.ravel(frames).astype(int)))
         missing = wanted[~self._known[wanted]].tolist()
         advance(len(wanted) - len(missing))
         if missing:

@@ -32,7 +32,7 @@ class Block(NamedTuple):
     """Companions that start near each other in time, in the frames through which they were followed."""
 
     first: int  # frame
-    tracks: TrackArrays  # [F, M] from that frame on
+    tracks: TrackArrays  # [F, M] from that frame on; their confidence is how much they look like their starts
 
     @property
     def stop(self) -> int:
@@ -58,6 +58,7 @@ class Seen(NamedTuple):
     first: int  # of these frames
     tracks: np.ndarray  # float32 [F, M, 2]
     visible: np.ndarray  # bool [F, M]
+    confidence: np.ndarray  # float32 [F, M]
 
 
 class Proposal(NamedTuple):
@@ -136,15 +137,26 @@ def _voters(
 
     A companion weighs more the nearer it is, and the more it has moved like the point.
     """
+    if (near := nearest_seen(companions, r, tracks.tracks[r, rows], CANDIDATES, radius)) is None:
+        return None
+    seen, members, distance = near
+    alike = (distance <= radius) / (1 + _disagreement(tracks, seen, r, rows, members) / SAME_MOTION) ** 2
+    return seen, members, alike / (1 + distance / (radius / 4))
+
+
+def nearest_seen(
+    companions: Sequence[Block], r: int, xy: np.ndarray, most: int, radius: float
+) -> tuple[Seen, np.ndarray, np.ndarray] | None:
+    """The companions nearest to points [n, 2] of frame r, those [n, K] of each point, and their distances.
+
+    Distances beyond the radius are inf. None if the frame shows too few.
+    """
     parts = [block.tracks.tracks[r - block.first, shown] for block, shown in _shown(companions, r)]
     if (count := sum(map(len, parts))) < LEAST_VOTES:
         return None
-    tree = cKDTree(np.concatenate(parts))
-    distance, index = tree.query(tracks.tracks[r, rows], k=min(CANDIDATES, count), distance_upper_bound=radius)
+    distance, index = cKDTree(np.concatenate(parts)).query(xy, k=min(most, count), distance_upper_bound=radius)
     chosen, members = np.unique(np.minimum(index, count - 1), return_inverse=True)
-    seen, members = seen_in(companions, r, chosen), members.reshape(index.shape)
-    alike = (distance <= radius) / (1 + _disagreement(tracks, seen, r, rows, members) / SAME_MOTION) ** 2
-    return seen, members, alike / (1 + distance / (radius / 4))
+    return seen_in(companions, r, chosen), members.reshape(index.shape), distance
 
 
 def _votes(
@@ -174,12 +186,14 @@ def seen_in(companions: Sequence[Block], r: int, chosen: np.ndarray | None = Non
     last = max((block.stop for block, _ in shown), default=r + 1)
     starts = np.cumsum([0, *(len(rows) for _, rows in shown)])  # the number of each block's first one
     chosen = np.arange(starts[-1]) if chosen is None else chosen
-    tracks, visible = np.zeros((last - first, len(chosen), 2), np.float32), np.zeros((last - first, len(chosen)), bool)
+    shape = last - first, len(chosen)
+    seen = TrackArrays(np.zeros((*shape, 2), np.float32), np.zeros(shape, bool), np.zeros(shape, np.float32))
     for (block, rows), start in zip(shown, starts, strict=False):
         own = slice(*np.searchsorted(chosen, [start, start + len(rows)]))
         frames, rows = slice(block.first - first, block.stop - first), rows[chosen[own] - start]
-        tracks[frames, own], visible[frames, own] = block.tracks.tracks[:, rows], block.tracks.visible[:, rows]
-    return Seen(first, tracks, visible)
+        for whole, part in zip(seen, block.tracks, strict=True):
+            whole[frames, own] = part[:, rows]
+    return Seen(first, *seen)
 
 
 def _disagreement(tracks: TrackArrays, seen: Seen, r: int, rows: np.ndarray, members: np.ndarray) -> np.ndarray:

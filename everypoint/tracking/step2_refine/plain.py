@@ -103,7 +103,7 @@ def _groups(seen: Seen, r: int, ratio: np.ndarray) -> list[Group]:
     textured = spread(np.flatnonzero(ratio >= PLAIN), COMPANIONS // 2)  # fewer, so that the nearest reach farther
     groups = (spread(np.arange(len(ratio)), COMPANIONS), 1.0), (textured, 2.0)
     return [
-        Group(Seen(seen.first, seen.tracks[:, chosen], seen.visible[:, chosen]), weight[chosen], scale)
+        Group(Seen(seen.first, *(of[:, chosen] for of in seen[1:])), weight[chosen], scale)
         for chosen, scale in groups
         if len(chosen) >= LEAST_VOTES
     ]

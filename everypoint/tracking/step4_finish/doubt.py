@@ -3,6 +3,10 @@
 The probability is a weighted sum of a few signs through a logistic function, and the error is one through an
 exponential function. A point that is lost, that is far off, does more harm than one that is slightly off or wrongly
 shown. So a third sum estimates that risk alone, and a point is never certain while the risk is considerable.
+
+Sums know only the kinds of loss that they were fitted to, and let good signs outweigh a very bad one. So a point is
+not certain either while the flows or its own patch contradict it more than they do nearly all right points.
+
 ``benchmarks/calibration.py`` fits the weights in ``doubt.json`` and checks them on clips that it leaves out.
 """
 
@@ -26,17 +30,16 @@ from everypoint.tracking.step4_finish.hold import Held
 WEIGHTS = Path(__file__).with_suffix(".json")
 RIGHT = 8 / 854  # of the frame's longer side: a point that is nearer to its place is right
 RING = 16.0  # px to the places from which a point should stand out, and whose motion it should share
+DISTINCT = 0.1  # by so much (cosine) it should look more like its query than they do
 AROUND = 8.0  # px to the flows that show whether a point lies at the edge of something that moves
 AGREE = 1.5  # px between a flow and a track at which they half agree
 JOLT = 9.0  # px by which the motion of a point may change from frame to frame
-MILDER = (
-    0.6  # share of the log-odds against a seen point that counts: in other clips than the fitted they are too harsh
-)
 RISKY = 0.015  # chance of being lost from which on a point is doubtful
+ALARMS = ("flows object", "patch objects")  # signs that make a point doubtful if they exceed their limits
 SMOOTH = 5  # frames over which noisy signs are averaged
 
 Signs = dict[str, np.ndarray]  # each [T, N]
-Weights = dict[str, dict[str, float]]  # what is predicted -> sign -> weight
+Weights = dict[str, dict[str, float]]  # what is predicted -> sign -> weight; and "limits" -> alarm -> limit
 
 
 def signs_of(
@@ -48,10 +51,11 @@ def signs_of(
     query = appearance.at(own, queries[:, 1:])
     ring = np.max([appearance.likeness(query, xy + offset) for offset in circles(RING)[:8]], axis=0)
     agrees = np.pad(1 / (1 + (_misses(evidence, xy) / AGREE) ** 2), ((1, 1), (0, 0)), "edge")
+    agrees = (agrees[1:] + agrees[:-1]) / 2
     edge = np.log(0.1 + _spread(evidence, xy))
     by_flows = {
-        "like itself": appearance.likeness(appearance.typical(found), xy),
-        "flows agree": (agrees[1:] + agrees[:-1]) / 2,
+        "flows agree": agrees,
+        "flows object": uniform_filter1d(1 - agrees, SMOOTH, 0),
         "at an edge": edge,
         "left an edge": np.maximum(edge[asked] - uniform_filter1d(edge, SMOOTH, 0), 0),
     }
@@ -63,17 +67,21 @@ def signs_of(
     like, hollow = appearance.likeness(query, xy), np.log(np.maximum(held.hollow, 1))
     away = np.abs(np.arange(len(xy))[:, None] - own).clip(min=1)
     jolt = np.linalg.norm(np.diff(np.pad(xy, ((1, 1), (0, 0), (0, 0)), "reflect", reflect_type="odd"), 2, 0), axis=-1)
-    moves, beside = _own_motion(evidence, xy)
+    moves, beside = _own_motion(evidence, xy, own)
+    stands_out = uniform_filter1d(like - ring, SMOOTH, 0)
     colours = np.array([pixels(images[t], warps(at), 1).mean(1) for t, at in enumerate(xy)])
     signs = {
         "always": np.ones(won.shape),
         "time": np.log1p(away),
         "seen": found.visible.astype(float),
         "cost of the walk": np.log(1.01 - found.confidence),
-        "stands out": uniform_filter1d(like - ring, SMOOTH, 0),
+        "like itself": appearance.likeness(appearance.typical(found), xy),
+        "stands out": stands_out,
+        "blends in": np.maximum(DISTINCT - stands_out, 0),
+        "patch objects": np.log(0.02 + np.where(won, held.misfit, held.on_track)),
         "jolts": np.log(np.maximum(jolt / JOLT, 1)),
         "moves by itself": np.log(0.5 + moves),
-        "outrun at the query": np.broadcast_to(np.log((1 + beside) / (1 + moves))[asked].clip(min=0), won.shape),
+        "outrun at the query": np.broadcast_to(np.log((1 + beside) / (1 + moves[asked])).clip(min=0), won.shape),
         "other colour": np.log(2 * NOISE + np.linalg.norm(colours - colours[asked], axis=-1)),
         "changes": np.log(0.02 + held.step),
         "left behind": uniform_filter1d(hollow, SMOOTH, 0),
@@ -84,18 +92,23 @@ def signs_of(
     return signs | {name: sign * won for name, sign in by_patch.items()}
 
 
-def rate(signs: Signs, looks: str) -> tuple[np.ndarray, np.ndarray]:
-    """The confidence [T, N], and the expected error [T, N] in px, by the weights for one kind of ``looks``."""
-    return predicted(signs, _weights()[looks])
+@functools.cache
+def weights_of(looks: str) -> Weights:
+    """The fitted weights for one kind of ``looks``."""
+    return json.loads(WEIGHTS.read_text(encoding="utf-8"))[looks]
+
+
+def weighted(signs: Signs, weights: dict[str, float]) -> np.ndarray:
+    """The sum [T, N] of signs, each times its weight."""
+    return np.sum([weights[name] * sign for name, sign in signs.items()], axis=0)
 
 
 def predicted(signs: Signs, weights: Weights) -> tuple[np.ndarray, np.ndarray]:
-    """The same by any weights."""
-    right, lost, off = (
-        sum(weights[what][name] * sign for name, sign in signs.items()) for what in ("right", "lost", "error")
-    )
-    right, risk = np.where((right < 0) & (signs["seen"] > 0), MILDER * right, right), expit(lost)
-    most = np.where(risk > RISKY, DOUBTFUL * (1 - risk / 4), 1)  # the greater the risk, the more doubtful
+    """The confidence [T, N], and the expected error [T, N] in px."""
+    right, lost, off = (weighted(signs, weights[what]) for what in ("right", "lost", "error"))
+    risk = expit(lost)
+    alarmed = np.any([signs[name] > limit for name, limit in weights["limits"].items()], axis=0)
+    most = np.where(alarmed | (risk > RISKY), DOUBTFUL * (1 - risk / 4), 1)  # the greater the risk, the more doubtful
     return np.minimum(expit(right), most).astype(np.float32), np.exp(off).astype(np.float32)
 
 
@@ -107,11 +120,6 @@ def on_the_way(join: np.ufunc, values: np.ndarray, own: np.ndarray) -> np.ndarra
     """
     t = np.arange(len(values))[:, None]
     return join.accumulate(values * (t > own)) + join.accumulate((values * (t < own))[::-1])[::-1]
-
-
-@functools.cache
-def _weights() -> dict[str, Weights]:
-    return json.loads(WEIGHTS.read_text(encoding="utf-8"))
 
 
 def _flow(evidence: Evidence, i: np.ndarray, j: np.ndarray, xy: np.ndarray) -> np.ndarray:
@@ -134,13 +142,13 @@ def _spread(evidence: Evidence, xy: np.ndarray) -> np.ndarray:
     return np.linalg.norm(flows - flows.mean(0), axis=-1).mean(0)
 
 
-def _own_motion(evidence: Evidence, xy: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-    """By how many px [T, N] tracks move against most of the frame, and the fastest thing beside them does.
+def _own_motion(evidence: Evidence, xy: np.ndarray, own: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+    """By how many px tracks [T, N] move against most of the frame, and the fastest thing [N] beside their queries.
 
     Lost points tend to stay on the background, and most of all those whose query lies on the outline of such a thing.
     """
     t, (height, width) = np.arange(len(xy)), evidence.size
     other, grid = np.abs(t - 1), (np.indices((12, 8)).reshape(2, -1).T + 0.5) * [width / 12, height / 8]
     common = np.median(_flow(evidence, t, other, np.tile(grid.astype(np.float32), (len(t), 1, 1))), axis=1)[:, None]
-    around = [_flow(evidence, t, other, xy + offset) for offset in circles(RING)[:8]]
-    return np.linalg.norm(xy[other] - xy - common, axis=-1), np.linalg.norm(around - common, axis=-1).max(0)
+    around = _flow(evidence, own, other[own], xy[own, np.arange(len(own)), None] + circles(RING)[:8])
+    return np.linalg.norm(xy[other] - xy - common, axis=-1), np.linalg.norm(around - common[own], axis=-1).max(1)

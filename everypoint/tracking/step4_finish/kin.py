@@ -1,0 +1,108 @@
+"""Lost points stay with their *kin*: the companions that have moved like them for as long as they were certain.
+
+Just before a point is lost its track is often on the occluder already, and so are the companions nearest to it. So
+this step starts from the nearest frame in which the point is certain, and asks a wide region. A few companions that
+have come through, and still look like themselves, are enough to say where the thing has gone.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import numpy as np
+
+from everypoint.tracking.step2_refine.companions import Block, Seen, nearest_seen
+
+CANDIDATES, VOTERS, LEAST = 128, 8, 3  # nearest companions; the best of them, which vote; and how many it takes
+RADIUS = 0.12  # of the frame's longer side, in which they lie
+SPAN = 32  # frames on each side in which they are compared with the point
+SAME_SPEED = 2.0  # px per frame of difference at which a companion's weight is a quarter
+UNLIKE, ALIKE = 0.22, 0.4  # cosine with its start, between which a companion's weight rises ...
+FAINT = 0.01  # ... from this share
+WEAKEST = 0.002  # weight that counts
+AGREEMENT = 12.0  # px between two motions at which they support each other by a quarter
+STIFFNESS = 100.0  # px^2, resists changes of shape where the voters lie close together
+POINTS_AT_ONCE = 64  # more would leave the processor's cache
+
+
+def places_by_kin(
+    tracks: np.ndarray, certain: np.ndarray, asked: np.ndarray, companions: Sequence[Block], side: int
+) -> np.ndarray:
+    """Where their kin expect points, float32 [T, N, 2]; NaN where that is unknown or not ``asked`` [T, N].
+
+    Args:
+        tracks: [T, N, 2].
+        certain: bool [T, N], where the tracks can be trusted: in one frame of each at least.
+        companions: of the same video. They are not read if nothing is asked.
+        side: the longer one of the frames, px.
+    """
+    expected, reference = np.full(tracks.shape, np.nan, np.float32), _nearest(certain)
+    for r in np.unique(reference[asked]).tolist():
+        mine = asked & (reference == r)
+        points = np.flatnonzero(mine.any(0))
+        near = nearest_seen(companions, r, tracks[r, points], CANDIDATES, RADIUS * side)
+        if near is None:
+            continue
+        seen, members, distance = near
+        frames = slice(seen.first, seen.first + len(seen.visible))
+        for part in (slice(n, n + POINTS_AT_ONCE) for n in range(0, len(points), POINTS_AT_ONCE)):
+            rows = points[part]
+            xy, start = tracks[frames, rows], r - seen.first
+            weight = _kinship(xy, certain[frames, rows], seen, members[part], start)
+            weight /= 1 + distance[part] / (RADIUS * side / 4)
+            t, n = np.nonzero(mine[frames, rows])
+            places, known = _voted(seen, start, t, members[part][n], weight[n], xy[start, n])
+            expected[t[known] + seen.first, rows[n[known]]] = places[known]
+    return expected
+
+
+def _nearest(certain: np.ndarray) -> np.ndarray:
+    """The nearest frame int [T, N] in which each point is certain.
+
+    >>> _nearest(np.array([[0], [1], [0], [0], [0], [1]], bool)).ravel()
+    array([1, 1, 1, 1, 5, 5])
+    """
+    t = np.arange(len(certain))[:, None]
+    before = np.maximum.accumulate(np.where(certain, t, -len(t)))
+    after = np.minimum.accumulate(np.where(certain, t, 2 * len(t))[::-1])[::-1]
+    return np.where(t - before <= after - t, before, after)
+
+
+def _kinship(xy: np.ndarray, certain: np.ndarray, seen: Seen, members: np.ndarray, r: int) -> np.ndarray:
+    """How much companions [n, K] have moved like points [F, n, 2] since frame r, where these are ``certain``: 0..1."""
+    total, count = np.full(members.shape, SAME_SPEED), np.full(members.shape, 0.5)  # little is known without frames
+    offset = seen.tracks[r, members] - xy[r, :, None]
+    for t in range(max(0, r - SPAN), min(len(xy), r + SPAN + 1)):
+        if t != r and len(rows := np.flatnonzero(certain[t])):
+            both, apart = seen.visible[t][members[rows]], seen.tracks[t][members[rows]] - xy[t, rows, None] - offset[rows]
+            total[rows] += both * np.hypot(apart[..., 0], apart[..., 1]) / abs(t - r)
+            count[rows] += both
+    return _support(total / count / SAME_SPEED)
+
+
+def _voted(
+    seen: Seen, r: int, t: np.ndarray, members: np.ndarray, weight: np.ndarray, xy: np.ndarray
+) -> tuple[np.ndarray, np.ndarray]:
+    """Where companions [m, K] with weights carry points [m, 2] from frame r to frames t [m], and if they are enough.
+
+    The motion is affine, and that of the heaviest group of voters that agree.
+    """
+    alike = (seen.confidence[t[:, None], members] - UNLIKE) / (ALIKE - UNLIKE)
+    weight = weight * seen.visible[t[:, None], members] * (FAINT + alike.clip(0, 1) ** 2)
+    best = np.argsort(-weight, axis=1, kind="stable")[:, :VOTERS]
+    members, weight = (np.take_along_axis(of, best, 1) for of in (members, weight * (weight > WEAKEST)))
+    offset = seen.tracks[r, members] - xy[:, None]  # [m, V, 2]
+    moved = seen.tracks[t[:, None], members] - offset  # where each says that the point is
+    agree = _support(np.linalg.norm(moved[:, :, None] - moved[:, None], axis=-1) / AGREEMENT)
+    share = agree[np.arange(len(t)), np.matvec(agree, weight).argmax(1)]
+    basis = np.concatenate([np.ones((*weight.shape, 1)), offset], -1)
+    for _ in range(3):
+        counts = weight * share + 1e-12
+        weighted = basis.swapaxes(1, 2) * (counts / counts.sum(1, keepdims=True))[:, None]
+        motion = np.linalg.solve(weighted @ basis + np.diag([0, STIFFNESS, STIFFNESS]), weighted @ moved)
+        share = _support(np.linalg.norm(basis @ motion - moved, axis=-1) / AGREEMENT)
+    return motion[:, 0], (weight > 0).sum(1) >= LEAST
+
+
+def _support(distance: np.ndarray) -> np.ndarray:
+    return 1 / (1 + distance**2) ** 2
