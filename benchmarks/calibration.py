@@ -136,12 +136,13 @@ def _of_own_signs(seen: list[Seen]) -> doubt.Weights:
         _joined(list(map(attrgetter(name), seen)), counts) for name in ("right", "lost", "off", "case.visible")
     )
     visible = table.signs["seen"] > 0
+    limits = {name: round(float(np.quantile(table.signs.pop(name)[right], 1 - RARE)), 3) for name in doubt.ALARMS}
     risk = table.logistic(lost, np.where(lost & visible, CAUTION, 1))
     return {
         "right": table.logistic(right),
         "lost": risk | {"seen": round(risk["seen"] - np.log(CAUTION), 3)},
         "error": table.solved(lambda z: (z + off * np.exp(-z), 1 - off * np.exp(-z)), visible & in_sight),
-        "limits": {name: round(float(np.quantile(table.signs[name][right], 1 - RARE)), 3) for name in doubt.ALARMS},
+        "limits": limits,
     }
 
 

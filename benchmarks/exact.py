@@ -1,6 +1,6 @@
 """What patches bring to large video and to thin things: ``quick`` with and without them, in one run.
 
-    python benchmarks/exact.py                 # both tables; ten minutes on 2 cores
+    python benchmarks/exact.py                 # both tables; a quarter of an hour on 2 cores
     python benchmarks/exact.py --only thin
 
 Large scenes are stored as H.264 and tracked from the file. Errors are in pixels of the original, over all frames that
@@ -26,6 +26,7 @@ from everypoint.scenes.thin import THIN
 from everypoint.video.process import ffmpeg_path
 
 SEED = 1
+REPEATS = 5  # times are medians, with and without in turn: single runs differ by a tenth
 
 
 def tracked(video: Path | np.ndarray, case: cases.Case, patches: bool) -> tuple[everypoint.Tracks, np.ndarray, float]:
@@ -48,7 +49,9 @@ def large(quality: int) -> str:
             file = Path(folder) / "clip.mp4"
             command = f"-v error -f rawvideo -pix_fmt rgb24 -s {size} -i - -pix_fmt yuv420p -crf {quality}".split()
             subprocess.run([ffmpeg_path(), *command, file], input=case.frames.tobytes(), check=True)
-            (_, old, before), (found, new, after) = (tracked(file, case, patches) for patches in (False, True))
+            runs = [[tracked(file, case, patches) for patches in (False, True)] for _ in range(REPEATS)]
+        (_, old, _), (found, new, _) = runs[0]
+        before, after = np.median([[seconds for *_, seconds in both] for both in runs], axis=0)
         errors = [f"{np.nanquantile(of, share):.3f}" for share in (0.5, 0.9) for of in (old, new)]
         times = f"{after:.1f} / {before:.1f} s = {after / before:.2f}"
         rows.append([f"{name}, {size}", *errors, f"{np.nanmedian(found.error):.3f}", times])

@@ -52,7 +52,9 @@ def _one_thread() -> Iterator[None]:
 class _Grid:
     """A search and the size of the images that it gets, some level of a pyramid of the frames."""
 
-    def __init__(self, quality: str, sides: Sequence[int], greys: Greys, *, full: bool = False, near: bool = False) -> None:
+    def __init__(
+        self, quality: str, sides: Sequence[int], greys: Greys, *, full: bool = False, near: bool = False
+    ) -> None:
         self.search = cv2.DISOpticalFlow_create(_PRESETS[quality])
         level = 0 if full else _finest_level(self.search, sides)
         self.size = tuple(side >> level for side in sides)

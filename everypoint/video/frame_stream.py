@@ -17,6 +17,8 @@ from everypoint.video.pixels import check_pixels, over_black, resize_frame
 from everypoint.video.process import Child, Log, ffmpeg_path
 
 DECODE_SECONDS = 3600.0  # without a new frame
+EXACT = "accurate_rnd+full_chroma_int+full_chroma_inp+bitexact"  # the same colours on any processor
+ROUGH = "in_color_matrix=bt601:flags=bilinear"  # with this matrix the usual luma of RGB is the one that is stored
 _GIB = 2**30
 
 
@@ -34,6 +36,8 @@ class FrameStream:
         size: (H, W) of the frames; by default they stay as they are.
         seek: jump to the last keyframe before (seconds), and use frames from the time (seconds) on; ``first`` counts
             from there. ffmpeg may land later than asked for, so compare ``stamps`` with the expected times.
+        rough: take a third of the time for 4K, for frames that are only compared with each other. Their luma is right
+            to a few levels, which depend on the processor; their hues may be off.
     """
 
     def __init__(
@@ -44,9 +48,11 @@ class FrameStream:
         count: int | None = None,
         size: tuple[int, int] | None = None,
         seek: tuple[float, float] | None = None,
+        *,
+        rough: bool = False,
     ) -> None:
         self.stream, self.first, self.stride, self.count, self.seek = stream, first, stride, count, seek
-        self.size = size
+        self.size, self.rough = size, rough
         self.seconds = DECODE_SECONDS
         self.log = Log()
         self.timed_out = False
@@ -121,7 +127,7 @@ class FrameStream:
             yield f"select='gte(t,{self.seek[1]:.6f})'"
         yield f"select='gte(n,{self.first})*not(mod(n-{self.first},{self.stride}))'"  # before they are converted
         matrix = "in_color_matrix=bt709:" if self.stream.untagged_hd else ""
-        yield f"scale={matrix}{self._scale()}accurate_rnd+full_chroma_int+full_chroma_inp+bitexact"  # on any processor
+        yield f"scale={ROUGH}" if self.rough else f"scale={matrix}{self._scale()}{EXACT}"
         yield f"format={'rgba' if self.stream.alpha else 'rgb24'}"
         # time stamps in microseconds get their own pipe, because threads interleave their lines in the log
         yield f"settb=AVTB,metadata=add:key=k:value=v,metadata=print:key=k:file='pipe\\:{stamps}':direct=1"

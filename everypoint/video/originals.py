@@ -4,7 +4,11 @@ from __future__ import annotations
 
 import contextlib
 import functools
-from collections.abc import Callable, Iterator, Sequence
+import itertools
+import os
+import sys
+from collections.abc import Callable, Generator, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
 import numpy as np
@@ -20,7 +24,8 @@ from everypoint.video.seek import Seekable, SeekableStills, SeekableVideo
 from everypoint.video.stills import is_stills, open_stills
 
 # Rising numbers among the frames in use -> these frames, uint8 [H, W, 3] RGB. The next one may reuse the array.
-Originals = Callable[[Sequence[int]], Iterator[np.ndarray]]
+# Their hues may be off, alike in all frames.
+Originals = Callable[[Sequence[int]], Generator[np.ndarray, None, None]]
 
 
 def originals_of(source: Entry | np.ndarray | None, meta: VideoMeta) -> Originals | None:
@@ -31,6 +36,32 @@ def originals_of(source: Entry | np.ndarray | None, meta: VideoMeta) -> Original
         return lambda numbers: (np.ascontiguousarray(source[meta.start + t * meta.stride]) for t in numbers)
     entry = replace(source, path=source.path.absolute())  # the working directory may change
     return functools.partial(_read, functools.cache(lambda: _open(entry, meta)))
+
+
+@contextlib.contextmanager
+def started(originals: Originals, count: int) -> Iterator[Originals]:
+    """Start to read ``count`` frames beside the work in the block: opening a file takes as long as ten frames.
+
+    The first reading in the block goes on from there, and raises the errors. The decoder ends with the block.
+    """
+    with contextlib.closing(originals(range(count))) as frames, ThreadPoolExecutor(1, initializer=_give_way) as pool:
+        unread = [pool.submit(next, frames)]
+
+        def read(numbers: Sequence[int]) -> Generator[np.ndarray, None, None]:
+            if not unread:
+                yield from originals(numbers)
+                return
+            wanted, run = set(numbers), itertools.chain([unread.pop().result()], frames)
+            yield from (frame for t, frame in zip(range(max(wanted) + 1), run, strict=False) if t in wanted)
+
+        yield read
+
+
+def _give_way() -> None:
+    """Lower the priority of this thread and the decoders that it starts, or they hold up torch's threads."""
+    if sys.platform == "linux":  # elsewhere it would hold for the whole process
+        with contextlib.suppress(OSError):
+            os.nice(10)
 
 
 def unshrunk(meta: VideoMeta) -> FramesOptions:
@@ -46,10 +77,10 @@ def _open(entry: Entry, meta: VideoMeta) -> Seekable:
     index = frame_index(stream)
     if index and (len(index.stamps) <= meta.start + (meta.frames - 1) * meta.stride or not agrees(stream, index)):
         index = None
-    return SeekableVideo(stream, unshrunk(meta), meta.frames, meta.original_size, index)
+    return SeekableVideo(stream, unshrunk(meta), meta.frames, meta.original_size, index, rough=True)
 
 
-def _read(opened: Callable[[], Seekable], numbers: Sequence[int]) -> Iterator[np.ndarray]:
+def _read(opened: Callable[[], Seekable], numbers: Sequence[int]) -> Generator[np.ndarray, None, None]:
     """Decode on from frame to frame, and jump where a keyframe lies on the way."""
     source, left = opened(), list(numbers)[::-1]
     while left:

@@ -57,7 +57,7 @@ class SeekableVideo(Seekable):
     """A video file. With an ``index`` ffmpeg jumps to the last keyframe; without one it decodes from the start.
 
     Every jump is checked by the time of its first frame. Where ffmpeg lands too late, we jump further back, and decode
-    from the start if that does not help.
+    from the start if that does not help. For ``rough`` see :class:`FrameStream`.
     """
 
     def __init__(
@@ -68,9 +68,11 @@ class SeekableVideo(Seekable):
         size: tuple[int, int],
         index: FrameIndex | None,
         begun: FrameStream | None = None,
+        *,
+        rough: bool = False,
     ) -> None:
         self._stream, self._options, self._count, self._size = stream, options, count, size
-        self._index = index
+        self._index, self._rough = index, rough
         self._tries: tuple[int, ...] = _BACK if index else ()
         self._early = _EARLIER if index and index.reordered and stream.container == "matroska/webm" else 0.0
         self._begun, self._run = begun, begun  # at the first frame in use
@@ -121,9 +123,8 @@ class SeekableVideo(Seekable):
         number = self._number(at)
         lead = LEAD if self._stream.fields else 0
         seek = self._index.seek(number, self._tries[0], self._early, lead) if self._index and self._tries else None
-        self._run = FrameStream(
-            self._stream, 0 if seek else number, self._options.stride, self._count - at, self._size, seek
-        )
+        first, left = 0 if seek else number, self._count - at
+        self._run = FrameStream(self._stream, first, self._options.stride, left, self._size, seek, rough=self._rough)
         if self._stopped:
             self._run.stop()
         return self._run

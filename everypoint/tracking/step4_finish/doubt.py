@@ -5,7 +5,7 @@ exponential function. A point that is lost, that is far off, does more harm than
 shown. So a third sum estimates that risk alone, and a point is never certain while the risk is considerable.
 
 Sums know only the kinds of loss that they were fitted to, and let good signs outweigh a very bad one. So a point is
-not certain either while the flows or its own patch contradict it more than they do nearly all right points.
+not certain either while the flows or its own patch contradict it, or it has hopped, more than nearly all right points.
 
 ``benchmarks/calibration.py`` fits the weights in ``doubt.json`` and checks them on clips that it leaves out.
 """
@@ -17,7 +17,7 @@ import json
 from pathlib import Path
 
 import numpy as np
-from scipy.ndimage import uniform_filter1d
+from scipy.ndimage import median_filter, uniform_filter1d
 from scipy.special import expit
 
 from everypoint.artifacts.tracks import DOUBTFUL
@@ -34,8 +34,9 @@ DISTINCT = 0.1  # by so much (cosine) it should look more like its query than th
 AROUND = 8.0  # px to the flows that show whether a point lies at the edge of something that moves
 AGREE = 1.5  # px between a flow and a track at which they half agree
 JOLT = 9.0  # px by which the motion of a point may change from frame to frame
+HOP, STEPS = 14.0, 7  # px by which a step is a hop if it differs from the median of so many steps around it
 RISKY = 0.015  # chance of being lost from which on a point is doubtful
-ALARMS = ("flows object", "patch objects")  # signs that make a point doubtful if they exceed their limits
+ALARMS = "flows object", "patch objects", "has hopped"  # signs with a limit instead of a weight
 SMOOTH = 5  # frames over which noisy signs are averaged
 
 Signs = dict[str, np.ndarray]  # each [T, N]
@@ -80,6 +81,7 @@ def signs_of(
         "blends in": np.maximum(DISTINCT - stands_out, 0),
         "patch objects": np.log(0.02 + np.where(won, held.misfit, held.on_track)),
         "jolts": np.log(np.maximum(jolt / JOLT, 1)),
+        "has hopped": np.log1p(hopped(xy, found.visible, own) / HOP),
         "moves by itself": np.log(0.5 + moves),
         "outrun at the query": np.broadcast_to(np.log((1 + beside) / (1 + moves[asked])).clip(min=0), won.shape),
         "other colour": np.log(2 * NOISE + np.linalg.norm(colours - colours[asked], axis=-1)),
@@ -100,7 +102,7 @@ def weights_of(looks: str) -> Weights:
 
 def weighted(signs: Signs, weights: dict[str, float]) -> np.ndarray:
     """The sum [T, N] of signs, each times its weight."""
-    return np.sum([weights[name] * sign for name, sign in signs.items()], axis=0)
+    return np.sum([weight * signs[name] for name, weight in weights.items()], axis=0)
 
 
 def predicted(signs: Signs, weights: Weights) -> tuple[np.ndarray, np.ndarray]:
@@ -120,6 +122,20 @@ def on_the_way(join: np.ufunc, values: np.ndarray, own: np.ndarray) -> np.ndarra
     """
     t = np.arange(len(values))[:, None]
     return join.accumulate(values * (t > own)) + join.accumulate((values * (t < own))[::-1])[::-1]
+
+
+def hopped(xy: np.ndarray, visible: np.ndarray, own: np.ndarray) -> np.ndarray:
+    """How many px [T, N] tracks have hopped in sight since the frames ``own`` [N], to a twin maybe, and not back.
+
+    >>> xy = np.float32([0, 2, 4, 26, 28, 30, 12, 14, 16, 18])[:, None, None] * [1, 0]
+    >>> hopped(xy, np.ones((10, 1), bool), np.array([1])).ravel()
+    array([ 0.,  0.,  0., 20., 20., 20.,  0.,  0.,  0.,  0.])
+    """
+    steps = np.diff(xy, axis=0)
+    hops = steps - median_filter(steps, (STEPS, 1, 1))
+    hops *= ((np.linalg.norm(hops, axis=-1) > HOP) & visible[1:] & visible[:-1])[..., None]
+    total = np.cumsum(np.pad(hops, ((1, 0), (0, 0), (0, 0))), axis=0)
+    return np.linalg.norm(total - total[own, np.arange(len(own))], axis=-1)
 
 
 def _flow(evidence: Evidence, i: np.ndarray, j: np.ndarray, xy: np.ndarray) -> np.ndarray:

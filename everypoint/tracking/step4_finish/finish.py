@@ -5,6 +5,7 @@ Patches hold the points, signs rate them, lost ones go back to their kin, and th
 
 from __future__ import annotations
 
+import contextlib
 import logging
 from collections.abc import Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -21,6 +22,7 @@ from everypoint.tracking.step4_finish import doubt
 from everypoint.tracking.step4_finish.hold import Held, averaged, hold, wins
 from everypoint.tracking.step4_finish.last_look import Map, last_look
 from everypoint.tracking.step4_finish.verdict import Trial
+from everypoint.video.originals import Originals, started
 
 TOGETHER = 160  # points of one thread: more would leave the processor's cache
 PER_READING = 1600  # points that share one decoding of the originals: 90 kB each, and 3 kB per frame before a query
@@ -47,24 +49,26 @@ class Finished(NamedTuple):
 
     def track(self, queries: np.ndarray) -> Rated:
         """Follow queries [N, 3] (t, x, y index)."""
-        found = self.follow(queries)
         if not len(queries):
-            return Rated.of(found)
-        with ThreadPoolExecutor(self.inputs.threads) as pool:
-            return beside(self._finished(*part, pool.map) for part in _parts(found, queries, PER_READING))
+            return Rated.of(self.follow(queries))
+        source = self.inputs.originals
+        reading = contextlib.nullcontext() if source is None else started(source, len(self.inputs.frames))
+        with reading as originals, ThreadPoolExecutor(self.inputs.threads) as pool:
+            parts = _parts(self.follow(queries), queries, PER_READING)
+            return beside(self._finished(*part, originals, pool.map) for part in parts)
 
-    def _finished(self, found: TrackArrays, queries: np.ndarray, each: Map) -> Rated:
+    def _finished(self, found: TrackArrays, queries: np.ndarray, originals: Originals | None, each: Map) -> Rated:
         parts = list(_parts(found, queries, TOGETHER))
         held = list(each(lambda part: hold(self.inputs.frames, part[1], part[0].tracks), parts))
         tracks, signs = zip(*(self._signs(*part, of) for part, of in zip(parts, held, strict=True)), strict=True)
         joined = {name: np.hstack([part[name] for part in signs]) for name in signs[0]}
         trial = Trial(np.hstack(tracks), queries, joined, self.companions, self.evidence.size)
         rated = trial.verdict(doubt.weights_of(self.looks))
-        if self.inputs.originals is None:
+        if originals is None:
             return rated
         shapes = np.concatenate([patches.warp[..., :2] for patches in held], axis=1)
         try:
-            exact = last_look(rated, queries, shapes, self.evidence.size, self.inputs.originals, each)
+            exact = last_look(rated, queries, shapes, self.evidence.size, originals, each)
         except (InputError, FileNotFoundError) as error:  # it may have been moved since its frames were read
             logger.warning("tracks are only as exact as the shrunk frames allow: %s", error)
             return rated

@@ -2,7 +2,8 @@
 
 The flow on a horn, a finger or a cable is mostly that of the background. So each point's patch is also followed from
 its query outwards. It starts where the flows have the point. Where it does not fit there, it goes on as it moved, and
-then searches around. On the way it learns which of its pixels move with it, and is renewed as the thing turns.
+then searches around. It goes on turning as it did, so it stays on the spoke of a wheel. On the way it learns which of
+its pixels move with it, and is renewed as its looks change.
 
 A patch alone is a worse tracker than the flows. It replaces them only where it shows the query much better.
 """
@@ -30,7 +31,10 @@ PLACED, VAGUE = 0.22, 0.6  # px of deviation up to which a patch counts; and cou
 NEAR = 4.0  # px up to which a patch and the flows measure the same place with their own errors
 ALIKE = 0.05  # by so much (cosine) a place must look more like the query for the looks to agree
 UNLIKE = 0.1  # ... and less, for them to object
-DEFORMED = 0.35  # change of shape from frame to frame that no surface makes
+DEFORMED = 0.35  # change of shape from frame to frame, besides a turn, that no surface makes
+TURN, MOST_TURN = 0.4, 0.6  # radians by which a patch that fits nowhere is turned next to its query; and may ever be
+TURNED = 0.8  # share of its misfit that a patch must reach by such a turn
+SPINS = 0.15  # radians per frame from which on a patch is expected to go on turning
 STIFF = 20.0  # resists changes of shape away from the track: a thin thing tells little of its shape
 LEARN = 0.45  # share of a new frame in what is known of a patch
 JOLT, TWIN = 8.0, 0.1  # px from its expected place at which a patch may be on a twin, and by what misfit twins differ
@@ -97,6 +101,18 @@ def averaged(held: Held, tracks: np.ndarray) -> np.ndarray:
     return np.where(near[..., None], (xy + tracks) / 2, tracks)
 
 
+def _turned(shape: np.ndarray, angle: np.ndarray | float) -> np.ndarray:
+    """Shapes [n, 2, 2] turned by angles in radians."""
+    cos, sin = np.cos(angle), np.sin(angle)
+    return np.moveaxis(np.float32([[cos, -sin], [sin, cos]]), (0, 1), (-2, -1)) @ shape
+
+
+def _angle(before: np.ndarray, after: np.ndarray) -> np.ndarray:
+    """The turn [n] in radians that brings shapes [n, 2, 2] nearest to others."""
+    (a, b), (c, d) = (after @ before.swapaxes(1, 2)).transpose(1, 2, 0)
+    return np.arctan2(c - b, a + d)
+
+
 class _Holder:
     """Patches on their way from their queries [N, 2] in one direction of time."""
 
@@ -104,12 +120,15 @@ class _Holder:
         self._first, self._renewed = first, first.of(np.arange(len(xy)))
         self._belongs = np.ones_like(first.core)  # how much each pixel has moved with the point
         self._warp, self._motion = warps(xy), np.zeros_like(xy, np.float32)
+        self._spin = np.zeros(len(xy), np.float32)  # radians per frame
+        self._begun = np.zeros(len(xy), bool)  # whether it has left the frame of its query
         self._away = np.zeros(len(xy), bool)  # from the track
         self._steady = np.zeros(len(xy), bool)  # whether it has held in the last two frames, so its motion is known
         self.lost = np.zeros(len(xy), int)  # for so many frames
 
     def step(self, image: np.ndarray, rows: np.ndarray, tracked: np.ndarray) -> Held:
         """Carry some patches into the next frame, where the flows have their points at ``tracked`` [n, 2]."""
+        self._warp[rows, :, :2] = _turned(self._warp[rows, :, :2], self._spin[rows])
         patches, belongs, shape = self._renewed.of(rows), self._belongs[rows] + 1e-3, self._warp[rows, :, :2]
         core = patches.core * belongs
         patches = patches._replace(weight=patches.weight * belongs**2, core=core / core.sum(1, keepdims=True))
@@ -119,11 +138,15 @@ class _Holder:
         on_track = np.minimum(query.misfit(best.colours), query.misfit(unshaped))
         hollow = query.hollow(best.colours)
         self._try_elsewhere(patches, image, rows, tracked, best)
-        deformed = np.abs(best.warp[..., :2] - shape).max((1, 2)) > DEFORMED
-        holds = (best.misfit < LOOSE) & ~deformed
+        turn = _angle(shape, best.warp[..., :2])
+        deformed = np.abs(best.warp[..., :2] - _turned(shape, turn)).max((1, 2)) > DEFORMED
+        deformed |= np.abs(turn) > MOST_TURN
+        holds, goes_on = (best.misfit < LOOSE) & ~deformed, self.lost[rows] == 0
+        spin = self._spin[rows] + turn * (holds & (best.misfit < GOOD))
+        self._spin[rows], self._begun[rows] = spin * (goes_on & (np.abs(spin) > SPINS)), True
         self._warp[rows[~holds], :, 2] += self._motion[rows[~holds]]
         self.lost[rows[~holds]] += 1
-        self._steady[rows] = self.lost[rows] == 0
+        self._steady[rows] = goes_on & holds
         self._learn(image, rows[holds], tracked[holds], Aligned(*(of[holds] for of in best)))
         return Held(best.warp, best.misfit + deformed, query.misfit(best.colours), on_track, best.deviation, hollow)
 
@@ -138,15 +161,18 @@ class _Holder:
         expected = warps(self._warp[rows, :, 2] + self._motion[rows], self._warp[rows, :, :2])
         apart = np.linalg.norm(expected[..., 2] - best.xy, axis=-1)
         jolted = self._steady[rows] & (apart > JOLT)
-        for searches in (False, True):
-            unclear = (best.misfit > CLEAR) & (self.lost[rows] < PATIENCE)
+        for searches, turn in ((False, 0), (True, 0), (True, TURN), (True, -TURN)):
+            unclear = (best.misfit > CLEAR) & (self.lost[rows] < PATIENCE) & ((turn == 0) | ~self._begun[rows])
             some = np.flatnonzero(unclear if searches else jolted | (unclear & (apart > SAME / 2)))
             if not len(some):
                 continue
             own = patches.of(some)
-            other = align(own, image, search(own, image, expected[some], REACH) if searches else expected[some], STIFF)
+            start = warps(expected[some, :, 2], _turned(expected[some, :, :2], turn))
+            other = align(own, image, search(own, image, start, REACH) if searches else start, STIFF)
             same = np.linalg.norm(other.xy - tracked[some], axis=-1) < SAME
             better = (other.misfit < best.misfit[some]) & (same | (other.misfit < enough[some]))
+            if turn:
+                better &= other.misfit < TURNED * best.misfit[some]
             if not searches:
                 smooth = (np.linalg.norm(other.xy - expected[some, :, 2], axis=-1) < NEAR) & (other.deviation < PLACED)
                 better |= jolted[some] & smooth & (other.misfit < np.minimum(best.misfit[some] + TWIN, CLEAR))

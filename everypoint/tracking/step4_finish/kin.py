@@ -74,7 +74,10 @@ def _kinship(xy: np.ndarray, certain: np.ndarray, seen: Seen, members: np.ndarra
     offset = seen.tracks[r, members] - xy[r, :, None]
     for t in range(max(0, r - SPAN), min(len(xy), r + SPAN + 1)):
         if t != r and len(rows := np.flatnonzero(certain[t])):
-            both, apart = seen.visible[t][members[rows]], seen.tracks[t][members[rows]] - xy[t, rows, None] - offset[rows]
+            both, apart = (
+                seen.visible[t][members[rows]],
+                seen.tracks[t][members[rows]] - xy[t, rows, None] - offset[rows],
+            )
             total[rows] += both * np.hypot(apart[..., 0], apart[..., 1]) / abs(t - r)
             count[rows] += both
     return _support(total / count / SAME_SPEED)

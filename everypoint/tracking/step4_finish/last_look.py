@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 # Lengths are in px of the working frame, unless they say otherwise.
 RADIUS = 14  # samples on each side of a point
 DENSE, SPACING = 1.9, (0.4, 0.6)  # px of the original between them, as far as that is within these lengths
+STEEP = 4.0  # times the usual slope of the point's own surface, at which a pixel's weight is a quarter
 CONFIRMS = 0.35  # largest misfit of a measurement ...
 PLACED = 0.2  # ... its largest deviation ...
 FARTHEST = 2.0  # ... and how far it may move a point
@@ -59,6 +60,14 @@ def last_look(
     return beside(group.adjusted() for group in groups)
 
 
+def _cut(image: np.ndarray, warp: np.ndarray, kept: np.ndarray | None = None) -> Patches:
+    """Patches in which steep edges count little. These are mostly outlines, which may move with another thing."""
+    patches = cut(image, warp, RADIUS, kept)
+    slope = np.hypot(patches.changes[:, 2], patches.changes[:, 5])
+    steep = slope**2 / ((STEEP * np.vecdot(slope, patches.core)[:, None]) ** 2 + 0.1)
+    return patches._replace(weight=patches.weight / (1 + steep) ** 2)
+
+
 class _Group:
     """What the original frames say of some tracks."""
 
@@ -87,18 +96,18 @@ class _Group:
             rows, patches = self._before
             self._step[t, rows], self._step_error[t, rows] = self._aligned(patches, image, self._warps(t, rows, image))
         rows = np.flatnonzero(visible[t] & visible[t + 1 : t + 2].any(0) & (self._move_error[t] > PLACED / 2))
-        self._before = (rows, cut(image, self._warps(t, rows, image), RADIUS)) if len(rows) else None
+        self._before = (rows, _cut(image, self._warps(t, rows, image))) if len(rows) else None
 
     def _begin(self, t: int, rows: np.ndarray, image: np.ndarray) -> None:
         """Cut out the queries of frame t, and align with it the windows that have waited for them."""
-        new = cut(image, self._warps(t, rows, image), RADIUS)
+        new = _cut(image, self._warps(t, rows, image))
         self._queries = self._queries or new.of(np.zeros(len(self._own), int))
         for whole, part in zip(self._queries, new, strict=True):
             whole[rows] = part
         waiting = self._waiting.pop(t, [])
         for first in range(0, len(waiting), TOGETHER):
             s, n, kept = map(np.array, zip(*waiting[first : first + TOGETHER], strict=True))
-            patches = cut(image, self._warps(s, n, image, self._shapes[s, n]), RADIUS, kept)
+            patches = _cut(image, self._warps(s, n, image, self._shapes[s, n]), kept)
             beside_query, self._move_error[s, n] = self._aligned(patches, image, self._warps(t, n, image))
             self._move[s, n] = -np.matvec(self._shapes[s, n], beside_query)
 

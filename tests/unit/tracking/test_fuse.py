@@ -173,8 +173,8 @@ def lost(made, queries) -> tuple[TrackArrays, TrackArrays, np.ndarray]:
     found = TrackArrays(tracks.astype(np.float32), visible & ~away, np.ones(visible.shape, np.float32))
     found.tracks[away] += 25
     others = queries_of(made, 400, seed=7)
-    companions = TrackArrays(*[values.astype(np.float32) for values in truth_of(made, others)], None)
-    block = Block(0, companions._replace(visible=companions.visible.astype(bool)))
+    places, seen = truth_of(made, others)
+    block = Block(0, TrackArrays(places.astype(np.float32), seen, seen.astype(np.float32)))
     return found, [block], away & visible
 
 

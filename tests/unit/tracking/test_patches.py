@@ -11,6 +11,7 @@ import pytest
 from everypoint.scenes import truth
 from everypoint.scenes.presets import preset
 from everypoint.scenes.render import render
+from everypoint.scenes.thin import PIXEL
 from everypoint.tracking.base import Rated, TrackArrays
 from everypoint.tracking.step1_walk.appearance import Appearance
 from everypoint.tracking.step4_finish.hold import hold, wins
@@ -41,6 +42,19 @@ def test_patches_hold_things_whose_flows_stay_behind(name, share):
     behind = np.tile(queries[:, 1:], (8, 1, 1))
     assert np.mean(np.linalg.norm(behind - true, axis=-1) < 3) < 0.2
     assert np.mean(np.linalg.norm(competed(frames, queries, behind) - true, axis=-1) < 3) > share
+
+
+def test_patches_turn_with_the_spokes_of_a_wheel():
+    """The flows keep the points in place on the car, where every third frame shows another spoke."""
+    scene = preset("wheel", (480, 854), 16)
+    angle = np.arange(5) * 2 * np.pi / 5
+    hub = truth.ground_truth(scene, np.array([[0, 427 - 0.6 / PIXEL, 240]]))[0][:8] - 0.5
+    queries = np.column_stack([0 * angle, hub[0] + 22 * np.column_stack([np.sin(angle), -np.cos(angle)])])
+    true = truth.ground_truth(scene, queries + np.array([0, 0.5, 0.5]))[0][:8] - 0.5
+    on_car = np.float32(true[0] + hub - hub[0])
+    assert np.linalg.norm(on_car - true, axis=-1)[1:].min() > 8
+    found = competed(render(scene, range(8), samples=2), np.float32(queries), on_car)
+    assert np.mean(np.linalg.norm(found - true, axis=-1)[1:] < 1) > 0.75
 
 
 def test_a_patch_does_not_follow_the_flows_to_a_twin():

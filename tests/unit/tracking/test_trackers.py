@@ -208,13 +208,16 @@ def test_companions_of_a_long_video_are_walked_as_in_one_piece(long_video):
     options = CompanionOptions(every=3, points=12, span=5)
     blocks = walk_companions(long_video, 30, options)
     assert len(blocks) == 6
-    whole = walk_tracks(long_video, starts(long_video.store, 30, options), 30)
+    queries = starts(long_video.store, 30, options)
+    whole, looks = walk_tracks(long_video, queries, 30), long_video.appearance(queries)
+    alike = whole.visible * looks.likeness(looks.at(queries[:, 0].astype(int), queries[:, 1:]), whole.tracks)
     column = 0
     for block in blocks:
         frames, count = block.tracks.visible.shape
         assert frames <= 3 * options.span
         part = slice(block.first, block.first + frames), slice(column, column + count)
-        equal(block.tracks, [of[part] for of in whole])
+        equal(block.tracks[:2], [of[part] for of in whole])
+        np.testing.assert_allclose(block.tracks.confidence, alike[part], atol=1e-6)
         column += count
     assert column == whole.visible.shape[1]
     assert whole.visible[20:, :12].any()  # a whole walk goes on where a block's ends

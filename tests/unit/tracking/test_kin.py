@@ -1,0 +1,91 @@
+"""A rider passes behind a tree. Most companions stay on the tree; the truth is the rider's affine motion."""
+
+from __future__ import annotations
+
+import numpy as np
+import pytest
+
+from everypoint.artifacts.tracks import DOUBTFUL
+from everypoint.tracking.base import TrackArrays
+from everypoint.tracking.step2_refine.companions import Block, Later
+from everypoint.tracking.step4_finish.doubt import weights_of
+from everypoint.tracking.step4_finish.kin import places_by_kin
+from everypoint.tracking.step4_finish.verdict import Trial
+
+FRAMES, LOST = 30, 12  # the first frame in which the point is on the tree
+TIME = np.arange(FRAMES)[:, None, None]
+POINT = np.array([[200.0, 200.0]])
+
+
+def ridden(xy):
+    """Places [T, N, 2] on the rider, who moves by 9 px per frame and recedes."""
+    return np.float32([150, 150] + (xy - [150, 150]) * (1 - 0.01 * TIME) + [9, 1] * TIME)
+
+
+def stuck(xy):
+    return ridden(xy)[np.minimum(np.arange(FRAMES), LOST - 1)]
+
+
+def companions(through=6):
+    """The nearest are stuck and look unlike themselves, those on the wall never moved, and a few came through."""
+    rng = np.random.default_rng(0)
+    wall = np.tile(ridden(POINT)[LOST - 1] + rng.uniform(-40, 40, (40, 2)), (FRAMES, 1, 1))
+    parts = stuck(POINT + rng.uniform(-15, 15, (40, 2))), wall, ridden(POINT + rng.uniform(-50, 50, (through, 2)))
+    tracks = np.float32(np.hstack(parts))
+    alike = np.full(tracks.shape[:2], 0.8, np.float32)
+    alike[LOST:, :40] = 0.1
+    return Block(0, TrackArrays(tracks, alike > 0, alike))
+
+
+CERTAIN = TIME[..., 0] < LOST
+
+
+@pytest.mark.parametrize("backwards", [False, True])
+def test_a_lost_point_is_expected_on_its_rider(backwards):
+    order = slice(None, None, -1 if backwards else 1)
+    block = Block(0, TrackArrays(*(of[order] for of in companions().tracks)))
+    expected = places_by_kin(stuck(POINT)[order], CERTAIN[order], ~CERTAIN[order], [block], 854)[order]
+    assert np.isnan(expected[:LOST]).all()
+    assert np.linalg.norm(expected - ridden(POINT), axis=-1)[LOST + 3 :].max() < 2
+
+
+def test_blocks_that_end_early_say_nothing_of_later_frames():
+    block = Block(4, TrackArrays(*(of[4:20] for of in companions().tracks)))
+    expected = places_by_kin(stuck(POINT), CERTAIN, ~CERTAIN, [block], 854)
+    assert np.flatnonzero(np.isfinite(expected[:, 0, 0])).tolist() == list(range(LOST, 20))
+
+
+def test_far_companions_and_none_say_nothing():
+    for some, xy in (([], POINT), ([companions()], POINT + 300)):
+        assert np.isnan(places_by_kin(stuck(xy), CERTAIN, ~CERTAIN, some, 854)).all()
+
+
+def test_a_point_is_expected_alike_alone_and_among_others():
+    points = POINT + np.random.default_rng(1).uniform(-20, 20, (70, 2))
+    certain = TIME[..., 0] < LOST - np.arange(70) % 2
+    together = places_by_kin(stuck(points), certain, ~certain, [companions()], 854)
+    alone = places_by_kin(stuck(points[69:]), certain[:, 69:], ~certain[:, 69:], [companions()], 854)
+    np.testing.assert_allclose(alone, together[:, 69:], atol=1e-3)
+
+
+def verdict(tracks, odds, blocks):
+    """By the stored weights for the kin, where the signs of the points give these log-odds [T, N]."""
+    signs = {"always": np.ones(odds.shape), "seen": np.ones(odds.shape), "odds": odds}
+    weights = {"right": {"odds": 1.0}, "lost": {"always": -9.0}, "error": {"always": 0.0}, "limits": {}}
+    trial = Trial(tracks, np.zeros((tracks.shape[1], 3)), signs, blocks, (480, 854))
+    return trial.verdict(weights | {"kin": weights_of("raft")["kin"]})
+
+
+def test_of_two_unlikely_tracks_the_one_on_the_tree_is_hidden_and_put_back():
+    tracks = np.hstack([stuck(POINT), ridden(POINT)])
+    found = verdict(tracks, np.where(CERTAIN, 4.0, -1.0).repeat(2, 1), [companions()])
+    assert found.visible[:LOST].all()
+    assert found.visible[LOST + 4 :].tolist() == (FRAMES - LOST - 4) * [[False, True]]
+    assert (found.confidence[LOST + 4 :, 1] > 0.5).all()
+    assert (found.confidence[LOST:] < DOUBTFUL).all()
+    assert np.linalg.norm(found.tracks - ridden(POINT), axis=-1)[LOST + 4 :].max() < 2
+
+
+def test_likely_points_need_no_companions():
+    found = verdict(ridden(POINT), np.full((FRAMES, 1), 0.5), Later(lambda: pytest.fail("they were walked")))
+    np.testing.assert_array_equal(found.tracks, ridden(POINT))
