@@ -35,7 +35,7 @@ def originals_of(source: Entry | np.ndarray | None, meta: VideoMeta) -> Original
     if isinstance(source, np.ndarray):
         return lambda numbers: (np.ascontiguousarray(source[meta.start + t * meta.stride]) for t in numbers)
     entry = replace(source, path=source.path.absolute())  # the working directory may change
-    return functools.partial(_read, functools.cache(lambda: _open(entry, meta)))
+    return functools.partial(_read, functools.cache(functools.partial(_open, entry, meta)))
 
 
 @contextlib.contextmanager
@@ -70,19 +70,19 @@ def unshrunk(meta: VideoMeta) -> FramesOptions:
     return FramesOptions.model_validate(chosen | {"max_side": None, "on_cut": "ignore"})
 
 
-def _open(entry: Entry, meta: VideoMeta) -> Seekable:
+def _open(entry: Entry, meta: VideoMeta, jumps: bool) -> Seekable:
     if is_stills(entry):
         return SeekableStills(open_stills(entry, unshrunk(meta)), meta.original_size)
     stream = probe(entry.path)
-    index = frame_index(stream)
+    index = frame_index(stream) if jumps or meta.start else None  # it takes a pass through the whole file
     if index and (len(index.stamps) <= meta.start + (meta.frames - 1) * meta.stride or not agrees(stream, index)):
         index = None
     return SeekableVideo(stream, unshrunk(meta), meta.frames, meta.original_size, index, rough=True)
 
 
-def _read(opened: Callable[[], Seekable], numbers: Sequence[int]) -> Generator[np.ndarray, None, None]:
+def _read(opened: Callable[[bool], Seekable], numbers: Sequence[int]) -> Generator[np.ndarray, None, None]:
     """Decode on from frame to frame, and jump where a keyframe lies on the way."""
-    source, left = opened(), list(numbers)[::-1]
+    source, left = opened(list(numbers) != list(range(len(numbers)))), list(numbers)[::-1]
     while left:
         with contextlib.closing(source.frames(left[-1])) as run:
             for t, frame in enumerate(run, left[-1]):
