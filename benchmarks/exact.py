@@ -1,6 +1,6 @@
 """What patches bring to large video and to thin things: ``quick`` with and without them, in one run.
 
-    python benchmarks/exact.py                 # both tables; a quarter of an hour on 2 cores
+    python benchmarks/exact.py                 # both tables; ten minutes on 2 cores
     python benchmarks/exact.py --only thin
 
 Large scenes are stored as H.264 and tracked from the file. Errors are in pixels of the original, over all frames that

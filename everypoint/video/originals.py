@@ -40,7 +40,7 @@ def originals_of(source: Entry | np.ndarray | None, meta: VideoMeta) -> Original
 
 @contextlib.contextmanager
 def started(originals: Originals, count: int) -> Iterator[Originals]:
-    """Start to read ``count`` frames beside the work in the block: opening a file takes as long as ten frames.
+    """Start to read ``count`` frames beside the work in the block: opening a file takes as long as many frames.
 
     The first reading in the block goes on from there, and raises the errors. The decoder ends with the block.
     """

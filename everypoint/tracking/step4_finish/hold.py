@@ -104,7 +104,7 @@ def averaged(held: Held, tracks: np.ndarray) -> np.ndarray:
 def _turned(shape: np.ndarray, angle: np.ndarray | float) -> np.ndarray:
     """Shapes [n, 2, 2] turned by angles in radians."""
     cos, sin = np.cos(angle), np.sin(angle)
-    return np.moveaxis(np.float32([[cos, -sin], [sin, cos]]), (0, 1), (-2, -1)) @ shape
+    return np.moveaxis(np.array([[cos, -sin], [sin, cos]], np.float32), (0, 1), (-2, -1)) @ shape
 
 
 def _angle(before: np.ndarray, after: np.ndarray) -> np.ndarray:
