@@ -38,7 +38,7 @@ NUMBERS_AT_ONCE = 2**19  # frames times points times companions: 8 MB per array
 
 BLUR = 2.0  # px, removes noise before shading is compared
 HALF, STEP = 36, 3  # px, half the side of the window for shading, and the distance between its samples
-ALIGNMENTS = 8
+ALIGNMENTS = 5  # more bring plain walls nearer to the truth, but draw plain things towards their edges
 OUTLIER = 3.0  # standard deviations of the noise at which a sample's weight is a quarter
 CLEARLY = 0.02  # share of the surface by which another motion must fit better
 TRUST, TRUST_STRETCH = 1.0, 0.05  # expected errors of the common motion, in px and px per px
