@@ -71,6 +71,13 @@ def beside(parts: Iterable[TrackArrays | Rated]) -> Rated:
     return Rated(*(np.concatenate(of, axis=1) for of in zip(*map(Rated.of, parts), strict=True)))
 
 
+def before_and_after(visible: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+    """The last frame up to each, and the first from each on, that shows points: [T, N] each; -inf and inf for none."""
+    times = np.arange(len(visible))[:, None]
+    before = np.maximum.accumulate(np.where(visible, times, -np.inf), axis=0)
+    return before, np.minimum.accumulate(np.where(visible, times, np.inf)[::-1], axis=0)[::-1]
+
+
 def empty_tracks(frames: int, queries: np.ndarray) -> TrackArrays:
     """Arrays for ``queries`` [N, 3] (t, x, y index), with each query's own position, visible, at its frame."""
     count = len(queries)

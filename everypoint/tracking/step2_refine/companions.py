@@ -15,7 +15,7 @@ from scipy.spatial import cKDTree
 
 from everypoint.artifacts.flows import FlowStore
 from everypoint.config.walk import CompanionOptions
-from everypoint.tracking.base import TrackArrays
+from everypoint.tracking.base import TrackArrays, before_and_after
 
 CELL = 8  # px between places where a companion may start
 MOVING = 1.0  # px a frame against the camera, from which a place counts as moving
@@ -121,9 +121,7 @@ def propose(tracks: TrackArrays, companions: Sequence[Block], radius: float, opt
 
 def _references(visible: np.ndarray) -> Iterator[tuple[int, np.ndarray]]:
     """(frame r, bool [T, N]): in which hidden frames of which points r is the nearest that shows it, on either side."""
-    times = np.arange(len(visible))[:, None]
-    before = np.maximum.accumulate(np.where(visible, times, -1), axis=0)  # [T, N]; -1: none
-    after = np.minimum.accumulate(np.where(visible, times, len(visible))[::-1], axis=0)[::-1]
+    before, after = before_and_after(visible)
     for r in range(len(visible)):
         hidden = ~visible & ((before == r) | (after == r))
         if hidden.any():

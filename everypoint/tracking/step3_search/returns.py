@@ -15,7 +15,7 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
 from everypoint.geometry import index_to_raster, inside_index
-from everypoint.tracking.base import Follow, TrackArrays
+from everypoint.tracking.base import Follow, TrackArrays, before_and_after
 from everypoint.tracking.step1_walk.appearance import SURE, Appearance, Looks
 
 if TYPE_CHECKING:
@@ -189,6 +189,5 @@ def joined(
 def to_nearest(visible: np.ndarray) -> np.ndarray:
     """How many frames away [T, N] the nearest is in which each point is visible."""
     times = np.arange(len(visible))[:, None]
-    before = np.maximum.accumulate(np.where(visible, times, -np.inf), axis=0)
-    after = np.minimum.accumulate(np.where(visible, times, np.inf)[::-1], axis=0)[::-1]
+    before, after = before_and_after(visible)
     return np.minimum(times - before, after - times)

@@ -102,7 +102,7 @@ def weights_of(looks: str) -> Weights:
 
 def weighted(signs: Signs, weights: dict[str, float]) -> np.ndarray:
     """The sum [T, N] of signs, each times its weight."""
-    return np.sum([weight * signs[name] for name, weight in weights.items()], axis=0)
+    return functools.reduce(np.add, (weight * signs[name] for name, weight in weights.items()))
 
 
 def predicted(signs: Signs, weights: Weights) -> tuple[np.ndarray, np.ndarray]:

@@ -11,9 +11,10 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from everypoint.tracking.step2_refine.companions import Block, Seen, nearest_seen
+from everypoint.tracking.base import before_and_after
+from everypoint.tracking.step2_refine.companions import LEAST_VOTES, Block, Seen, nearest_seen
 
-CANDIDATES, VOTERS, LEAST = 128, 8, 3  # nearest companions; the best of them, which vote; and how many it takes
+CANDIDATES, VOTERS = 128, 8  # nearest companions, and the best of them, which vote
 RADIUS = 0.12  # of the frame's longer side, in which they lie
 SPAN = 32  # frames on each side in which they are compared with the point
 SAME_SPEED = 2.0  # px per frame of difference at which a companion's weight is a quarter
@@ -63,9 +64,8 @@ def _nearest(certain: np.ndarray) -> np.ndarray:
     array([1, 1, 1, 1, 5, 5])
     """
     t = np.arange(len(certain))[:, None]
-    before = np.maximum.accumulate(np.where(certain, t, -len(t)))
-    after = np.minimum.accumulate(np.where(certain, t, 2 * len(t))[::-1])[::-1]
-    return np.where(t - before <= after - t, before, after)
+    before, after = before_and_after(certain)
+    return np.where(t - before <= after - t, before, after).astype(int)
 
 
 def _kinship(xy: np.ndarray, certain: np.ndarray, seen: Seen, members: np.ndarray, r: int) -> np.ndarray:
@@ -74,10 +74,8 @@ def _kinship(xy: np.ndarray, certain: np.ndarray, seen: Seen, members: np.ndarra
     offset = seen.tracks[r, members] - xy[r, :, None]
     for t in range(max(0, r - SPAN), min(len(xy), r + SPAN + 1)):
         if t != r and len(rows := np.flatnonzero(certain[t])):
-            both, apart = (
-                seen.visible[t][members[rows]],
-                seen.tracks[t][members[rows]] - xy[t, rows, None] - offset[rows],
-            )
+            both = seen.visible[t][members[rows]]
+            apart = seen.tracks[t][members[rows]] - xy[t, rows, None] - offset[rows]
             total[rows] += both * np.hypot(apart[..., 0], apart[..., 1]) / abs(t - r)
             count[rows] += both
     return _support(total / count / SAME_SPEED)
@@ -104,7 +102,7 @@ def _voted(
         weighted = basis.swapaxes(1, 2) * (counts / counts.sum(1, keepdims=True))[:, None]
         motion = np.linalg.solve(weighted @ basis + np.diag([0, STIFFNESS, STIFFNESS]), weighted @ moved)
         share = _support(np.linalg.norm(basis @ motion - moved, axis=-1) / AGREEMENT)
-    return motion[:, 0], (weight > 0).sum(1) >= LEAST
+    return motion[:, 0], (weight > 0).sum(1) >= LEAST_VOTES
 
 
 def _support(distance: np.ndarray) -> np.ndarray:

@@ -25,7 +25,7 @@ class Compared(NamedTuple):
 
     confidence: np.ndarray
     error: np.ndarray
-    unlikely: np.ndarray  # bool, the positions in the frame that the kin may rate anew ...
+    unlikely: np.ndarray  # bool, the positions in the frame that the kin may rate again ...
     signs: Signs  # ... by these
     expected: np.ndarray  # [T, N, 2], by the kin; NaN where they say nothing
 

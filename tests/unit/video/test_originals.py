@@ -26,12 +26,14 @@ def test_any_frames_in_use_are_read_again(tmp_path, name):
     whole, unshrunk = read_frames(entry, FramesOptions())
     assert originals_of(entry, unshrunk) is None
     _, meta = read_frames(entry, FramesOptions(start=3, stride=2, max_side=48))
-    for read in (originals_of(entry, meta), originals_of(whole, meta)):
-        for numbers in ([1, 2, 4, 15, 18], [0, 1, 2]):
+    for read, exact in ((originals_of(entry, meta), name.endswith("png")), (originals_of(whole, meta), True)):
+        for numbers in ([1, 2, 4, 15, 18], [0], [0, 1, 2]):
             frames = np.array([frame.copy() for frame in read(numbers)])
             apart = np.abs((frames[:, None] @ LUMA) - whole @ LUMA).mean((2, 3))  # from each frame of the file
             assert apart.argmin(1).tolist() == [3 + 2 * t for t in numbers]
             assert apart.min(1).max() < 2
+            if exact:  # only ffmpeg converts colours roughly
+                np.testing.assert_array_equal(frames, whole[3::2][numbers])
 
 
 def counting(log, fails=False):
