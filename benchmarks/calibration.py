@@ -33,8 +33,11 @@ from everypoint.tracking.step4_finish import doubt
 from everypoint.tracking.step4_finish.verdict import Trial
 
 LOOKS = {"quick": "raft", "best": "joined"}
-# The wheel is in neither: it shows in exact.py how the confidence meets a kind of loss that it was not fitted to.
-SCENES = {"quick": [name for name in THIN | PRESETS if name != "wheel"], "best": ["rods4", "foot", "hand"]}
+# Wheel and cables are in neither: exact.py shows with them how the confidence meets losses that it was not fitted to.
+SCENES = {
+    "quick": [name for name in THIN | PRESETS if name not in ("wheel", "cables")],
+    "best": ["rods4", "foot", "hand"],
+}
 CAUTION = 10  # times that a lost point counts in the fit of their risk if it is shown, because they are few
 RARE = 0.02  # share of the right positions that exceed the limit of an alarm
 RIDGE = 2.5  # draws weights towards 0; the frames of a track are far from independent

@@ -19,7 +19,7 @@ NAMES = (
     "parallax",
     "rotation",
     "plain_wall",
-    *("rods4", "rods8", "rods16", "foot", "hand", "wheel"),
+    *("rods4", "rods8", "rods16", "foot", "hand", "wheel", "cables"),
 )  # the keys of PRESETS and THIN, whose modules would import OpenCV
 
 

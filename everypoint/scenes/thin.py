@@ -10,7 +10,7 @@ import numpy as np
 from everypoint.scenes.motion import Curve, Pose, rotation
 from everypoint.scenes.scene import FIXED, Camera, Layer, Scene, at
 from everypoint.scenes.shapes import Disc, Plane, Polygon, Rectangle
-from everypoint.scenes.textures import make_texture
+from everypoint.scenes.textures import make_plaster, make_texture
 
 DEPTH = 3.0  # of the things
 PIXEL = DEPTH / (FIXED.focal * 480)  # units there
@@ -70,6 +70,30 @@ def wheel(seed: int) -> Scene:
     return Scene((wall, car, *spokes), noise=1.0)
 
 
+def cables(seed: int) -> Scene:
+    """Black cables of 5 px before a painted wall with two pictures: one is fixed, one swings, one is carried by."""
+    wall = Layer("wall", Plane(), make_plaster(seed * 100 + 1, 8.0), Pose(at(0, 0, DEPTH + 0.1)))
+    pictures = [
+        Layer(
+            "wall",
+            Rectangle(0.35, 0.3),
+            make_texture(seed * 100 + 2 + n, 2.6, hue=0.5 * n),
+            Pose(at(x, y, DEPTH + 0.09)),
+        )
+        for n, (x, y) in enumerate([(-0.9, -0.8), (1.9, 0.7)])
+    ]
+    black, cable = make_plaster(seed * 100 + 4, 2.6, light=0.2), Rectangle(2.5 * PIXEL, 150 * PIXEL)
+    fixed = Pose(at(-1.7, 0, DEPTH + 0.08), at(0, 0, 0.15))
+    swings = Pose(at(0, -1.2, DEPTH), Curve((0, 0, np.pi - 0.15), (0, 0, 0.25)))
+    carried = Pose(Curve((0.8, -0.2, DEPTH), (50 * PIXEL, 40 * PIXEL, 0)), at(0, 0, -0.3))
+    layers = (
+        Layer("fixed", cable, black, fixed),
+        Layer("swings", cable, black, swings, _spoke(0, 150 * PIXEL)),
+        Layer("carried", cable, black, carried),
+    )
+    return Scene((wall, *pictures, *layers), SWAY, noise=1.0)
+
+
 def _spoke(angle: float, distance: float) -> np.ndarray:
     """The place of a part that lies ``distance`` above the object's origin, turned around it by ``angle``."""
     return rotation(0, 0, angle) @ np.array([[1.0, 0, 0], [0, 1, -distance], [0, 0, 0]])
@@ -80,4 +104,5 @@ THIN: dict[str, Callable[[int], Scene]] = {
     "foot": foot,
     "hand": hand,
     "wheel": wheel,
+    "cables": cables,
 }

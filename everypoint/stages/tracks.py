@@ -15,7 +15,7 @@ from everypoint.config.trackers import parse_preset
 from everypoint.jobs.device import prepare
 from everypoint.video.discover import Entry
 
-VERSION = 16
+VERSION = 17
 
 logger = logging.getLogger(__name__)
 

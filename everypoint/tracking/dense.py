@@ -24,16 +24,8 @@ from everypoint.flow.live import LiveFlows
 from everypoint.tracking.base import Follow, TrackArrays
 from everypoint.tracking.step1_walk.slips import NOISE, OF_CONTRAST
 from everypoint.tracking.step1_walk.walk import LARGEST_ERROR, NEVER, consistent
-from everypoint.tracking.step2_refine.plain import (
-    COMPANION_WINDOW,
-    PLAIN,
-    PLAIN_WEIGHT,
-    POINT_WINDOW,
-    STRONG,
-    grey_of,
-    noise_of,
-    texture,
-)
+from everypoint.tracking.step2_refine.plain import COMPANION_WINDOW, PLAIN_WEIGHT, STRONG
+from everypoint.tracking.texture import PLAIN, POINT_WINDOW, grey_of, noise_of, texture
 
 CELL = 2  # px, side of a cell
 WINDOW = (5, 5)  # cells whose colours are compared together

@@ -20,6 +20,7 @@ from everypoint.tracking.step2_refine.fuse import fuse
 from everypoint.tracking.step3_search.by_looks import found_by_looks
 from everypoint.tracking.step3_search.returns import Returning, Seeker
 from everypoint.tracking.step4_finish.finish import Finished
+from everypoint.tracking.texture import surfaces_of
 
 if TYPE_CHECKING:
     import torch
@@ -54,7 +55,8 @@ def open_tracker(preset: WalkPreset, inputs: TrackInputs, device: torch.device |
     returning = Returning(follow, walk, Seeker(encoded, matcher)).track
 
     def recognising(queries: np.ndarray) -> TrackArrays:
-        return found_by_looks(returning(queries), queries, walker.evidence.looks, matcher, walk)
+        plain = surfaces_of(inputs.frames, queries).plain
+        return found_by_looks(returning(queries), queries, walker.evidence.looks, matcher, walk, plain)
 
     follow, kind = (returning, "raft") if preset.looks is None else (recognising, "joined")
     if not preset.patches:

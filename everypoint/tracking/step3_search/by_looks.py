@@ -31,7 +31,12 @@ ELSEWHERE = 7.0  # px between places that differ by more than the size of cells 
 
 
 def found_by_looks(
-    found: TrackArrays, queries: np.ndarray, looks: Looks, matcher: PointMatcher, follow: Follow
+    found: TrackArrays,
+    queries: np.ndarray,
+    looks: Looks,
+    matcher: PointMatcher,
+    follow: Follow,
+    plain: np.ndarray | None = None,
 ) -> TrackArrays:
     """The tracks [T, N] of queries [N, 3] (t, x, y index), with what their looks find again.
 
@@ -41,10 +46,12 @@ def found_by_looks(
         looks: of all frames.
         matcher: places a point within its cell.
         follow: tracks points from where they are found.
+        plain: bool [N], points that are not looked for: their features describe what is around them, or the border.
     """
-    out, rows = TrackArrays(*(of.copy() for of in found)), np.arange(len(queries))
+    out = TrackArrays(*(of.copy() for of in found))
+    rows = np.arange(len(queries)) if plain is None else np.flatnonzero(~plain)
     tried = np.zeros(found.visible.shape, bool)
-    for _ in range(ROUNDS):
+    for _ in range(ROUNDS if len(rows) else 0):
         old, own = TrackArrays(*(of[:, rows] for of in out)), queries[rows, 0].astype(int)
         appearance = Appearance(looks, queries[rows])
         typical = appearance.typical(old)

@@ -6,6 +6,7 @@ shown. So a third sum estimates that risk alone, and a point is never certain wh
 
 Sums know only the kinds of loss that they were fitted to, and let good signs outweigh a very bad one. So a point is
 not certain either while the flows or its own patch contradict it, or it has hopped, more than nearly all right points.
+Nor is a point on a bare cable once that has moved against the rest of the frame.
 
 ``benchmarks/calibration.py`` fits the weights in ``doubt.json`` and checks them on clips that it leaves out.
 """
@@ -36,7 +37,7 @@ AGREE = 1.5  # px between a flow and a track at which they half agree
 JOLT = 9.0  # px by which the motion of a point may change from frame to frame
 HOP, STEPS = 14.0, 7  # px by which a step is a hop if it differs from the median of so many steps around it
 RISKY = 0.015  # chance of being lost from which on a point is doubtful
-ALARMS = "flows object", "patch objects", "has hopped"  # signs with a limit instead of a weight
+ALARMS = "flows object", "patch objects", "has hopped", "may have slid"  # signs with a limit instead of a weight
 SMOOTH = 5  # frames over which noisy signs are averaged
 
 Signs = dict[str, np.ndarray]  # each [T, N]
@@ -44,9 +45,18 @@ Weights = dict[str, dict[str, float]]  # what is predicted -> sign -> weight; an
 
 
 def signs_of(
-    found: TrackArrays, queries: np.ndarray, images: np.ndarray, evidence: Evidence, held: Held, won: np.ndarray
+    found: TrackArrays,
+    queries: np.ndarray,
+    images: np.ndarray,
+    evidence: Evidence,
+    held: Held,
+    won: np.ndarray,
+    line: np.ndarray | bool = False,
 ) -> Signs:
-    """What speaks for and against the tracks [T, N] of queries [N, 3]; their patches placed them where they ``won``."""
+    """What speaks for and against the tracks [T, N] of queries [N, 3].
+
+    Their patches placed them where they ``won``. Nothing tells how far those on a ``line`` [N] have gone along it.
+    """
     xy, own = found.tracks, queries[:, 0].astype(int)
     appearance, asked = evidence.appearance(queries), (own, np.arange(len(own)))
     query = appearance.at(own, queries[:, 1:])
@@ -68,7 +78,7 @@ def signs_of(
     like, hollow = appearance.likeness(query, xy), np.log(np.maximum(held.hollow, 1))
     away = np.abs(np.arange(len(xy))[:, None] - own).clip(min=1)
     jolt = np.linalg.norm(np.diff(np.pad(xy, ((1, 1), (0, 0), (0, 0)), "reflect", reflect_type="odd"), 2, 0), axis=-1)
-    moves, beside = _own_motion(evidence, xy, own)
+    moves, adrift, beside = _own_motion(evidence, xy, own)
     stands_out = uniform_filter1d(like - ring, SMOOTH, 0)
     colours = np.array([pixels(images[t], warps(at), 1).mean(1) for t, at in enumerate(xy)])
     signs = {
@@ -83,6 +93,7 @@ def signs_of(
         "jolts": np.log(np.maximum(jolt / JOLT, 1)),
         "has hopped": np.log1p(hopped(xy, found.visible, own) / HOP),
         "moves by itself": np.log(0.5 + moves),
+        "may have slid": line * np.maximum(adrift / (RIGHT * max(evidence.size)) - 1, 0),
         "outrun at the query": np.broadcast_to(np.log((1 + beside) / (1 + moves[asked])).clip(min=0), won.shape),
         "other colour": np.log(2 * NOISE + np.linalg.norm(colours - colours[asked], axis=-1)),
         "changes": np.log(0.02 + held.step),
@@ -158,8 +169,8 @@ def _spread(evidence: Evidence, xy: np.ndarray) -> np.ndarray:
     return np.linalg.norm(flows - flows.mean(0), axis=-1).mean(0)
 
 
-def _own_motion(evidence: Evidence, xy: np.ndarray, own: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-    """By how many px tracks [T, N] move against most of the frame, and the fastest thing [N] beside their queries.
+def _own_motion(evidence: Evidence, xy: np.ndarray, own: np.ndarray) -> tuple[np.ndarray, ...]:
+    """Px against most of the frame: tracks [T, N] per frame and since their queries, and the fastest thing [N] there.
 
     Lost points tend to stay on the background, and most of all those whose query lies on the outline of such a thing.
     """
@@ -167,4 +178,7 @@ def _own_motion(evidence: Evidence, xy: np.ndarray, own: np.ndarray) -> tuple[np
     other, grid = np.abs(t - 1), (np.indices((12, 8)).reshape(2, -1).T + 0.5) * [width / 12, height / 8]
     common = np.median(_flow(evidence, t, other, np.tile(grid.astype(np.float32), (len(t), 1, 1))), axis=1)[:, None]
     around = _flow(evidence, own, other[own], xy[own, np.arange(len(own)), None] + circles(RING)[:8])
-    return np.linalg.norm(xy[other] - xy - common, axis=-1), np.linalg.norm(around - common[own], axis=-1).max(1)
+    place = xy + np.cumsum(common * (t > 0)[:, None, None], axis=0)
+    ways = xy[other] - xy - common, place - place[own, np.arange(len(own))], around - common[own]
+    moves, adrift, beside = (np.linalg.norm(way, axis=-1) for way in ways)
+    return moves, adrift, beside.max(1)

@@ -18,10 +18,12 @@ from everypoint.geometry import inside_index
 from everypoint.tracking.base import Follow, Rated, TrackArrays, TrackInputs, beside
 from everypoint.tracking.step1_walk.evidence import Evidence
 from everypoint.tracking.step2_refine.companions import Block
+from everypoint.tracking.step2_refine.lines import slid
 from everypoint.tracking.step4_finish import doubt
 from everypoint.tracking.step4_finish.hold import Held, averaged, hold, wins
 from everypoint.tracking.step4_finish.last_look import Map, last_look
 from everypoint.tracking.step4_finish.verdict import Trial
+from everypoint.tracking.texture import surfaces_of
 from everypoint.video.originals import Originals, started
 
 TOGETHER = 160  # points of one thread: more would leave the processor's cache
@@ -76,13 +78,14 @@ class Finished(NamedTuple):
 
     def _signs(self, found: TrackArrays, queries: np.ndarray, held: Held) -> tuple[np.ndarray, doubt.Signs]:
         """The tracks [T, N, 2] of flows and patches together, and their signs."""
-        won = wins(held, found, self.evidence.appearance(queries))
-        found = TrackArrays(
-            np.where(won[..., None], held.warp[..., 2], averaged(held, found.tracks)),
-            found.visible | won,
-            found.confidence,
-        )
-        signs = doubt.signs_of(found, queries, self.inputs.frames, self.evidence, held, won)
+        surfaces = surfaces_of(self.inputs.frames, queries)
+        won = wins(held, found, self.evidence.appearance(queries), surfaces.plain)
+        xy = np.where(won[..., None], held.warp[..., 2], averaged(held, found.tracks))
+        for t, rows in enumerate(won & surfaces.line):  # a patch finds its line again, but not its place on it
+            if rows.any():
+                xy[t, rows] = slid(self.inputs.frames[t], xy[t, rows], found.tracks[t, rows])
+        found = TrackArrays(xy, found.visible | won, found.confidence)
+        signs = doubt.signs_of(found, queries, self.inputs.frames, self.evidence, held, won, surfaces.line)
         found.tracks[queries[:, 0].astype(int), np.arange(len(queries))] = queries[:, 1:]
         return found.tracks, signs
 

@@ -71,14 +71,17 @@ def hold(images: np.ndarray, queries: np.ndarray, tracks: np.ndarray) -> Held:
     return held
 
 
-def wins(held: Held, found: TrackArrays, appearance: Appearance) -> np.ndarray:
+def wins(held: Held, found: TrackArrays, appearance: Appearance, plain: np.ndarray | bool = False) -> np.ndarray:
     """Where the places of the patches replace those of the tracks, bool [T, N].
 
-    Successive frames in which the two differ are judged together, so a track does not jump back and forth.
+    Successive frames in which the two differ are judged together, so a track does not jump back and forth. Of two
+    places that fit, the patch knows better which is the twin, unless the point is ``plain`` [N]: then it has slid.
     """
     xy = held.warp[..., 2]
     same = np.linalg.norm(xy - found.tracks, axis=-1) <= SAME
-    confirmed = (held.misfit < GOOD) & (held.deviation < PLACED) & (same | (held.on_track < GOOD))
+    confirmed = (
+        (held.misfit < GOOD) & (held.deviation < PLACED) & (same | ((held.on_track < GOOD) & np.logical_not(plain)))
+    )
     away = ~same & (held.step < LOOSE)
     run = ndimage.label(away, [[0, 1, 0]] * 3)[0][away] - 1
 

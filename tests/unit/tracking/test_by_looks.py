@@ -21,7 +21,7 @@ def tracks(xy, visible):
     return TrackArrays(xy, np.broadcast_to(visible, FRAMES)[:, None].copy(), np.ones((FRAMES, 1), np.float32))
 
 
-def search(found, shown, flows=True):
+def search(found, shown, flows=True, plain=None):
     """The point shows in some frames, and something just like it elsewhere in frame 6."""
     features = np.random.default_rng(0).normal(size=(FRAMES, 10, 20, 128))
     features[shown, 2, np.add(shown, 1)] = features[6, 9, 19] = 1
@@ -32,7 +32,7 @@ def search(found, shown, flows=True):
         return tracks(TRUE - TRUE[t] + queries[:, 1:], np.isin(range(FRAMES), shown if flows else t))
 
     matcher = SimpleNamespace(size=SIZE, match=lambda i, j, xy, expected: expected)
-    return by_looks.found_by_looks(found, QUERY, Looks(features.astype(np.float16), SIZE), matcher, follow)
+    return by_looks.found_by_looks(found, QUERY, Looks(features.astype(np.float16), SIZE), matcher, follow, plain)
 
 
 @pytest.mark.parametrize("visible", [True, np.arange(FRAMES) < 4], ids=["slid off", "hidden"])
@@ -41,6 +41,12 @@ def test_a_point_that_stayed_behind_is_found_and_followed(visible):
     found = search(tracks(np.minimum(TRUE, TRUE[3]), visible), shown)
     assert np.flatnonzero(found.visible).tolist() == shown
     np.testing.assert_allclose(found.tracks[shown], TRUE[shown])
+
+
+def test_a_plain_point_is_not_looked_for():
+    behind = np.minimum(TRUE, TRUE[3])
+    found = search(tracks(behind, True), list(range(FRAMES)), plain=np.array([True]))
+    np.testing.assert_array_equal(found.tracks, behind)
 
 
 def test_a_double_in_one_frame_does_not_bring_back_a_covered_point():

@@ -17,13 +17,16 @@ from everypoint.tracking.step4_finish import doubt
 from tests.unit.flow.weights import things
 
 
+def tracked(scene, queries):
+    clip = everypoint.open_clip(render(scene))
+    clip.preset = load_preset("quick", {"quick": {"points": {"weights": str(things())}}}, "test")
+    return clip.track(queries)
+
+
 def test_confidence_and_error_tell_right_from_wrong():
     scene = preset("occluder", (96, 128), 10, seed=5)
     queries = truth.sample_points(scene, 60)
-    xy, visible = truth.ground_truth(scene, queries)
-    clip = everypoint.open_clip(render(scene))
-    clip.preset = load_preset("quick", {"quick": {"points": {"weights": str(things())}}}, "test")
-    found = clip.track(queries)
+    (xy, visible), found = truth.ground_truth(scene, queries), tracked(scene, queries)
     off = np.linalg.norm(found.xy - xy, axis=-1)
     right, sure = visible & (off < 8 / 854 * 128), found.confidence >= 0.9
     assert sure.mean() > 0.5
@@ -32,6 +35,18 @@ def test_confidence_and_error_tell_right_from_wrong():
     assert abs(found.confidence.mean() - right.mean()) < 0.1
     assert 1 / 3 < found.error[sure].mean() / off[sure].mean() < 3
     np.testing.assert_array_equal(np.isfinite(found.error), found.visible)
+
+
+def test_points_stay_on_a_fixed_cable_and_are_doubted_on_one_that_is_carried():
+    scene = preset("cables", (360, 600), 6, seed=5)
+    layers = [n for n, layer in enumerate(scene.layers) if layer.name in ("fixed", "carried")]
+    grid = np.array([[0, x, y] for x in np.arange(0, 600, 0.5) for y in (130, 160, 190)])
+    layer = truth.surface_points(scene, grid)[0]
+    middles = [grid[(layer == n) & (grid[:, 2] == y)].mean(0) for n in layers for y in (130, 160, 190)]
+    found = tracked(scene, np.array(middles))
+    off = np.linalg.norm(found.xy - truth.ground_truth(scene, np.array(middles))[0], axis=-1)
+    assert off[:, :3].max() < 1
+    assert (found.confidence[2:, 3:] < DOUBTFUL).all()
 
 
 def test_a_point_that_may_be_lost_is_doubtful_however_likely_it_is_right():

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import cv2
 import numpy as np
 
 from everypoint.tracking.base import TrackArrays
 from everypoint.tracking.step2_refine.companions import Block
-from everypoint.tracking.step2_refine.plain import noise_of, steady, texture
+from everypoint.tracking.step2_refine.plain import steady
+from everypoint.tracking.texture import noise_of, texture
 
 FRAMES, SIZE = 8, 160
 DRIFT, OWN = np.array([2, -1]), np.array([-3, 2])  # px per frame
@@ -84,6 +86,23 @@ def test_a_plain_thing_keeps_its_own_motion():
     _, after, truth, inner = corrected(OWN, noise=0.0)
     # Edges of the moving thing disturb the shading by about 1 px; its surroundings are 6 to 41 px away.
     assert np.linalg.norm(after - truth, axis=-1)[:, inner].max() < 1.5
+
+
+def test_a_point_of_a_wall_that_the_flows_took_along_with_a_passing_thing_goes_back():
+    rng, t = np.random.default_rng(0), np.arange(FRAMES)[:, None, None]
+    wall = 150 + cv2.resize(rng.normal(0, 6, (8, 12)), (360, 240), interpolation=cv2.INTER_CUBIC)
+    frames, board = np.tile(wall, (FRAMES, 1, 1)), np.kron(rng.uniform(0, 255, (15, 15)), np.ones((4, 4)))
+    for n, frame in enumerate(frames):
+        frame[40:100, 100 + 9 * n : 160 + 9 * n] = board
+    images = np.repeat(rng.normal(frames, 1).round().clip(0, 255).astype(np.uint8)[..., None], 3, -1)
+    grid = np.mgrid[4:360:8, 4:240:8].reshape(2, -1).T
+    taken = (np.abs(grid - [130, 70]) < 56).all(-1)  # the board, and the paint within 26 px of it
+    shown = np.ones((FRAMES, len(grid)), bool)
+    flows = TrackArrays(np.float32(grid + t * [9, 0] * taken[:, None]), shown, shown.astype(np.float32))
+    (row,) = np.flatnonzero((grid == [132, 116]).all(-1))
+    found = TrackArrays(*(of[:, [row]] for of in flows))
+    after = steady(found, images, np.float32([[0, 132, 116]]), [Block(0, flows)])
+    assert np.linalg.norm(after.tracks[-4:] - [132, 116], axis=-1).max() < 2  # the flows are 36 to 63 px off there
 
 
 def test_texture_is_measured_against_the_noise():
