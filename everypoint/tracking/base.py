@@ -71,6 +71,12 @@ def beside(parts: Iterable[TrackArrays | Rated]) -> Rated:
     return Rated(*(np.concatenate(of, axis=1) for of in zip(*map(Rated.of, parts), strict=True)))
 
 
+def rows_of(chosen: np.ndarray, most: int) -> list[np.ndarray]:
+    """The numbers of the ``chosen`` points, bool [N], at ``most`` so many at a time."""
+    rows = np.flatnonzero(chosen)
+    return [rows[first : first + most] for first in range(0, len(rows), most)]
+
+
 def before_and_after(visible: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
     """The last frame up to each, and the first from each on, that shows points: [T, N] each; -inf and inf for none."""
     times = np.arange(len(visible))[:, None]

@@ -9,6 +9,8 @@ import numpy as np
 from scipy.ndimage import maximum_filter
 
 from everypoint import bilinear
+from everypoint.geometry import inside_index
+from everypoint.tracking.base import rows_of
 
 POINT_WINDOW = 21  # px, side of the window in which the texture of a point is measured
 PLAIN = 3.0  # ratio of texture to noise below which a point is plain
@@ -54,9 +56,9 @@ def surfaces_of(images: np.ndarray, queries: np.ndarray) -> Surfaces:
     """What queries [N, 3] (t, x, y index) lie on in frames uint8 [T, H, W, 3]."""
     plain, along = np.zeros(len(queries), bool), np.zeros((len(queries), 2), np.float32)
     for t in np.unique(queries[:, 0]):
-        image, own = images[int(t)], np.flatnonzero(queries[:, 0] == t)
+        image = images[int(t)]
         noise = noise_of(grey_of(image))
-        for rows in np.array_split(own, -(-len(own) // POINTS_AT_ONCE)):
+        for rows in rows_of(queries[:, 0] == t, POINTS_AT_ONCE):
             slopes = slopes_at(image, queries[rows, 1:])
             plain[rows] = slopes.plain(noise)
             along[rows] = slopes.direction * (plain[rows] & slopes.lines(noise))[:, None]
@@ -68,7 +70,7 @@ def slopes_at(image: np.ndarray, xy: np.ndarray) -> Slopes:
     down, right = np.indices((POINT_WINDOW + 2,) * 2, np.float32) - (POINT_WINDOW + 1) // 2
     places = np.rint(xy).astype(np.float32)[:, None, None] + np.stack([right, down], -1)
     windows = grey_of(bilinear.read(image, places.reshape(len(xy), -1, 2))).reshape(-1, len(down))
-    inside = ((places > 0) & (places < np.subtract(image.shape[1::-1], 1))).all(-1)[:, 1:-1, 1:-1]
+    inside = inside_index(places[:, 1:-1, 1:-1] - 1, image.shape[0] - 2, image.shape[1] - 2)
     counts = inside / np.sqrt(inside.mean((1, 2), np.float32, keepdims=True) + 1e-6)
     x, y = (of.reshape(-1, *down.shape)[:, 1:-1, 1:-1] * counts for of in _slopes(windows))
     angle = np.arctan2(*(of.sum((1, 2), keepdims=True) for of in (2 * x * y, x * x - y * y))) / 2

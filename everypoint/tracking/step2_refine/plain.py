@@ -18,7 +18,7 @@ import cv2
 import numpy as np
 from scipy.spatial import cKDTree
 
-from everypoint.tracking.base import TrackArrays
+from everypoint.tracking.base import TrackArrays, rows_of
 from everypoint.tracking.step2_refine.companions import Block, Seen, seen_in, spread
 from everypoint.tracking.step2_refine.lines import slid
 from everypoint.tracking.step2_refine.shading import BLUR, align
@@ -91,15 +91,9 @@ def steady(found: TrackArrays, images: np.ndarray, queries: np.ndarray, companio
                 better = differs < enough
                 tracks[t, some[better]], misfit[t, some[better]] = there[better], differs[better]
     for t, asked in enumerate(np.isfinite(goals[..., 0])):
-        for rows in _parts(asked, POINTS_AT_ONCE):
+        for rows in rows_of(asked, POINTS_AT_ONCE):
             tracks[t, rows] = slid(images[t], tracks[t, rows], goals[t, rows])
     return found._replace(tracks=tracks)
-
-
-def _parts(chosen: np.ndarray, most: int) -> list[np.ndarray]:
-    """The numbers of the ``chosen`` points, bool [N], at ``most`` so many at a time."""
-    rows = np.flatnonzero(chosen)
-    return [rows[first : first + most] for first in range(0, len(rows), most)]
 
 
 def _groups(seen: Seen, r: int, ratio: np.ndarray) -> list[Group]:
@@ -122,7 +116,7 @@ def _expected(
     """(frame, some of the ``chosen`` points, their positions and stretch there), if the group is large enough."""
     if len(group.weight) < LEAST_VOTES:
         return
-    for part in _parts(chosen, max(1, NUMBERS_AT_ONCE // (len(found.visible) * NEAREST))):
+    for part in rows_of(chosen, max(1, NUMBERS_AT_ONCE // (len(found.visible) * NEAREST))):
         motion = common_motion(found, part, r, group, size, along[part])
         for t in np.flatnonzero(motion.known.any(1)):
             known = motion.known[t]

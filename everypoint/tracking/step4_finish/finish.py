@@ -9,7 +9,7 @@ import contextlib
 import logging
 from collections.abc import Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -56,13 +56,14 @@ class Finished(NamedTuple):
         source = self.inputs.originals
         reading = contextlib.nullcontext() if source is None else started(source, len(self.inputs.frames))
         with reading as originals, ThreadPoolExecutor(self.inputs.threads) as pool:
-            parts = _parts(self.follow(queries), queries, PER_READING)
-            return beside(self._finished(*part, originals, pool.map) for part in parts)
+            parts = _parts(PER_READING, self.follow(queries), queries)
+            return beside(self._finished(found, some, originals, pool.map) for found, some in parts)
 
     def _finished(self, found: TrackArrays, queries: np.ndarray, originals: Originals | None, each: Map) -> Rated:
-        parts = list(_parts(found, queries, TOGETHER))
+        surfaces = surfaces_of(self.inputs.frames, queries)
+        parts = list(_parts(TOGETHER, found, queries, surfaces.plain, surfaces.line))
         held = list(each(lambda part: hold(self.inputs.frames, part[1], part[0].tracks), parts))
-        tracks, signs = zip(*(self._signs(*part, of) for part, of in zip(parts, held, strict=True)), strict=True)
+        tracks, signs = zip(*(self._signs(of, *part) for part, of in zip(parts, held, strict=True)), strict=True)
         joined = {name: np.hstack([part[name] for part in signs]) for name in signs[0]}
         trial = Trial(np.hstack(tracks), queries, joined, self.companions, self.evidence.size)
         rated = trial.verdict(doubt.weights_of(self.looks))
@@ -76,21 +77,23 @@ class Finished(NamedTuple):
             return rated
         return exact._replace(visible=exact.visible & inside_index(exact.tracks, *self.evidence.size))
 
-    def _signs(self, found: TrackArrays, queries: np.ndarray, held: Held) -> tuple[np.ndarray, doubt.Signs]:
+    def _signs(
+        self, held: Held, found: TrackArrays, queries: np.ndarray, plain: np.ndarray, line: np.ndarray
+    ) -> tuple[np.ndarray, doubt.Signs]:
         """The tracks [T, N, 2] of flows and patches together, and their signs."""
-        surfaces = surfaces_of(self.inputs.frames, queries)
-        won = wins(held, found, self.evidence.appearance(queries), surfaces.plain)
+        won = wins(held, found, self.evidence.appearance(queries), plain)
         xy = np.where(won[..., None], held.warp[..., 2], averaged(held, found.tracks))
-        for t, rows in enumerate(won & surfaces.line):  # a patch finds its line again, but not its place on it
+        for t, rows in enumerate(won & line):  # a patch finds its line again, but not its place on it
             if rows.any():
                 xy[t, rows] = slid(self.inputs.frames[t], xy[t, rows], found.tracks[t, rows])
         found = TrackArrays(xy, found.visible | won, found.confidence)
-        signs = doubt.signs_of(found, queries, self.inputs.frames, self.evidence, held, won, surfaces.line)
+        signs = doubt.signs_of(found, queries, self.inputs.frames, self.evidence, held, won, line)
         found.tracks[queries[:, 0].astype(int), np.arange(len(queries))] = queries[:, 1:]
         return found.tracks, signs
 
 
-def _parts(found: TrackArrays, queries: np.ndarray, most: int) -> Iterable[tuple[TrackArrays, np.ndarray]]:
-    """Tracks [T, N] with their queries [N, 3], at ``most`` so many at a time."""
-    for rows in np.array_split(np.arange(len(queries)), -(-len(queries) // most)):
-        yield TrackArrays(*(of[:, rows] for of in found)), queries[rows]
+def _parts(most: int, found: TrackArrays, *known: np.ndarray) -> Iterable[tuple[Any, ...]]:
+    """Tracks [T, N] with what is ``known`` [N, ...] of their points, at ``most`` so many at a time."""
+    count = found.visible.shape[1]
+    for rows in np.array_split(np.arange(count), -(-count // most)):
+        yield TrackArrays(*(of[:, rows] for of in found)), *(of[rows] for of in known)
