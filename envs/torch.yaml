@@ -8,6 +8,7 @@ dependencies:
   - pip:
       - huggingface-hub==2.4.0
       - imageio-ffmpeg==0.8.1
+      - numba==0.68.1
       - numpy==2.4.6
       - opencv-python-headless==5.0.0.93
       - pillow==13.0.0

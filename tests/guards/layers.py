@@ -9,7 +9,7 @@ from pathlib import PurePosixPath
 from tests.guards import Finding
 
 LAYERS = (  # from the lowest to the highest; packages in the same layer do not import each other
-    ("errors", "moved", "numerics", "progress"),
+    ("errors", "moved", "compiled", "numerics", "progress"),
     ("bilinear", "geometry"),
     ("config",),
     ("artifacts",),
@@ -20,10 +20,11 @@ LAYERS = (  # from the lowest to the highest; packages in the same layer do not 
     ("jobs",),
     ("stages",),
     ("plan",),
-    ("api",),
-    ("export", "napari_plugin", "viewer"),
-    ("trained",),  # above all that tracks by default, which therefore never imports these two
+    ("trained",),
     ("motion",),
+    ("api",),
+    ("fitted",),
+    ("export", "napari_plugin", "viewer"),
     ("__main__",),
 )
 RESULTS = ("everypoint/artifacts/tracks.py", "everypoint/artifacts/dense.py")  # whose methods draw, measure, export
@@ -49,7 +50,11 @@ def upward_imports(path: str, tree: ast.Module) -> Iterator[Finding]:
                 continue
             if target not in LAYER_OF:
                 yield Finding(node.lineno, f"{target} is in no layer; add it to LAYERS in tests/guards/layers.py")
-            elif target != package and LAYER_OF[target] >= layer and (package or target not in ("api", "moved")):
+            elif (
+                target != package
+                and LAYER_OF[target] >= layer
+                and (package or target not in ("api", "fitted", "moved"))
+            ):
                 yield Finding(node.lineno, f"{package or 'everypoint'} imports {target}, which is not in a lower layer")
         if isinstance(node, ast.ImportFrom) and node.level:
             yield Finding(node.lineno, "relative import")

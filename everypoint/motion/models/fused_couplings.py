@@ -8,13 +8,14 @@
   tables are accumulated in place, in one buffer per step.
 * The piecewise-linear functions have explicit gradients (:mod:`everypoint.motion.models.monotone`).
 
+Training on a CPU runs all but the matrix products as compiled loops (:mod:`everypoint.motion.models.cadex_loops`).
+
 No shape depends on a value, so the host never waits for the device. Coordinates keep their type; the networks run in
 the type of their weights.
 """
 
 from __future__ import annotations
 
-import functools
 from typing import NamedTuple
 
 import numpy as np
@@ -24,11 +25,11 @@ from torch import Tensor
 from torch.autograd.function import once_differentiable
 
 from everypoint.motion.models import monotone
-from everypoint.motion.models.dense import weight_gradient
 from everypoint.numerics import linear
 
 SLOPE = 0.01  # of the leaky rectifiers
-SORTED = ("cpu",)  # devices on which additions to a table are sorted by row first
+COMPILED = ("cpu",)  # devices on which training uses compiled loops
+VECTOR = 32  # those loops are twice as fast over a multiple of this many channels, so zeros are added
 POINTS_AT_ONCE = 16384  # on a CPU; with fewer, the additional calls cost more than the cache saves
 
 
@@ -57,6 +58,7 @@ class Route(NamedTuple):
     stops: tuple[Stop, ...]
     resolutions: tuple[int, ...]  # nodes per side of the planes
     guard: float
+    looped: bool = False  # whether compiled loops do the work
 
 
 def run(route: Route, points: Tensor, frames: Tensor, blocks: tuple[BlockWeights, ...]) -> Tensor:
@@ -68,7 +70,12 @@ def run(route: Route, points: Tensor, frames: Tensor, blocks: tuple[BlockWeights
         frames: int64 [legs, N], the points' frames.
         blocks: the weights.
     """
-    return _Chain.apply(route, points.contiguous(), frames, *(tensor for block in blocks for tensor in block))
+    looped = torch.is_grad_enabled() and points.device.type in COMPILED and blocks[0].table.dtype == torch.float32
+    if looped:
+        more = 0, -blocks[0].table.shape[1] % VECTOR
+        blocks = tuple(of._replace(table=F.pad(of.table, more), middle=F.pad(of.middle, more)) for of in blocks)
+    flat = (tensor for block in blocks for tensor in block)
+    return _Chain.apply(route._replace(looped=looped), points.contiguous(), frames, *flat)
 
 
 class _Cells(NamedTuple):
@@ -89,6 +96,17 @@ class _Saved(NamedTuple):
     hidden: Tensor  # [n, width]
     second: Tensor  # [n, width / 2]
     share: Tensor  # [10, n]
+
+
+class _Looped(NamedTuple):
+    """The same of the compiled loops."""
+
+    stop: Stop
+    frame: Tensor
+    kept: Tensor  # [2, n] tanh of the other coordinates
+    hidden: Tensor
+    second: Tensor
+    slopes: Tensor  # [11, n] derivatives of the result by the raw parameters and by the coordinate
 
 
 def _cells(kept: tuple[Tensor, Tensor], resolutions: tuple[int, ...], kind: torch.dtype) -> _Cells:
@@ -145,30 +163,10 @@ def _mixed(table: Tensor, rows: Tensor, weights: list[Tensor]) -> Tensor:
 
 
 def _add_rows(into: Tensor, values: Tensor, rows: list[Tensor], weights: list[Tensor]) -> None:
-    """Add ``values`` [n, width] times each of the weights [n] to the rows int32 [n] of ``into`` [rows, width].
-
-    On a CPU, additions are sorted by row first, so that each row is one weighted sum and is written once. Their order
-    within a row does not depend on the number of threads.
-    """
-    if values.device.type not in SORTED:
-        scaled = torch.empty_like(values)
-        for row, weight in zip(rows, weights, strict=True):
-            into.index_add_(0, row, torch.mul(values, weight[:, None], out=scaled))
-        return
-    every = torch.cat(rows)
-    kind = torch.int16 if len(into) <= torch.iinfo(torch.int16).max else torch.int32
-    order = every.to(kind).sort(stable=True).indices
-    counts = torch.bincount(every, minlength=len(into))
-    point = torch.from_numpy(_repeated(len(values), len(rows))).index_select(0, order)
-    weight = torch.cat(weights).index_select(0, order)
-    starts = (counts.cumsum(0) - counts).int()
-    into += F.embedding_bag(point, values, starts, mode="sum", per_sample_weights=weight)
-
-
-@functools.lru_cache(maxsize=4)
-def _repeated(count: int, times: int) -> np.ndarray:
-    """0 ... count - 1, repeated ``times`` times, int32 [times * count]."""
-    return np.tile(np.arange(count, dtype=np.int32), times)
+    """Add ``values`` [n, width] times each of the weights [n] to the rows int32 [n] of ``into`` [rows, width]."""
+    scaled = torch.empty_like(values)
+    for row, weight in zip(rows, weights, strict=True):
+        into.index_add_(0, row, torch.mul(values, weight[:, None], out=scaled))
 
 
 def _leaky_back(grad: Tensor, out: Tensor) -> Tensor:
@@ -183,8 +181,7 @@ def _pass(stop: Stop, coordinates: list[Tensor], block: BlockWeights, frame: Ten
     cells = _cells(kept, route.resolutions, block.table.dtype)
     rows = _columns([*_corners(cells, route.resolutions), (frame + _nodes(route)).int()])
     hidden = F.leaky_relu_(_mixed(block.table, rows, [*_weights(cells), torch.ones_like(cells.tanh[0])]), SLOPE)
-    second = F.leaky_relu_(linear(hidden, block.middle, block.middle_bias), SLOPE)
-    share = torch.addmm(block.last_bias[:, None], block.last, second.t()).sigmoid_()
+    second, share = _network(hidden, block)
     at = monotone.pieces(value, share.to(value.dtype), route.guard, inverse=stop.inverse)
     coordinates[stop.axis] = monotone.evaluate(at)
     return _Saved(stop, frame, value, cells, hidden, second, share)
@@ -201,12 +198,18 @@ def _pass_back(grads: list[Tensor], saved: _Saved, block: BlockWeights, into: Bl
         grads[axis] = grads[axis] + more
 
 
-def _network_back(raw: Tensor, saved: _Saved, block: BlockWeights, into: BlockWeights) -> Tensor:
+def _network(hidden: Tensor, block: BlockWeights) -> tuple[Tensor, Tensor]:
+    """The second hidden layer [n, width / 2] and the sigmoids [10, n] from the first [n, width]."""
+    second = F.leaky_relu_(linear(hidden, block.middle, block.middle_bias), SLOPE)
+    return second, torch.addmm(block.last_bias[:, None], block.last, second.t()).sigmoid_()
+
+
+def _network_back(raw: Tensor, saved: _Saved | _Looped, block: BlockWeights, into: BlockWeights) -> Tensor:
     """The gradient [n, width] of the first layer from that of the raw parameters [10, n]."""
     into.last.addmm_(raw, saved.second)
     into.last_bias.add_(raw.sum(1))
     of_second = _leaky_back(torch.mm(raw.t(), block.last), saved.second)
-    into.middle.add_(weight_gradient(of_second, saved.hidden))
+    into.middle.addmm_(of_second.t(), saved.hidden)
     into.middle_bias.add_(of_second.sum(0))
     return _leaky_back(linear(of_second, block.middle.t()), saved.hidden)
 
@@ -220,6 +223,34 @@ def _planes_back(of_hidden: Tensor, saved: _Saved, table: Tensor, into: Tensor, 
     return [_mixed(table, rows, slopes).mul_(of_hidden).sum(1).mul_(1 - tanh * tanh) for tanh, slopes in axes]
 
 
+def _looped(stop: Stop, coordinates: list[Tensor], block: BlockWeights, frame: Tensor, route: Route) -> _Looped:
+    """:func:`_pass` with compiled loops."""
+    from everypoint.motion.models import cadex_loops  # slow import
+
+    value, table = coordinates[stop.axis], block.table.detach()
+    kept = torch.stack(coordinates[: stop.axis] + coordinates[stop.axis + 1 :]).float().tanh_()
+    hidden, slopes = table.new_empty(len(value), table.shape[1]), table.new_empty(11, len(value))
+    where = table.numpy(), np.array(route.resolutions), kept.numpy(), frame.numpy()
+    cadex_loops.look_up(*where, np.float32(SLOPE), hidden.numpy())
+    second, share = _network(hidden, block)
+    coordinates[stop.axis] = out = torch.empty_like(value)
+    cadex_loops.monotone(value.detach().numpy(), share.numpy(), route.guard, stop.inverse, out.numpy(), slopes.numpy())
+    return _Looped(stop, frame, kept, hidden, second, slopes)
+
+
+def _looped_back(grads: list[Tensor], saved: _Looped, block: BlockWeights, into: BlockWeights, route: Route) -> None:
+    """:func:`_pass_back` with compiled loops."""
+    from everypoint.motion.models import cadex_loops
+
+    axis, of_kept = saved.stop.axis, torch.empty_like(saved.kept)
+    chained = saved.slopes * grads[axis]
+    of_hidden = _network_back(chained[:10], saved, block, into)
+    where = block.table.detach().numpy(), np.array(route.resolutions), saved.kept.numpy(), saved.frame.numpy()
+    cadex_loops.look_up_back(*where, of_hidden.numpy(), into.table.numpy(), of_kept.numpy())
+    grads[:] = [grad + more for grad, more in zip(grads[:axis] + grads[axis + 1 :], of_kept, strict=True)]
+    grads.insert(axis, chained[10])
+
+
 class _Chain(torch.autograd.Function):
     """:func:`run`."""
 
@@ -230,10 +261,11 @@ class _Chain(torch.autograd.Function):
         blocks = grouped(flat)
         out, ctx.saved = torch.empty_like(points), []
         keep = any(ctx.needs_input_grad)
+        apply, ctx.back = (_looped, _looped_back) if route.looped else (_pass, _pass_back)
         for columns in _parts(points):
             coordinates, kept_of_part = list(points[:, columns].unbind(0)), []
             for stop in route.stops:
-                saved = _pass(stop, coordinates, blocks[stop.block], frames[stop.leg, columns], route)
+                saved = apply(stop, coordinates, blocks[stop.block], frames[stop.leg, columns], route)
                 if keep:
                     kept_of_part.append(saved)
             torch.stack(coordinates, out=out[:, columns])
@@ -253,7 +285,7 @@ class _Chain(torch.autograd.Function):
         for columns, saved in zip(_parts(points), ctx.saved, strict=True):
             grads = list(grad[:, columns].unbind(0))
             for kept in reversed(saved):
-                _pass_back(grads, kept, blocks[kept.stop.block], into[kept.stop.block], route)
+                ctx.back(grads, kept, blocks[kept.stop.block], into[kept.stop.block], route)
             of_points[:, columns] = torch.stack(grads)
         return None, of_points, None, *(tensor for block in into for tensor in block)
 

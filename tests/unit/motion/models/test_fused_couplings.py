@@ -42,6 +42,19 @@ def test_forward_and_gradients_are_those_of_the_plain_bijection(at_once, wild, m
         assert wild == 0 or other.abs().max() > 0
 
 
+@pytest.mark.parametrize("wild", [0.3, 1.0])
+def test_compiled_loops_agree_with_torch(wild, monkeypatch):
+    made, (i, j), found = bijection(FRAMES, wild=wild, blocks=6), frames(500), []
+    points = (box_points(500) * 2).requires_grad_()  # also in both tails
+    for devices in (("cpu",), ()):
+        monkeypatch.setattr(fused_couplings, "COMPILED", devices)
+        out = made.carry(points, i, j, made.frame_parts())
+        found.append((out.detach(), *gradients(out, points, *made.parameters())))
+    assert not torch.equal(found[0][1], found[1][1])
+    for ours, theirs in zip(*found, strict=True):
+        assert (ours - theirs).norm() <= 1e-3 * theirs.norm() + 1e-5  # float32, through 12 couplings
+
+
 def test_gradients_of_the_published_size():
     made = bijection(25, wild=1.0, full=True).double()
     points, (i, j) = box_points(COUNT).requires_grad_(), frames()

@@ -33,7 +33,7 @@ READS = (
 @pytest.fixture(autouse=True)
 def as_on_cuda(monkeypatch):
     """Where steps have code for a CPU alone, that for CUDA is watched."""
-    monkeypatch.setattr(fused_couplings, "SORTED", ())
+    monkeypatch.setattr(fused_couplings, "COMPILED", ())
 
 
 class ReadError(Exception):
