@@ -4,6 +4,7 @@
 #   snakemake -n                                what would be done, how long it takes and how much disk it needs
 #   snakemake --configfile my.yaml --directory elsewhere
 
+from everypoint.plan.advice import advise
 from everypoint.plan.announce import to_be_made
 from everypoint.plan.driver import (
     check_yaml,
@@ -62,5 +63,6 @@ onstart:
     hold_lock(f"{CACHE}/run.lock")
     open_results(plan)
     warn_of_disk(plan, to_be_made(workflow))
+    advise(needs, to_be_made(workflow))
     outlive_outages()
     drop_rate_limit(workflow.scheduler)

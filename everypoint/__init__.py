@@ -13,16 +13,18 @@ from everypoint import moved
 
 if TYPE_CHECKING:
     from everypoint.api import Clip, Dense, Tracks, load_dense, load_tracks, open_clip, track
+    from everypoint.fitted import Model, fit, load_model
 
 __version__ = "0.1.0"
-__all__ = ["Clip", "Dense", "Tracks", "load_dense", "load_tracks", "open_clip", "track"]
+__all__ = ["Clip", "Dense", "Model", "Tracks", "fit", "load_dense", "load_model", "load_tracks", "open_clip", "track"]
 sys.meta_path.append(moved.Moved())
 
 
 def __getattr__(name: str) -> Any:
     """Import the interface when it is first used, so that ``import everypoint`` stays quick."""
     if name in __all__:
-        return getattr(importlib.import_module("everypoint.api"), name)
+        module = "fitted" if name in ("Model", "fit", "load_model") else "api"
+        return getattr(importlib.import_module(f"everypoint.{module}"), name)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
 

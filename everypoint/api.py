@@ -1,7 +1,8 @@
 """The Python interface: ``everypoint.track`` and what it returns.
 
 It tracks through the same code as the workflow, so the results are equal. Positions are raster pixels (x, y) of the
-original frames: the first pixel's centre is at (0.5, 0.5). No file is written, except weights that are fetched once.
+original frames: the first pixel's centre is at (0.5, 0.5). No file is written, except weights that are fetched once,
+and temporary ones while a motion model is fitted.
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ from everypoint.artifacts.memory import free_memory
 from everypoint.artifacts.points import NO_CORRECTIONS, Corrections
 from everypoint.artifacts.tracks import Tracks, load_tracks
 from everypoint.artifacts.video import VideoMeta
+from everypoint.artifacts.weights import torch_index
 from everypoint.config.cost import Size
 from everypoint.config.load import checked
 from everypoint.config.presets import load_preset, successor
@@ -39,6 +41,7 @@ from everypoint.video.discover import Entry, only_entry
 from everypoint.video.ffmpeg import processors
 from everypoint.video.images import read_image
 from everypoint.video.originals import originals_of
+from everypoint.video.sizes import source_sizes, working, working_size
 
 __all__ = ["Clip", "Dense", "Tracks", "load_dense", "load_tracks", "open_clip", "track"]
 logger = logging.getLogger(__name__)
@@ -62,6 +65,8 @@ class Clip(ClipTracker):
         device: ``auto``, ``cpu`` or ``cuda``.
         source: what the frames were read from. If they were shrunk, each call reads it again at its own size.
         checkpoint: what the preset ``imported`` reads out.
+        stored: what the stages of a preset with a model have made.
+        seed: that these stages had.
     """
 
     def __init__(
@@ -73,13 +78,16 @@ class Clip(ClipTracker):
         device: str = "auto",
         source: Entry | np.ndarray | None = None,
         checkpoint: Path | None = None,
+        *,
+        stored: TrackInputs | None = None,
+        seed: int = 0,
     ) -> None:
         place = torch_device(device) if preset.needs_device else "cpu"
         keep = _parts_that_fit(frames, preset)
-        inputs = TrackInputs(
-            frames, originals=originals_of(source, meta), model=checkpoint, original_size=meta.original_size
-        )
-        super().__init__(inputs, meta, preset, name, device=place, threads=processors(), keep=keep)
+        inputs = stored or TrackInputs(frames, model=checkpoint)
+        inputs = replace(inputs, originals=originals_of(source, meta), original_size=meta.original_size)
+        super().__init__(inputs, meta, preset, name, seed=seed, device=place, threads=processors(), keep=keep)
+        self.model = inputs.model
 
     def track(
         self,
@@ -219,11 +227,11 @@ def open_clip(
 
     Args:
         video: a video file, a folder of images, or frames uint8 [T, H, W, 3] RGB.
-        preset: ``quick``, ``best`` or any other that needs no results of other stages.
+        preset: ``quick``, ``best`` or any other. One with a motion model is fitted first; see :func:`everypoint.fit`.
         device: ``auto``, ``cpu`` or ``cuda``.
         fps: frames per second of an array. Files have their own.
-        checkpoint: a file of OmniMotion, OmniTrackFast or ``everypoint import``, which tracks instead of the preset.
-        published: its options, such as ``{"near": -0.5, "far": 0.5}``; see docs/published.md.
+        checkpoint: a model of everypoint, OmniMotion or OmniTrackFast, which tracks instead of the preset.
+        published: options of the latter two, such as ``{"near": -0.5, "far": 0.5}``; see docs/published.md.
         frames: which frames are used and at what size, as in the section ``frames`` of docs/config.md: ``start``,
             ``stride``, ``max_frames``, ``max_side`` and so on.
 
@@ -235,18 +243,59 @@ def open_clip(
     """
     if published and checkpoint is None:
         raise ConfigError("published options belong to a checkpoint", cure="pass checkpoint as well")
+    checked_device(device)
+    if checkpoint is not None and b"schema_version" in torch_index(checkpoint):
+        if published:
+            raise ConfigError(f"{checkpoint} is a model of everypoint", "it has no published options", "leave them out")
+        return _open_model(video, Path(checkpoint), device, fps, frames)
     preset, model = (successor(preset), None) if checkpoint is None else ("imported", Path(checkpoint))
     chosen = (
         load_preset(preset, {preset: published}, "open_clip") if published else load_preset(preset, source="open_clip")
     )
-    _require_no_stages(preset, chosen)
-    options = checked(FramesOptions, frames, "open_clip")
+    images, meta, source = read_video(video, fps, frames, "open_clip", chosen)
+    if not isinstance(chosen, ModelPreset):
+        return Clip(images, meta, chosen, preset, device, source, model)
+    from everypoint.motion import at_once  # which the other presets never load
+
+    stored = at_once.fit(images, meta, chosen, preset, device, None, 0)
+    return Clip(images, meta, chosen, preset, device, source, stored=stored)
+
+
+def _open_model(video: Video, path: Path, device: str, fps: float, frames: Mapping[str, Any]) -> Clip:
+    """A video with a saved model of it. Unless other frames are asked for, those of the model are read."""
+    from everypoint.motion import at_once
+    from everypoint.motion.models.files import load_model
+
+    model = load_model(path, torch_device(device))
+    own, (name, preset) = at_once.video_of(model, path), at_once.preset_of(model)
+    used: dict[str, Any] = {"start": own.start, "stride": own.stride, "max_frames": own.frames}
+    used |= {} if own.size == working_size(*own.original_size, FRAMES) else {"max_side": max(own.size)}
+    if own.size != working_size(*own.original_size, FRAMES.model_copy(update=used)):
+        used["resize"] = own.size
+    used |= {key: value for key, value in frames.items() if value != getattr(FRAMES, key, ...)}
+    images, meta, source = read_video(video, fps, used, "open_clip", preset)
+    if (meta.frames, meta.size) != (own.frames, own.size):
+        why = f"it has {own.frames} frames of {own.width}x{own.height}, not {meta.frames} of {meta.width}x{meta.height}"
+        raise InputError(
+            f"{path} is not a model of {meta.name}", why, "pass the video and frames that it was fitted to"
+        )
+    if own.source_hash not in ("", meta.source_hash):
+        logger.warning("%s was fitted to %s, whose content differs from that of %s", path, own.name, meta.name)
+    return Clip(images, meta, preset, name, device, source, stored=TrackInputs(images, model=model))
+
+
+def read_video(
+    video: Video, fps: float, frames: Mapping[str, Any], caller: str, preset: Preset
+) -> tuple[np.ndarray, VideoMeta, Entry | np.ndarray | None]:
+    """The frames of a video for a preset, their description, and the source that has them at their own size."""
+    options, source = checked(FramesOptions, frames, caller), None
     if options.on_cut == "split":
-        raise ConfigError("open_clip cannot split a video", cure="open each shot by itself, with start and max_frames")
-    if device not in DEVICES:
-        raise ConfigError(f"there is no device {device!r}", cure=nearest(device, DEVICES))
+        raise ConfigError(f"{caller} cannot split a video", cure="open each shot by itself, with start and max_frames")
     if isinstance(video, (str, os.PathLike)):
         source = only_entry(Path(video))
+        size = source_sizes([source], None)[source.name] if isinstance(preset, ModelPreset) else None
+        if size and (refusal := preset.refusal(working(size, options).frames)):  # before it fills the memory
+            raise InputError(f"{source.name} is too long", refusal, "choose fewer with start, stride and max_frames")
         images, meta = read_frames(source, options)
     else:
         if not 0 < fps < math.inf:
@@ -255,17 +304,17 @@ def open_clip(
         images, meta = read_array(source, options, fps)
     for warning in meta.warnings:
         logger.warning("%s: %s", meta.name, warning)
-    return Clip(images, meta, chosen, preset, device, None if options.resize else source, model)
+    return images, meta, None if options.resize else source
 
 
 # ------------------------------------------------------------------------------------------------- what is given
 
 
-def _require_no_stages(name: str, preset: Preset) -> None:
-    """Raise :class:`ConfigError` for a preset that reads what other stages of the workflow have stored."""
-    if isinstance(preset, ModelPreset) or preset.stored_flows:
-        why = "it needs results of other stages, which the workflow computes and stores"
-        raise ConfigError(f"preset {name} cannot track here", why, f"run `everypoint run VIDEO --methods {name}`")
+def checked_device(device: str) -> str:
+    """The name of a device; raises :class:`ConfigError` for an unknown one."""
+    if device not in DEVICES:
+        raise ConfigError(f"there is no device {device!r}", cure=nearest(device, DEVICES))
+    return device
 
 
 def _parts_that_fit(frames: np.ndarray, preset: Preset) -> int:

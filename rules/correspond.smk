@@ -102,3 +102,22 @@ use rule torch_stage as matches with:
         options=plan.matches_options,
         seed=plan.config.seed,
         version=VERSIONS["matches"],
+
+
+use rule torch_stage as long_tracks with:
+    input:
+        unpack(plan.long_tracks_inputs),
+    output:
+        "<results>/{video}/long_tracks/{key}/long_tracks.npz",
+    pathvars:
+        job="long_tracks.{key}",
+    threads: 4
+    resources:
+        **needs.of("long_tracks"),
+    params:
+        options=plan.long_tracks_options,
+        file=plan.track_file,
+        content=plan.track_content,
+        refusal=plan.refusal,
+        seed=plan.config.seed,
+        version=VERSIONS["long_tracks"],

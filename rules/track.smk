@@ -39,3 +39,17 @@ use rule torch_stage as tracks with:
         options=plan.tracks_options,
         seed=plan.config.seed,
         version=VERSIONS["tracks"],
+
+
+use rule torch_stage as pseudo_depth with:
+    input:
+        model="<results>/{video}/optimize/{preset}/model.pt",
+    output:
+        "<results>/{video}/pseudo_depth/{preset}/pseudo_depth.npy",
+    pathvars:
+        job="pseudo_depth.{preset}",
+    threads: 1
+    resources:
+        **needs.of("pseudo_depth"),
+    params:
+        version=VERSIONS["pseudo_depth"],

@@ -49,6 +49,7 @@ class Tracks:
             frames; NaN where it is hidden, and with presets that do not know it.
         frames: uint8 [T, H, W, 3] at working size, to draw on; None for tracks that were loaded from a file.
         final: bool [T], the frames for which ``Clip.follow`` will bring no better tracks; None where all are final.
+        depth: float32 [T, N], the pseudo-depth that ``Model.track`` gives; otherwise None. Files do not contain it.
     """
 
     xy: np.ndarray
@@ -62,6 +63,7 @@ class Tracks:
     error: np.ndarray = field(default_factory=lambda: np.empty(0, np.float32), kw_only=True)
     frames: np.ndarray | None = None
     final: np.ndarray | None = None
+    depth: np.ndarray | None = field(default=None, kw_only=True)
 
     def __post_init__(self) -> None:
         frames, points = self.visible.shape
@@ -102,6 +104,7 @@ class Tracks:
             visible=self.visible[:, columns],
             confidence=self.confidence[:, columns],
             error=self.error[:, columns],
+            depth=None if self.depth is None else self.depth[:, columns],
             queries=self.queries[columns],
             query_ids=np.asarray(self.query_ids)[columns],
         )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import zipfile
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
@@ -35,6 +36,17 @@ def load_tensors(path: str | os.PathLike[str]) -> dict[str, Tensor]:
     if not state or not all(isinstance(value, torch.Tensor) for value in state.values()):
         raise AssetError(f"{path} is not a weight file", "it does not contain named tensors", "download it again")
     return {key.removeprefix("module."): value for key, value in state.items()}
+
+
+def torch_index(path: str | os.PathLike[str]) -> bytes:
+    """The bytes that name the parts of a file of ``torch.save``, for a search without torch; empty for other files."""
+    try:
+        with zipfile.ZipFile(path) as archive:
+            name = next(name for name in archive.namelist() if name.endswith("/data.pkl"))
+            with archive.open(name) as index:
+                return index.read(2**24)
+    except (OSError, StopIteration, zipfile.BadZipFile):
+        return b""
 
 
 def _is_safetensors(path: str | os.PathLike[str]) -> bool:

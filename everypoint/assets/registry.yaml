@@ -203,6 +203,18 @@ dino-vits8:
   sources:
     - url: https://dl.fbaipublicfiles.com/dino/dino_deitsmall8_pretrain/dino_deitsmall8_pretrain.pth
 
+resnet18:
+  kind: weights
+  file: resnet18.safetensors
+  sha256: 80c49dee3da4822c009c5a7fe591e9223c5a2cfcf95a4067ca4dfb5a7b89c612
+  bytes: 46807446
+  licence: Apache-2.0
+  licence_url: https://huggingface.co/timm/resnet18.a1_in1k
+  note: ResNet-18, trained on ImageNet by timm's recipe A1
+  fits: features backend resnet
+  sources:
+    - url: https://huggingface.co/timm/resnet18.a1_in1k/resolve/491b427b45c94c7fb0e78b5474cc919aff584bbf/model.safetensors
+
 dinov2-vits14:
   kind: weights
   file: dinov2-vits14.safetensors

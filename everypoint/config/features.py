@@ -42,6 +42,21 @@ class RaftEncoder(FeatureMethod):
         return Cost(1.0 * size.frames * size.megapixels, TORCH_MB + 900 * size.megapixels, disk=self.disk(size))
 
 
+class ResNet(FeatureMethod):
+    """The first two stages of ResNet-18, through timm: the cheapest features, at 1/8 of the frame."""
+
+    kind: Literal["resnet"] = "resnet"
+    implementation: ClassVar[str] = "everypoint.features.resnet"
+
+    weights: Weights = Field("resnet18", description="An asset's name or the path of a weight file.")
+
+    def map_size(self, size: Size) -> tuple[int, int, int]:
+        return max(1, round(size.height / 8)), max(1, round(size.width / 8)), 128
+
+    def cost(self, size: Size) -> Cost:
+        return Cost(0.3 * size.frames * size.megapixels, TORCH_MB + 300 * size.megapixels, disk=self.disk(size))
+
+
 class Vit(FeatureMethod):
     """A vision transformer trained without labels, through timm: DINO or DINOv2."""
 

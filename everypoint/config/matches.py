@@ -42,6 +42,7 @@ class MatchSource(Options):
     """A source of single matches instead of dense flows. ``implementation`` binds ``SOURCE`` to its class."""
 
     implementation: ClassVar[str]
+    whole_tracks: ClassVar[bool] = False  # whether it can also give long tracks
     seconds_per_megapixel: ClassVar[float] = 1.0  # core seconds for one frame
 
     def open(self, per_pair: int, device: Any = "cpu") -> Any:
@@ -111,6 +112,7 @@ class CotrackerMatches(CotrackerOptions, MatchSource):
     """Tracks of CoTracker from a grid of points, checked by tracking back."""
 
     implementation: ClassVar[str] = "everypoint.motion.sources.cotracker"
+    whole_tracks: ClassVar[bool] = True
     seconds_per_megapixel: ClassVar[float] = 60.0
 
     query_stride: PositiveInt = Field(8, description="Frames between those in which a grid of points starts.")
@@ -124,6 +126,7 @@ class AllTrackerMatches(AllTrackerOptions, MatchSource):
     """Tracks of AllTracker from a grid of points."""
 
     implementation: ClassVar[str] = "everypoint.motion.sources.alltracker"
+    whole_tracks: ClassVar[bool] = True
     seconds_per_megapixel: ClassVar[float] = 200.0
 
     query_stride: PositiveInt = Field(
@@ -136,6 +139,7 @@ class TrackFiles(MatchSource):
     """Tracks that you have in a file, made by CoTracker, TAPIR or everypoint."""
 
     implementation: ClassVar[str] = "everypoint.motion.sources.track_files"
+    whole_tracks: ClassVar[bool] = True
 
     file: str | None = Field(
         None,

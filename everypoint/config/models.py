@@ -32,6 +32,12 @@ class ModelMethod(Method):
         """A new model for a video of ``frames`` frames of (H, W)."""
         return importlib.import_module(self.implementation).MODEL(frames, frame_size, self, seed)
 
+    @property
+    def batch(self) -> int:
+        """Matches per step."""
+        sampler: Any = self.sampler  # type: ignore[attr-defined]
+        return getattr(sampler, "batch", None) or sampler.pairs * sampler.points
+
     def step_cost(self, size: Size) -> StepCost:
         """What one training step takes."""
         raise NotImplementedError
@@ -89,6 +95,24 @@ class Planes(_OnPlanes):
 
     def step_cost(self, size: Size) -> StepCost:
         return StepCost(18e-6 * self.sampler.batch, 150)
+
+
+class Lattice(ModelMethod):
+    """Affine couplings that are read from lattices, and a depth map. It learns from long tracks alone."""
+
+    kind: Literal["lattice"] = "lattice"
+    implementation: ClassVar[str] = "everypoint.motion.models.lattice"
+
+    blocks: PositiveInt = Field(6, description="Number of couplings.")
+    side: int = Field(33, ge=9, description="Nodes per side of the finest lattice.")
+    depth_scale: PositiveFloat = Field(0.25, description="Size of the depth maps relative to the frame.")
+    sampler: PlanesDraws = PlanesDraws()
+
+    def step_cost(self, size: Size) -> StepCost:
+        return StepCost(3e-6 * self.sampler.batch, 50 + 0.5 * size.frames)
+
+    def disk(self, size: Size) -> float:
+        return 4 * size.frames * (2.2 * self.blocks * self.side**2 + size.pixels * self.depth_scale**2) + NOTES
 
 
 # --------------------------------------------------------------------------------------------------- OmniMotion
@@ -278,6 +302,9 @@ class Cadex(_OnPlanes):
         None,
         description="Scale the prior to this median. Depth losses are in its unit, and in far scenes they drown the "
         "flow's in a short run. Null (published): metres.",
+    )
+    time_grids: Added[Literal["published", "frames"]] = Field(
+        "published", description="The finest time grid has 13 nodes per 20 frames as published, or one per frame."
     )
     sampler: CadexDraws = CadexDraws()
     losses: CadexLosses = CadexLosses()

@@ -6,13 +6,18 @@ from typing import Annotated, Literal
 
 from pydantic import Field, PositiveFloat, PositiveInt
 
-from everypoint.config.base import Options, Runtime
+from everypoint.config.base import Added, Options, Runtime
 
 
 class OptimizeOptions(Options):
     """The training of the motion model of one video."""
 
     steps: PositiveInt = Field(2000, description="Number of optimiser steps, including those before a resume.")
+    per_frames: Added[PositiveInt | None] = Field(
+        None,
+        description="With long tracks: videos of more frames than this get proportionally more steps (lattice: larger "
+        "batches). Null: all get the same.",
+    )
     max_seconds: PositiveFloat | None = Field(
         None, description="Stop after this time; null: never. The result then depends on the speed of the machine."
     )
@@ -22,12 +27,14 @@ class OptimizeOptions(Options):
     field_learning_rate: PositiveFloat = Field(3e-4, description="field: Learning rate of the canonical field.")
     decay: Literal["cosine", "steps"] = Field(
         "cosine",
-        description="field, pixels, cadex: schedule of the learning rates. cosine: a warm-up, then a cosine; steps: "
-        "halved after every fifth of the steps (cadex: times 0.33 after every 5,000 of 22,000 steps).",
+        description="field, pixels, cadex without long tracks: schedule of the learning rates. cosine: a warm-up, "
+        "then a cosine; steps: halved after every fifth of the steps (cadex: times 0.33 after every 5,000 of 22,000 "
+        "steps).",
     )
     gradient_clip: Annotated[float, Field(ge=0)] = Field(
         0.0,
-        description="field, pixels: largest norm of each group's gradient; 0 (published): unlimited.",
+        description="field, pixels, and all with long tracks: largest norm of each group's gradient; "
+        "0 (published): unlimited.",
     )
     early_stop: PositiveInt | None = Field(
         None, description="Stop after this many rows of the log without a lower held-out error; null: never."

@@ -15,6 +15,8 @@ from everypoint.errors import ConfigError, nearest
 
 FOLDER = Path(__file__).resolve().parents[1] / "presets"
 RENAMED = {"chain-multi": "quick", "cpu": "best", "fast": "best"}  # former names, and what replaces them
+FORMER = {"motion-model": "planes"}  # presets whose recipe has changed, and the preset that has the former one
+FORMER_SECTIONS = ("rival", "matches", "walk", "readout")  # which only such recipes read
 
 
 def preset_names() -> list[str]:
@@ -47,17 +49,46 @@ def load_preset(
 ) -> Preset:
     """A preset with ``overrides["all"]`` and then ``overrides[name]`` laid over it.
 
-    Keys under ``all`` change only presets that have them. Raises :class:`ConfigError` for an unknown name, or
+    Keys under ``all`` change only presets that have them. Options that only a preset's former recipe has select that
+    recipe. Raises :class:`ConfigError` for an unknown name, or
     for a key or value that does not fit.
     """
-    name, overrides = successor(name), with_successors({"overrides": overrides})["overrides"]
+    name, overrides = successor(name), with_successors({"overrides": overrides or {}})["overrides"]
     names = preset_names()
     if name not in names:
         raise ConfigError(f"{source}: unknown preset {name!r}, {nearest(name, names)}")
-    preset = _published(name)
+    former, own = former_preset(name, overrides, source), overrides.get(name) or {}
+    try:
+        preset = _overridden(_published(name), name, overrides, source)
+    except ConfigError:
+        if former is None:
+            raise
+        return _as_before(name, former)
+    sparse = own.get("sparse") or {}
+    pairs = any(sparse.get(of) is not None for of in ("mutual", "xfeat"))
+    return _as_before(name, former) if former and (pairs or any(map(own.get, FORMER_SECTIONS))) else preset
+
+
+def former_preset(name: str, overrides: Mapping[str, Any] | None, source: str = "") -> Preset | None:
+    """The former recipe of a preset with the same overrides; None if it has none, or if these do not fit it."""
+    try:
+        former = _overridden(_published(FORMER[name]), name, overrides or {}, source) if name in FORMER else None
+    except ConfigError:
+        return None
+    return None if getattr(former, "long_tracks", None) else former
+
+
+def _as_before(name: str, former: Preset) -> Preset:
+    _warn_once(f"the overrides of {name} are options of its former recipe, {FORMER[name]}, so that one is used")
+    return former
+
+
+_warn_once = functools.cache(logging.getLogger(__name__).warning)
+
+
+def _overridden(preset: Preset, name: str, overrides: Mapping[str, Any], source: str) -> Preset:
     for group in ("all", name):
-        changes = (overrides or {}).get(group)
-        if changes:
+        if changes := overrides.get(group):
             value = laid_over(preset, changes, only_known=group == "all")
             preset = _parsed(value, f"{source}: overrides.{group}")
     return preset

@@ -9,12 +9,13 @@ from typing import Any, ClassVar, Literal
 from pydantic import Field, PositiveFloat, model_validator
 
 from everypoint.config.alltracker import AllTrackerOptions
-from everypoint.config.base import Options, Runtime
+from everypoint.config.base import Added, Options, Runtime
 from everypoint.config.depth import Depth, DepthMethod
 from everypoint.config.draft import DraftOptions
 from everypoint.config.features import FeatureMethod, Features, RaftEncoder
 from everypoint.config.flow import Dis, Flow, FlowMethod, Raft, gaps_within
-from everypoint.config.matches import CotrackerOptions, MatchOptions, SparseOptions
+from everypoint.config.long_tracks import MOST_FRAMES, LongTrackOptions
+from everypoint.config.matches import CotrackerOptions, MatchOptions, MatchSource, SparseOptions
 from everypoint.config.models import MotionModel, Planes
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.config.pips import PipsOptions
@@ -144,37 +145,74 @@ class WalkPreset(FlowPreset):
 
 
 class ModelPreset(Preset):
-    """A motion model per video, fitted to a table of matches, read out alone or refined by the flows."""
+    """A motion model per video, fitted to long tracks or to a table of matches, alone or refined by the flows."""
 
     tracker: Literal["model"] = "model"
     implementation: ClassVar[str] = "everypoint.motion.tracker"
 
+    faster: Runtime[str] = Field("", description="The preset that a run suggests if this one would take hours.")
     flow: Flow | None = Field(Raft(), description="Optical flow. Null: matches come from `sparse` alone.")
     rival: Flow | None = Field(
         None, description="Flows of a second network, which carry a point where they fit its surroundings better."
     )
     features: Features | None = Field(RaftEncoder(), description="Feature maps that judge appearances. Null: none.")
     depth: Depth | None = Field(None, description="A depth prior. Null: none.")
+    long_tracks: Added[LongTrackOptions | None] = Field(
+        None,
+        description="Learn from long tracks, starting from their camera and depth. Null: from `matches`, as published. "
+        "With them, `rival`, `matches`, `walk`, `readout`, `sparse.mutual` and `sparse.xfeat` have no effect.",
+    )
     matches: MatchOptions = MatchOptions()
     sparse: SparseOptions = SparseOptions()
     model: MotionModel = Field(Planes(), description="The motion model of each video.")
     optimize: OptimizeOptions = OptimizeOptions()
-    refine: bool = Field(True, description="Refine the model's tracks by the flows. False: the model alone.")
+    refine: bool = Field(
+        True,
+        description="Refine the model's tracks by the flows; with long tracks, by these and by template alignment. "
+        "False: the model alone.",
+    )
     walk: WalkOptions = WalkOptions()
     readout: ReadoutOptions = ReadoutOptions()
 
     @property
     def stored_flows(self) -> dict[str, FlowMethod]:
+        if self.long_tracks:
+            return {} if self.flow is None or isinstance(self.flow, Dis) else {"flow": self.flow}
         named = {"flow": self.flow, "rival": self.rival if self.refine else None}
         return {name: flow for name, flow in named.items() if flow is not None}
 
     @property
     def feature_maps(self) -> FeatureMethod | None:
-        return self.features if self.flow or self.sparse.appearance_threshold is not None else None
+        needed = self.flow or self.long_tracks or self.sparse.appearance_threshold is not None
+        return self.features if needed else None
 
     @property
     def all_feature_maps(self) -> list[FeatureMethod]:
-        return super().all_feature_maps + ([self.sparse.mutual.features] if self.sparse.mutual else [])
+        return super().all_feature_maps + ([self.sparse.mutual.features] if "mutual" in self.match_sources else [])
+
+    @property
+    def match_sources(self) -> dict[str, MatchSource]:
+        """The sources of the table of matches besides the flows."""
+        return {} if self.long_tracks else self.sparse.sources
+
+    @property
+    def track_sources(self) -> dict[str, MatchSource]:
+        """The sources of long tracks besides the flows."""
+        return {name: of for name, of in self.sparse.sources.items() if self.long_tracks and of.whole_tracks}
+
+    def refusal(self, frames: int) -> str:
+        """Why a video of so many frames gets no model; empty if it gets one."""
+        too_long = self.long_tracks and frames > MOST_FRAMES
+        return f"it has {frames} frames, and a model of long tracks covers {MOST_FRAMES}" if too_long else ""
+
+    def work(self, frames: int) -> tuple[int, int]:
+        """Steps and matches per step for a video of so many frames.
+
+        Every step updates all lattices. Their steps grow instead of their number, so that time stays linear.
+        """
+        steps, batch, usual = self.optimize.steps, self.model.batch, self.optimize.per_frames
+        factor = max(1.0, frames / usual) if usual and self.long_tracks else 1.0
+        return (steps, round(batch * factor)) if self.model.kind == "lattice" else (round(steps * factor), batch)
 
     @property
     def masking_depth(self) -> DepthMethod | None:
@@ -184,10 +222,18 @@ class ModelPreset(Preset):
     @property
     def depth_prior(self) -> DepthMethod | None:
         """The depth that the model starts from."""
-        return self.depth if self.model.uses_prior else None
+        return self.depth if self.model.uses_prior or self.long_tracks else None
 
     @model_validator(mode="after")
     def _has_what_it_needs(self) -> ModelPreset:
+        if self.long_tracks:
+            if self.flow is None and not self.track_sources:
+                raise ValueError("it has neither a flow nor a source of tracks in sparse, so there is nothing to learn")
+            if self.model.kind == "field" and (self.optimize.early_stop or self.optimize.max_seconds):
+                raise ValueError("its field learns last, so it cannot stop early; lower optimize.steps instead")
+            return _needs_neighbours(self, self.flow) if self.flow else self
+        if self.model.kind == "lattice":
+            raise ValueError("a model of kind lattice learns from long tracks: set long_tracks to {}")
         if self.flow is None and self.refine:
             raise ValueError("its tracks are refined by flows: choose a flow, or set refine to false")
         if self.flow is None and not self.sparse.sources:

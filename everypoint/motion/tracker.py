@@ -1,4 +1,4 @@
-"""The tracker ``model``: tracks read out of a motion model, which the flows may refine."""
+"""The tracker ``model``: tracks read out of a motion model, alone or refined."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ import torch
 
 from everypoint.config.trackers import ModelPreset
 from everypoint.errors import ArtifactError
+from everypoint.motion.models.base import VideoModel
 from everypoint.motion.models.files import load_model
 from everypoint.motion.models.readout import model_tracks
 from everypoint.numerics import products_in
@@ -16,7 +17,8 @@ from everypoint.tracking.quick_and_best import Walk
 
 def open_tracker(preset: ModelPreset, inputs: TrackInputs, device: torch.device | str) -> Follow:
     """See :func:`everypoint.tracking.base.open_tracker`. The read-out has the arithmetic of the training."""
-    model = load_model(needed(inputs.model, "the optimised model"), device)
+    model = needed(inputs.model, "the optimised model")
+    model = model if isinstance(model, VideoModel) else load_model(model, device)
     video = inputs.frames.shape[:3]
     if (model.frames, *model.frame_size) != video:
         raise ArtifactError(
@@ -24,11 +26,17 @@ def open_tracker(preset: ModelPreset, inputs: TrackInputs, device: torch.device 
             f"it has {model.frames} frames of {model.frame_size}, the video {video[0]} of {video[1:]}",
             "delete it and run again",
         )
-    walk = Walk(preset, inputs) if preset.refine else None
+    device, refine = next(model.parameters()).device, None
+    if preset.refine and model.long_tracks is not None:
+        from everypoint.motion.refine import Refinement  # slow import
+
+        refine = Refinement(model, model.long_tracks, inputs).track
+    elif preset.refine:
+        refine = Walk(preset, inputs).track
 
     def follow(queries: np.ndarray) -> TrackArrays:
         with products_in(preset.optimize.matmul, device):
             proposed = model_tracks(model, queries)
-        return walk.track(queries, proposed) if walk else proposed
+        return refine(queries, proposed) if refine else proposed
 
     return follow

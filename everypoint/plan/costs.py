@@ -25,7 +25,9 @@ GPU_SPEED = {  # cores of the reference machine that one GPU replaces; not measu
     "depth": 60.0,
     "sparse": 30.0,
     "matches": 15.0,
+    "long_tracks": 30.0,
     "optimize": 60.0,
+    "pseudo_depth": 60.0,
     "tracks": 8.0,
 }
 TRAINED, TRAINED_MB = 60.0, 2500  # core seconds per frame of a megapixel, and memory of a trained tracker
@@ -127,15 +129,51 @@ def table_bytes(size: Size, preset: ModelPreset) -> float:
     return min(rows, preset.matches.budget_mb * 1e6)
 
 
+def long_tracks(size: Size, preset: ModelPreset) -> Cost:
+    """Flows of DIS, their chaining, and the trained trackers. Two windows of flows are in memory at a time."""
+    span, seconds, memory = min(size.frames, preset.long_tracks.span), 0.0, 0.0
+    if isinstance(preset.flow, Dis):
+        walk = WalkPreset(flow=preset.flow)
+        window = Size(span, *walk.tracked_size((size.height, size.width)))
+        seconds, memory = _live_flows(window, walk)
+        seconds, memory = seconds * size.frames / span, memory * min(2, size.frames / span)
+    for name, source in preset.track_sources.items():
+        seconds += source.seconds_per_megapixel * size.frames * size.megapixels
+        memory += TRAINED_MB * (name != "tracks")
+    disk = _long_tracks_bytes(size, preset)
+    chaining = 1.2e-5 * preset.long_tracks.per_frame * size.frames * span
+    return Cost(seconds, TORCH_MB + 300 + memory + 3 * disk / 1e6, single=chaining, disk=disk)
+
+
+def _long_tracks_bytes(size: Size, preset: ModelPreset) -> float:
+    """Of the tracks and their compact features."""
+    options = preset.long_tracks
+    return size.frames * (options.per_frame * (9 * min(size.frames, options.span) + 8) + size.pixels / 2) + NOTES
+
+
 # -------------------------------------------------------------------------------------------------- optimisation
 
 
 def optimize(size: Size, preset: ModelPreset) -> Cost:
     """All training steps of one model."""
     step, chosen = preset.model.step_cost(size), preset.optimize
+    if preset.long_tracks:
+        (steps, batch), tracks = preset.work(size.frames), _long_tracks_bytes(size, preset)
+        more = batch / preset.model.batch
+        seconds = min(steps * more * (0.004 + step.seconds), chosen.max_seconds or math.inf)
+        memory = TORCH_MB + 200 + step.megabytes + 4 * tracks / 1e6 + 5 * size.frames * size.megapixels
+        return Cost(seconds, memory, disk=preset.model.disk(size) + tracks + 300 * steps / chosen.log_every)
     seconds = min(chosen.steps * (0.004 + step.seconds), chosen.max_seconds or math.inf)
     memory = TORCH_MB + step.megabytes + 3 * table_bytes(size, preset) / 1e6
     return Cost(seconds, memory, disk=preset.model.disk(size) + 300 * chosen.steps / chosen.log_every)
+
+
+def pseudo_depth(size: Size, preset: ModelPreset) -> Cost:
+    """Small pictures of a model's depth; see :mod:`everypoint.motion.pseudo_depth`."""
+    rays = preset.model.kind == "field"
+    cells = size.frames * size.pixels * min(1.0, (96 if rays else 256) / max(size.height, size.width)) ** 2
+    each = preset.model.step_cost(size).seconds / preset.model.batch / 8 if rays else 2e-7
+    return Cost(each * cells, TORCH_MB + 300 + 2 * preset.model.disk(size) / 1e6, disk=cells + NOTES)
 
 
 # -------------------------------------------------------------------------------------------------------- tracks
@@ -161,6 +199,10 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
         return walk._replace(seconds=seconds, megabytes=walk.megabytes + TRAINED_MB, start=START_TORCH)
     video, (flows, memory) = 4 * size.frames * size.megapixels, _live_flows(size, preset)
     carried = size.frames * points
+    if isinstance(preset, ModelPreset) and preset.long_tracks and preset.refine:
+        return Cost(
+            3e-4 * carried, TORCH_MB + 400 + video + 3 * _long_tracks_bytes(size, preset) / 1e6 + 1e-4 * carried
+        )
     if isinstance(preset, ModelPreset):
         walk, held = _walk(size, preset, points) if preset.refine else (0.0, 0.0)
         return Cost((1e-4 if preset.refine else 5e-4) * carried, TORCH_MB + 300 + 0.05 * points + held, single=walk)

@@ -17,6 +17,7 @@ from everypoint.artifacts.result import Result
 from everypoint.config.flow import count_pairs
 from everypoint.jobs.shards import shard_of
 from everypoint.plan import costs
+from everypoint.plan.advice import advice
 from everypoint.plan.needs import Needs
 from everypoint.plan.plan import Plan
 from everypoint.plan.videos import UNKNOWN
@@ -74,6 +75,8 @@ def _job(needs: Needs, result: Result, *, done: bool) -> Job:
         pairs = count_pairs(size.frames, plan.methods["flow"][result.key].gaps) / shard_of(result.shard)[1]
     if stage == "tracks":
         pairs = costs.live_pairs(size, plan.presets[result.preset])
+    if stage == "long_tracks" and not (preset := plan.track_sets[result.key]).stored_flows and preset.flow:
+        pairs = count_pairs(size.frames, preset.flow.gaps)
     temporary = stage == "features" and result.shard
     disk = LOGS + (0.0 if temporary else cost.disk)
     work = Work(pairs, disk, gpu_seconds=seconds) if on_gpu else Work(pairs, disk, core_seconds=seconds)
@@ -106,6 +109,7 @@ def estimate(plan: Plan, outdated: Container[str] = ()) -> Estimate:
     if rest != whole:
         lines.append(f"still to come: {hours(rest)}, {amount(rest.bytes)}")
     lines.append(f"free in {plan.results}: {amount(free)}")
+    lines += advice(needs, outdated)
     if to_come > free:
         lines.append(
             f"WARNING: {amount(to_come)} are to be written and {amount(free)} are free in {plan.results}: free space, "

@@ -45,3 +45,25 @@ def matches_key(preset: ModelPreset) -> str:
     sources = [source_key(preset, name) for name in preset.sparse.sources]
     name = preset.flow.kind if preset.flow else next(iter(preset.sparse.sources))
     return key_of(name, [one and method_key(one) for one in methods], sources, matches_options(preset))
+
+
+def long_tracks_options(preset: ModelPreset) -> dict[str, Any]:
+    """What long tracks depend on besides the files that they are made from."""
+    sources = {name: source.depends() for name, source in preset.track_sources.items()}
+    return {
+        "long_tracks": {name: of for name, of in preset.depends()["long_tracks"].items() if name != "losses"},
+        "flow": preset.flow and preset.flow.depends(),
+        "sparse": sources and sources | {"appearance_threshold": preset.sparse.appearance_threshold},
+    }
+
+
+def long_tracks_key(preset: ModelPreset) -> str:
+    """The key of a preset's long tracks."""
+    name = preset.flow.kind if preset.flow else next(iter(preset.track_sources))
+    return key_of(name, preset.features and method_key(preset.features), long_tracks_options(preset))
+
+
+def optimize_options(preset: ModelPreset) -> dict[str, Any]:
+    """What a model depends on besides the files that it is made from."""
+    options = {"tracker": preset.tracker, "model": preset.model.depends(), "optimize": preset.optimize.depends()}
+    return options | ({"long_tracks": {"losses": preset.long_tracks.losses.depends()}} if preset.long_tracks else {})

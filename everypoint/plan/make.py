@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from everypoint.config.load import parse_config
-from everypoint.config.presets import load_preset
+from everypoint.config.presets import former_preset, load_preset
 from everypoint.config.user import Config
 from everypoint.errors import ConfigError, nearest
 from everypoint.plan.plan import Plan, expanded
@@ -39,7 +39,8 @@ def make_plan(value: Mapping[str, Any], source: str, cache: str | os.PathLike[st
         if parent and videos.is_split(parent):
             what = f"{source}: a shot of {parent} would have the name of the video {name}"
             raise ConfigError(what, cure="rename one of the two")
-    return Plan(config, videos, presets)
+    former = {name: former_preset(name, config.overrides) for name in presets}
+    return Plan(config, videos, presets, {name: of for name, of in former.items() if of and of != presets[name]})
 
 
 def _parent(videos: Videos, name: str) -> str | None:

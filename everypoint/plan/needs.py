@@ -38,6 +38,8 @@ class Needs:
         if stage in plan.methods:
             joins = stage == "features" and not getattr(wildcards, "shard", "") and plan.feature_parts(wildcards)
             return plan.methods[stage][wildcards.key].needs_device and not joins
+        if stage == "long_tracks":  # only trained trackers gain from one
+            return bool(plan.track_sets[wildcards.key].track_sources.keys() - {"tracks"})
         return stage != "tracks" or plan.presets[wildcards.preset].needs_device
 
     def _cores(self, stage: str, wildcards: Any, threads: int) -> float:
@@ -76,10 +78,12 @@ class Needs:
             return costs.sparse(size, preset.sparse, source)
         if stage == "matches":
             return costs.matches(size, plan.tables[wildcards.key])
-        if stage == "optimize":
-            return costs.optimize(size, plan.presets[wildcards.preset])
+        if stage == "long_tracks":
+            return costs.long_tracks(size, plan.track_sets[wildcards.key])
+        if stage in ("optimize", "pseudo_depth"):
+            return getattr(costs, stage)(size, plan.preset(video, wildcards.preset))
         if stage == "tracks":
-            return costs.tracks(size, plan.presets[wildcards.preset], points)
+            return costs.tracks(size, plan.preset(video, wildcards.preset), points)
         if stage == "overlay":
             return costs.overlay(size, plan.config.overlay.max_side, points)
         per_point = {"queries": 60.0, "export": size.frames * costs.IN_EXPORT + 300.0, "measure": size.frames * 180.0}

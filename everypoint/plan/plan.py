@@ -11,7 +11,7 @@ import importlib
 import os
 from collections import UserDict
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -20,13 +20,24 @@ from everypoint.config.base import Method
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.user import Config
 from everypoint.plan import costs
-from everypoint.plan.keys import matches_key, matches_options, method_key, source_key, source_options
+from everypoint.plan.former import has_former_model
+from everypoint.plan.keys import (
+    long_tracks_key,
+    long_tracks_options,
+    matches_key,
+    matches_options,
+    method_key,
+    optimize_options,
+    source_key,
+    source_options,
+)
 from everypoint.plan.videos import Videos
 from everypoint.video.discover import Entry
 from everypoint.video.paths import source_name
 
+OF_MODELS = ("depth", "sparse", "matches", "long_tracks", "optimize", "pseudo_depth")
 STAGES = (
-    *("shots", "frames", "queries", "flow", "features", "depth", "sparse", "matches", "optimize", "tracks", "overlay"),
+    *("shots", "frames", "queries", "flow", "features", *OF_MODELS, "tracks", "overlay"),
     *("export", "measure", "evaluate", "report"),
 )
 
@@ -42,6 +53,31 @@ class Plan:
     config: Config
     videos: Videos
     presets: Mapping[str, Preset]
+    former: Mapping[str, Preset] = field(default_factory=dict)  # recipes that finished models keep, by preset
+    _kept: dict[tuple[str, str], bool] = field(default_factory=dict, init=False, compare=False)
+
+    def preset(self, video: str, name: str) -> Preset:
+        """The options of a preset for one video."""
+        return self.former[name] if self.keeps_former(video, name) else self.presets[name]
+
+    def keeps_former(self, video: str, name: str) -> bool:
+        """Whether a video's model was fitted with the former recipe of a preset. Within one plan it stays the same."""
+        if (video, name) not in self._kept:
+            self._kept[video, name] = name in self.former and has_former_model(self.model_folder(video, name))
+        return self._kept[video, name]
+
+    def model_folder(self, video: str, name: str) -> Path:
+        """Where the model of a video and preset is."""
+        return Path(self.videos.path(video, "optimize", name))
+
+    @functools.cached_property
+    def _recipes(self) -> list[Preset]:
+        """All options that some video may have."""
+        return [*self.former.values(), *self.presets.values()]
+
+    @property
+    def _models(self) -> list[ModelPreset]:
+        return [preset for preset in self._recipes if isinstance(preset, ModelPreset)]
 
     @property
     def results(self) -> str:
@@ -117,11 +153,10 @@ class Plan:
 
         Of several that differ in ``Runtime`` options only, the one with the largest batch counts.
         """
-        models = [preset for preset in self.presets.values() if isinstance(preset, ModelPreset)]
         used = {
-            "flow": [flow for preset in self.presets.values() for flow in preset.stored_flows.values()],
-            "features": [maps for preset in self.presets.values() for maps in preset.all_feature_maps],
-            "depth": [preset.depth for preset in models],
+            "flow": [flow for preset in self._recipes for flow in preset.stored_flows.values()],
+            "features": [maps for preset in self._recipes for maps in preset.all_feature_maps],
+            "depth": [preset.depth for preset in self._models],
         }
         used["flow"].sort(key=lambda flow: getattr(flow, "batch", 0))
         return {stage: {method_key(one): one for one in methods if one} for stage, methods in used.items()}
@@ -176,13 +211,12 @@ class Plan:
         count = self.shards("flow", video, key)
         return [self.videos.path(video, "flow", key, f"{shard}of{count}") for shard in range(1, count + 1)]
 
-    # --------------------------------------------------------------------------------- rules: sparse, matches
+    # -------------------------------------------------------------------- rules: sparse, matches, long_tracks
 
     @functools.cached_property
     def sources(self) -> dict[str, tuple[ModelPreset, str]]:
         """The presets and names of the sources that rule sparse computes, by key."""
-        models = [preset for preset in self.presets.values() if isinstance(preset, ModelPreset)]
-        return {source_key(preset, name): (preset, name) for preset in models for name in preset.sparse.sources}
+        return {source_key(preset, name): (preset, name) for preset in self._models for name in preset.match_sources}
 
     def sparse_options(self, wildcards: Any) -> dict[str, Any]:
         return source_options(*self.sources[wildcards.key])
@@ -198,8 +232,9 @@ class Plan:
 
     def track_file(self, wildcards: Any) -> Path | None:
         """The user's file of tracks; None for sources that compute their matches, and entries of a TAP-Vid file."""
-        (preset, name), entry = self.sources[wildcards.key], self.videos.entry(wildcards.video)
-        if name != "tracks":
+        preset, name = self.sources.get(wildcards.key) or (self.track_sets[wildcards.key], "tracks")
+        entry = self.videos.entry(wildcards.video)
+        if name != "tracks" or preset.sparse.tracks is None:
             return None
         if named := self._named(preset.sparse.tracks.file, wildcards.video):
             return named
@@ -216,7 +251,7 @@ class Plan:
     @functools.cached_property
     def tables(self) -> dict[str, ModelPreset]:
         """The presets whose matches rule matches collects, by key."""
-        return {matches_key(preset): preset for preset in self.presets.values() if isinstance(preset, ModelPreset)}
+        return {matches_key(preset): preset for preset in self._models if not preset.long_tracks}
 
     def matches_inputs(self, wildcards: Any) -> dict[str, Any]:
         video, preset = wildcards.video, self.tables[wildcards.key]
@@ -233,26 +268,48 @@ class Plan:
     def matches_options(self, wildcards: Any) -> dict[str, Any]:
         return matches_options(self.tables[wildcards.key])
 
+    @functools.cached_property
+    def track_sets(self) -> dict[str, ModelPreset]:
+        """The presets whose long tracks rule long_tracks makes, by key."""
+        return {long_tracks_key(preset): preset for preset in self._models if preset.long_tracks}
+
+    def long_tracks_inputs(self, wildcards: Any) -> dict[str, Any]:
+        """Inputs of rule long_tracks. A video that is too long gets none but its frames, and is refused at once."""
+        video, preset = wildcards.video, self.track_sets[wildcards.key]
+        if self.refusal(wildcards):
+            return self.frames(video)
+        flows = {name: self._flow_folders(video, flow) for name, flow in preset.stored_flows.items()}
+        return self.frames(video) | flows | self._maps(video, "features", preset.feature_maps)
+
+    def long_tracks_options(self, wildcards: Any) -> dict[str, Any]:
+        return long_tracks_options(self.track_sets[wildcards.key])
+
+    def refusal(self, wildcards: Any) -> str:
+        """Why a video gets no long tracks; empty if it gets some."""
+        return self.track_sets[wildcards.key].refusal(self.videos.size(wildcards.video).frames)
+
     # --------------------------------------------------------------------------------- rules: optimize, tracks
 
     def optimize_inputs(self, wildcards: Any) -> dict[str, str]:
-        preset, video = self.presets[wildcards.preset], wildcards.video
-        matches = self.videos.path(video, "matches", matches_key(preset), file="matches.npz")
+        preset, video = self.preset(wildcards.video, wildcards.preset), wildcards.video
+        if preset.long_tracks:
+            matches = self.videos.path(video, "long_tracks", long_tracks_key(preset), file="long_tracks.npz")
+        else:
+            matches = self.videos.path(video, "matches", matches_key(preset), file="matches.npz")
         return self.frames(video) | {"matches": matches} | self._maps(video, "depth", preset.depth_prior)
 
     def optimize_options(self, wildcards: Any) -> dict[str, Any]:
-        preset = self.presets[wildcards.preset]
-        return {"tracker": preset.tracker, "model": preset.model.depends(), "optimize": preset.optimize.depends()}
+        return optimize_options(self.preset(wildcards.video, wildcards.preset))
 
     def tracks_inputs(self, wildcards: Any) -> dict[str, Any]:
         """Inputs of rule tracks: what the preset's tracker reads."""
-        video, preset = wildcards.video, self.presets[wildcards.preset]
+        video, preset = wildcards.video, self.preset(wildcards.video, wildcards.preset)
         inputs: dict[str, Any] = self.frames(video) | {
             "queries": self.videos.path(video, "queries", file="queries.npz")
         }
         if isinstance(preset, ModelPreset):
             inputs["model"] = self.videos.path(video, "optimize", wildcards.preset, file="model.pt")
-            if not preset.refine:
+            if preset.long_tracks or not preset.refine:
                 return inputs
         if preset.tracker == "imported" and os.path.exists(model := self.imported(video)):  # else its job explains
             inputs["model"] = model
@@ -264,7 +321,7 @@ class Plan:
         return self.videos.path(video, "imported", file="model.pt")
 
     def tracks_options(self, wildcards: Any) -> dict[str, Any]:
-        return self.presets[wildcards.preset].depends()
+        return self.preset(wildcards.video, wildcards.preset).depends()
 
     # ----------------------------------------------------------------------------------------- rules: results
 
@@ -291,7 +348,7 @@ class Plan:
         """The same of one video."""
         path = functools.partial(self.videos.path, video)
         files = [path("frames", file="video.json")]
-        for name, preset in self.presets.items():
+        for name in self.presets:
             files += [path("tracks", name, file=file) for file in ("tracks.npz", "tracks.csv")]
             if self.config.overlay.enabled:
                 files += [path("overlay", name, file=file) for file in ("overlay.mp4", "trails.mp4")]
@@ -300,9 +357,10 @@ class Plan:
                 files.append(path("measure", name, file="measures.csv"))
             if self.videos.is_annotated(video):
                 files.append(path("evaluate", name, file="metrics.json"))
-            if isinstance(preset, ModelPreset):
-                files.append(path("matches", matches_key(preset), file="filter.json"))
+            if isinstance(preset := self.preset(video, name), ModelPreset):
+                files += [] if preset.long_tracks else [path("matches", matches_key(preset), file="filter.json")]
                 files.append(path("optimize", name, file="train.jsonl"))
+                files += [path("pseudo_depth", name, file="pseudo_depth.npy")] if self.config.overlay.enabled else []
         return files
 
     def all_made(self, wildcards: Any = None) -> Mapping[str, list[Result]]:
@@ -316,10 +374,11 @@ class Plan:
     def _report_preset(self, name: str, preset: Preset) -> dict[str, Any]:
         matches, logs = None, [f"flow.{method_key(flow)}.*" for flow in preset.stored_flows.values()]
         if isinstance(preset, ModelPreset):
-            matches = matches_key(preset)
+            matches = None if preset.long_tracks else matches_key(preset)
             logs += [f"depth.{method_key(preset.depth)}"] if preset.depth else []
-            logs += [f"sparse.{source_key(preset, source)}" for source in preset.sparse.sources]
-            logs += [f"matches.{matches}", f"optimize.{name}"]
+            logs += [f"sparse.{source_key(preset, source)}" for source in preset.match_sources]
+            logs += [f"matches.{matches}" if matches else f"long_tracks.{long_tracks_key(preset)}"]
+            logs += [f"optimize.{name}", f"pseudo_depth.{name}"]
         for key in map(method_key, preset.all_feature_maps):
             logs += [f"features_part.{key}.*", f"features.{key}"]
         logs += [f"{rule}.{name}" for rule in ("tracks", "overlay", "measure", "evaluate")]
@@ -339,6 +398,10 @@ class Plan:
             key: {"source": {name: preset.sparse.sources[name].runtime()}}
             for key, (preset, name) in self.sources.items()
         }
+        options["long_tracks"] = {
+            key: {"sparse": {name: source.runtime() for name, source in preset.track_sources.items()}}
+            for key, preset in self.track_sets.items()
+        }
         options["optimize"] = options["tracks"] = {name: preset.runtime() for name, preset in self.presets.items()}
         return {
             "device": self.config.device,
@@ -355,7 +418,7 @@ def expanded(folder: str | None) -> str | None:
 
 def stage_module(name: str) -> Any:
     """The module of a rule, with ``run`` and ``VERSION``."""
-    package = "motion.stages" if name in ("depth", "sparse", "matches", "optimize") else "stages"
+    package = "motion.stages" if name in OF_MODELS else "stages"
     return importlib.import_module(f"everypoint.{package}.{name}")
 
 

@@ -1,9 +1,7 @@
-description: One motion model per video, corrected by optical flow. It also estimates where hidden points are.
+description: Our fastest and most accurate motion model, on any machine. It also estimates where occluded points are.
 tracker: model
-flow: {kind: raft}
-rival: {kind: raft, weights: raft-sintel, gaps: [8, 16, 32]}
-walk: {cycle_threshold: 4.0, boundary_radius: 4.0, slip_fall: 0.3}
-readout: {companions: {every: 4}}
-model: {kind: planes, plane_resolutions: [16, 64], plane_channels: 8, time_channels: 8}
-matches: {appearance_threshold: 0.3} # up to a fifth of the right matches have a similarity of RAFT's features below 0.5
-optimize: {steps: 800}
+flow: {kind: dis, quality: lean, composed: 4}
+features: {kind: resnet}
+long_tracks: {}
+model: {kind: lattice}
+optimize: {steps: 400, per_frames: 32, depth_learning_rate: 3.0e-3, log_every: 100, tensorboard: false}

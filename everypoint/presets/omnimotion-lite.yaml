@@ -1,5 +1,6 @@
 description: A faster OmniMotion with smaller networks and without the smoothness loss.
 tracker: model
+faster: omnimotion-fast
 flow: {kind: raft, iterations: 20, warm_start: true, batch: 4, gaps: all}
 features: {kind: vit, model: dino-vits16}
 matches: {chain: true}

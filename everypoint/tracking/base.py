@@ -5,8 +5,7 @@ from __future__ import annotations
 import importlib
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 import numpy as np
 
@@ -34,7 +33,7 @@ class TrackInputs:
     rival: FlowStore | None = None  # flows of a second network
     features: np.ndarray | FeatureMaps | None = None  # float16 [T, h, w, C]
     encoded: EncodedFrames | None = None  # for presets that match points
-    model: Path | None = None
+    model: Any = None  # the path of a file, or a motion model that is loaded
     at_once: bool = True  # whether what only some points need is computed when the tracker opens
     originals: Originals | None = None  # reads the frames at the video's own size, if they were shrunk
     threads: int = 1

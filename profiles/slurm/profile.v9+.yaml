@@ -12,7 +12,9 @@ slurm-partition-config: partitions.yaml # beside this file: the names of your pa
 #   depth: *gpu
 #   sparse: *gpu
 #   matches: *gpu
+#   long_tracks: *gpu
 #   optimize: *gpu
+#   pseudo_depth: *gpu
 #   tracks: *gpu
 #   train: *gpu
 #   finetune: *gpu

@@ -5,6 +5,10 @@ from typing import Any, NamedTuple
 import numpy as np
 from torch import Tensor, nn
 
+from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.artifacts.video import VideoMeta
+from everypoint.motion.models.steady import Steady
+
 
 class Anchor(NamedTuple):
     """The canonical points of a pixel. They are computed once and can be placed in any number of frames."""
@@ -30,11 +34,28 @@ class VideoModel(nn.Module):
     depth: Any  # gives the depths [N] of points of frames
     colour: Any = None  # likewise their colours [N, 3], if the model has any
     frames_at_once = 2**16  # of a read-out, at most
+    long_tracks: LongTracks | None = None  # from which it has learned, if any
+    video: VideoMeta | None = None  # that it was fitted to; unknown in older files
+    preset = ""  # the name, likewise
     point_bytes: int  # of one hidden layer for one point, which determines how many a read-out handles at once
 
     def __init__(self, frames: int, frame_size: tuple[int, int], options: Any) -> None:
         super().__init__()
         self.frames, self.frame_size, self.options = frames, (frame_size[0], frame_size[1]), options
+        self.steady = Steady()
+
+    @property
+    def depth_range(self) -> tuple[float, float]:
+        """The smallest and the largest depth of a usual surface."""
+        return -1.0, 1.0
+
+    def set_camera(self, homographies: np.ndarray) -> None:
+        """Take out the camera's motion: affine maps [T, 3, 3] of index points into any common plane."""
+        self.steady.set(homographies, self.frame_size)
+
+    def keep(self, tracks: LongTracks) -> None:
+        """Keep the tracks that the model learns from, which can refine its answers."""
+        self.long_tracks = tracks
 
     def parts(self) -> Any:
         """What is the same for all points; computed once per step or read-out."""
@@ -50,6 +71,14 @@ class VideoModel(nn.Module):
 
     def visibility(self, xy: Tensor, z: Tensor, frame: Tensor, parts: Any) -> Tensor:
         """Confidence [N], 0..1, that points of depths z [N] are seen; at least 0.5: visible."""
+        raise NotImplementedError
+
+    def seen(self, anchor: Anchor, there: Transported, frame: Tensor, parts: Any) -> Tensor:
+        """The same of anchors that :meth:`place` has put ``there``."""
+        return self.visibility(there.xy, there.z, frame, parts)
+
+    def carry(self, xy: Tensor, depth: Tensor, i: Tensor, j: Tensor, parts: Any) -> Transported:
+        """Carry points with given depths [N] from frames i to frames j."""
         raise NotImplementedError
 
     def transport(self, xy: Tensor, i: Tensor, j: Tensor, parts: Any = None) -> Transported:

@@ -54,6 +54,16 @@ class CadexModel(VideoModel):
         self.box_centre.copy_(centre)
         self.box_half.copy_(half)
 
+    def set_relief(self, relief: float) -> None:
+        """Start without a metric prior: the scene box holds the frame between the depths 1 - relief and 1 + relief."""
+        corner = self.camera.lift(torch.zeros(2), torch.ones(())).abs()
+        self.box_centre.copy_(torch.tensor([0, 0, NO_PRIOR]))
+        self.box_half.copy_(torch.tensor([corner[0].clamp(min=1e-3), corner[1].clamp(min=1e-3), relief]))
+
+    @property
+    def depth_range(self) -> tuple[float, float]:
+        return float(self.box_centre[2] - self.box_half[2]), float(self.box_centre[2] + self.box_half[2])
+
     def lift(self, xy: Tensor, depth: Tensor) -> Tensor:
         """Points [N, 3] in the scene box (float64) of index points [N, 2] with depths [N]."""
         return (self.camera.lift(xy.double(), depth.double()) - self.box_centre) / self.box_half
@@ -65,14 +75,18 @@ class CadexModel(VideoModel):
 
     def carry(self, xy: Tensor, depth: Tensor, i: Tensor, j: Tensor, parts: Parts) -> Transported:
         """Carry index points [N, 2] with depths [N] from frames i [N] to frames j [N]."""
-        return self.project(self.bijection.carry(self.lift(xy, depth), i, j, parts), xy)
+        return self._in_frames(self.bijection.carry(self.lift(self.steady(xy, i), depth), i, j, parts), j, xy)
+
+    def _in_frames(self, points: Tensor, frame: Tensor, like: Tensor) -> Transported:
+        xy, z = self.project(points, like)
+        return Transported(self.steady(xy, frame, back=True), z)
 
     def anchor(self, xy: Tensor, frame: Tensor, parts: Parts) -> Anchor:
-        points = self.bijection.canonical(self.lift(xy, self.depth(xy, frame)), frame, parts)
+        points = self.bijection.canonical(self.lift(self.steady(xy, frame), self.depth(xy, frame)), frame, parts)
         return Anchor(points[:, None], torch.ones_like(xy[:, :1]))
 
     def place(self, anchor: Anchor, frame: Tensor, parts: Parts) -> Transported:
-        return self.project(self.bijection.local(anchor.points[:, 0], frame, parts), anchor.weights)
+        return self._in_frames(self.bijection.local(anchor.points[:, 0], frame, parts), frame, anchor.weights)
 
     def visibility(self, xy: Tensor, z: Tensor, frame: Tensor, parts: Parts) -> Tensor:
         """A point is hidden if it lies behind the frame's depth map by more than ``DEPTH_ERROR`` of the depth."""

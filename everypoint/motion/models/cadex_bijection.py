@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import functools
+
 import torch
 from torch import Tensor
 
@@ -10,8 +12,9 @@ from everypoint.motion.models import fused_couplings
 from everypoint.motion.models.bijection import Bijection, PlaneConditioner
 from everypoint.motion.models.dense import dense
 from everypoint.motion.models.fused_couplings import BlockWeights, Route, Stop
-from everypoint.motion.models.planes import FractionGrid
+from everypoint.motion.models.planes import FractionGrid, TimeGrid
 
+PER_FRAME = {"factors": (2.5, 7.5, 20), "scale": 0.1}  # time grids that tell all frames apart from the first step on
 GUARD = 1e-3  # least spacing of the knots, and half of the least outer slope
 
 
@@ -27,7 +30,8 @@ class CadexBijection(Bijection):
     """
 
     def __init__(self, frames: int, options: Cadex, generator: torch.Generator) -> None:
-        super().__init__(frames, options, generator, GUARD, FractionGrid(frames, options.time_channels, generator))
+        grid = FractionGrid if options.time_grids == "published" else functools.partial(TimeGrid, **PER_FRAME)
+        super().__init__(frames, options, generator, GUARD, grid(frames, options.time_channels, generator))
         self.resolutions, self.guard = options.plane_resolutions, GUARD
 
     def frame_parts(self) -> tuple[BlockWeights, ...]:

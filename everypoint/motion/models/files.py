@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import os
 import zipfile
 from typing import Any
@@ -9,12 +10,16 @@ from typing import Any
 import torch
 
 from everypoint.artifacts import atomic
+from everypoint.artifacts.long_tracks import LongTracks, checked
+from everypoint.artifacts.video import VideoMeta
+from everypoint.artifacts.weights import torch_index
 from everypoint.config.base import method_from
 from everypoint.config.models import ModelMethod
 from everypoint.errors import ArtifactError
 from everypoint.motion.models.base import VideoModel
 
 SCHEMA_VERSION = 1  # of the file
+ARRAYS = ("xy", "visible", "first", "appearance")  # of long tracks
 
 
 def save_model(path: str | os.PathLike[str], model: VideoModel) -> None:
@@ -26,7 +31,16 @@ def save_model(path: str | os.PathLike[str], model: VideoModel) -> None:
         "options": model.options.depends(),
         "state": {name: value.detach().cpu() for name, value in model.state_dict().items()},
     }
+    if model.video is not None:
+        content |= {"video": dataclasses.asdict(model.video) | {"source": "", "warnings": []}, "preset": model.preset}
+    if model.long_tracks is not None:
+        content["long_tracks"] = {name: torch.from_numpy(getattr(model.long_tracks, name)) for name in ARRAYS}
     atomic.write_with(path, lambda file: torch.save(content, file))
+
+
+def is_model_file(path: str | os.PathLike[str]) -> bool:
+    """Whether a file looks like one of :func:`save_model`, without loading it."""
+    return b"schema_version" in torch_index(path)
 
 
 def load_model(path: str | os.PathLike[str], device: torch.device | str = "cpu") -> Any:
@@ -42,6 +56,11 @@ def load_model(path: str | os.PathLike[str], device: torch.device | str = "cpu")
         options = method_from(ModelMethod, content["options"])
         model = options.build(content["frames"], tuple(content["frame_size"]), seed=0)
         model.load_state_dict(content["state"])
+        if "video" in content:
+            model.video, model.preset = VideoMeta(**content["video"]), str(content["preset"])
+        if "long_tracks" in content:
+            arrays = {name: content["long_tracks"][name].numpy() for name in ARRAYS}
+            model.keep(checked(LongTracks(**arrays, size=model.frame_size), model.frames))
     except FileNotFoundError as error:
         raise ArtifactError(f"{path} is missing", cure="run the workflow again") from error
     except Exception as error:  # torch raises many types of errors for damaged files

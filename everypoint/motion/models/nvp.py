@@ -156,6 +156,13 @@ class NvpBijection(Chain):
         self.register_buffer("is_frozen", torch.zeros((), dtype=torch.bool))
         self.codes_frozen = False  # the same as ``is_frozen``, without reading a tensor
 
+    @torch.no_grad()
+    def start_near_identity(self) -> None:
+        """Shrink what the networks answer before training, which would otherwise undo a good first depth."""
+        for network in (*self.conditioners, *filter(None, [self.affine])):
+            network.last.weight.mul_(0.1)
+            network.last.bias.zero_()
+
     def codes(self) -> Tensor:
         """Codes of all frames [T, C], from the code net or from the frozen table."""
         if self.codes_frozen:

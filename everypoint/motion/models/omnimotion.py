@@ -44,7 +44,30 @@ class Traced(NamedTuple):
     z: Tensor  # [R] its depth
 
 
-class RayModel(VideoModel):
+class BoxModel(VideoModel):
+    """A model with OmniMotion's bijection, whose pixels are rays between the depths ``near`` and ``far``."""
+
+    near: float
+    far: float
+
+    @property
+    def depth_range(self) -> tuple[float, float]:
+        return self.near, self.far
+
+    def along_rays(self, xy: Tensor, depths: Tensor, frame: Tensor) -> Tensor:
+        """Local points [R, K, 3] at depths [R or 1, K] of index points [R, 2] of frames [R]."""
+        return rays.along_rays(self.steady(xy, frame), depths, self.frame_size)
+
+    def project(self, local: Tensor, frame: Tensor) -> Transported:
+        """Index points and depths of local points [R, 3] of frames [R]."""
+        return Transported(self.steady(rays.denormalise(local[:, :2], self.frame_size), frame, back=True), local[:, 2])
+
+    def carry(self, xy: Tensor, depth: Tensor, i: Tensor, j: Tensor, parts: FrameParts) -> Transported:
+        canonical = self.bijection.canonical(self.along_rays(xy, depth[:, None], i), i, parts)
+        return self.project(self.bijection.local(canonical, j, parts)[:, 0].to(xy.dtype), j)
+
+
+class RayModel(BoxModel):
     """Maps pixels between any two frames along rays through the canonical field.
 
     A pixel of frame i is a ray of K samples. The bijection carries them into the canonical space, where the field gives
@@ -52,11 +75,15 @@ class RayModel(VideoModel):
     """
 
     samples: int
-    near: float
-    far: float
     field: Callable[[Tensor], tuple[Tensor, Tensor]]  # canonical points -> colours and opacities
     opacity: float  # more than this in front of a point hides it
     heaviest: bool  # whether a pixel is read out by one sample, or by the weighted sum of all
+
+    def samples_of(self, xy: Tensor, frame: Tensor, parts: FrameParts, u: Tensor | None) -> tuple[Tensor, ...]:
+        """Depths, local and canonical points of the samples of rays, as in :class:`Ray`."""
+        depths = rays.sample_depths(self.samples, self.near, self.far, u, xy)
+        local = self.along_rays(xy, depths, frame)
+        return depths, local, self.bijection.canonical(local, frame, parts)
 
     def ray(
         self,
@@ -67,9 +94,7 @@ class RayModel(VideoModel):
         near_mask: bool | Tensor = False,
     ) -> Ray:
         """Rays through index points [R, 2] of frames [R]; ``u`` and ``near_mask`` as in :meth:`trace`."""
-        depths = rays.sample_depths(self.samples, self.near, self.far, u, xy)
-        local = rays.along_rays(xy, depths, self.frame_size)
-        canonical = self.bijection.canonical(local, frame, parts)
+        depths, local, canonical = self.samples_of(xy, frame, parts, u)
         colour, alpha = self.field(canonical.to(xy.dtype))
         weights = rays.weights_of(rays.mask_near(alpha, near_mask))
         return Ray(depths, local, canonical, weights, rays.composite(weights, colour))
@@ -96,7 +121,7 @@ class RayModel(VideoModel):
         mapped = self.bijection.local(ray.canonical, j, parts).to(xy.dtype)
         inside = (mapped[..., 2] >= self.near) & (mapped[..., 2] <= self.far)
         masked = torch.where(inside, ray.weights, 0)
-        there = self._mean(masked, mapped)
+        there = self.project(rays.composite(masked, mapped), j)
         return Traced(ray.depths, ray.local, ray.canonical, mapped, ray.weights, masked, ray.colour, there.xy, there.z)
 
     def depth(self, xy: Tensor, frame: Tensor) -> Tensor:
@@ -105,11 +130,6 @@ class RayModel(VideoModel):
 
     def colour(self, xy: Tensor, frame: Tensor) -> Tensor:
         return self.ray(xy, frame, self.parts()).colour
-
-    def _mean(self, weights: Tensor, mapped: Tensor) -> Transported:
-        """Index point and depth [R] of weighted samples [R, S, 3]."""
-        point = rays.composite(weights, mapped)
-        return Transported(rays.denormalise(point[:, :2], self.frame_size), point[:, 2])
 
     def anchor(self, xy: Tensor, frame: Tensor, parts: FrameParts) -> Anchor:
         """Canonical points for index points [N, 2] of frames [N]: the sample with the largest weight on each ray."""
@@ -121,7 +141,8 @@ class RayModel(VideoModel):
         return Anchor(points, torch.ones_like(ray.weights[:, :1]))
 
     def place(self, anchor: Anchor, frame: Tensor, parts: FrameParts) -> Transported:
-        return self._mean(anchor.weights, self.bijection.local(anchor.points, frame, parts).to(anchor.weights.dtype))
+        mapped = self.bijection.local(anchor.points, frame, parts).to(anchor.weights.dtype)
+        return self.project(rays.composite(anchor.weights, mapped), frame)
 
     def hidden(self, xy: Tensor, z: Tensor, frame: Tensor, parts: FrameParts | None = None) -> Tensor:
         """Opacity [N], 0..1, in front of points (xy [N, 2], z [N]) of frames [N].

@@ -14,10 +14,10 @@ import torch.nn.functional as F
 from torch import Tensor
 
 from everypoint.config.models import Pixels
-from everypoint.motion.models import rays
-from everypoint.motion.models.base import Anchor, Transported, VideoModel
+from everypoint.motion.models.base import Anchor, Transported
 from everypoint.motion.models.depth import OCCLUSION_DEPTH, DepthGrid
 from everypoint.motion.models.nvp import FrameParts, NvpBijection
+from everypoint.motion.models.omnimotion import BoxModel
 
 ROBUST_RANGE = (0.01, 0.99)  # quantiles of a prior that become near and far
 RANGE_VALUES = 2**20  # values from which the quantiles are estimated
@@ -33,7 +33,7 @@ class PixelsTraced(NamedTuple):
     z: Tensor  # [R] its depth in frame j, to be compared with ``depth(xy_j, j)``
 
 
-class PixelDepthModel(VideoModel):
+class PixelDepthModel(BoxModel):
     """Maps pixels between any two frames by their own depth and a bijection."""
 
     def __init__(self, frames: int, frame_size: tuple[int, int], options: Pixels, seed: int) -> None:
@@ -51,7 +51,7 @@ class PixelDepthModel(VideoModel):
 
     def lift(self, xy: Tensor, frame: Tensor) -> Tensor:
         """Local points [R, 1, 3] of index points [R, 2] of frames [R]."""
-        return rays.along_rays(xy, self.depth(xy, frame)[:, None], self.frame_size)
+        return self.along_rays(xy, self.depth(xy, frame)[:, None], frame)
 
     def trace(self, xy: Tensor, i: Tensor, j: Tensor, parts: FrameParts | None = None) -> PixelsTraced:
         """Carry index points [R, 2] of frames i [R] into frames j [R] with everything that the losses need."""
@@ -59,16 +59,14 @@ class PixelDepthModel(VideoModel):
         local = self.lift(xy, i)
         canonical = self.bijection.canonical(local, i, parts)
         mapped = self.bijection.local(canonical, j, parts).to(xy.dtype)
-        there = mapped[:, 0]
-        return PixelsTraced(local, canonical, mapped, rays.denormalise(there[:, :2], self.frame_size), there[:, 2])
+        return PixelsTraced(local, canonical, mapped, *self.project(mapped[:, 0], j))
 
     def anchor(self, xy: Tensor, frame: Tensor, parts: FrameParts) -> Anchor:
         points = self.bijection.canonical(self.lift(xy, frame), frame, parts)
         return Anchor(points, torch.ones_like(xy[:, :1]))
 
     def place(self, anchor: Anchor, frame: Tensor, parts: FrameParts) -> Transported:
-        there = self.bijection.local(anchor.points, frame, parts)[:, 0].to(anchor.weights.dtype)
-        return Transported(rays.denormalise(there[:, :2], self.frame_size), there[:, 2])
+        return self.project(self.bijection.local(anchor.points, frame, parts)[:, 0].to(anchor.weights.dtype), frame)
 
     def visibility(self, xy: Tensor, z: Tensor, frame: Tensor, parts: FrameParts) -> Tensor:
         """A point is hidden when it lies more than ``OCCLUSION_DEPTH`` behind the frame's depth there. The unit is

@@ -74,11 +74,18 @@ class TimeGrid(nn.Module):
     and at most T nodes, so that clips of any length work.
     """
 
-    def __init__(self, frames: int, channels: int, generator: torch.Generator) -> None:
+    def __init__(
+        self,
+        frames: int,
+        channels: int,
+        generator: torch.Generator,
+        factors: tuple[float, ...] = TIME_FACTORS,
+        scale: float = 1e-3,
+    ) -> None:
         super().__init__()
-        sizes = [min(max(frames * factor // 20, 2), max(frames, 2)) for factor in TIME_FACTORS]
+        sizes = [min(max(int(frames * factor // 20), 2), max(frames, 2)) for factor in factors]
         self.grids = nn.ParameterList(
-            nn.Parameter(torch.randn(1, channels, size, generator=generator) * 1e-3) for size in sizes
+            nn.Parameter(torch.randn(1, channels, size, generator=generator) * scale) for size in sizes
         )
         self.frames = frames
         self.channels = channels * len(sizes)

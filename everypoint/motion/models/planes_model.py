@@ -58,12 +58,16 @@ class MotionModel(VideoModel):
         with torch.no_grad():
             self.depth.map.copy_(torch.from_numpy(maps.reshape(-1, 1)))
 
-    def lift(self, xy: Tensor, frame: Tensor) -> Tensor:
-        """Index points [N, 2] of frames [N] as local 3-D points [N, 3] on the depth map."""
+    def lift(self, xy: Tensor, frame: Tensor, depth: Tensor | None = None) -> Tensor:
+        """Index points [N, 2] of frames [N] as local 3-D points [N, 3], by default on the depth map."""
+        depth = self.depth(xy, frame) if depth is None else depth
         camera = self.camera.index_select(0, frame)  # [N, 3, 3]
         unit = xy * self._scale + self._shift
         plane = (camera[:, :, :2] * unit[:, None]).sum(-1) + camera[:, :, 2]  # [N, 3], homogeneous
-        return torch.cat([plane[:, :2] / plane[:, 2:], self.depth(xy, frame)[:, None]], -1)
+        return torch.cat([plane[:, :2] / plane[:, 2:], depth[:, None]], -1)
+
+    def carry(self, xy: Tensor, depth: Tensor, i: Tensor, j: Tensor, parts: list[Tensor]) -> Transported:
+        return self.place(Anchor(self.bijection.canonical(self.lift(xy, i, depth), i, parts)[:, None], xy), j, parts)
 
     def anchor(self, xy: Tensor, frame: Tensor, parts: list[Tensor]) -> Anchor:
         return Anchor(self.bijection.canonical(self.lift(xy, frame), frame, parts)[:, None], torch.ones_like(xy[:, :1]))

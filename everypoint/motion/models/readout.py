@@ -53,7 +53,21 @@ def _in_frames(model: VideoModel, anchor: Anchor, targets: range, parts: object)
     """Positions [F, N, 2] and confidences [F, N] of N anchors in F frames, in one pass."""
     count = len(anchor.points)
     frame = torch.arange(targets.start, targets.stop, device=anchor.points.device).repeat_interleave(count)
-    copies = Anchor(*(values.repeat(len(targets), *[1] * (values.dim() - 1)) for values in anchor))
+    copies = type(anchor)(*(values.repeat(len(targets), *[1] * (values.dim() - 1)) for values in anchor))
     there = model.place(copies, frame, parts)
-    confidence = model.visibility(there.xy, there.z, frame, parts)
+    confidence = model.seen(copies, there, frame, parts)
     return there.xy.reshape(len(targets), count, 2).cpu().numpy(), confidence.reshape(len(targets), count).cpu().numpy()
+
+
+@torch.no_grad()
+def model_depths(model: VideoModel, queries: np.ndarray) -> np.ndarray:
+    """The depths float32 [T, N] of queries [N, 3] (t, x, y index) in all frames."""
+    device, parts = next(model.parameters()).device, model.parts()
+    found = [np.zeros((model.frames, 0), np.float32)]
+    for some in torch.from_numpy(queries.astype(np.float32)).to(device).split(points_at_once(model, device)):
+        frame = some[:, 0].long()
+        anchor = model.anchor(some[:, 1:], frame, parts)
+        found.append(
+            torch.stack([model.place(anchor, frame * 0 + t, parts).z for t in range(model.frames)]).cpu().numpy()
+        )
+    return np.hstack(found)

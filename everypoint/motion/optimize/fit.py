@@ -1,4 +1,4 @@
-"""Fits the motion model of one video to its matches."""
+"""Fits the motion model of one video to its long tracks or matches."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ import torch
 from everypoint import __version__
 from everypoint.artifacts.checkpoint import Checkpoints
 from everypoint.artifacts.folder import fingerprint_of, sha256_of
+from everypoint.artifacts.long_tracks import LongTracks, load_long_tracks
 from everypoint.artifacts.matches import Matches, load_matches
 from everypoint.artifacts.video import load_frames, load_meta
 from everypoint.config.trackers import ModelPreset
@@ -21,6 +22,7 @@ from everypoint.motion.optimize.cadex_sampler import CadexSampler
 from everypoint.motion.optimize.cadex_trainer import CadexTrainer
 from everypoint.motion.optimize.camera import camera_motion
 from everypoint.motion.optimize.draws import Course
+from everypoint.motion.optimize.from_tracks import start
 from everypoint.motion.optimize.loop import Fitting
 from everypoint.motion.optimize.omnimotion_trainer import FieldTrainer
 from everypoint.motion.optimize.pictures import Pictures
@@ -47,19 +49,16 @@ def optimize(
     device: torch.device,
     seed: int,
     depth_path: Path | None = None,
+    name: str = "",
 ) -> None:
     """Write ``model.pt``, ``train.jsonl`` and ``events/`` into ``out_folder``, resuming a killed run if there is one.
+
+    ``matches_path`` is the file of long tracks if the preset has some, and ``name`` is the preset's.
 
     Raises :class:`InputError` if the video has too few matches, :class:`TrainingError` if the loss diverges.
     """
     meta = load_meta(frames_folder)
-    matches = load_matches(matches_path)
-    if len(matches) < LEAST_MATCHES:
-        raise InputError(
-            f"video {meta.name} has only {len(matches)} matches",
-            "forward and backward flows rarely agree, as in static, blank or very fast videos",
-            "look at filter.json, or raise matches.cycle_threshold",
-        )
+    matches = _tracks(matches_path, meta.name) if preset.long_tracks else _matches(matches_path, meta.name)
     fingerprint = fingerprint_of(
         {
             "matches": sha256_of(matches_path),
@@ -70,18 +69,40 @@ def optimize(
             "seed": seed,
             "version": __version__,
         }
+        | ({"losses": preset.long_tracks.losses.depends()} if preset.long_tracks else {})
     )
     images = load_frames(frames_folder)
     checkpoints = Checkpoints(out_folder / "checkpoints", fingerprint)
     with products_in(preset.optimize.matmul, device):
         trainer = prepare(matches, preset, device, seed, images, load_depth(depth_path) if depth_path else None)
         Fitting(trainer, checkpoints, Pictures(images, preset.optimize.pictures)).train()
+    trainer.settle()
+    trainer.model.video, trainer.model.preset = meta, name
     save_model(out_folder / "model.pt", trainer.model)
     checkpoints.clear()
 
 
+def _matches(path: Path, video: str) -> Matches:
+    matches = load_matches(path)
+    if len(matches) < LEAST_MATCHES:
+        raise InputError(
+            f"video {video} has only {len(matches)} matches",
+            "forward and backward flows rarely agree, as in static, blank or very fast videos",
+            "look at filter.json, or raise matches.cycle_threshold",
+        )
+    return matches
+
+
+def _tracks(path: Path, video: str) -> LongTracks:
+    tracks = load_long_tracks(path)
+    if not (tracks.visible.sum(1) > 1).any():
+        why = "no point is visible in two of its frames, so a model has nothing to learn"
+        raise InputError(f"video {video} has no long track", why, "check that its frames show the same scene")
+    return tracks
+
+
 def prepare(
-    matches: Matches,
+    matches: Matches | LongTracks,
     preset: ModelPreset,
     device: torch.device | str,
     seed: int,
@@ -91,7 +112,7 @@ def prepare(
     """Model, sampler and optimiser of one video, ready for step 0.
 
     Args:
-        matches: the table.
+        matches: the table, or long tracks.
         preset: ``model.kind`` selects the model.
         device: of model, matches and frames.
         seed: of initial values and draws.
@@ -99,6 +120,8 @@ def prepare(
         depth: prior [T, h, w] and mask for the kinds pixels and cadex. None starts from a constant depth, to which
             ``model.motion_nearer`` still applies.
     """
+    if isinstance(matches, LongTracks):
+        return start(matches, preset, device, seed, images, depth)
     chosen, options = preset.model, preset.optimize
     model = chosen.build(matches.frames, matches.size, seed)
     if chosen.kind == "planes":

@@ -69,5 +69,6 @@ class Fitting(Loop):
             for name, number in row.items():
                 self._board.add_scalar(name, number, step)
             if self._pictures is not None and self._pictures.due(seconds):
+                trainer.settle()
                 for name, picture in self._pictures.make(trainer.model).items():
                     self._board.add_image(name, picture, step, dataformats="HWC")

@@ -82,11 +82,16 @@ class RayTrainer(Trainer):
 
     def acceleration(self, batch: Batch, local: Tensor, canonical: Tensor, parts: FrameParts) -> Tensor:
         """Acceleration of samples [R, K, 3] over three frames, for a quarter of the points."""
-        pairs = self.sampler.options.pairs
-        frame, here, points = (omnimotion_losses.first_points(values, pairs) for values in (batch.i, local, canonical))
-        last = self.model.frames - 1
-        before, after = (
-            self.model.bijection.local(points, (frame + shift).clamp(0, last), parts).to(here.dtype)
-            for shift in (-1, 1)
-        )
-        return omnimotion_losses.acceleration(before, here, after, (frame > 0) & (frame < last))
+        return acceleration_of(self.model, batch.i, local, canonical, parts, self.sampler.options.pairs)
+
+
+def acceleration_of(
+    model: nn.Module, i: Tensor, local: Tensor, canonical: Tensor, parts: FrameParts, pairs: int
+) -> Tensor:
+    """See :meth:`RayTrainer.acceleration`; the rays of frames i [R] belong to so many pairs."""
+    frame, here, points = (omnimotion_losses.first_points(values, pairs) for values in (i, local, canonical))
+    last = model.frames - 1
+    before, after = (
+        model.bijection.local(points, (frame + shift).clamp(0, last), parts).to(here.dtype) for shift in (-1, 1)
+    )
+    return omnimotion_losses.acceleration(before, here, after, (frame > 0) & (frame < last))

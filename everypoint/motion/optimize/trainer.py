@@ -127,6 +127,9 @@ class Trainer:
     def after(self, step: int) -> None:
         """Occasional work after a step."""
 
+    def settle(self) -> None:
+        """Bring the model up to date before it is looked at or saved."""
+
     def weighted(self, terms: Mapping[str, Tensor], weights: Mapping[str, float | Tensor]) -> dict[str, Tensor]:
         """Terms times their weights, without terms that have none."""
         return {name: weights[name] * term for name, term in terms.items() if name in weights}

@@ -7,6 +7,7 @@ is within a pixel of the border do not count. At most ``sparse.per_pair`` matche
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any
 
 import numpy as np
@@ -17,7 +18,7 @@ from everypoint.assets.fetch import locate
 from everypoint.motion.sources.base import SparseSource, SparseVideo
 from everypoint.motion.sources.track_rows import PairReservoir
 from everypoint.trained.alltracker.video import AllTrackerVideo
-from everypoint.trained.point_tracks import query_groups
+from everypoint.trained.point_tracks import PointTracks, query_groups
 
 
 class AllTrackerSource(SparseSource):
@@ -29,13 +30,20 @@ class AllTrackerSource(SparseSource):
 
     def rows(self, video: SparseVideo, seed: int) -> MatchRows:
         """Rows with frame_i < frame_j, without flags: the way back is not checked. See :class:`SparseSource`."""
-        options, count, size = self._options, len(video.frames), video.frames.shape[1:3]
-        reservoir = PairReservoir(count, self._per_pair, seed)
-        tracker = AllTrackerVideo(video.frames, options, self._device)
-        for queries in query_groups(count, size, options.query_stride, options.grid, 1, seed):  # one frame at a time
-            found = tracker.track(queries)
-            reservoir.add(found.xy, found.score, found.usable(size, options.visibility).astype(np.uint8))
+        reservoir = PairReservoir(len(video.frames), self._per_pair, seed)
+        for found, usable in self._groups(video.frames, seed):
+            reservoir.add(found.xy, found.score, usable.astype(np.uint8))
         return reservoir.rows(0)
+
+    def tracks(self, video: SparseVideo, seed: int) -> Iterator[tuple[np.ndarray, np.ndarray]]:
+        return ((found.xy, usable) for found, usable in self._groups(video.frames, seed))
+
+    def _groups(self, frames: np.ndarray, seed: int) -> Iterator[tuple[PointTracks, np.ndarray]]:
+        """The tracks of each frame's grid, and where they count."""
+        options, size, tracker = self._options, frames.shape[1:3], AllTrackerVideo(frames, self._options, self._device)
+        for queries in query_groups(len(frames), size, options.query_stride, options.grid, 1, seed):
+            found = tracker.track(queries)
+            yield found, found.usable(size, options.visibility)
 
 
 SOURCE = AllTrackerSource

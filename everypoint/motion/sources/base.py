@@ -6,6 +6,7 @@ binds ``SOURCE`` to a class with the interface of :class:`SparseSource`.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -42,4 +43,8 @@ class SparseSource:
         Matches may lie outside the frame. The caller removes those, limits the number per pair, adds the other
         direction and checks appearance. The result depends only on the arguments.
         """
+        raise NotImplementedError
+
+    def tracks(self, video: SparseVideo, seed: int) -> Iterator[tuple[np.ndarray, np.ndarray]]:
+        """Groups of whole tracks, if the source has any: index points [T, N, 2], and where they count, bool [T, N]."""
         raise NotImplementedError

@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import functools
 import logging
+from collections.abc import Iterator
 from typing import Any
 
 import numpy as np
@@ -44,16 +45,23 @@ class CotrackerSource(SparseSource):
 
     def rows(self, video: SparseVideo, seed: int) -> MatchRows:
         """Rows with frame_i < frame_j; flag CYCLE. See :class:`SparseSource`."""
-        options, frames = self._options, video.frames
-        count, size = len(frames), (frames.shape[1], frames.shape[2])
-        reservoir = PairReservoir(count, self._per_pair, seed)
+        reservoir = PairReservoir(len(video.frames), self._per_pair, seed)
+        for tracks, sets in self._groups(video.frames, seed):
+            reservoir.add(tracks.xy, tracks.score, sets)
+        return reservoir.rows(CYCLE)
+
+    def tracks(self, video: SparseVideo, seed: int) -> Iterator[tuple[np.ndarray, np.ndarray]]:
+        return ((tracks.xy, sets == TRUSTED) for tracks, sets in self._groups(video.frames, seed))
+
+    def _groups(self, frames: np.ndarray, seed: int) -> Iterator[tuple[PointTracks, np.ndarray]]:
+        """The tracks of each group of queries, with the result of their cycle check."""
+        options, count, size = self._options, len(frames), (frames.shape[1], frames.shape[2])
         groups = list(query_groups(count, size, options.query_stride, options.grid, options.points_at_once, seed))
         with Progress(len(groups), "cotracker", unit="groups of queries", logger=logger) as progress:
             for queries in groups:
                 tracks = self._runner.track(frames, queries)
-                reservoir.add(tracks.xy, tracks.score, self._confirmed(frames, queries, tracks))
+                yield tracks, self._confirmed(frames, queries, tracks)
                 progress.advance()
-        return reservoir.rows(CYCLE)
 
     def _confirmed(self, frames: np.ndarray, queries: np.ndarray, tracks: PointTracks) -> np.ndarray:
         """The cycle check, explained at the top of this file, of the tracks of queries [N, 3] (t, x, y index).

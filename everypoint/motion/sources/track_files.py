@@ -20,7 +20,7 @@ Matches have no flags, because they were not checked for cycle consistency and b
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -213,9 +213,7 @@ class TrackFileSource(SparseSource):
 
     def rows(self, video: SparseVideo, seed: int) -> MatchRows | Matches:
         """Rows with frame_i < frame_j and no flags. See :class:`everypoint.motion.sources.base.SparseSource`."""
-        if video.place is None:
-            raise InputError(f"{video.meta.name} has no track file", cure="name one in sparse.tracks.file")
-        if holds_matches(video.place):
+        if holds_matches(_file_of(video)):
             return read_table(video.place, video.meta)
         options = self._options
         tracks = read_tracks(video.place, video.meta, options)
@@ -224,6 +222,17 @@ class TrackFileSource(SparseSource):
         reservoir = PairReservoir(video.meta.frames, self._per_pair, seed, gap=options.gap)
         reservoir.add(tracks.xy, tracks.score, tracks.visible.astype(np.uint8))
         return reservoir.rows(0)
+
+    def tracks(self, video: SparseVideo, seed: int) -> Iterator[tuple[np.ndarray, np.ndarray]]:
+        if holds_matches(_file_of(video)):
+            raise InputError(f"{video.place} contains matches, not tracks", cure="set long_tracks to null")
+        yield read_tracks(video.place, video.meta, self._options)[:2]
+
+
+def _file_of(video: SparseVideo) -> Path:
+    if video.place is None:
+        raise InputError(f"{video.meta.name} has no track file", cure="name one in sparse.tracks.file")
+    return video.place
 
 
 SOURCE = TrackFileSource

@@ -1,4 +1,4 @@
-"""Stage optimize: one globally consistent motion model of one video, from its matches."""
+"""Stage optimize: one globally consistent motion model of one video, from its long tracks or matches."""
 
 from __future__ import annotations
 
@@ -21,13 +21,16 @@ def run(
     output: str,
     device: str,
     depth: str | None = None,
+    preset: str = "",
 ) -> None:
     """Write ``model.pt``, ``train.jsonl`` and TensorBoard events into the folder of ``output``.
 
-    A try that was killed goes on from its last checkpoint. ``depth`` is the prior that a model starts from.
+    A try that was killed goes on from its last checkpoint. ``matches`` may be a file of long tracks, and ``depth`` is
+    the prior that a model starts from.
     """
     from everypoint.motion.optimize.fit import optimize
 
     place = prepare(device, threads=1)  # torch adds up gradients in an order that depends on the number of threads
     prior = Path(depth) if depth else None
-    optimize(Path(matches), Path(frames).parent, parse_preset(options), Path(output).parent, place, seed, prior)
+    chosen = parse_preset(options)
+    optimize(Path(matches), Path(frames).parent, chosen, Path(output).parent, place, seed, prior, preset)

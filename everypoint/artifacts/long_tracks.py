@@ -1,0 +1,87 @@
+"""The file of long tracks. Each track covers a window of the video, so that memory grows linearly with the frames."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import numpy as np
+
+from everypoint.artifacts import atomic
+from everypoint.errors import ArtifactError
+
+SCHEMA_VERSION = 1
+
+
+@dataclass(frozen=True)
+class LongTracks:
+    """N tracks of L frames each, in a video of ``frames`` frames of ``size`` (H, W).
+
+    Attributes:
+        xy: float32 [N, L, 2], index points. Those of occluded points are guesses.
+        visible: bool [N, L].
+        first: int64 [N], the frame in which each window begins.
+        appearance: int8 [T, h, w, C], see :mod:`everypoint.features.compact`. C is 0 without features.
+    """
+
+    xy: np.ndarray
+    visible: np.ndarray
+    first: np.ndarray
+    appearance: np.ndarray
+    size: tuple[int, int]
+
+    @property
+    def frames(self) -> int:
+        """Frames of the video."""
+        return len(self.appearance)
+
+    @property
+    def span(self) -> int:
+        """Frames of one track."""
+        return self.xy.shape[1]
+
+    def shown(self, *frames: int) -> tuple[np.ndarray, ...]:
+        """The numbers [n] of the tracks that all these frames show, and their points [n, 2] in each."""
+        rows = np.flatnonzero((self.first <= min(frames)) & (self.first > max(frames) - self.span))
+        for t in frames:
+            rows = rows[self.visible[rows, t - self.first[rows]]]
+        return rows, *(self.xy[rows, t - self.first[rows]] for t in frames)
+
+
+def joined(parts: Sequence[LongTracks]) -> LongTracks:
+    """Several sets of tracks of one video and one span as one."""
+    xy, visible, first = (np.concatenate(of) for of in zip(*((p.xy, p.visible, p.first) for p in parts), strict=True))
+    return LongTracks(xy, visible, first, parts[0].appearance, parts[0].size)
+
+
+def save_long_tracks(path: str | os.PathLike[str], tracks: LongTracks) -> None:
+    """Write the tracks."""
+    arrays = {name: np.asarray(value) for name, value in vars(tracks).items()}
+    atomic.save_npz(path, schema_version=np.array(SCHEMA_VERSION), **arrays)
+
+
+def load_long_tracks(path: str | os.PathLike[str]) -> LongTracks:
+    """Read tracks; raises :class:`ArtifactError` if the file is missing, damaged or of another kind."""
+    arrays = atomic.load_npz(path)
+    try:
+        if arrays.pop("schema_version") != SCHEMA_VERSION:
+            raise ValueError("a newer everypoint has written it")
+        height, width = arrays.pop("size").tolist()
+        return checked(LongTracks(size=(height, width), **arrays), len(arrays["appearance"]))
+    except (KeyError, TypeError, ValueError) as error:
+        raise ArtifactError(f"{path} does not contain long tracks", str(error), "delete it and run again") from error
+
+
+def checked(tracks: LongTracks, frames: int) -> LongTracks:
+    """Tracks from a file; raises ValueError unless they fit so many frames, since compiled loops check no index."""
+    arrays = tracks.xy, tracks.visible, tracks.first, tracks.appearance
+    kinds = [(array.dtype, array.ndim) for array in arrays]
+    if kinds != [(np.float32, 3), (np.bool_, 2), (np.int64, 1), (np.int8, 4)] or not all(tracks.appearance.shape[:3]):
+        raise ValueError("its arrays are of other types")
+    shape = len(tracks.first), tracks.span
+    if (tracks.xy.shape, tracks.visible.shape, tracks.frames) != ((*shape, 2), shape, frames):
+        raise ValueError("its arrays do not fit each other")
+    if not (np.isfinite(tracks.xy).all() and ((tracks.first >= 0) & (tracks.first <= frames - tracks.span)).all()):
+        raise ValueError("its tracks lie outside the video")
+    return tracks

@@ -1,0 +1,33 @@
+"""Long tracks, and how a motion model learns from them."""
+
+from __future__ import annotations
+
+from pydantic import Field, PositiveFloat, PositiveInt
+
+from everypoint.config.base import Options
+from everypoint.config.models import Weight
+from everypoint.config.walk import WalkOptions
+
+MOST_FRAMES = 600  # of a video
+
+
+class TrackLosses(Options):
+    """Losses on long tracks. They replace a model's own losses on matches, except those of OmniMotion's rays."""
+
+    scale: PositiveFloat = Field(5.0, description="An error e in px costs s log(1 + e / s) with this s.")
+    depth: Weight = Field(20.0, description="A visible point lies on the depth map.")
+    occlusion: Weight = Field(6.0, description="An occluded point lies behind it.")
+    smoothness: Weight = Field(50.0, description="lattice: its acceleration, which decides where occluded points go.")
+    prior: Weight = Field(1.0, description="The depth maps stay near the depth prior, if there is one.")
+
+
+class LongTrackOptions(Options):
+    """Thousands of points, followed along the flows. Whole tracks of the trackers and files in `sparse` join them."""
+
+    per_frame: PositiveInt = Field(250, description="Tracks that start per frame.")
+    moving_share: float = Field(0.6, ge=0, le=1, description="Share of them on things that move against the camera.")
+    span: int = Field(96, ge=4, description="Frames of one track, at most.")
+    chaining: WalkOptions = WalkOptions(
+        cycle_threshold=4.0, appearance_threshold=0.3, step_appearance_threshold=0.5, slip_fall=0.3, refuse_leaps=True
+    )
+    losses: TrackLosses = TrackLosses()

@@ -1,0 +1,1 @@
+"""Long tracks: thousands of points followed through many frames, which motion models learn from."""

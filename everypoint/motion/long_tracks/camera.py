@@ -1,0 +1,34 @@
+"""The camera's motion, from long tracks."""
+
+from __future__ import annotations
+
+import cv2
+import numpy as np
+
+from everypoint.artifacts.long_tracks import LongTracks
+
+CELLS = 27  # along the longer side; one track per cell votes, because most tracks lie on things that move
+LEAST_TRACKS = 6
+AGREEMENT = 1.5  # px
+LARGEST_ZOOM = 4.0  # against the middle frame; beyond it, the couplings do the rest
+
+
+def camera_of(tracks: LongTracks) -> np.ndarray:
+    """Similarities float64 [T, 3, 3] from index points of every frame into one plane, that of the middle frame."""
+    middle, camera = tracks.frames // 2, np.tile(np.eye(3), (tracks.frames, 1, 1))
+    for t in sorted(range(tracks.frames), key=lambda t: abs(t - middle))[1:]:
+        inner = t + (1 if t < middle else -1)
+        step = _similarity(*tracks.shown(t, inner)[1:], tracks.size)
+        zoom = np.sqrt(np.linalg.det(camera[inner] @ step))
+        camera[t] = camera[inner] @ step if 1 / LARGEST_ZOOM < zoom < LARGEST_ZOOM else camera[inner]
+    return camera
+
+
+def _similarity(here: np.ndarray, there: np.ndarray, size: tuple[int, int]) -> np.ndarray:
+    """The map [3, 3] of points [n, 2] that holds in most of the frame; no motion if there are too few."""
+    cell = (here * (CELLS / max(size))).astype(int) @ [1, CELLS + 1]
+    voters = np.unique(cell, return_index=True)[1]
+    found = None
+    if len(voters) >= LEAST_TRACKS:
+        found = cv2.estimateAffinePartial2D(here[voters], there[voters], ransacReprojThreshold=AGREEMENT)[0]
+    return np.eye(3) if found is None or not np.isfinite(found).all() else np.vstack([found, [0, 0, 1]])

@@ -1,0 +1,119 @@
+"""A first depth from long tracks alone: -1 is near, 1 is far.
+
+A bijection can only move two surfaces apart if they lie at different depths, and training does not find these depths by
+itself. So each track starts the nearer, the faster it moves against the camera. That order is wrong where something
+slow stands in front of something fast. Tracks are therefore grouped by their motion, and groups are shifted until each
+lies behind those that occlude it.
+"""
+
+from __future__ import annotations
+
+import cv2
+import numpy as np
+from scipy.spatial import cKDTree
+
+from everypoint.artifacts.long_tracks import LongTracks
+
+RANGE = 0.8  # between what stands still and what is fastest
+SPREAD = 1.4  # of the result, between the nearest and the farthest
+GROUPS, ROUNDS = 12, 8  # of k-means
+AHEAD = 2  # frames after its end at which a track's occluder is looked for
+FRONT = -0.8  # depth of slow things that occlude faster ones
+LEAST_SPEED = 1.0  # px per frame; smaller differences may be noise
+ALIKE = 0.5  # share of the usual speed by which the motions of one surface differ
+CLEARLY, LEAST_VOTES = 2.0, 0.05  # an occluder has this many times the votes against it, and this share of all
+CELL = 6  # px of the maps, which cannot be finer than the tracks
+
+
+def track_depths(tracks: LongTracks, camera: np.ndarray) -> np.ndarray:
+    """One depth [N] per track; ``camera`` [T, 3, 3] maps all frames into one plane."""
+    times = tracks.first[:, None] + np.arange(tracks.span)
+    x, y = tracks.xy.transpose(2, 0, 1)
+    world = np.stack([row[times, 0] * x + row[times, 1] * y + row[times, 2] for row in camera.swapaxes(0, 1)[:2]], -1)
+    known = tracks.visible[:, 1:] & tracks.visible[:, :-1]
+    velocity = np.float32(np.diff(world, axis=1) * known[..., None])
+    speeds = np.sort(np.where(known, np.linalg.norm(velocity, axis=-1), np.nan), axis=1)
+    speed = np.nan_to_num(
+        speeds[np.arange(len(speeds)), known.sum(1) // 2]
+    )  # the median: occluders drag tracks briefly
+    scale = max(float(np.percentile(speed, 80)), LEAST_SPEED)
+    depth = RANGE * (0.5 - np.tanh(speed / scale))
+    member, apart = _groups(tracks, velocity, known, speed)
+    hidden, occluder = _occlusions(tracks)
+    votes = member[occluder].T @ member[hidden]  # [G, G]: the row's group occludes the column's
+    middle = depth @ member / np.maximum(member.sum(0), 1e-6)
+    forward = _in_front(middle, votes, apart < ALIKE * scale)
+    depth = np.where(member @ forward > 0.5, FRONT + depth / 3, depth)
+    near, far = np.percentile(depth, (0.5, 99.5))
+    return np.clip((depth - (near + far) / 2) * (SPREAD / max(far - near, RANGE)), -1, 1)
+
+
+def _groups(
+    tracks: LongTracks, velocity: np.ndarray, known: np.ndarray, speed: np.ndarray
+) -> tuple[np.ndarray, np.ndarray]:
+    """Soft k-means of velocities [N, L - 1, 2] where they are ``known``.
+
+    Returns how much each track belongs to each group [N, G], and the differences [G, G] of the groups' velocities.
+    """
+    rank = speed.argsort().argsort() * GROUPS // len(speed)
+    member = np.eye(GROUPS, dtype=np.float32)[rank]
+    windows = [(slice(t, t + tracks.span - 1), tracks.first == t) for t in np.unique(tracks.first)]
+    parts = [(times, rows, velocity[rows], np.float32(known[rows])) for times, rows in windows]
+    distance = np.zeros_like(member)
+    for _ in range(ROUNDS):
+        total, count = np.zeros((GROUPS, tracks.frames - 1, 2), np.float32), np.zeros((GROUPS, tracks.frames - 1))
+        for times, rows, own, counts in parts:
+            total[:, times] += np.tensordot(member[rows], own, (0, 0))
+            count[:, times] += member[rows].T @ counts
+        centre = np.float32(total / (count[..., None] + 1e-3))
+        for times, rows, own, counts in parts:
+            square = counts @ (centre[:, times] ** 2).sum(-1).T - 2 * np.tensordot(own, centre[:, times], ((1, 2),) * 2)
+            square += (own**2).sum((1, 2))[:, None]
+            distance[rows] = np.maximum(square, 0) / np.maximum(counts.sum(1, keepdims=True), 1)
+        member = (distance + 0.1 * LEAST_SPEED**2) ** -3
+        member /= member.sum(1, keepdims=True)
+    both = np.minimum(count[:, None], count) + 1e-6
+    return member, (np.linalg.norm(centre[:, None] - centre, axis=-1) * both).sum(-1) / both.sum(-1)
+
+
+def _occlusions(tracks: LongTracks) -> tuple[np.ndarray, np.ndarray]:
+    """Tracks [M] that end, in either direction of time, and those that are seen where they would have gone."""
+    pairs = [np.zeros((2, 0), int)]
+    for t in range(tracks.frames):
+        for way in (1, -1):
+            before, after = t - way, t + AHEAD * way
+            if not 0 <= min(before, after) <= max(before, after) < tracks.frames:
+                continue
+            (rows, last, here), (others, start, there) = tracks.shown(before, t), tracks.shown(after - way, after)
+            column = after - tracks.first[rows]
+            ends = (column >= 0) & (column < tracks.span) & ~tracks.visible[rows, column % tracks.span]
+            expected, step = (here + AHEAD * (here - last))[ends], (here - last)[ends]
+            if len(others) and ends.any():
+                nearest = cKDTree(there, balanced_tree=False).query(expected)[1]
+                counts = np.linalg.norm((there - start)[nearest] - step, axis=-1) > LEAST_SPEED
+                counts &= ((expected >= 0) & (expected < tracks.size[::-1])).all(-1)
+                pairs.append(np.stack([rows[ends][counts], others[nearest[counts]]]))
+    hidden, occluder = np.concatenate(pairs, axis=1)
+    return hidden, occluder
+
+
+def _in_front(depth: np.ndarray, votes: np.ndarray, alike: np.ndarray) -> np.ndarray:
+    """Which groups [G] occlude what is nearer so far, and are seldom occluded. ``alike`` ones go together."""
+    votes = votes * ~alike
+    wrongly, hidden = (votes * (depth[:, None] > depth)).sum(1), (votes * (depth[:, None] < depth)).sum(0)
+    wrongly, hidden = alike @ wrongly, alike @ hidden
+    return wrongly > CLEARLY * hidden + LEAST_VOTES * (votes.sum() + 100)
+
+
+def depth_maps(tracks: LongTracks, depths: np.ndarray) -> np.ndarray:
+    """Maps float32 [T, h, w] whose cells tile the frame, each with the median depth of its three nearest tracks."""
+    h, w = (max(2, round(side / CELL)) for side in tracks.size)
+    centres = (np.mgrid[:h, :w].reshape(2, -1).T + 0.5)[:, ::-1] * np.divide(tracks.size, (h, w))[::-1] - 0.5
+    maps, lasting = np.zeros((tracks.frames, h, w), np.float32), tracks.visible.sum(1) >= min(3, tracks.span)
+    for t in range(tracks.frames):
+        rows, xy = tracks.shown(t)
+        rows, xy = rows[lasting[rows]], xy[lasting[rows]]
+        if len(rows):
+            nearest = cKDTree(xy, balanced_tree=False).query(centres, [1, 2, 3] if len(rows) > 2 else [1])[1]
+            maps[t] = cv2.medianBlur(np.float32(np.median(depths[rows[nearest]], axis=1).reshape(h, w)), 3)
+    return maps
