@@ -74,6 +74,7 @@ def _preset(logs: Path, jobs: Iterable[str], made: Sequence[Result], warnings: l
         table=files.get("tracks.csv"),
         exports=sorted({Path(item) for item in made if item.stage == "export"}),
         measures=files.get("measures.csv"),
+        depth=files.get("pseudo_depth.npy"),
     )
 
 

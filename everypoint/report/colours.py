@@ -88,3 +88,10 @@ def choose_points(queries: np.ndarray, max_points: int) -> np.ndarray:
         distance[last] = -1  # never choose it again, even if other points are at the same position
         chosen[k] = np.argmax(distance)
     return np.sort(chosen)
+
+
+def depth_colours(nearness: np.ndarray) -> np.ndarray:
+    """RGB uint8 [h, w, 3] of a pseudo-depth uint8 [h, w]: near (255) is bright, far is dark."""
+    import cv2
+
+    return cv2.cvtColor(cv2.applyColorMap(np.ascontiguousarray(nearness), cv2.COLORMAP_MAGMA), cv2.COLOR_BGR2RGB)

@@ -60,6 +60,7 @@ class PresetReport:
         table: path of ``tracks.csv``.
         exports: folders with the tracks in other formats.
         measures: path of ``measures.csv``.
+        depth: path of ``pseudo_depth.npy``.
     """
 
     metrics: Mapping[str, Any] | None = None
@@ -72,6 +73,7 @@ class PresetReport:
     table: Path | None = None
     exports: Sequence[Path] = ()
     measures: Path | None = None
+    depth: Path | None = None
 
     @property
     def scores(self) -> Mapping[str, Mapping[str, Any]]:

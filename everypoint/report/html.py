@@ -10,7 +10,7 @@ import base64
 import hashlib
 import os
 import urllib.parse
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -97,16 +97,23 @@ def page_context(
         "mean_cells": tables.mean_cells(presets, means),
         "stage_sums": summed(stage for video in videos for stage in video.stages),
         "videos": [_video(k, video, players.get(video.name), page, slots, means) for k, video in enumerate(videos)],
-        "opened": _opened(videos, scored=bool(means)),
+        "opened": _opened(videos),
+        "leading": next((k for k, video in enumerate(videos) if means and video.name in players), None),
         "software": software,
     }
 
 
-def _opened(videos: Sequence[VideoReport], *, scored: bool) -> list[int]:
-    """The sections that are open at first: all of a few; else the first picture, where no scores come before it."""
+def _opened(videos: Sequence[VideoReport]) -> list[int]:
+    """The sections that are open at first: all of a few, else the first with a picture."""
     if len(videos) <= OPEN_UP_TO:
         return list(range(len(videos)))
-    return [] if scored else [k for k, video in enumerate(videos) if video.frames or not video.failure][:1]
+    return [k for k, video in enumerate(videos) if video.frames or not video.failure][:1]
+
+
+def best_preset(presets: Iterable[str], *scores: Means) -> str:
+    """The preset with the highest AJ in the first of these scores that has any; otherwise the first preset."""
+    group = next((group for means in scores for group in means.values()), {})
+    return max(presets, key=lambda name: (group[name].values.get("average_jaccard") or 0) if name in group else 0)
 
 
 def policy(style: str, script: str) -> str:
@@ -137,6 +144,7 @@ def _video(
         "failures": video.failures,
         "warnings": video.all_warnings,
         "player": player,
+        "best": best_preset(player.tracks, scores, means) if player else "",
         "overlay": next((relative_link(path, page) for path in overlays if path), ""),
         "files": {preset: found for preset, one in video.results.items() if (found := _files(one, page))},
         "scores": tables.score_rows(scores),

@@ -7,7 +7,7 @@ import json
 import logging
 import math
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +18,7 @@ from markupsafe import Markup
 from everypoint.artifacts.atomic import load_npy
 from everypoint.artifacts.tracks import DOUBTFUL, Tracks, load_tracks
 from everypoint.errors import ArtifactError
-from everypoint.report.colours import choose_points, track_colours
+from everypoint.report.colours import choose_points, depth_colours, track_colours
 from everypoint.report.data import VideoReport
 
 STEPS = 65535  # a position is a whole number of steps, from one frame size before the frame to one behind it
@@ -64,6 +64,7 @@ class Player:
     frames: np.ndarray  # uint8 [T, H, W, 3], may be memory-mapped
     tracks: Mapping[str, Tracks]  # by preset
     step: int
+    depths: Mapping[str, np.ndarray] = field(default_factory=dict)  # uint8 [T, h, w], by preset
 
     @property
     def last(self) -> int:
@@ -77,6 +78,10 @@ class Player:
             "fps": next(iter(self.tracks.values())).fps / self.step,
             "images": [_text(_jpeg(frame)) for frame in self.frames[:: self.step]],
             "tracks": {preset: track_data(_every(tracks, self.step)) for preset, tracks in self.tracks.items()},
+            "depths": {
+                preset: [_text(_jpeg(depth_colours(one))) for one in depths[:: self.step]]
+                for preset, depths in self.depths.items()
+            },
         }
         return Markup(json.dumps(value).replace("<", "\\u003c"))  # so that no name can end the script element
 
@@ -95,10 +100,13 @@ def plan_players(videos: Sequence[VideoReport], most: float) -> dict[str, Player
         tracks = {preset: found for preset, found in tracks.items() if found and len(found.xy) == len(frames)}
         if not tracks:
             continue
-        megabytes = len(frames) * len(_text(_jpeg(frames[len(frames) // 2]))) / 1e6
+        depths = {preset: _depths(result.depth) for preset, result in video.results.items() if result.depth}
+        depths = {preset: found for preset, found in depths.items() if len(found) == len(frames)}
+        middle = [frames[len(frames) // 2], *(depth_colours(of[len(frames) // 2]) for of in depths.values())]
+        megabytes = len(frames) * sum(len(_text(_jpeg(picture))) for picture in middle) / 1e6
         step = math.ceil(megabytes / most)
         room -= megabytes / step
-        players[video.name] = Player(frames, tracks, step)
+        players[video.name] = Player(frames, tracks, step, depths)
     return players
 
 
@@ -110,6 +118,15 @@ def _tracks(path: Path) -> Tracks | None:
         logger.warning("%s", error)
         return None
     return tracks.select(choose_points(tracks.queries, MOST_TRACKS))
+
+
+def _depths(path: Path) -> np.ndarray:
+    """The pictures of a pseudo-depth; none if their file is damaged."""
+    try:
+        return load_npy(path, mmap=True)
+    except ArtifactError as error:
+        logger.warning("%s", error)
+        return np.zeros((0, 1, 1), np.uint8)
 
 
 def _every(tracks: Tracks, step: int) -> Tracks:

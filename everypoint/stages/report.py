@@ -13,7 +13,7 @@ from everypoint.config.sections import ReportOptions
 from everypoint.report.collect import collect
 from everypoint.report.data import VideoReport
 
-VERSION = 2
+VERSION = 3
 
 
 def write(results: Path, videos: Sequence[VideoReport], presets: Mapping[str, Any], options: ReportOptions) -> None:

@@ -29,12 +29,13 @@ from everypoint.video.paths import shown
 from everypoint.video.queries_csv import Place, ids_in, measure_file, queries_file, read_queries_csv, write_tracks
 from everypoint.video.roles import read_roles
 from everypoint.video.sidecars import read_annotations, read_mask
-from everypoint.viewer.board import Board
+from everypoint.viewer.board import Board, Rows
 from everypoint.viewer.colours import Colours
 from everypoint.viewer.drafts import Drafts
 from everypoint.viewer.followed import Followed, Start, in_a_process
 from everypoint.viewer.frames import Frames, open_frames, open_originals
 from everypoint.viewer.kept import GIGABYTES, PRESET, Kept, identity
+from everypoint.viewer.models import Answering, models_of
 from everypoint.viewer.videos import Video
 
 logger = logging.getLogger(__name__)
@@ -49,6 +50,7 @@ class Marked(NamedTuple):
     id: str
     places: list[Place]
     role: Role = Role()
+    model: str = ""  # the preset whose motion model tracks it, if any
 
 
 class Opened:
@@ -68,6 +70,7 @@ class Opened:
         self._first = self._opening.submit(lambda: self.frames[0])
         self._lock = threading.Lock()
         self._colouring = threading.Lock()
+        self._answering: dict[str, Answering] = {}
         self._colours: dict[int, Colours] = {}  # of the two frames whose pixels were asked for last
 
     @property
@@ -115,6 +118,7 @@ class Opened:
             "shrunk": meta.shrunk,
             "fps": meta.fps / meta.stride,
             "presets": [{"name": name, "score": self._score(name)} for name in self.presets],
+            "models": [name for name in models_of(self.video) if name in self.presets],
             "file": self.file and shown(self.file),
             "mask": self.has_mask,
         }
@@ -212,16 +216,37 @@ class Opened:
         video = dataclasses.replace(self.video, cache=self.kept.flows)
         return Followed(video, board, drafts, self.kept, self._start)
 
+    def model(self, preset: str) -> Answering:
+        """The motion model of a preset; raises :class:`InputError` if there is none."""
+        with self._lock:
+            if preset not in self._answering:
+                if (path := models_of(self.video).get(preset)) is None:
+                    raise InputError(f"{self.video.name} has no model of {preset}", cure="click the point again")
+                self._answering[preset] = Answering(self.video, self.frames, path)
+            return self._answering[preset]
+
+    def by_models(self, marked: Sequence[Marked]) -> dict[int, Rows]:
+        """The tracks of those points that name a model, by their places in the list."""
+        found: dict[int, Rows] = {}
+        for preset in {point.model for point in marked} - {""}:
+            own = [n for n, point in enumerate(marked) if point.model == preset]
+            found |= zip(own, self.model(preset).rows([marked[n].places for n in own]), strict=True)
+        return found
+
     def track(self, marked: Sequence[Marked], *, final: bool = True) -> Tracks:
         """The tracks of points through all their places: the exact ones, or as far as they are known now."""
-        rows = self.followed.rows([point.places for point in marked], final=final)
+        found, presets = self.by_models(marked), {point.model or PRESET for point in marked}
+        if others := [n for n in range(len(marked)) if n not in found]:
+            rows = self.followed.rows([marked[n].places for n in others], final=final)
+            found |= {n: Rows(*(part[:, k] for part in rows)) for k, n in enumerate(others)}
+        rows = Rows(*(np.stack(of, axis=1) for of in zip(*(found[n] for n in range(len(marked))), strict=True)))
         return Tracks(
             **rows._asdict(),
             queries=np.array([point.places[0][:3] for point in marked], np.float32).reshape(-1, 3),
             query_ids=np.array([point.id for point in marked], np.str_),
             frame_size=self.meta.original_size,
             fps=self.meta.fps / self.meta.stride,
-            meta=self._made,
+            meta=self._made | ({} if presets == {PRESET} else {"preset": ", ".join(sorted(presets)), "options": ""}),
         )
 
     @functools.cached_property

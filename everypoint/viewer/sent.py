@@ -14,8 +14,8 @@ from everypoint.artifacts.tracks import Tracks
 from everypoint.config.exports import DERIVED, FORMATS
 from everypoint.report.player import packed, track_data
 from everypoint.video.queries_csv import Place
-from everypoint.viewer.board import Piece
-from everypoint.viewer.followed import Asked
+from everypoint.viewer.board import Piece, Rows
+from everypoint.viewer.followed import Asked, News
 from everypoint.viewer.opened import Marked, Opened
 
 WAIT = 10.0  # s until an answer without news
@@ -40,13 +40,13 @@ class SentPoint(BaseModel):
     group: Annotated[str, Field(max_length=200)] = ""
     lines: tuple[str, ...] = ()
     colour: Annotated[str, Field(pattern="^(#[0-9a-f]{6})?$")] = ""
+    model: Annotated[str, Field(max_length=200)] = ""  # the preset whose motion model tracks it
     source: tuple[str, str] | None = None  # the preset from which its track is shown, and its id there
 
     def marked(self) -> Marked:
         """The same in the types of the library."""
-        return Marked(
-            self.id, [Place(**dict(place)) for place in self.places], Role(self.group, self.lines, self.colour)
-        )
+        places = [Place(**dict(place)) for place in self.places]
+        return Marked(self.id, places, Role(self.group, self.lines, self.colour), self.model)
 
 
 SentPoints = list[Annotated[SentPoint, AfterValidator(SentPoint.marked)]]  # gives a list of Marked
@@ -115,8 +115,11 @@ class SentFollow(BaseModel):
 def news_data(video: Opened, asked: SentFollow) -> dict[str, Any]:
     """What is new of the points that the page asks for, as soon as there is anything."""
     frames = range(min(asked.first, video.meta.frames), min(asked.last + 1, video.meta.frames))
-    points = [Asked(point.marked().places, point.have) for point in asked.points]
-    found = video.followed.news(points, min(asked.t, video.meta.frames - 1), frames, WAIT)
+    fresh = [point for point in asked.points if point.model and not point.have]  # a model answers once, for all frames
+    answers = {fresh[n].id: rows for n, rows in video.by_models([point.marked() for point in fresh]).items()}
+    points = [Asked(point.marked().places, point.have) for point in asked.points if not point.model]
+    followed = iter(video.followed.news(points, min(asked.t, video.meta.frames - 1), frames, 0 if fresh else WAIT))
+    found = [_of_model(answers.get(point.id)) if point.model else next(followed) for point in asked.points]
     new = [(point, news) for point, news in zip(asked.points, found, strict=True) if news.pieces or news.final]
     queries = np.array([point.marked().places[0][:3] for point, _ in new], np.float32).reshape(-1, 3)
     return {
@@ -135,6 +138,11 @@ def news_data(video: Opened, asked: SentFollow) -> dict[str, Any]:
         "error": video.followed.error or None,
         "done": all(news.final for news in found),
     }
+
+
+def _of_model(rows: Rows | None) -> News:
+    """A model's answer; None if the page has it already."""
+    return News(1, 1, [], True) if rows is None else News(1, 0, [Piece(0, rows, True)], True)
 
 
 def _piece_data(piece: Piece, size: tuple[int, int]) -> dict[str, Any]:

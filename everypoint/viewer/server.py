@@ -82,6 +82,7 @@ def make_server(
         Route(one + "/frames/{t:int}.{suffix}", pages.frame),
         Route(one + "/originals/{t:int}.{suffix}", functools.partial(pages.frame, original=True)),
         Route(one + "/results/{preset}", pages.results),
+        Route(one + "/results/{preset}/depth/{t:int}.png", pages.depth),
         Route(one + "/truth", pages.truth),
         Route(one + "/mask/{t:int}", pages.masked),
         Route(one + "/points", pages.points),
@@ -162,6 +163,13 @@ class Pages:
         if preset not in video.presets:
             raise HTTPException(404)
         return JSONResponse(tracks_data(video, video.results(preset)))
+
+    def depth(self, request: Request) -> Response:
+        """The pseudo-depth that the model of a preset gives a frame."""
+        video, preset, t = self._video(request), request.path_params["preset"], request.path_params["t"]
+        if t >= video.meta.frames:
+            raise HTTPException(404)
+        return Response(video.model(preset).depth_png(t), media_type="image/png", headers=KEEP)
 
     def truth(self, request: Request) -> Response:
         """The annotated tracks, or null."""

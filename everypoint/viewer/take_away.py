@@ -16,6 +16,7 @@ from everypoint.config.sections import FramesOptions
 from everypoint.errors import require
 from everypoint.video.queries_csv import Place
 from everypoint.video.sizes import working_size
+from everypoint.viewer.models import models_of
 from everypoint.viewer.opened import Marked, Opened
 from everypoint.viewer.sent import SentExport
 from everypoint.viewer.study import shown_tracks
@@ -76,10 +77,17 @@ def _opened(out: Path) -> tuple[str, BinaryIO]:
 
 
 def python_text(video: Opened, marked: Sequence[Marked]) -> str:
-    """Python code that gives the tracks of these points."""
+    """Python code that gives the tracks of these points, with one paragraph per model that tracks some."""
+    models = dict.fromkeys(point.model for point in marked) or [""]
+    return "\n".join(_paragraph(video, [point for point in marked if point.model == of], of) for of in models)
+
+
+def _paragraph(video: Opened, marked: Sequence[Marked], model: str) -> str:
     entry = video.video.entry
     path = str(entry.path) if entry else f"path/to/{video.video.name}"
     options = _frames_options(video.meta, whole=video.video.results is None)
+    if model:  # which knows its frames
+        options = [("checkpoint", str(models_of(video.video).get(model, "model.pt")))]
     opening = ", ".join([repr(path), *(f"{name}={value!r}" for name, value in options)])
     queries = "".join(f"        {_triple(point.places[0])},\n" for point in marked)
     points = f"    [  # t, x, y\n{queries}    ],\n    {[point.id for point in marked]!r},\n"

@@ -72,22 +72,28 @@ if (find) {
 
 // Players: frames and tracks on a canvas. Hover or tap a track to follow it alone.
 const play = (root) => {
-  const { fps, images, tracks } = JSON.parse(root.querySelector("script").textContent);
+  const { fps, images, tracks, depths } = JSON.parse(root.querySelector("script").textContent);
   const [canvas, label, slider, button] = ["canvas", "output", "input", ".transport button"].map((selector) => root.querySelector(selector));
   const presets = Object.fromEntries(Object.entries(tracks).map(([preset, data]) => [preset, readTracks(data)]));
   const [height, width] = Object.values(presets)[0].size;
-  root.querySelector(".picture").style.maxWidth = `${72 * width / height}vh`; // so that upright videos fit the screen
-  const frames = new Frames(images.length, (t) => `data:image/jpeg;base64,${images[t]}`, () => draw());
-  let [shown, hovered, kept, playing] = [Object.keys(presets)[0], null, null, false];
+  const tallest = root.closest(".leading") ? 48 : 72; // so that upright videos fit the screen
+  for (const picture of all(".picture", root)) picture.style.maxWidth = `${tallest * width / height}vh`;
+  const framesOf = (jpegs) => new Frames(jpegs.length, (t) => `data:image/jpeg;base64,${jpegs[t]}`, () => draw());
+  const [frames, beside] = [framesOf(images), root.querySelector(".depth")];
+  const depthFrames = new Map(Object.entries(depths).map(([preset, jpegs]) => [preset, framesOf(jpegs)]));
+  let [shown, hovered, kept, playing] = [root.querySelector(".tabs [aria-pressed=true]").value, null, null, false];
 
   const draw = () => {
     const [t, dots, now] = [Number(slider.value), devicePixelRatio, presets[shown]];
+    if (beside) beside.hidden = !depthFrames.has(shown);
     const scale = canvas.clientWidth / width;
     Object.assign(canvas, { width: canvas.clientWidth * dots, height: canvas.clientWidth * dots * height / width });
     const context = canvas.getContext("2d");
     context.scale(dots, dots);
     const picture = frames.at(t);
     if (picture) context.drawImage(picture, 0, 0, width * scale, height * scale);
+    const depth = depthFrames.get(shown)?.at(t);
+    if (depth) Object.assign(beside.firstChild, { width: canvas.width, height: canvas.height }).getContext("2d").drawImage(depth, 0, 0, canvas.width, canvas.height);
     const alone = hovered ?? kept;
     const without = new Set(alone === null ? [] : now.ids.filter((id) => id !== alone));
     drawTracks(context, now, t, { scale, x: 0, y: 0 }, { without, radius: alone === null ? 3 : 6, trail: alone === null ? 8 : now.frames });
@@ -129,7 +135,7 @@ const play = (root) => {
     const next = (Number(slider.value) + 1) % images.length;
     if (now >= due && frames.at(next)) {
       slider.value = next;
-      frames.prefetch(next, 12);
+      for (const some of [frames, depthFrames.get(shown)]) some?.prefetch(next, 12);
       draw();
       due = Math.max(due + 1000 / fps, now - 100);
     }

@@ -2,7 +2,7 @@
 
 import { following, stretches } from "./doubt.js";
 import { Frames, placeOf } from "./player.js";
-import { named, templatesOf } from "./points.js";
+import { named, templatesOf, tracked } from "./points.js";
 import { get, post } from "./server.js";
 
 const ALONG = 8; // points along the longer side of a box
@@ -71,7 +71,8 @@ export class Actions {
 
   add(points) {
     const { app } = this;
-    app.marked = new Set(app.points.add(points));
+    const model = app.about.models.includes(app.under) && { model: app.under }; // it answers what is clicked under its name
+    app.marked = new Set(app.points.add(points.map((point) => ({ ...point, ...model }))));
     app.update();
   }
 
@@ -156,6 +157,17 @@ export class Actions {
     app.draw();
   };
 
+  // Show or hide the pseudo-depth of the models. If none of them has a panel, the first gets one.
+  depth = async () => {
+    const { app } = this;
+    const { models } = app.about;
+    if (!models.length) return;
+    app.depth = !app.depth;
+    $("depth").setAttribute("aria-pressed", String(app.depth));
+    if (app.depth && !app.shown.some((name) => models.includes(name))) await app.showPresets([...app.shown, models[0]]);
+    app.draw();
+  };
+
   // Colour every pixel of this frame, and show where these pixels are in the others.
   dense = async () => {
     const { app } = this;
@@ -196,7 +208,7 @@ export class Actions {
   };
 
   python = async () => {
-    const text = await (await post(this.app.address("/python"), named(this.app.points.list))).text();
+    const text = await (await post(this.app.address("/python"), tracked(this.app.points.list))).text();
     const dialog = $("python-dialog");
     dialog.querySelector("pre").textContent = text;
     if (await this.ask(dialog) === "copy") {
@@ -295,7 +307,7 @@ export class Actions {
       home: () => app.show(0), end: () => app.show(app.frames.count - 1),
       " ": () => app.play(), h: () => this.hide(event.shiftKey), f2: () => this.choice.rename(), delete: this.remove, backspace: this.remove,
       i: () => app.between(app.t, app.t > app.last ? undefined : app.last), o: () => app.between(app.t < app.first ? 0 : app.first, app.t),
-      b: () => this.box(), n: this.doubt, t: this.trails, d: this.dense, e: this.export, "?": () => this.ask($("help-dialog")),
+      b: () => this.box(), n: this.doubt, t: this.trails, d: this.dense, p: this.depth, e: this.export, "?": () => this.ask($("help-dialog")),
       "+": () => this.zoom(1.5), "=": () => this.zoom(1.5), "-": () => this.zoom(1 / 1.5), 0: () => this.zoom(0),
       escape: this.escape,
     };
@@ -315,7 +327,7 @@ export class Actions {
     };
     const buttons = {
       back: () => app.show(app.t - 1), on: () => app.show(app.t + 1), play: () => app.play(), hide: () => this.hide(), alone: () => this.hide(true), remove: this.remove,
-      box: () => this.box(), mask: this.mask, trails: this.trails, dense: this.dense, undo: () => app.points.undo(), redo: () => app.points.redo(),
+      box: () => this.box(), mask: this.mask, trails: this.trails, dense: this.dense, depth: this.depth, undo: () => app.points.undo(), redo: () => app.points.redo(),
       doubt: this.doubt, python: this.python, export: this.export, save: this.save, help: () => this.ask($("help-dialog")),
     };
     for (const [id, act] of Object.entries({ ...buttons, ...more })) $(id).addEventListener("click", guarded(act));

@@ -58,7 +58,8 @@ export class Choice {
     $("alone").hidden = unknown || !visible;
     if (unknown) return app.t < app.first || app.t > app.last ? "  not tracked outside of the in and out points" : "  not tracked here yet";
     $("hide").textContent = !visible ? "Visible here" : app.t < Math.min(...app.placed(found)) ? "Hidden up to here" : "Hidden from here on";
-    return `  ${x.toFixed(1)}, ${y.toFixed(1)}  ${visible ? "visible" : "hidden"}${doubted(found.tracks, found.n, app.t) ? ", doubtful" : ""}`;
+    const model = app.points.own.find(({ id }) => id === found.id)?.model;
+    return `  ${x.toFixed(1)}, ${y.toFixed(1)}  ${visible ? "visible" : "hidden"}${doubted(found.tracks, found.n, app.t) ? ", doubtful" : ""}${model ? `, by ${model}` : ""}`;
   }
 
   // What to do next, as soon as there is a picture.

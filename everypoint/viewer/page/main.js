@@ -41,6 +41,8 @@ const app = {
   replaced: new Set(), // ids of presets' tracks that are not shown
   marked: new Set(), // ids of the chosen tracks
   preset: null, // the one whose track was chosen last
+  under: null, // the preset in whose panel new points are placed
+  depth: false, // whether panels of models show their pseudo-depth
   colours: null, // dense motion of this frame, as an image
   dense: null,
 
@@ -77,7 +79,7 @@ const app = {
     let due = performance.now();
     const next = (now) => {
       const t = after(app.t, app.first, app.last);
-      const arrived = app.frames.at(t) && (!app.dense || app.dense.at(t));
+      const arrived = app.frames.at(t) && (!app.dense || app.dense.at(t)) && app.panels.every((panel) => !panel.depths || panel.depths.at(t));
       if (now >= due && arrived) { // otherwise wait for it; no frame is skipped
         app.show(t);
         due = Math.max(due + 1000 / app.about.fps, now - 100);
@@ -202,7 +204,7 @@ const videos = new Videos(app, () => {
   app.asked?.done(null);
   actions.colour(null);
 });
-Object.assign(app, { choose: actions.choose, click: actions.click, grid: actions.grid, drag: actions.drag });
+Object.assign(app, { choose: actions.choose, click: actions.click, grid: actions.grid, drag: actions.drag, showPresets: (names) => videos.showPresets(names) });
 
 actions.listen(tools.buttons);
 videos.list().catch(app.failed);

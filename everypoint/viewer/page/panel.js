@@ -2,7 +2,7 @@
 
 import { drawMagnifier } from "./magnifier.js";
 import { drawMarks } from "./marks.js";
-import { drawTracks, nearest, placeOf } from "./player.js";
+import { Frames, drawTracks, nearest, placeOf } from "./player.js";
 
 const MOST = 64; // canvas pixels per pixel of the video
 const FINE = 6; // from this scale on single pixels have sharp edges
@@ -64,6 +64,14 @@ export class Panel {
   }
 
   // ---------------------------------------------------------------------------------------------- pointers
+
+  // The pictures of this preset's pseudo-depth, if it has a model and they are shown.
+  get depths() {
+    const { app, preset } = this;
+    if (!app.depth || !app.about.models.includes(preset)) return null;
+    const address = app.address(`/results/${encodeURIComponent(preset)}/depth`);
+    return this.depthFrames ??= new Frames(app.frames.count, (t) => `${address}/${t}.png`, app.draw);
+  }
 
   // Where the pointer is on the canvas, if the picture were not stabilised.
   at(event) {
@@ -157,6 +165,7 @@ export class Panel {
     const { press, app } = this;
     this.cancel(event);
     if (!press || press.button !== 0) return;
+    app.under = this.preset;
     const [from, to] = [this.pixel(press.from), this.pixel(press.to)];
     if (press.found?.move && press.kind === "point") {
       if (press.moved) press.found.move(this.dragged(press));
@@ -199,11 +208,11 @@ export class Panel {
     const picture = app.picture((placing && this.press.slow) || app.camera.zoom > 1 || view.scale * dots >= FINE);
     const frame = [view.x, view.y, app.camera.width * view.scale, app.camera.height * view.scale];
     if (picture) context.drawImage(picture, ...frame);
-    if (app.colours) {
-      context.globalAlpha = 0.62;
-      context.drawImage(app.colours, ...frame);
-      context.globalAlpha = 1;
+    for (const [layer, strength] of [[this.depths?.at(app.t), 0.8], [app.colours, 0.62]]) {
+      context.globalAlpha = strength;
+      if (layer) context.drawImage(layer, ...frame);
     }
+    context.globalAlpha = 1;
     drawMarks(context, app, view);
     const results = app.results.get(this.preset);
     const radius = (tracks) => Math.min(Math.max(0.16 * Math.sqrt(frame[2] * frame[3] / Math.max(tracks.count, 1)), 2.2), 5);

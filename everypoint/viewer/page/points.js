@@ -16,6 +16,9 @@ export const named = (points) => {
   });
 };
 
+// The same with the motion models that track them, which files do not contain.
+export const tracked = (points) => named(points).map((point, k) => ({ ...point, ...points[k].model && { model: points[k].model } }));
+
 // The name of a point in its group.
 export const partOf = ({ name, group }) => (group && name.startsWith(`${group}/`) ? name.slice(group.length + 1) : name);
 
@@ -53,8 +56,9 @@ export class Points {
     this.list = open ? before : [];
     for (const { id, places, ...role } of points.filter((point) => !open || !known.has(point.id))) {
       const colour = before.find(({ name, colour }) => name === id && !colour.startsWith("#"))?.colour ?? this.colour(this.list);
+      const model = before.find(({ name }) => name === id)?.model;
       const unique = this.list.some((point) => point.id === id) ? `${id} in the file` : id;
-      this.list = [...this.list, { id: unique, name: id, colour, places, ...role }];
+      this.list = [...this.list, { id: unique, name: id, colour, places, ...role, ...model && { model } }];
     }
     const asMade = new Set(points.filter(({ id }) => made.includes(id)).map(({ id, places }) => plain({ id, places })));
     this.list = this.list.map((point) => ({ ...point, made: asMade.has(plain({ id: point.id, places: point.places })) }));

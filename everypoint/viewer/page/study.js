@@ -1,7 +1,7 @@
 // What is measured in one video: the scale, curves, and a surface. The server computes them whenever tracks change.
 
 import { bytes } from "./player.js";
-import { named, same } from "./points.js";
+import { same, tracked } from "./points.js";
 import { post } from "./server.js";
 
 const REST = 200; // ms between two requests while tracks improve
@@ -62,7 +62,7 @@ export class Study {
   sent(further = [...this.shown, this.plane].flatMap((item) => item?.ids ?? [])) {
     const { app, points: { list } } = this;
     const ids = [...new Set([...list.map(({ id }) => id), ...further.filter(app.find)])];
-    const own = named(list);
+    const own = tracked(list);
     const points = ids.map((id, k) => {
       const preset = [...app.results].find(([, tracks]) => tracks === app.find(id)?.tracks)?.[0];
       return { id, places: [], ...own[k], ...preset && { source: [preset, id] } };

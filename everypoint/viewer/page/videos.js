@@ -95,6 +95,7 @@ export class Videos {
     this.cleared();
     document.body.classList.remove("empty");
     $("frame").max = last;
+    $("depth").hidden = !about.models.length;
     $("mask").hidden = !about.mask;
     $("save").title = about.file ? `Keep the points in ${about.file} (Ctrl+S)` : "The source of this video is not there, so its points cannot be kept beside it";
     this.listPresets();
@@ -127,7 +128,7 @@ export class Videos {
     const { t, first, last, points } = app;
     const asked = points.own.map((point) => ({ point, path: points.path(point) }));
     if (!asked.length) return null;
-    const sent = asked.map(({ point, path }) => ({ id: point.id, places: point.places, have: path.have }));
+    const sent = asked.map(({ point, path }) => ({ id: point.id, places: point.places, model: point.model, have: path.have }));
     const answer = await (await post(app.address("/follow"), { t, first, last, points: sent }, { signal })).json();
     const paths = new Map(asked.map(({ point, path }) => [point.id, path]));
     for (const news of signal.aborted ? [] : answer.points) paths.get(news.id).add(news, app.about.size);
@@ -193,6 +194,7 @@ export class Videos {
     const { app } = this;
     const presets = app.about.presets.map(({ name }) => name).filter((name) => names.includes(name));
     app.shown = presets;
+    app.under = presets[0] ?? null;
     for (const button of $("presets").children) button.setAttribute("aria-pressed", String(presets.includes(button.value)));
     app.panels = (presets.length ? presets : [null]).map((preset) => new Panel(app, preset));
     for (const panel of app.panels) panel.caption.textContent = presets.length > 1 ? panel.preset : "";

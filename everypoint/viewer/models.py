@@ -1,0 +1,75 @@
+"""The motion models in a video's results. They answer clicks under their names, and show their pseudo-depth."""
+
+from __future__ import annotations
+
+import functools
+import threading
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import cv2
+import numpy as np
+
+from everypoint.errors import InputError
+from everypoint.report.colours import depth_colours
+from everypoint.video.queries_csv import Place, arrays_of
+from everypoint.viewer.board import Board, Rank, Rows, key_of
+from everypoint.viewer.frames import Frames, as_array
+from everypoint.viewer.videos import Video
+
+if TYPE_CHECKING:
+    from everypoint.api import Clip
+
+
+def models_of(video: Video) -> dict[str, Path]:
+    """The model files of a video, by preset."""
+    return (
+        {path.parent.name: path for path in sorted(video.results.glob("optimize/*/model.pt"))} if video.results else {}
+    )
+
+
+class Answering:
+    """One model, which is loaded when it is first needed. Its methods wait for each other."""
+
+    def __init__(self, video: Video, frames: Frames, path: Path) -> None:
+        self._video, self._frames, self._path = video, frames, path
+        self._board, self._lock = Board(len(frames)), threading.Lock()
+
+    @functools.cached_property
+    def _clip(self) -> Clip:
+        from everypoint.api import Clip  # these take seconds to load, so a page without models does not
+        from everypoint.jobs.device import torch_device
+        from everypoint.motion.at_once import preset_of
+        from everypoint.motion.models.files import load_model
+        from everypoint.tracking.base import TrackInputs
+
+        model, meta, images = load_model(self._path, torch_device("auto")), self._frames.meta, as_array(self._frames)
+        if (model.frames, model.frame_size) != (meta.frames, meta.size):
+            raise InputError(f"{self._path.parent.name} was fitted to other frames", cure="run the workflow again")
+        stored = TrackInputs(images, model=model)
+        return Clip(images, meta, preset_of(model)[1], self._path.parent.name, source=self._video.entry, stored=stored)
+
+    @functools.cached_property
+    def _nearness(self) -> Callable[[int], np.ndarray]:
+        from everypoint.motion.pseudo_depth import Nearness
+
+        return Nearness(self._clip.model)
+
+    def rows(self, points: Sequence[Sequence[Place]]) -> list[Rows]:
+        """The track of each point through all its places."""
+        keys = [key_of(places) for places in points]
+        with self._lock:
+            found = {key: self._board.found(key) for key in keys}
+            if new := {key: places for key, places in zip(keys, points, strict=True) if not found[key].changes}:
+                queries, corrections = arrays_of(list(new.values()))
+                tracks = self._clip.track(queries, None, corrections)
+                for n, key in enumerate(new):
+                    parts = tracks.xy, tracks.visible, tracks.confidence, tracks.error
+                    found[key].write(0, Rows(*(part[:, n] for part in parts)), Rank.FINAL)
+            return [found[key].rows for key in keys]
+
+    def depth_png(self, t: int) -> bytes:
+        """The pseudo-depth of a frame as colours."""
+        with self._lock:
+            return cv2.imencode(".png", depth_colours(self._nearness(t))[..., ::-1])[1].tobytes()
