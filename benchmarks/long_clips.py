@@ -36,6 +36,9 @@ def prepare(videos: Path, names: list[str]) -> None:
         rows = csv.writer(text, lineterminator="\n")
         rows.writerow(["t", "x", "y", "id"])
         rows.writerows([0, *(point * size), f"first-{n}"] for n, point in enumerate(points[:, 0].astype(np.float64)))
+        joints = _joints(name)
+        for n, t in enumerate(np.isfinite(joints[..., 0]).argmax(0)):
+            rows.writerow([t, *joints[t, n], f"joint-{n}"])
         atomic.write_text(videos / f"{name}.queries.csv", text.getvalue())
 
 
@@ -45,11 +48,29 @@ def score(results: Path, method: str, names: list[str]) -> tuple[dict[str, float
     for name in names:
         tracks = load_tracks(results / name / "tracks" / method / "tracks.npz")
         points, occluded, _ = _visible_first(name)
-        start = _first_frames(tracks)
+        start = _first_frames(tracks.select(np.flatnonzero(np.char.startswith(tracks.query_ids, "first-"))))
         found = evaluate_tracks(start, points[:, :ANNOTATED], occluded[:, :ANNOTATED], ("first",))
         scores.append(found["modes"]["first"])
         distances.append(last_distances(tracks, name))
     return mean_over_videos(scores)[0], float(np.mean(np.concatenate(distances) <= NEAR))
+
+
+def joints_within(results: Path, method: str, names: list[str]) -> float:
+    """The share of the animals' labelled joints within 16 px, each tracked from its first label."""
+    near = []
+    for name in names:
+        tracks, joints = load_tracks(results / name / "tracks" / method / "tracks.npz"), _joints(name)
+        for n, labelled in enumerate(np.isfinite(joints[..., 0]).T):
+            later, column = np.flatnonzero(labelled)[1:], list(tracks.query_ids).index(f"joint-{n}")
+            near += list(np.linalg.norm(tracks.xy[later, column] - joints[later, n], axis=-1) <= 16)
+    return float(np.mean(near)) if near else float("nan")
+
+
+def _joints(name: str) -> np.ndarray:
+    """Raster points [T, N, 2] of the joints that have labels (BADJA); NaN in other frames."""
+    file = FULL / f"{name}.joints.npz"
+    xy = atomic.load_npz(file)["xy"] if file.exists() else np.zeros((1, 0, 2))
+    return xy[:, np.isfinite(xy[..., 0]).any(0)]
 
 
 def last_distances(tracks: Tracks, name: str) -> np.ndarray:

@@ -22,7 +22,7 @@ import yaml
 from everypoint.artifacts import atomic
 from everypoint.artifacts.tracks import load_tracks
 from everypoint.config.load import deep_merge
-from everypoint.evaluate.sampling import sample_queries
+from everypoint.evaluate.sampling import SampledQueries, sample_queries
 
 ROOT = Path(__file__).resolve().parents[1]
 SHARED = Path(os.environ.get("EVERYPOINT_SHARED", ROOT.parent / "shared"))
@@ -129,12 +129,24 @@ def median_error(tracks: Path, annotations: Path, width: int) -> float:
 
     The queries' own frames are left out. In pixels of a frame that is ``width`` wide and high.
     """
+    asked, distance, _ = _compared(tracks, annotations, width)
+    counted = ~asked.gt_occluded & (np.arange(distance.shape[1]) != asked.query_points[:, :1])
+    return float(np.median(distance[counted]))
+
+
+def occluded_error(tracks: Path, annotations: Path, width: int) -> tuple[float, float]:
+    """The same of occluded points inside the frame, and the share of them that are marked as occluded."""
+    asked, distance, visible = _compared(tracks, annotations, width)
+    counted = asked.gt_occluded & ((asked.gt_tracks >= 0) & (asked.gt_tracks <= width)).all(-1)
+    return (float(np.median(distance[counted])), float(1 - visible[counted].mean())) if counted.any() else (np.nan,) * 2
+
+
+def _compared(tracks: Path, annotations: Path, width: int) -> tuple[SampledQueries, np.ndarray, np.ndarray]:
+    """The strided queries, the distances [N, T] of their tracks to the truth, and where these are visible."""
     truth, found = atomic.load_npz(annotations), load_tracks(tracks)
     asked = sample_queries(truth["points"] * width, truth["occluded"], "strided", 5)
     place = {name: row for row, name in enumerate(map(str, found.query_ids))}
     rows = [place[name] for name in map(str, asked.ids)]
     height, original = found.frame_size
     scaled = found.xy[:, rows].transpose(1, 0, 2) * [width / original, width / height]  # [N, T, 2]
-    distance = np.linalg.norm(scaled - asked.gt_tracks, axis=-1)
-    counted = ~asked.gt_occluded & (np.arange(distance.shape[1]) != asked.query_points[:, :1])
-    return float(np.median(distance[counted]))
+    return asked, np.linalg.norm(scaled - asked.gt_tracks, axis=-1), found.visible[:, rows].T

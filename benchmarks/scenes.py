@@ -1,7 +1,7 @@
 """Rendered scenes with exact ground truth through the real workflow: error and visibility of the presets.
 
     python benchmarks/scenes.py --size 256 --frames 24 --methods chain quick best
-    python benchmarks/scenes.py --size 128 --methods omnimotion --overrides benchmarks/reduced.yaml
+    python benchmarks/scenes.py --methods motion-model
 
 The error is the distance to the exact position in px of the rendered frame, over all frames but the query's where the
 point is visible; its median is taken over all points and frames of a scene, with or without texture.
@@ -23,6 +23,7 @@ from runs import (
     keep_only,
     markdown,
     median_error,
+    occluded_error,
     percent,
     read_overrides,
     run_workflow,
@@ -62,8 +63,10 @@ def table(results: Path, videos: Path, methods: list[str], size: int, scenes: Se
             tracks = results / scene / "tracks" / method / "tracks.npz"
             error = median_error(tracks, videos / f"{scene}.annotations.npz", size)
             seconds = training_seconds(results / scene, method)
-            rows.append([scene, method, f"{error:.2f}", *percent(found), seconds])
-    return markdown(["scene", "preset", "median error px", *SCORES.values(), "optimise s"], rows)
+            hidden, marked = occluded_error(tracks, videos / f"{scene}.annotations.npz", size)
+            rows.append([scene, method, f"{error:.2f}", *percent(found), f"{hidden:.2f}", f"{marked:.0%}", seconds])
+    header = ["median error px", *SCORES.values(), "of occluded points px", "marked as occluded", "optimise s"]
+    return markdown(["scene", "preset", *header], rows)
 
 
 def main() -> None:

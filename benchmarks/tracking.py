@@ -3,7 +3,7 @@
     python benchmarks/tracking.py                                     # chain, quick and best
     python benchmarks/tracking.py --methods chain --videos goat dog
     python benchmarks/tracking.py --long --scenes                     # further columns, and a table of rendered scenes
-    python benchmarks/tracking.py --size 256 --no-speed --methods omnimotion --overrides benchmarks/reduced.yaml
+    python benchmarks/tracking.py --more --no-speed --methods cadex-fast  # 8 clips that chose no option
 
 Accuracy: the first 32 frames of 8 TAP-Vid-DAVIS videos, query mode strided, scored at 256x256. These figures are not
 comparable with published ones, which are over whole videos. Speed: one clip with a grid of 32 and no earlier results,
@@ -46,6 +46,7 @@ from everypoint.evaluate.protocol import mean_over_videos
 CLIPS = SHARED / "data" / "davis480"
 ANNOTATIONS = SHARED / "data" / "tapvid_davis32_dev.pkl"
 NAMES = ("bmx-trees", "camel", "car-roundabout", "dog", "goat", "horsejump-high", "libby", "soapbox")
+MORE = SHARED / "data" / "davis480_more"
 WITHIN = (1, 2, 4, 8, 16)  # thresholds of delta_avg, in pixels
 Table = dict[str, dict[str, str]]  # preset -> column -> cell
 
@@ -101,6 +102,7 @@ def long_accuracy(work: Path, methods: list[str], names: list[str], overrides: d
         table[method] = {
             "long clips: last position within 8 px, %": f"{100 * near:.1f}",
             "AJ of their first 32 frames": f"{100 * scores['average_jaccard']:.1f}",
+            "joints within 16 px, %": f"{100 * long_clips.joints_within(results, method, names):.1f}",
         }
     return table
 
@@ -147,10 +149,13 @@ def measure(arguments: argparse.Namespace, work: Path) -> str:
     """Run everything that the command line names; returns the page."""
     methods, names, cores = arguments.methods, arguments.videos, arguments.cores
     overrides = read_overrides(arguments.overrides, methods)
-    config = {**inputs(work / "short", arguments.size, names), "methods": methods, "overrides": overrides}
-    results = run_workflow(work / "short", config, cores, arguments.snakemake).results
-    means, details = accuracy(results, methods, names)
-    parts, notes = [means], [f"Accuracy: mean of {len(names)} clips, 32 frames, shorter side {arguments.size}."]
+    folder, scored = work / "short", names
+    if arguments.more:
+        folder, scored = work / "more", sorted(path.name.partition(".")[0] for path in MORE.glob("*.annotations.npz"))
+    clips = {"videos": str(MORE)} if arguments.more else inputs(folder, arguments.size, names)
+    config = {**clips, "methods": methods, "overrides": overrides}
+    means, details = accuracy(run_workflow(folder, config, cores, arguments.snakemake).results, methods, scored)
+    parts, notes = [means], [f"Accuracy: mean of {len(scored)} clips, 32 frames, shorter side {arguments.size}."]
     sections = [details]
     if arguments.long:
         parts.append(long_accuracy(work / "long", methods, names, overrides, cores))
@@ -170,6 +175,7 @@ def main() -> None:
     parser.add_argument("--methods", nargs="+", default=["chain", "quick", "best"], metavar="PRESET")
     parser.add_argument("--videos", nargs="+", default=list(NAMES), choices=NAMES, metavar="NAME", help="default: all")
     parser.add_argument("--size", type=int, choices=(256, 480), default=480, help="shorter side, for accuracy")
+    parser.add_argument("--more", action="store_true", help="score the 8 further clips instead")
     parser.add_argument("--long", action="store_true", help="also the clips in full length")
     parser.add_argument("--scenes", action="store_true", help="also the rendered scenes")
     parser.add_argument("--no-speed", action="store_true", help="accuracy only")
