@@ -1,9 +1,10 @@
 """AJ against steps of the preset cadex as published: its batch and schedule, RAFT, ZoeDepth and DINOv2.
 
-    python benchmarks/convergence.py        # about two hours on one core; the same command continues a stopped run
+    python benchmarks/convergence.py        # over two hours on one core; the same command continues a stopped run
+    python benchmarks/convergence.py --overrides '{cadex: {model: {median_depth: 1}, optimize: {steps: 5000}}}'
 
-The clip is the first 32 frames of horsejump-high at 256x256. The run follows the schedule of 22,000 steps and ends
-after --steps of them. ZoeDepth has the weights NK. Needs the shared data.
+The clip is the first 32 frames of horsejump-high at 256x256. The run follows the preset's schedule and ends
+after --steps. ZoeDepth has the weights NK. Needs the shared data.
 """
 
 import argparse
@@ -18,6 +19,7 @@ from tracking import ANNOTATIONS, CLIPS
 from everypoint.artifacts import atomic
 from everypoint.artifacts.checkpoint import Checkpoints
 from everypoint.artifacts.folder import fingerprint_of
+from everypoint.artifacts.long_tracks import load_long_tracks
 from everypoint.artifacts.matches import load_matches
 from everypoint.artifacts.pickles import load_arrays_pickle
 from everypoint.config.load import deep_merge
@@ -28,7 +30,7 @@ from everypoint.motion.depth.prior import load_depth
 from everypoint.motion.models.base import VideoModel
 from everypoint.motion.models.readout import model_tracks
 from everypoint.motion.optimize.fit import prepare
-from everypoint.plan.keys import matches_key, method_key
+from everypoint.plan.keys import long_tracks_key, matches_key, method_key
 
 CLIP, SIDE, EVERY = "horsejump-high", 256, 250
 WEIGHTS = {"cadex": {"depth": {"weights": "zoedepth-nyu-kitti"}}}
@@ -62,9 +64,12 @@ def main() -> None:
     work, overrides = given.work.resolve(), deep_merge(WEIGHTS, read_overrides(given.overrides, ["cadex"]))
     write_clip(work / "videos" / CLIP)
     config = {"videos": str(work / "videos"), "methods": ["cadex"], "overrides": overrides}
-    results = run_workflow(work, config, 1, "--until matches").results / CLIP
-    preset = load_preset("cadex", overrides)
-    matches = load_matches(results / "matches" / matches_key(preset) / "matches.npz")
+    results, preset = work / "results" / CLIP, load_preset("cadex", overrides)
+    run_workflow(work, config, 1, f"--until depth {'long_tracks' if preset.long_tracks else 'matches'}")
+    if preset.long_tracks:
+        matches = load_long_tracks(results / "long_tracks" / long_tracks_key(preset) / "long_tracks.npz")
+    else:
+        matches = load_matches(results / "matches" / matches_key(preset) / "matches.npz")
     depth = load_depth(results / "depth" / method_key(preset.depth) / "depth.npy")
     torch.set_num_threads(1)
     trainer, name = prepare(matches, preset, "cpu", 0, None, depth), fingerprint_of(preset.depends())[:8]
@@ -75,6 +80,7 @@ def main() -> None:
     for step in range(state.get("step", 0) + 1, given.steps + 1):
         trainer.step(step - 1)
         if step % EVERY == 0:
+            trainer.settle()
             rows.append([str(step), *scores(trainer.model), f"{trainer.held_out_error():.2f}"])
             checkpoints.save(step, trainer.state() | {"rows": rows})
             print(*rows[-1], flush=True)

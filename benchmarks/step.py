@@ -25,7 +25,7 @@ from everypoint.config.presets import load_preset
 from everypoint.motion.optimize.fit import prepare
 from everypoint.numerics import products_in
 
-PRESETS = ("motion-model", "omnimotion", "omnimotion-lite", "omnimotion-depth", "cadex", "cadex-nomatch")
+PRESETS = ("planes", "omnimotion", "omnimotion-lite", "omnimotion-depth", "cadex", "cadex-nomatch")
 WARM_UP = 5  # steps that are not timed: three run as they are, then the graph is recorded and replayed
 
 

@@ -38,6 +38,8 @@ def serving(application) -> Iterator[str]:
     with socket.create_server(("127.0.0.1", 0)) as listening:
         thread = threading.Thread(target=server.run, kwargs={"sockets": [listening]})
         thread.start()
-        yield "http://127.0.0.1:{1}".format(*listening.getsockname())
-        server.should_exit = True
-        thread.join()
+        try:
+            yield "http://127.0.0.1:{1}".format(*listening.getsockname())
+        finally:  # else a failed test would keep its process from ending
+            server.should_exit = True
+            thread.join()

@@ -16,3 +16,6 @@ def program() -> None:
         better.save("tracks.npz")
     everypoint.track("clip.mp4", presets="best")  # type: ignore[arg-type]
     tracks.safe("tracks.npz")  # type: ignore[attr-defined]
+    model = everypoint.fit("clip.mp4", preset="cadex-fast")
+    assert_type(model.track([(0, 30, 20)]), everypoint.Tracks)
+    assert_type(everypoint.load_model("model.pt"), everypoint.Model)

@@ -73,8 +73,7 @@ def preset_of(model: VideoModel) -> tuple[str, ModelPreset]:
     """The name and the options by which a saved model tracks. Only its own long tracks can refine it."""
     known = load_preset(model.preset) if model.preset in preset_names() and model.long_tracks is not None else None
     refine = isinstance(known, ModelPreset) and known.refine
-    tracks = None if model.long_tracks is None else LongTrackOptions()
-    return model.preset or "model", ModelPreset(model=model.options, long_tracks=tracks, refine=refine)
+    return model.preset or "model", ModelPreset(model=model.options, long_tracks=LongTrackOptions(), refine=refine)
 
 
 def video_of(model: VideoModel, path: Path) -> VideoMeta:

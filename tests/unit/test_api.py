@@ -165,7 +165,6 @@ def test_no_file_is_written_unless_asked(video, images):
         ([[(0, 1, 1)]], {"grid": 4}, "points cannot be combined with a grid"),
         ([], {"grid": 0}, "track: grid is 0"),
         ([], {"grid": 4, "mask": np.zeros((4, 4))}, "no grid point of frames lies in its mask"),
-        ([], {"preset": "motion-model"}, "run `everypoint run VIDEO --methods motion-model`"),
         ([], {"preset": "quik"}, "did you mean 'quick'"),
         ([], {"max_sid": 4}, "unknown key 'max_sid', did you mean 'max_side'"),
         ([], {"on_cut": "split"}, "open each shot by itself"),

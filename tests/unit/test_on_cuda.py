@@ -20,7 +20,7 @@ from everypoint.artifacts.flows import decode_flow
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.base import Options, methods_of
 from everypoint.config.depth import DepthAnything, DepthMethod, ZoeDepth
-from everypoint.config.features import FeatureMethod, RaftEncoder, Vit
+from everypoint.config.features import FeatureMethod, RaftEncoder, ResNet, Vit
 from everypoint.config.flow import FlowMethod, Raft
 from everypoint.config.matches import AllTrackerMatches, CotrackerMatches, MatchSource, Mutual, TrackFiles, XFeat
 from everypoint.config.presets import load_preset, preset_names
@@ -36,12 +36,14 @@ from everypoint.trained.pips.train_data import Samples, batches
 from everypoint.trained.pips.trainer import PipsTrainer
 from tests.fakes import cotracker_weights, install_cotracker
 from tests.fakes.cuda import fake_cuda
+from tests.unit.features.test_resnet import random_resnet
 from tests.unit.features.test_vit import authors_file
 from tests.unit.flow.scenes import shifted_texture
 from tests.unit.flow.weights import formula_weights
 from tests.unit.motion import checkpoints
 from tests.unit.motion.depth import test_networks as depth_networks
 from tests.unit.motion.depth.videos import depth_of, frames_and_meta
+from tests.unit.motion.long_tracks.made import images
 from tests.unit.motion.optimize.made import SIZE
 from tests.unit.motion.optimize.test_no_sync import trainer_of
 from tests.unit.motion.sources.xfeat_made import formula_file
@@ -123,8 +125,8 @@ def test_values_are_read_through_the_cpu():
 # --------------------------------------------------------------------------------------------- networks of stages
 
 
-def _meta(frames: int) -> VideoMeta:
-    return frames_and_meta(frames, SIZE)[1]
+def _meta(frames: int, size: tuple[int, int] = SIZE) -> VideoMeta:
+    return frames_and_meta(frames, size)[1]
 
 
 def _flows(method: FlowMethod, device: Any) -> np.ndarray:
@@ -162,6 +164,7 @@ METHODS: dict[type[Options], tuple[Callable, dict[str, Callable[[Path], Options]
         },
     ),
     RaftEncoder: (_features, {"": lambda folder: RaftEncoder(weights=_raft(folder, small=True))}),
+    ResNet: (_features, {"": lambda folder: ResNet(weights=random_resnet(folder)[1])}),
     Vit: (
         _features,
         {
@@ -228,7 +231,9 @@ MODELS = [name for name in preset_names() if load_preset(name).tracker == "model
 
 def _tracked(name: str, changes: dict[str, Any], device: Any, frames: np.ndarray, **inputs: Any) -> np.ndarray:
     preset = load_preset(name, {name: changes})
-    clip = ClipTracker(TrackInputs(frames, **inputs), _meta(len(frames)), preset, name, device=device)
+    clip = ClipTracker(
+        TrackInputs(frames, **inputs), _meta(len(frames), frames.shape[1:3]), preset, name, device=device
+    )
     return clip.track(QUERIES, ["a", "b", "c"]).xy
 
 
@@ -238,11 +243,13 @@ def test_motion_models(name, tmp_path, caplog, quick_camera):
     flows = constant_store(tmp_path / "flow", len(FRAMES), SIZE, (1, 0))
 
     def work(device: Any) -> np.ndarray:
-        made = trainer_of("planes" if name == "motion-model" else name, device)
+        made = trainer_of(name, device)
         steps = [made.step(step)["loss"] for step in (0, 1, made.options.steps - 1)]
-        assert Pictures(FRAMES, 0.02).make(made.model)  # for TensorBoard
+        made.settle()
+        frames = images() if load_preset(name).long_tracks else FRAMES
+        assert Pictures(frames, 0.02).make(made.model)  # for TensorBoard
         save_model(tmp_path / "model.pt", made.model)
-        tracks = _tracked(name, {}, device, FRAMES, model=tmp_path / "model.pt", flows=flows)
+        tracks = _tracked(name, {}, device, frames, model=tmp_path / "model.pt", flows=flows)
         return np.array([*(float(loss) for loss in steps), made.held_out_error(), *tracks.ravel()])
 
     with caplog.at_level(logging.WARNING):

@@ -62,8 +62,8 @@ def test_values_arrive(tmp_path):
             "such as [1, 2, 4].",
         ),
         (
-            {"overrides": {"motion-model": {"model": {"losses": {"flw": 1}}}}},
-            "f.yaml: overrides.motion-model: unknown key 'flw' under model.losses, did you mean 'flow'.",
+            {"overrides": {"planes": {"model": {"losses": {"flw": 1}}}}},
+            "f.yaml: overrides.planes: unknown key 'flw' under model.losses, did you mean 'flow'.",
         ),
         (
             {"per_video": {"clip": {"frames": {"strt": 1}}}},
@@ -86,8 +86,8 @@ def test_values_arrive(tmp_path):
         ({2: 1}, "f.yaml: the key 2 should be text."),
         ({"overrides": {"all": {None: 5}}}, "f.yaml: the key None under overrides.all should be text."),
         (
-            {"overrides": {"motion-model": {"flow": None}}},
-            "f.yaml: overrides.motion-model: its tracks are refined by flows: choose a flow, or set refine to false.",
+            {"overrides": {"planes": {"flow": None}}},
+            "f.yaml: overrides.planes: its tracks are refined by flows: choose a flow, or set refine to false.",
         ),
         (
             {"overrides": {"quick": {"flow": {"gaps": [2, 4]}}}},
@@ -121,7 +121,7 @@ def test_mistakes_are_one_sentence(value, sentence):
 
 def test_an_override_of_a_preset_that_is_not_run_is_checked_too():
     with pytest.raises(ConfigError, match="unknown key 'stepz'"):
-        parse_config({"methods": ["chain"], "overrides": {"motion-model": {"optimize": {"stepz": 3}}}})
+        parse_config({"methods": ["chain"], "overrides": {"planes": {"optimize": {"stepz": 3}}}})
 
 
 def test_many_mistakes_stay_one_sentence():

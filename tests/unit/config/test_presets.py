@@ -29,8 +29,8 @@ def test_every_preset_is_valid_and_described(name):
 
 
 def test_the_key_all_changes_presets_that_have_it():
-    overrides = {"all": {"flow": {"iterations": 7, "gaps": 3}}, "motion-model": {"flow": {"iterations": 5}}}
-    chain, model, trained = (load_preset(name, overrides) for name in ("chain", "motion-model", "pips2"))
+    overrides = {"all": {"flow": {"iterations": 7, "gaps": 3}}, "planes": {"flow": {"iterations": 5}}}
+    chain, model, trained = (load_preset(name, overrides) for name in ("chain", "planes", "pips2"))
     assert (chain.flow.kind, chain.flow.gaps) == ("dis", 3)
     assert (model.flow.iterations, model.flow.gaps) == (5, 3)
     assert trained == load_preset("pips2")

@@ -13,10 +13,10 @@ from everypoint.plan import costs
 DAVIS, SCENE = Size(32, 480, 854), Size(24, 256, 256)
 REDUCED = {"nvp": {"hidden": 64}, "field": {"samples": 16}, "sampler": {"points": 64}}
 MEASURED = [  # CPU seconds and MB of jobs (2 cores, no GPU, 2026-11-20, tracks 2026-12-17): medians of several
-    (lambda: load_preset("motion-model").flow.cost(SCENE), 65.0, 850),
-    (lambda: load_preset("motion-model").features.cost(DAVIS), 19.2, 1090),
-    (lambda: costs.matches(DAVIS, load_preset("motion-model")), 21.0, 900),
-    (lambda: costs.optimize(DAVIS, load_preset("motion-model")), 60.0, 955),
+    (lambda: load_preset("planes").flow.cost(SCENE), 65.0, 850),
+    (lambda: load_preset("planes").features.cost(DAVIS), 19.2, 1090),
+    (lambda: costs.matches(DAVIS, load_preset("planes")), 21.0, 900),
+    (lambda: costs.optimize(DAVIS, load_preset("planes")), 60.0, 955),
     (
         lambda: costs.optimize(
             Size(24, 128, 128),

@@ -30,12 +30,12 @@ def videos(tmp_path, monkeypatch):
 
 
 def plan_of(**keys):
-    return make_plan({"methods": ["motion-model"], **keys}, "c.yaml")
+    return make_plan({"methods": ["planes"], **keys}, "c.yaml")
 
 
 def of(plan, video, stage="", **others):
     key = next(iter(plan.methods[stage])) if stage in plan.methods else ""
-    return SimpleNamespace(video=video, preset="motion-model", key=key, **others)
+    return SimpleNamespace(video=video, preset="planes", key=key, **others)
 
 
 def test_sizes_are_those_of_the_used_frames(videos):
@@ -86,9 +86,7 @@ def test_every_try_requests_more_and_a_gpu_less_time_than_cores(videos):
 
 
 def test_only_methods_with_a_network_request_a_gpu(videos):
-    plan = plan_of(
-        methods=["chain", "quick", "motion-model"], device="cuda", overrides={"all": {"flow": {"kind": "dis"}}}
-    )
+    plan = plan_of(methods=["chain", "quick", "planes"], device="cuda", overrides={"all": {"flow": {"kind": "dis"}}})
     needs = Needs(plan)
     assert [needs.of("tracks")["gpu"](SimpleNamespace(video="short", preset=name)) for name in plan.presets] == [
         0,

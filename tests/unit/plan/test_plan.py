@@ -52,33 +52,31 @@ def test_chain_reads_flows_only(videos):
 
 @pytest.mark.parametrize("method", ["chain", "quick"])
 def test_cheap_flows_are_computed_by_the_job_that_tracks(videos, method):
-    plan = plan_of(
-        methods=[method, "motion-model"], overrides={"motion-model": {"flow": {"kind": "dis"}, "rival": None}}
-    )
+    plan = plan_of(methods=[method, "planes"], overrides={"planes": {"flow": {"kind": "dis"}, "rival": None}})
     assert "flow" not in plan.tracks_inputs(of("a", method))
     assert plan.tracks_options(of("a", method))["flow"]["kind"] == "dis"
     (key,) = plan.methods["flow"]  # the matches of the model are made from files
-    assert plan.tracks_inputs(of("a", "motion-model"))["flow"] == [f"results/a/flow/{key}/1of1"]
+    assert plan.tracks_inputs(of("a", "planes"))["flow"] == [f"results/a/flow/{key}/1of1"]
 
 
 def test_walks_read_the_flows_of_a_rival_and_matches_do_not(videos):
-    plan = plan_of(methods=["motion-model"])
-    own, rival = plan.presets["motion-model"].stored_flows.values()
-    inputs = plan.tracks_inputs(of("a", "motion-model"))
+    plan = plan_of(methods=["planes"])
+    own, rival = plan.presets["planes"].stored_flows.values()
+    inputs = plan.tracks_inputs(of("a", "planes"))
     assert inputs["flow"] == [f"results/a/flow/{method_key(own)}/1of1"]
     assert inputs["rival"] == [f"results/a/flow/{method_key(rival)}/1of1"]
     (key,) = plan.tables
     assert "rival" not in plan.matches_inputs(of("a", key=key))
-    alone = plan_of(methods=["motion-model"], overrides={"all": {"refine": False}})
-    assert set(alone.tracks_inputs(of("a", "motion-model"))) == {"frames", "meta", "queries", "model"}
+    alone = plan_of(methods=["planes"], overrides={"all": {"refine": False}})
+    assert set(alone.tracks_inputs(of("a", "planes"))) == {"frames", "meta", "queries", "model"}
 
 
 def test_an_optimiser_reads_all(videos):
-    plan = plan_of(methods=["motion-model"], results="./out/")
-    inputs, (key,), (features,) = plan.tracks_inputs(of("a", "motion-model")), plan.tables, plan.methods["features"]
+    plan = plan_of(methods=["planes"], results="./out/")
+    inputs, (key,), (features,) = plan.tracks_inputs(of("a", "planes")), plan.tables, plan.methods["features"]
     assert inputs["features"] == f"out/a/features/{features}/features.npy"
-    assert inputs["model"] == "out/a/optimize/motion-model/model.pt"
-    assert plan.optimize_inputs(of("a", "motion-model"))["matches"] == f"out/a/matches/{key}/matches.npz"
+    assert inputs["model"] == "out/a/optimize/planes/model.pt"
+    assert plan.optimize_inputs(of("a", "planes"))["matches"] == f"out/a/matches/{key}/matches.npz"
     assert plan.matches_inputs(of("a", key=key)) == {
         "frames": "out/a/frames/frames.npy",
         "meta": "out/a/frames/video.json",
@@ -91,7 +89,7 @@ ALL_SOURCES = {"flow": None, "refine": False, "depth": {"kind": "constant"}, "sp
 
 
 def test_matches_without_flows_come_from_their_sources(videos):
-    plan = plan_of(methods=["motion-model"], overrides={"motion-model": ALL_SOURCES})
+    plan = plan_of(methods=["planes"], overrides={"planes": ALL_SOURCES})
     (key,), (mutual, tracks) = plan.tables, plan.sources
     (features,), (depth,) = plan.methods["features"], plan.methods["depth"]
     assert key.startswith("mutual-")
@@ -106,21 +104,21 @@ def test_matches_without_flows_come_from_their_sources(videos):
     assert plan.sparse_inputs(of("a", key=tracks)) == frames  # the user's file counts by its content
     before = plan.track_content(of("a", key=tracks))
     (videos / "a.tracks.npz").write_text("new")
-    plan = plan_of(methods=["motion-model"], overrides={"motion-model": ALL_SOURCES})
+    plan = plan_of(methods=["planes"], overrides={"planes": ALL_SOURCES})
     assert plan.track_content(of("a", key=tracks)) != before
-    assert set(plan.tracks_inputs(of("a", "motion-model"))) == {"frames", "meta", "queries", "model"}
+    assert set(plan.tracks_inputs(of("a", "planes"))) == {"frames", "meta", "queries", "model"}
 
 
 def test_appearance_of_sparse_rows_needs_features(videos):
     sparse = {"flow": None, "refine": False, "sparse": {"xfeat": {}, "appearance_threshold": 0.2}}
-    plan = plan_of(methods=["motion-model"], overrides={"motion-model": sparse})
+    plan = plan_of(methods=["planes"], overrides={"planes": sparse})
     (key,) = plan.tables
     assert set(plan.matches_inputs(of("a", key=key))) == {"frames", "meta", "features", "sparse"}
 
 
 def test_tracks_made_elsewhere_lie_beside_the_video(videos):
     def path(video: str, **tracks) -> str:
-        plan = plan_of(methods=["motion-model"], overrides={"motion-model": {"sparse": {"tracks": tracks}}})
+        plan = plan_of(methods=["planes"], overrides={"planes": {"sparse": {"tracks": tracks}}})
         (key,) = plan.sources
         return str(plan.track_file(of(video, key=key)))
 

@@ -74,18 +74,18 @@ MODEL = {"matches", "optimize", "tracks", "overlay"}
         ("alltracker", {"iterations": 3}, {"tracks", "overlay"}),
         ("pips2", {"memory_gib": 2}, set()),
         ("pips2", {"window": 64}, {"tracks", "overlay"}),
-        ("motion-model", {"flow": {"iterations": 20}}, {"flow", *MODEL}),
-        ("motion-model", {"flow": {"batch": 8, "volume_gib": 1, "lookup": "sampled"}}, set()),
-        ("motion-model", {"rival": {"weights": "raft-small"}}, {"flow", "tracks", "overlay"}),
-        ("motion-model", {"rival": None}, {"tracks", "overlay"}),
-        ("motion-model", {"features": {"kind": "vit"}}, {"features", *MODEL}),
-        ("motion-model", {"features": {"weights": "raft-things"}}, set()),  # the default by its name
-        ("motion-model", {"matches": {"cycle_threshold": 2}}, MODEL),
-        ("motion-model", {"optimize": {"steps": 900}}, {"optimize", "tracks", "overlay"}),
-        ("motion-model", {"optimize": {"pictures": 0.5, "capture": "never"}}, set()),
-        ("motion-model", {"walk": {"boundary_radius": 0}}, {"tracks", "overlay"}),
-        ("motion-model", {"depth": {"kind": "constant"}}, {"depth", *MODEL}),  # its mask decides about matches
-        ("motion-model", {"sparse": {"xfeat": {}}}, {"sparse", *MODEL}),
+        ("planes", {"flow": {"iterations": 20}}, {"flow", *MODEL}),
+        ("planes", {"flow": {"batch": 8, "volume_gib": 1, "lookup": "sampled"}}, set()),
+        ("planes", {"rival": {"weights": "raft-small"}}, {"flow", "tracks", "overlay"}),
+        ("planes", {"rival": None}, {"tracks", "overlay"}),
+        ("planes", {"features": {"kind": "vit"}}, {"features", *MODEL}),
+        ("planes", {"features": {"weights": "raft-things"}}, set()),  # the default by its name
+        ("planes", {"matches": {"cycle_threshold": 2}}, MODEL),
+        ("planes", {"optimize": {"steps": 900}}, {"optimize", "tracks", "overlay"}),
+        ("planes", {"optimize": {"pictures": 0.5, "capture": "never"}}, set()),
+        ("planes", {"walk": {"boundary_radius": 0}}, {"tracks", "overlay"}),
+        ("planes", {"depth": {"kind": "constant"}}, {"depth", *MODEL}),  # its mask decides about matches
+        ("planes", {"sparse": {"xfeat": {}}}, {"sparse", *MODEL}),
         ("cadex", {"sparse": {"mutual": {"gap": 5}}}, {"sparse", *MODEL}),
         ("cadex", {"sparse": {"mutual": {"features": {"model": "dinov2-vitb14"}}}}, {"features", "sparse", *MODEL}),
         ("omnimotion-depth", {"depth": {"kind": "constant"}}, {"depth", "optimize", "tracks", "overlay"}),
@@ -103,8 +103,8 @@ def test_presets_with_equal_options_share_what_they_read():
 
 
 def test_shared_flows_are_computed_in_the_largest_batches():
-    overrides = {"all": {"flow": {"kind": "raft"}}, "motion-model": {"flow": {"batch": 8}}}
-    for methods in (["motion-model", "quick"], ["quick", "motion-model"]):
+    overrides = {"all": {"flow": {"kind": "raft"}}, "planes": {"flow": {"batch": 8}}}
+    for methods in (["planes", "quick"], ["quick", "planes"]):
         plan = make_plan({"methods": methods, "overrides": overrides}, "c")
         (key,) = {
             path.split("/")[3]

@@ -5,14 +5,16 @@ from __future__ import annotations
 import base64
 
 import numpy as np
+from playwright.sync_api import expect
 
+from everypoint.artifacts import atomic
 from everypoint.config.sections import ReportOptions
 from everypoint.report.data import PresetReport, VideoReport
 from everypoint.report.html import write_report
 from everypoint.report.player import track_data
 from everypoint.report.software import software_used
 from tests.browser import browser
-from tests.unit.report.made import meta, player_files, tracks_of
+from tests.unit.report.made import meta, metrics, player_files, tracks_of
 
 
 def test_positions_are_rounded_by_a_fraction_of_a_pixel():
@@ -68,3 +70,23 @@ def test_the_first_screen_has_the_video_and_its_files(tmp_path):
             link = page.get_by_role("link", name=name)
             assert link.get_attribute("href") == f"./{name}"
             assert link.bounding_box()["y"] < 400
+
+
+def test_a_page_with_scores_opens_on_the_best_preset_beside_its_pseudo_depth(tmp_path):
+    frames, tracks = player_files(tmp_path)
+    atomic.save_npy(tmp_path / "depth.npy", np.full((6, 12, 16), 255, np.uint8))
+    model = PresetReport(metrics(0.8), tracks=tracks, depth=tmp_path / "depth.npy")
+    video = VideoReport(
+        "clip", meta(), {"quick": PresetReport(metrics(0.5), tracks=tracks), "model": model}, frames=frames
+    )
+    write_report(tmp_path / "report.html", tmp_path / "metrics.csv", [video], ReportOptions(), software_used({}))
+    with browser() as chromium:
+        page = chromium.new_page(viewport={"width": 1200, "height": 800})
+        page.goto((tmp_path / "report.html").as_uri())
+        expect(page.locator(".tabs [aria-pressed=true]")).to_have_text("model")
+        for canvas in page.locator(".player canvas").all():
+            expect(canvas).to_be_in_viewport(ratio=1)
+        red = "document.querySelector('.depth canvas').getContext('2d').getImageData(9, 9, 1, 1).data[0]"
+        page.wait_for_function(f"() => {red} > 240")
+        page.locator(".tabs button", has_text="quick").click()
+        expect(page.locator(".depth")).to_be_hidden()

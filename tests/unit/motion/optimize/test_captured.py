@@ -25,7 +25,7 @@ from tests.unit.motion.optimize.test_loop import Waiting
 from tests.unit.motion.optimize.test_no_sync import VARIANTS, trainer_of
 
 as_on_cuda = test_no_sync.as_on_cuda  # code for a CPU alone is not recorded
-PRESETS = ("planes", *VARIANTS, "cadex", "cadex-nomatch")
+PRESETS = ("planes", *VARIANTS, "cadex", "cadex-nomatch", *test_no_sync.FROM_TRACKS)
 OTHERS = {
     "clipped": lambda: rays.trainer("field", gradient_clip=0.1, nvp={"freeze_code": 0.5, "affine": "large"}),
     "pixels": lambda: rays.trainer("pixels", gradient_clip=0.1, nvp={"freeze_code": 0.6}, rays={"hard_share": 0}),

@@ -16,9 +16,10 @@ import pytest
 import torch
 
 from everypoint.config.presets import load_preset
-from everypoint.motion.models import fused_couplings
+from everypoint.motion.models import fused_couplings, lattice
 from everypoint.motion.optimize.fit import prepare
 from everypoint.motion.optimize.trainer import Trainer
+from tests.unit.motion.long_tracks import made as of_tracks
 from tests.unit.motion.optimize.made import SIZE, camera_matches, tiny_preset, with_long_range
 from tests.unit.motion.optimize.made import trainer as planes_trainer
 from tests.unit.motion.optimize.test_loop import Waiting
@@ -34,6 +35,7 @@ READS = (
 def as_on_cuda(monkeypatch):
     """Where steps have code for a CPU alone, that for CUDA is watched."""
     monkeypatch.setattr(fused_couplings, "COMPILED", ())
+    monkeypatch.setattr(lattice, "COMPILED", ())
 
 
 class ReadError(Exception):
@@ -48,11 +50,14 @@ VARIANTS = {
     "omnimotion-depth": {"model": {"nvp": SMALL}},
 }
 PLANES = {"blocks": 3, "plane_resolutions": (4, 8), "plane_channels": 4, "time_channels": 4}
+FROM_TRACKS = ("motion-model", "cadex-fast", "omnimotion-fast")
 CADEX = {"pairs": 3, "points": 16, "long_points": 8}
 
 
 def trainer_of(variant: str, device: str = "cpu", **optimize) -> Trainer:
     """A small one, whose error tables are refreshed and whose sweeps and frozen codes come within ``STEPS``."""
+    if variant in FROM_TRACKS:
+        return of_tracks.trainer(variant, device, STEPS, of_tracks.exact_tracks(count=300), optimize=optimize)
     if variant == "planes":
         return planes_trainer(tiny_preset(**optimize), device=device)
     if variant.startswith("cadex"):
@@ -93,7 +98,7 @@ def watched(made: Trainer, steps: range) -> tuple[dict[int, list[str]], set[str]
     return waited, seen
 
 
-@pytest.mark.parametrize("variant", ["planes", *VARIANTS, "cadex", "cadex-nomatch"])
+@pytest.mark.parametrize("variant", ["planes", *VARIANTS, "cadex", "cadex-nomatch", *FROM_TRACKS])
 def test_no_step_waits_for_the_device(variant):
     made = trainer_of(variant)
     waited, seen = watched(made, range(made.options.steps))

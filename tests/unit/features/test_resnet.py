@@ -1,0 +1,38 @@
+"""ResNet-18's features are timm's, on cells that tile the frame."""
+
+import numpy as np
+import pytest
+import timm
+import torch
+import torch.nn.functional as F
+
+from everypoint.config.features import ResNet
+from everypoint.errors import AssetError
+
+
+def random_resnet(folder, name="resnet18"):
+    """A network with random weights and statistics, and the path of its file."""
+    with torch.random.fork_rng():
+        torch.manual_seed(0)
+        network = timm.create_model(name, zero_init_last=False)
+        network(torch.randn(2, 3, 64, 64))
+    torch.save(network.state_dict(), folder / "resnet.pth")
+    return network.eval(), str(folder / "resnet.pth")
+
+
+def test_features_are_those_of_timm_half_a_cell_on(tmp_path):
+    network, path = random_resnet(tmp_path)
+    frame = np.random.default_rng(0).integers(0, 255, (64, 96, 3), np.uint8)
+    image = F.pad(torch.from_numpy(frame).permute(2, 0, 1)[None] / 255, (0, 4, 0, 4), "replicate")
+    image = F.avg_pool2d(image, 2, 1)[..., 3:, 3:]  # pixel 0 shows 3.5, the middle of the first cell
+    mean, deviation = (torch.tensor(network.pretrained_cfg[name]).view(3, 1, 1) for name in ("mean", "std"))
+    with torch.no_grad():
+        expected = network.forward_intermediates((image - mean) / deviation, [2], intermediates_only=True)[0][0]
+    found = ResNet(weights=path).open().features(frame[None])[0]
+    assert found.shape == (8, 12, 128)
+    np.testing.assert_allclose(found, F.normalize(expected, dim=0).permute(1, 2, 0), atol=0.01)  # pixels are rounded
+
+
+def test_another_network_is_refused(tmp_path):
+    with pytest.raises(AssetError, match="ResNet-18"):
+        ResNet(weights=random_resnet(tmp_path, "resnet10t")[1]).open().features(np.zeros((1, 16, 16, 3), np.uint8))

@@ -1,0 +1,106 @@
+"""Plans of motion models: what long tracks are made from, which recipe a video has, and what people are told."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import cv2
+import numpy as np
+import pytest
+import torch
+
+from everypoint.config.presets import load_preset
+from everypoint.errors import ConfigError
+from everypoint.plan.advice import advice, advise
+from everypoint.plan.estimate import jobs_of
+from everypoint.plan.make import make_plan
+from everypoint.plan.needs import Needs
+
+
+@pytest.fixture(autouse=True)
+def videos(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    add_video("a", 3), add_video("b", 3)
+
+
+def add_video(name, frames):
+    Path("videos", name).mkdir(parents=True)
+    for t in range(frames):
+        cv2.imwrite(f"videos/{name}/{t}.png", np.zeros((32, 32, 3), np.uint8))
+
+
+def needs_of(*methods, device="cpu", **overrides):
+    keys = {"methods": methods, "device": device, "overrides": overrides, "overlay": {"enabled": False}}
+    return Needs(make_plan(keys, "c.yaml"))
+
+
+def stages(needs, video="a"):
+    return sorted(job.stage for job in jobs_of(needs, video) if job.stage not in ("frames", "queries", "tracks"))
+
+
+def test_the_fast_presets_share_features_and_long_tracks():
+    needs = needs_of("motion-model", "cadex-fast", "omnimotion-fast")
+    assert stages(needs) == ["features", "long_tracks", "optimize", "optimize", "optimize"]
+    assert {name for preset in needs.plan.presets.values() for _, name in preset.weights_used()} == {"resnet18"}
+    other = needs_of("motion-model", "cadex-fast", **{"cadex-fast": {"long_tracks": {"losses": {"depth": 1}}}})
+    assert other.plan.track_sets.keys() == needs.plan.track_sets.keys()
+
+
+def test_a_published_preset_takes_long_tracks_in_place_of_its_matches():
+    assert "matches" in stages(needs_of("cadex"))
+    assert stages(needs_of("cadex", cadex={"long_tracks": {}})) == [
+        "depth",
+        "features",
+        "flow",
+        "long_tracks",
+        "optimize",
+    ]
+
+
+def test_a_video_that_is_too_long_waits_for_nothing():
+    add_video("long", 601)
+    assert stages(needs_of("motion-model"), "long") == ["long_tracks", "optimize"]
+
+
+def test_hours_without_a_gpu_are_announced():
+    (sentence,) = advice(needs_of("quick", "omnimotion", "omnimotion-fast"))
+    assert sentence.startswith("omnimotion needs a GPU: on a CPU its optimisation takes about 146 hours for 2 videos")
+    assert "omnimotion-fast takes minutes" in sentence
+    assert not list(advice(needs_of("omnimotion", device="cuda")))
+
+
+def test_a_finished_model_keeps_its_recipe_until_its_folder_is_deleted(caplog):
+    for video, content in (("a", {}), ("b", {"long_tracks": {}})):
+        Path(f"results/{video}/optimize/motion-model").mkdir(parents=True)
+        torch.save(content, f"results/{video}/optimize/motion-model/model.pt")
+    needs = needs_of("motion-model")
+    assert needs.plan.preset("a", "motion-model") == load_preset("planes")
+    assert stages(needs, "b") == ["features", "long_tracks", "optimize"]
+    advise(needs, ())
+    assert "motion-model of a keeps the recipe" in caplog.text
+    Path("results/a/optimize/motion-model/model.pt").unlink()  # as Snakemake does before a job on a cluster plans again
+    assert "matches" in stages(needs_of("motion-model"))
+    shutil.rmtree("results/a/optimize/motion-model")
+    assert "long_tracks" in stages(needs_of("motion-model"))
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [
+        {"model": {"plane_channels": 4}},
+        {"flow": {"iterations": 5}},
+        {"matches": {"chain": True}},
+        {"sparse": {"xfeat": {}}},
+        {"long_tracks": None},
+    ],
+)
+def test_options_of_the_former_recipe_keep_their_effect(changes):
+    assert load_preset("motion-model", {"motion-model": changes}) == load_preset("planes", {"planes": changes})
+
+
+def test_options_of_both_recipes_change_the_present_one():
+    preset = load_preset("motion-model", {"motion-model": {"optimize": {"steps": 9}, "rival": None}})
+    assert (preset.model.kind, preset.optimize.steps) == ("lattice", 9)
+    with pytest.raises(ConfigError, match="field learns last"):
+        load_preset("omnimotion-fast", {"omnimotion-fast": {"optimize": {"max_seconds": 5}}})

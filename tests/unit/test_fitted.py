@@ -1,0 +1,174 @@
+"""``everypoint.fit`` and ``everypoint.load_model``, on a square that slides over a background."""
+
+from __future__ import annotations
+
+import gc
+import logging
+import signal
+import subprocess
+import sys
+import tempfile
+
+import cv2
+import numpy as np
+import pytest
+import torch
+
+import everypoint
+from everypoint import api
+from everypoint.config.presets import load_preset
+from everypoint.errors import ConfigError, EverypointError, InputError, TrainingError
+from everypoint.motion import at_once
+from everypoint.motion.optimize.track_trainer import TrackTrainer
+from everypoint.video.encode import write_mp4
+from tests.shared import shared
+from tests.unit.motion.long_tracks import made
+from tests.unit.motion.long_tracks.made import small
+
+INDEX = np.float32([[0, 27, 31], [0, 56, 28], [4, 60, 5]])  # on the square; soon behind it; far from it
+POINTS, FRAMES = INDEX + np.float32([0, 0.5, 0.5]), made.images()
+
+
+def fit(video=FRAMES, name="motion-model", steps=10, options=None, **more):
+    return everypoint.fit(video, name, "cpu", options=small(name, steps, **options or {}), **more)
+
+
+@pytest.fixture(scope="module")
+def model():
+    return fit(steps=200, options={"flow": {"quality": "medium"}})
+
+
+def test_tracks_and_depths_are_the_true_ones(model):
+    xy, visible, _ = made.truth(INDEX)
+    for refine, most in ((True, 0.15), (False, 1.0)):
+        found = model.track(POINTS, refine=refine)
+        error = np.linalg.norm(found.xy - 0.5 - xy.swapaxes(0, 1), axis=-1)
+        assert np.median(error[visible.T]) < most
+        assert (found.visible[:, [0, 2]]).all()
+        assert (found.depth[:, 0] < found.depth[:, 2]).all()
+    depth = model.depth(0)
+    assert depth.shape == made.SIZE
+    assert depth[31, 27] == pytest.approx(found.depth[0, 0], abs=1e-3)
+    assert found.select(np.array([2])).depth.tolist() == found.depth[:, 2:].tolist()
+
+
+def test_every_pixel_goes_where_its_point_does(model):
+    dense, tracks = model.dense(0), model.track([(0, 27, 31), (0, 71, 9)], refine=False)  # the middles of cells
+    np.testing.assert_allclose(dense.track(tracks.queries[:, 1:])[0], tracks.xy, atol=0.05)
+    with pytest.raises(InputError, match="has no frame 10"):
+        model.dense(10)
+
+
+def test_a_saved_model_answers_alone_and_with_its_video(model, tmp_path, caplog):
+    model.save(path := tmp_path / "model.pt")
+    assert np.array_equal(everypoint.load_model(path).track(POINTS).xy, model.track(POINTS, refine=False).xy)
+    assert np.array_equal(everypoint.load_model(path, FRAMES).track(POINTS).xy, model.track(POINTS).xy)
+    assert np.array_equal(everypoint.track(FRAMES, POINTS, checkpoint=path).xy, model.track(POINTS).xy)
+    assert not caplog.text
+    everypoint.load_model(path, FRAMES[::-1])
+    assert "content differs" in caplog.text
+    with pytest.raises(InputError, match="10 frames of 96x64, not 5 of 96x64"):
+        everypoint.track(FRAMES[:5], POINTS, checkpoint=path)
+    path.write_bytes(path.read_bytes()[:500])
+    with pytest.raises(InputError, match="is not a model of everypoint"):
+        everypoint.load_model(path)
+
+
+def test_a_model_remembers_which_frames_it_has_and_their_size(tmp_path):
+    write_mp4(video := tmp_path / "clip.mp4", (cv2.resize(frame, (192, 128)) for frame in FRAMES), 25.0, crf=5)
+    fit(video, start=1, stride=2, max_frames=3, max_side=96).save(tmp_path / "model.pt")
+    for found in (
+        everypoint.track(video, [(0, 160, 12)], checkpoint=tmp_path / "model.pt"),
+        everypoint.load_model(tmp_path / "model.pt").track([(0, 160, 12)]),
+    ):
+        assert found.source_frames.tolist() == [1, 3, 5]
+        np.testing.assert_allclose(found.xy[:, 0], [[160, 12], [156, 14], [152, 16]], atol=1.5)
+
+
+@pytest.mark.parametrize("name", ["cadex-fast", "omnimotion-fast", "planes"])
+def test_track_fits_any_preset_and_leaves_nothing_behind(name, tmp_path, monkeypatch):
+    """``planes`` learns from matches here, and its flows refine it."""
+    options = small(name) | ({"long_tracks": None, "rival": None} if name == "planes" else {})
+    monkeypatch.setattr(api, "load_preset", lambda name, source: load_preset(name, {name: options}))
+    monkeypatch.setattr("everypoint.motion.optimize.camera.ADJUSTMENT_STEPS", 20)
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    threads = torch.get_num_threads()
+    found = everypoint.track(FRAMES[:4], POINTS[:2], preset=name, device="cpu")
+    assert found.meta["preset"] == name
+    assert np.abs(found.xy[1, 1] - POINTS[1, 1:] - made.BACKGROUND[4:]).max() < 3
+    assert torch.get_num_threads() == threads
+    del found
+    gc.collect()
+    assert not list(tmp_path.glob("everypoint-*"))
+
+
+def test_tracks_of_a_file_teach_without_any_flow(tmp_path):
+    true = made.exact_tracks()
+    np.savez(tmp_path / "given.npz", tracks=true.xy.swapaxes(0, 1), visibility=true.visible.T)
+    model = fit(steps=200, options={"flow": None, "sparse": {"tracks": {"file": str(tmp_path / "given.npz")}}})
+    assert model.network.long_tracks.visible.sum() == true.visible[true.visible.sum(1) > 1].sum()
+    found, (xy, visible, _) = model.track(POINTS), made.truth(INDEX)
+    np.testing.assert_allclose(found.xy - 0.5, xy.swapaxes(0, 1), atol=1.0)  # also behind the square
+    assert (found.visible == visible.T).mean() > 0.9 > visible.mean()
+
+
+def test_an_interrupted_fit_continues_to_the_same_model(tmp_path, monkeypatch):
+    step, taken = TrackTrainer.step, []
+
+    def interrupted(self, number):
+        taken.append(number)
+        if taken == [0, 1, 2, 3]:
+            signal.raise_signal(signal.SIGINT)
+        return step(self, number)
+
+    fit(FRAMES[:4]).save(tmp_path / "whole.pt")
+    monkeypatch.setattr(TrackTrainer, "step", interrupted)
+    with pytest.raises(KeyboardInterrupt):
+        fit(FRAMES[:4], folder=tmp_path)
+    for _ in range(2):
+        fit(FRAMES[:4], folder=tmp_path).save(tmp_path / "parts.pt")
+    assert taken == list(range(10))
+    assert (tmp_path / "parts.pt").read_bytes() == (tmp_path / "whole.pt").read_bytes()
+
+
+@pytest.mark.parametrize("name", ["motion-model", "cadex-fast", "omnimotion-fast"])
+@pytest.mark.parametrize("video", [FRAMES[[0, 0]], np.zeros((3, 20, 30, 3), np.uint8)], ids=["two still", "blank"])
+def test_where_nothing_moves_points_stay(name, video):
+    found = fit(video, name).track([(0, 12, 9)])
+    np.testing.assert_allclose(found.xy[:, 0], [[12, 9]] * len(video), atol=0.5)
+
+
+def test_what_cannot_be_fitted_gets_one_sentence(tmp_path):
+    np.savez(tmp_path / "none.npz", tracks=np.zeros((10, 3, 2), "f"), visibility=np.zeros((10, 3), bool))
+    with pytest.raises(InputError, match="has no long track"):
+        fit(options={"flow": None, "sparse": {"tracks": {"file": str(tmp_path / "none.npz")}}})
+    with pytest.raises(TrainingError, match="diverged"):
+        fit(FRAMES[:3], options={"optimize": {"learning_rate": 1e38}})
+    with pytest.raises(InputError, match="601 frames, and a model of long tracks covers 600"):
+        fit(np.zeros((601, 16, 16, 3), np.uint8))
+    with pytest.raises(ConfigError, match="quick has no model"):
+        everypoint.fit(FRAMES, "quick")
+    with pytest.raises(EverypointError, match="frame"):
+        fit(FRAMES[:1])
+
+
+def test_a_published_preset_warns_before_it_starts(monkeypatch, caplog):
+    monkeypatch.setattr(at_once._Stages, "run", lambda *_: sys.exit())
+    with caplog.at_level(logging.WARNING), pytest.raises(KeyboardInterrupt):
+        everypoint.fit(FRAMES, "omnimotion", "cpu")
+    assert "omnimotion needs a GPU: on a CPU its optimisation takes about 73 hours. omnimotion-fast" in caplog.text
+
+
+@pytest.mark.parametrize("release", ["b5fb520", "0d68d41"])
+def test_models_of_earlier_releases_load(release):
+    results = shared(f"promises/results-{release}/results/two_planes")
+    for path in results.glob("optimize/*/model.pt"):
+        stored = everypoint.load_tracks(results / "tracks" / path.parent.name / "tracks.npz")
+        found = everypoint.load_model(path).track(stored.queries)
+        refined = path.parent.name == "motion-model"  # by flows, which a model's file lacks
+        assert np.median(np.abs(found.xy - stored.xy)) < (2.0 if refined else 1e-3)
+
+
+def test_the_default_presets_load_no_motion_model():
+    code = "import sys, everypoint.api, everypoint.viewer.server; sys.exit('everypoint.motion' in sys.modules)"
+    assert subprocess.run([sys.executable, "-c", code]).returncode == 0

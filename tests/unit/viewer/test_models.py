@@ -1,0 +1,63 @@
+"""A click under a model's name is answered by that model, and its pseudo-depth is a layer."""
+
+from __future__ import annotations
+
+import re
+import shutil
+
+import cv2
+import numpy as np
+import pytest
+from playwright.sync_api import expect
+from starlette.testclient import TestClient
+
+from everypoint.config.presets import load_preset
+from everypoint.motion.models.files import save_model
+from everypoint.viewer import improving
+from everypoint.viewer.server import make_server
+from everypoint.viewer.videos import find_videos
+from tests.unit.motion.long_tracks.made import KINDS
+from tests.unit.viewer import made
+from tests.unit.viewer.test_page_answers import at, expect_place, page_of
+
+
+@pytest.fixture
+def results(tmp_path, monkeypatch):
+    """The exact tracker moves points to the right; the model moves them down, and has the left half nearer."""
+    monkeypatch.setattr(improving, "Clip", made.Moving)
+    monkeypatch.setenv("EVERYPOINT_ASSETS", str(tmp_path / "cache"))
+    folder = made.make_results(tmp_path / "results", "clip") / "clip"
+    options = load_preset("motion-model", {"motion-model": KINDS["motion-model"]}).model
+    model = options.build(made.FRAMES, (made.HEIGHT, made.WIDTH), 0)
+    model.set_camera(np.array([[[1, 0, 0], [0, 1, -t], [0, 0, 1.0]] for t in range(made.FRAMES)]))
+    model.depth.maps().data[..., :8] = -0.5
+    save_model(folder / "optimize" / "cadex-fast" / "model.pt", model)
+    shutil.copytree(folder / "tracks" / "quick", folder / "tracks" / "cadex-fast")
+    return folder.parent
+
+
+def test_the_server_answers_each_point_by_its_own_tracker(results):
+    client = TestClient(make_server(find_videos(results), "t", open_video=made.open_here), "http://localhost/t/videos/")
+    place = [{"t": 0, "x": 10, "y": 20, "visible": True}]
+    points = [{"id": "a", "places": place, "model": "cadex-fast"}, {"id": "b", "places": place}]
+    table = client.post("0/export", json={"kind": "csv", "preset": None, "points": points[:1]}).text
+    assert re.search(r"\b10\.0+,31\.0+\b", table)
+    client.post("0/track", json=points).raise_for_status()
+    assert "checkpoint=" in client.post("0/python", json=points).text
+    picture = cv2.imdecode(np.frombuffer(client.get("0/results/cadex-fast/depth/3.png").content, np.uint8), 0)
+    assert picture[:, :20].min() > 200 > 50 > picture[:, 44:].max()
+    assert "has no model of quick" in client.get("0/results/quick/depth/3.png").json()["error"]
+    assert client.get("0/results/cadex-fast/depth/12.png").status_code == 404
+
+
+def test_the_page(window, results):
+    with page_of(window[0].context.browser, results) as page:
+        expect(page.locator("#presets [aria-pressed=true]")).to_contain_text("quick")
+        with page.expect_response("**/results/cadex-fast/depth/0.png"):
+            page.keyboard.press("p")
+        page.locator("#presets button", has_text="quick").click()
+        expect(page.locator("#panels canvas")).to_have_count(1)
+        page.mouse.click(*at(page, 50.5, 8.5))
+        page.keyboard.press("End")
+        expect_place(page, "point-1", 50.5, 19.5)
+        expect(page.locator("#chosen p")).to_contain_text("by cadex-fast")

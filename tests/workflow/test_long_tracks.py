@@ -1,0 +1,58 @@
+"""Models that learn from long tracks, through the whole workflow; and the models of an earlier release."""
+
+from __future__ import annotations
+
+import shutil
+
+import numpy as np
+import pytest
+import yaml
+
+import everypoint
+from everypoint.artifacts import atomic
+from tests.shared import shared
+from tests.unit.features.test_resnet import random_resnet
+from tests.unit.motion.long_tracks.made import small
+from tests.workflow.conftest import add_scene
+
+METHODS = ["motion-model", "cadex-fast", "omnimotion-fast"]
+
+
+@pytest.fixture(scope="module")
+def workflow(workspace):
+    folder = workspace()
+    features = {"kind": "resnet", "weights": random_resnet(folder.folder)[1]}
+    overrides = {name: small(name, 60, features=features) for name in METHODS}
+    folder.configure(methods=METHODS, overrides=overrides, overlay={"max_side": 128})
+    add_scene(folder.videos, "scene")
+    folder.first = folder.finished()
+    return folder
+
+
+def test_one_set_of_tracks_teaches_all_and_a_second_run_does_nothing(workflow):
+    assert [workflow.first.rules.count(rule) for rule in ("features", "long_tracks", "optimize")] == [1, 1, 3]
+    assert workflow.finished().jobs == []
+    for name in METHODS:
+        scores = atomic.read_json(workflow.results / "scene" / "evaluate" / name / "metrics.json")["modes"]["strided"]
+        assert scores["average_pts_within_thresh"] > 0.5  # points that stand still reach a third
+        assert np.load(workflow.results / "scene" / "pseudo_depth" / name / "pseudo_depth.npy").shape == (6, 64, 96)
+    assert "Pseudo-depth of scene" in (workflow.results / "report.html").read_text()
+
+
+def test_python_gives_the_same_tracks(workflow):
+    stored, video = everypoint.load_tracks(workflow.tracks("scene", "motion-model")), workflow.videos / "scene"
+    fitted = everypoint.fit(video, options=workflow.config["overrides"]["motion-model"])
+    for model in (fitted, everypoint.load_model(workflow.results / "scene/optimize/motion-model/model.pt", video)):
+        assert np.array_equal(model.track(stored.queries).xy, stored.xy)
+
+
+def test_the_finished_models_of_the_last_release_are_not_fitted_again(workspace):
+    folder = workspace()
+    shutil.copytree(shared("promises/results-0d68d41"), folder.folder, dirs_exist_ok=True)
+    sources = folder.results / "sources.json"
+    sources.write_text(sources.read_text().replace("/data/example", str(folder.folder)))
+    folder.defaults = yaml.safe_load((folder.folder / "workflow_config.yaml").read_text())
+    folder.configure()
+    run = folder.finished("--dry-run")
+    assert not {"flow", "features", "matches", "long_tracks", "optimize"} & set(run.rules)
+    assert "keeps the recipe" in run.output
