@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import Any
 
 import numpy as np
 
@@ -57,7 +58,7 @@ def joined(parts: Sequence[LongTracks]) -> LongTracks:
 
 def save_long_tracks(path: str | os.PathLike[str], tracks: LongTracks) -> None:
     """Write the tracks."""
-    arrays = {name: np.asarray(value) for name, value in vars(tracks).items()}
+    arrays: dict[str, Any] = {name: np.asarray(value) for name, value in vars(tracks).items()}
     atomic.save_npz(path, schema_version=np.array(SCHEMA_VERSION), **arrays)
 
 

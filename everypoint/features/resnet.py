@@ -33,7 +33,7 @@ def load_trunk(state: dict[str, Tensor], name: str) -> nn.Module:
     from torch.nn.utils import fuse_conv_bn_eval
 
     with torch.device("meta"):
-        whole = ResNet(BasicBlock, (2, 2, 1, 1))
+        whole = ResNet(BasicBlock, (2, 2, 1, 1))  # type: ignore[arg-type]
     trunk = nn.Sequential()
     for stage in STAGES:
         trunk.add_module(stage, getattr(whole, stage))

@@ -138,9 +138,9 @@ class _Stages:
             keep(frame)
         return self._meta
 
-    def _made(self, run: Callable[..., None], file: str, options: Any, given: dict[str, Any], **more: Any) -> str:
+    def _made(self, run: Callable[..., None], path: str, options: Any, given: dict[str, Any], **more: Any) -> str:
         """The path of a result, which a stage makes unless it is there."""
-        output = self._folder / file
+        output = self._folder / path
         if not output.exists():
             output.parent.mkdir(parents=True, exist_ok=True)
             plain = options if isinstance(options, dict) else options.model_dump(mode="json")

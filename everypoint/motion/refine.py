@@ -28,7 +28,7 @@ from everypoint.tracking.step4_finish.last_look import Map, last_look
 NEIGHBOURS = 16  # long tracks that vote; they are corrected already, so few suffice
 SEEN = 0.6  # evidence of the consensus from which a point is visible
 MODEL = 0.5  # weight of the model's confidence in that evidence
-AROUND = np.float32([(r * np.cos(a), r * np.sin(a)) for r in (8, 20, 40) for a in np.arange(8) * np.pi / 4])  # px
+AROUND = np.array([(r * np.cos(a), r * np.sin(a)) for r in (8, 20, 40) for a in np.arange(8) * np.pi / 4])  # px
 QUANTILES = (0.0, 0.25, 0.75, 1.0)  # of the depths around a query, which are tried besides its own
 SIMILAR, EQUAL = 0.25, 0.1  # differences of patches, relative to their contrast, that count as such
 EXACT_FRAMES, EXACT_SHARE = (

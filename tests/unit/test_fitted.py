@@ -112,6 +112,20 @@ def test_tracks_of_a_file_teach_without_any_flow(tmp_path):
     assert (found.visible == visible.T).mean() > 0.9 > visible.mean()
 
 
+def test_matches_of_a_sparse_source_teach_too(tmp_path, monkeypatch):
+    monkeypatch.setattr("everypoint.motion.optimize.camera.ADJUSTMENT_STEPS", 20)
+    true = made.exact_tracks(count=300)
+    np.savez(tmp_path / "given.npz", tracks=true.xy.swapaxes(0, 1), visibility=true.visible.T)
+    options = {
+        "long_tracks": None,
+        "flow": None,
+        "refine": False,
+        "sparse": {"tracks": {"file": f"{tmp_path}/given.npz"}},
+    }
+    found = fit(name="planes", options=options).track(POINTS[2:])
+    np.testing.assert_allclose(found.xy[:, 0] - 0.5, made.truth(INDEX)[0][2], atol=2.0)
+
+
 def test_an_interrupted_fit_continues_to_the_same_model(tmp_path, monkeypatch):
     step, taken = TrackTrainer.step, []
 

@@ -18,7 +18,8 @@ def camera_of(tracks: LongTracks) -> np.ndarray:
     middle, camera = tracks.frames // 2, np.tile(np.eye(3), (tracks.frames, 1, 1))
     for t in sorted(range(tracks.frames), key=lambda t: abs(t - middle))[1:]:
         inner = t + (1 if t < middle else -1)
-        step = _similarity(*tracks.shown(t, inner)[1:], tracks.size)
+        _, here, there = tracks.shown(t, inner)
+        step = _similarity(here, there, tracks.size)
         zoom = np.sqrt(np.linalg.det(camera[inner] @ step))
         camera[t] = camera[inner] @ step if 1 / LARGEST_ZOOM < zoom < LARGEST_ZOOM else camera[inner]
     return camera

@@ -1,8 +1,8 @@
 """Where a point goes, by the consensus of the long tracks around it.
 
-Each neighbour proposes that the point moves as it does. Proposals count more if the neighbour is near, and if the place
-looks like the point. Their weighted geometric median is the result. One chain of flows drifts or stays on an occluder,
-but most of its neighbours do not: this is more accurate than the point's own chain.
+Each neighbour proposes that the point moves as it does. A proposal counts more if the neighbour is near, and if its
+places look like the point: in all frames, so that a point keeps to one surface, and in the frame at hand. The weighted
+geometric median is the result. One chain of flows drifts or stays on an occluder, but most of its neighbours do not.
 """
 
 from __future__ import annotations
@@ -47,9 +47,7 @@ def consensus(tracks: LongTracks, queries: np.ndarray, first: np.ndarray, span: 
     shape = len(queries), span
     out = Consensus(np.full((*shape, 2), np.nan, np.float32), *np.zeros((2, *shape), np.float32))
     cells = np.divide(tracks.appearance.shape[1:3], tracks.size)
-    _vote(
-        tracks.xy, tracks.visible, tracks.first, tracks.appearance, cells, queries, first, near, weight, SHARPNESS, *out
-    )
+    _vote(tracks.xy, tracks.visible, tracks.first, tracks.appearance, cells, queries, first, near, weight, *out)
     return out
 
 
@@ -106,11 +104,11 @@ def _vote(
     first: np.ndarray,
     near: np.ndarray,
     prior: np.ndarray,
-    sharpness: float,
     found: np.ndarray,
     support: np.ndarray,
     similarity: np.ndarray,
 ) -> None:
+    """Write the consensus of queries whose neighbours are the tracks ``near`` [N, K], with weights ``prior``."""
     own, room = np.empty(maps.shape[3], np.float32), np.empty(maps.shape[3], np.float32)
     span, neighbours = found.shape[1], near.shape[1]
     x, y, weight = np.empty((3, span, neighbours), np.float32)  # of each frame's proposals
@@ -129,11 +127,12 @@ def _vote(
                 cosine[c] = _cosine(maps, cells, first[n] + c, x[c, count[c]], y[c, count[c]], own, room)
                 mean += cosine[c] / len(columns)
             for c in columns:
-                weight[c, count[c]] = prior[n, k] * math.exp(sharpness[0] * cosine[c] + sharpness[1] * mean)
-                support[n, c] += prior[n, k] * math.exp(sharpness[1] * mean)
+                weight[c, count[c]] = prior[n, k] * math.exp(SHARPNESS[0] * cosine[c] + SHARPNESS[1] * mean)
+                support[n, c] += prior[n, k] * math.exp(SHARPNESS[1] * mean)
                 count[c] += 1
-            total += prior[n, k] * math.exp(sharpness[1] * mean)
+            total += prior[n, k] * math.exp(SHARPNESS[1] * mean)
         support[n] /= total
-        for c in np.flatnonzero(count):
-            found[n, c, 0], found[n, c, 1] = at_x, at_y = _median(x[c], y[c], weight[c], count[c])
-            similarity[n, c] = _cosine(maps, cells, first[n] + c, at_x, at_y, own, room)
+        for c in range(span):
+            if count[c]:
+                found[n, c, 0], found[n, c, 1] = at_x, at_y = _median(x[c], y[c], weight[c], count[c])
+                similarity[n, c] = _cosine(maps, cells, first[n] + c, at_x, at_y, own, room)

@@ -2,8 +2,8 @@
 
 A bijection can only move two surfaces apart if they lie at different depths, and training does not find these depths by
 itself. So each track starts the nearer, the faster it moves against the camera. That order is wrong where something
-slow stands in front of something fast. Tracks are therefore grouped by their motion, and groups are shifted until each
-lies behind those that occlude it.
+slow stands in front of something fast. Tracks are therefore grouped by their motion, and a group that clearly occludes
+faster ones goes to the very front, where its depth is no other surface's.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ def track_depths(tracks: LongTracks, camera: np.ndarray) -> np.ndarray:
     x, y = tracks.xy.transpose(2, 0, 1)
     world = np.stack([row[times, 0] * x + row[times, 1] * y + row[times, 2] for row in camera.swapaxes(0, 1)[:2]], -1)
     known = tracks.visible[:, 1:] & tracks.visible[:, :-1]
-    velocity = np.float32(np.diff(world, axis=1) * known[..., None])
+    velocity = (np.diff(world, axis=1) * known[..., None]).astype(np.float32)
     speeds = np.sort(np.where(known, np.linalg.norm(velocity, axis=-1), np.nan), axis=1)
     speed = np.nan_to_num(
         speeds[np.arange(len(speeds)), known.sum(1) // 2]
@@ -58,14 +58,14 @@ def _groups(
     rank = speed.argsort().argsort() * GROUPS // len(speed)
     member = np.eye(GROUPS, dtype=np.float32)[rank]
     windows = [(slice(t, t + tracks.span - 1), tracks.first == t) for t in np.unique(tracks.first)]
-    parts = [(times, rows, velocity[rows], np.float32(known[rows])) for times, rows in windows]
+    parts = [(times, rows, velocity[rows], known[rows].astype(np.float32)) for times, rows in windows]
     distance = np.zeros_like(member)
     for _ in range(ROUNDS):
         total, count = np.zeros((GROUPS, tracks.frames - 1, 2), np.float32), np.zeros((GROUPS, tracks.frames - 1))
         for times, rows, own, counts in parts:
             total[:, times] += np.tensordot(member[rows], own, (0, 0))
             count[:, times] += member[rows].T @ counts
-        centre = np.float32(total / (count[..., None] + 1e-3))
+        centre = (total / (count[..., None] + 1e-3)).astype(np.float32)
         for times, rows, own, counts in parts:
             square = counts @ (centre[:, times] ** 2).sum(-1).T - 2 * np.tensordot(own, centre[:, times], ((1, 2),) * 2)
             square += (own**2).sum((1, 2))[:, None]
@@ -115,5 +115,5 @@ def depth_maps(tracks: LongTracks, depths: np.ndarray) -> np.ndarray:
         rows, xy = rows[lasting[rows]], xy[lasting[rows]]
         if len(rows):
             nearest = cKDTree(xy, balanced_tree=False).query(centres, [1, 2, 3] if len(rows) > 2 else [1])[1]
-            maps[t] = cv2.medianBlur(np.float32(np.median(depths[rows[nearest]], axis=1).reshape(h, w)), 3)
+            maps[t] = cv2.medianBlur(np.median(depths[rows[nearest]], axis=1).reshape(h, w).astype(np.float32), 3)
     return maps

@@ -167,6 +167,8 @@ class RayModel(BoxModel):
 class OmniMotionModel(RayModel):
     """With the networks that are trained here."""
 
+    field: CanonicalField
+
     def __init__(self, frames: int, frame_size: tuple[int, int], options: RayField, seed: int) -> None:
         super().__init__(frames, frame_size, options)
         generator = torch.Generator().manual_seed(seed)

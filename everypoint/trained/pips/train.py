@@ -134,7 +134,7 @@ def _data_set(options: PipsTrainOptions, source: str, split: str, seed: int, *, 
     shared = options.model_dump(include={"frames", "points", "size", "strides"})
     resize = options.size[0] + LARGER, options.size[1] + LARGER
     # Not validated again: unlike an export, a training may list a stride twice.
-    samples = ExportOptions.model_construct(root=source, split=split, resize=resize, augment=augment, **shared)
+    samples = ExportOptions.model_construct(root=source, split=split, resize=resize, augment=augment, **shared)  # type: ignore[arg-type]
     return (ClipDataset if options.data == "clips" else OdysseyDataset)(samples, seed)
 
 
