@@ -31,10 +31,8 @@ MODEL = 0.5  # weight of the model's confidence in that evidence
 AROUND = np.array([(r * np.cos(a), r * np.sin(a)) for r in (8, 20, 40) for a in np.arange(8) * np.pi / 4])  # px
 QUANTILES = (0.0, 0.25, 0.75, 1.0)  # of the depths around a query, which are tried besides its own
 SIMILAR, EQUAL = 0.25, 0.1  # differences of patches, relative to their contrast, that count as such
-EXACT_FRAMES, EXACT_SHARE = (
-    2.0,
-    0.8,
-)  # an exact track has more equal patches than this, and this share of the consensus'
+EXACT_FRAMES = 2.0  # an exact track has more equal patches than this
+EXACT_SHARE = 0.8  # ... and this share of those that the consensus has
 
 logger = logging.getLogger(__name__)
 
@@ -114,9 +112,8 @@ class Refinement:
         confidence = np.where(known, 1 / (1 + np.exp(-3 * evidence)), proposed.confidence)
         ours, theirs = (self._differences(queries, of) for of in (proposed.tracks, agreed))
         exact = _alike(ours, EQUAL) > np.maximum(EXACT_FRAMES, EXACT_SHARE * _alike(theirs, EQUAL))
-        overruled = exact & (
-            np.linalg.norm(agreed - proposed.tracks, axis=-1) > SAME
-        )  # an occluder drags its edge along
+        # Flows drag the points at the edge of an occluder along with it, and an exact track shows that.
+        overruled = exact & (np.linalg.norm(agreed - proposed.tracks, axis=-1) > SAME)
         confidence = np.where(overruled, np.where(ours < SIMILAR, 0.9, 0.1), confidence)
         visible = confidence > 0.5
         return TrackArrays(np.where((visible & ~overruled)[..., None], agreed, proposed.tracks), visible, confidence)

@@ -59,7 +59,7 @@ def _preset(logs: Path, jobs: Iterable[str], made: Sequence[Result], warnings: l
     """The results of a preset, or only its failure if one of its jobs failed or one of its files is missing."""
     if failure := _failure(logs, jobs):
         return PresetReport(failure=failure)
-    if missing := next((item for item in made if not Path(item).exists()), None):
+    if missing := next((item for item in made if item.stage != "pseudo_depth" and not Path(item).exists()), None):
         why = f"{missing.inside} was not made; the log of its stage says why."
         return PresetReport(failure=Failure(missing.stage, why, str(logs)))
     files = {Path(item).name: Path(item) for item in made}
@@ -74,7 +74,7 @@ def _preset(logs: Path, jobs: Iterable[str], made: Sequence[Result], warnings: l
         table=files.get("tracks.csv"),
         exports=sorted({Path(item) for item in made if item.stage == "export"}),
         measures=files.get("measures.csv"),
-        depth=files.get("pseudo_depth.npy"),
+        depth=depth if (depth := files.get("pseudo_depth.npy")) and depth.exists() else None,  # older results have none
     )
 
 

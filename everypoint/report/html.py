@@ -97,17 +97,17 @@ def page_context(
         "mean_cells": tables.mean_cells(presets, means),
         "stage_sums": summed(stage for video in videos for stage in video.stages),
         "videos": [_video(k, video, players.get(video.name), page, slots, means) for k, video in enumerate(videos)],
-        "opened": _opened(videos),
+        "opened": _opened(videos, scored=bool(means)),
         "leading": next((k for k, video in enumerate(videos) if means and video.name in players), None),
         "software": software,
     }
 
 
-def _opened(videos: Sequence[VideoReport]) -> list[int]:
-    """The sections that are open at first: all of a few, else the first with a picture."""
+def _opened(videos: Sequence[VideoReport], *, scored: bool) -> list[int]:
+    """The sections that are open at first: all of a few; else the first picture, where no scores come before it."""
     if len(videos) <= OPEN_UP_TO:
         return list(range(len(videos)))
-    return [k for k, video in enumerate(videos) if video.frames or not video.failure][:1]
+    return [] if scored else [k for k, video in enumerate(videos) if video.frames or not video.failure][:1]
 
 
 def best_preset(presets: Iterable[str], *scores: Means) -> str:

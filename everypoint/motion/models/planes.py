@@ -79,11 +79,11 @@ class TimeGrid(nn.Module):
         frames: int,
         channels: int,
         generator: torch.Generator,
-        factors: tuple[float, ...] = TIME_FACTORS,
+        factors: tuple[float, ...] = (),
         scale: float = 1e-3,
     ) -> None:
         super().__init__()
-        sizes = [min(max(int(frames * factor // 20), 2), max(frames, 2)) for factor in factors]
+        sizes = [min(max(int(frames * factor // 20), 2), max(frames, 2)) for factor in factors or TIME_FACTORS]
         self.grids = nn.ParameterList(
             nn.Parameter(torch.randn(1, channels, size, generator=generator) * scale) for size in sizes
         )

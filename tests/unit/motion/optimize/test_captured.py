@@ -70,14 +70,14 @@ def test_replayed_steps_are_the_steps(name):
         tapes |= {id(recorder): recorder.tape for recorder in recorders if recorder.tape}
     assert same_state(plain.state(), captured.state())
     changes = sum(a != b for a, b in itertools.pairwise(phases))
-    assert (changes == 0) == (name in ("planes", "omnimotion-depth"))
+    assert (changes == 0) == (name in ("planes", "omnimotion-depth", "motion-model", "cadex-fast"))
     assert len(recorders) == changes + 1
     assert captured.captured.replayed >= plain.options.steps - WARM_UP * len(recorders)
     names = [operator for tape in tapes.values() for operator in tape.names]
     assert [operator for operator in names if any(part in operator for part in REFUSED)] == []
     assert any("_fused_adam_" in operator for operator in names)
     noted = any("index_put" in operator for operator in names)
-    assert noted != name.startswith(("cadex", "planes"))  # these do not accumulate errors
+    assert noted != name.startswith(("cadex", "planes", *test_no_sync.FROM_TRACKS))  # these do not accumulate errors
 
 
 @pytest.mark.parametrize(
