@@ -28,6 +28,7 @@ LAYERS = (  # from the lowest to the highest; packages in the same layer do not 
     ("__main__",),
 )
 RESULTS = ("everypoint/artifacts/tracks.py", "everypoint/artifacts/dense.py")  # whose methods draw, measure, export
+COMMAND = "everypoint/motion/published/evaluation.py"  # it scores presets through the api; only its command imports it
 LAYER_OF = {package: number for number, packages in enumerate(LAYERS, 1) for package in packages}
 
 
@@ -47,6 +48,8 @@ def upward_imports(path: str, tree: ast.Module) -> Iterator[Finding]:
     for node in ast.walk(tree):
         for target in _imported_packages(node):
             if path in RESULTS and target in ("measure", "report") and node not in tree.body:
+                continue
+            if (path, target) == (COMMAND, "api"):
                 continue
             if target not in LAYER_OF:
                 yield Finding(node.lineno, f"{target} is in no layer; add it to LAYERS in tests/guards/layers.py")
