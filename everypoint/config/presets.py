@@ -53,6 +53,19 @@ def load_preset(
     recipe. Raises :class:`ConfigError` for an unknown name, or
     for a key or value that does not fit.
     """
+    preset, former = _recipe(name, overrides, source)
+    if former:
+        _warn_once(f"the overrides of {name} are options of its former recipe, {former}, so that one is used")
+    return preset
+
+
+def check_preset(name: str, overrides: Mapping[str, Any], source: str) -> None:
+    """Raise what :func:`load_preset` would, without its warning: the preset may not be in use."""
+    _recipe(name, overrides, source)
+
+
+def _recipe(name: str, overrides: Mapping[str, Any] | None, source: str) -> tuple[Preset, str | None]:
+    """The preset, and the name of its former recipe if the overrides select that."""
     name, overrides = successor(name), with_successors({"overrides": overrides or {}})["overrides"]
     names = preset_names()
     if name not in names:
@@ -63,10 +76,10 @@ def load_preset(
     except ConfigError:
         if former is None:
             raise
-        return _as_before(name, former)
+        return former, FORMER[name]
     sparse = own.get("sparse") or {}
     pairs = any(sparse.get(of) is not None for of in ("mutual", "xfeat"))
-    return _as_before(name, former) if former and (pairs or any(map(own.get, FORMER_SECTIONS))) else preset
+    return (former, FORMER[name]) if former and (pairs or any(map(own.get, FORMER_SECTIONS))) else (preset, None)
 
 
 def former_preset(name: str, overrides: Mapping[str, Any] | None, source: str = "") -> Preset | None:
@@ -76,11 +89,6 @@ def former_preset(name: str, overrides: Mapping[str, Any] | None, source: str = 
     except ConfigError:
         return None
     return None if getattr(former, "long_tracks", None) else former
-
-
-def _as_before(name: str, former: Preset) -> Preset:
-    _warn_once(f"the overrides of {name} are options of its former recipe, {FORMER[name]}, so that one is used")
-    return former
 
 
 _warn_once = functools.cache(logging.getLogger(__name__).warning)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+import numpy as np
 import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
@@ -18,7 +19,7 @@ from everypoint.motion.models.depth import DepthGrid
 from everypoint.motion.models.planes import bilinear_rows
 
 COMPILED = ("cpu",)  # devices on which training uses compiled loops
-LEVELS = ((8.0, 8.0, 1.0), (8 / 3, 8 / 3, 0.5), (1.0, 1.0, 0.15))  # frames per node, cells per node, weight
+LEVELS = ((8.0, 8.0, 4.0), (8 / 3, 8 / 3, 1.0), (1.0, 1.0, 0.15))  # frames per node, cells per node, weight
 SEEN, ROUND_TRIP = 0.15, 0.1  # a point is seen if its cosine exceeds SEEN + ROUND_TRIP log(1 + px of the round trip)
 UNKNOWN = 0.45  # cosine without features
 
@@ -108,7 +109,7 @@ class Origin(NamedTuple):
 
 
 class LatticeModel(VideoModel):
-    """Maps pixels between any two frames. A frame's space is [-1, 1]^3, after the camera's motion is taken out."""
+    """Maps pixels between any two frames. A frame's space is [-1, 1]^3."""
 
     appearance: Tensor  # int8 [T, h, w, C]
 
@@ -119,19 +120,21 @@ class LatticeModel(VideoModel):
         self.depth = DepthGrid(frames, (height, width), frame_size)
         self.register_buffer("appearance", torch.zeros(frames, 1, 1, 0, dtype=torch.int8), persistent=False)
 
+    def set_camera(self, homographies: np.ndarray) -> None:
+        """Leave it in. The coarsest level learns it, and what the camera follows then stays within the lattices."""
+
     def keep(self, tracks: LongTracks) -> None:
         """See :meth:`VideoModel.keep`."""
         super().keep(tracks)
         self.appearance = torch.from_numpy(tracks.appearance).to(self.appearance.device)
 
     def _canonical(self, xy: Tensor, depth: Tensor, frame: Tensor, parts: Tensor) -> Tensor:
-        plane = rays.normalise(self.steady(xy.double(), frame), self.frame_size)
+        plane = rays.normalise(xy.double(), self.frame_size)
         return self.bijection.canonical(torch.cat([plane, depth[:, None]], 1), frame, parts)
 
     def _placed(self, points: Tensor, frame: Tensor, parts: Tensor) -> Transported:
         local = self.bijection.local(points, frame, parts)
-        xy = self.steady(rays.denormalise(local[:, :2], self.frame_size), frame, back=True)
-        return Transported(xy.float(), local[:, 2].float())
+        return Transported(rays.denormalise(local[:, :2], self.frame_size).float(), local[:, 2].float())
 
     def carry(self, xy: Tensor, depth: Tensor, i: Tensor, j: Tensor, parts: Tensor) -> Transported:
         """See :meth:`VideoModel.carry`."""

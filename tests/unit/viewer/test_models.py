@@ -8,11 +8,13 @@ import shutil
 import cv2
 import numpy as np
 import pytest
+import torch
 from playwright.sync_api import expect
 from starlette.testclient import TestClient
 
 from everypoint.config.presets import load_preset
 from everypoint.motion.models.files import save_model
+from everypoint.motion.models.lattice import LEVELS
 from everypoint.viewer import improving
 from everypoint.viewer.server import make_server
 from everypoint.viewer.videos import find_videos
@@ -29,7 +31,8 @@ def results(tmp_path, monkeypatch):
     folder = made.make_results(tmp_path / "results", "clip") / "clip"
     options = load_preset("motion-model", {"motion-model": KINDS["motion-model"]}).model
     model = options.build(made.FRAMES, (made.HEIGHT, made.WIDTH), 0)
-    model.set_camera(np.array([[[1, 0, 0], [0, 1, -t], [0, 0, 1.0]] for t in range(made.FRAMES)]))
+    shifts = model.bijection.levels[2].nodes.data[1, :, :, ::2]  # of y, in a frame of height 2
+    shifts[:] = torch.arange(made.FRAMES)[:, None, None] * (-2 / (made.HEIGHT - 1) / LEVELS[2][2])
     model.depth.maps().data[..., :8] = -0.5
     save_model(folder / "optimize" / "cadex-fast" / "model.pt", model)
     shutil.copytree(folder / "tracks" / "quick", folder / "tracks" / "cadex-fast")

@@ -69,9 +69,12 @@ def test_the_camera_is_known_at_once_and_a_round_trip_is_exact(name):
     model, i, j = made.trainer(name).model, torch.tensor([0, 9, 3]), torch.tensor([9, 2, 3])
     xy, depth = torch.tensor([[70.0, 5], [10, 58], [80, 50]]), torch.full((3,), sum(model.depth_range) / 2)
     moved = model.carry(xy, depth, i, j, model.parts()).xy - xy
-    np.testing.assert_allclose(moved, np.outer(j - i, made.BACKGROUND[4:]), atol=1.0)  # networks start almost at rest
+    camera = np.outer(j - i, made.BACKGROUND[4:]) * (name != "motion-model")  # lattices learn it
+    np.testing.assert_allclose(moved, camera, atol=1.0)  # networks start almost at rest
     for parameter in model.bijection.parameters():
-        parameter += 0.03 * torch.randn(parameter.shape, generator=torch.Generator().manual_seed(0))
+        parameter += (0.01 if name == "motion-model" else 0.03) * torch.randn(
+            parameter.shape, generator=torch.Generator().manual_seed(0)
+        )
     there = model.carry(xy, depth, i, j, model.parts())
     assert (there.xy - xy - moved).abs().max() > 0.01
     np.testing.assert_allclose(model.carry(*there, j, i, model.parts()).xy, xy, atol=1e-3)  # float32 pixels
