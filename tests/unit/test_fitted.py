@@ -76,7 +76,7 @@ def test_a_saved_model_answers_alone_and_with_its_video(model, tmp_path, caplog)
 
 def test_a_model_remembers_which_frames_it_has_and_their_size(tmp_path):
     write_mp4(video := tmp_path / "clip.mp4", (cv2.resize(frame, (192, 128)) for frame in FRAMES), 25.0, crf=5)
-    fit(video, start=1, stride=2, max_frames=3, max_side=96).save(tmp_path / "model.pt")
+    fit(video, steps=100, start=1, stride=2, max_frames=3, max_side=96).save(tmp_path / "model.pt")
     for found in (
         everypoint.track(video, [(0, 160, 12)], checkpoint=tmp_path / "model.pt"),
         everypoint.load_model(tmp_path / "model.pt").track([(0, 160, 12)]),
