@@ -81,7 +81,7 @@ def test_a_damaged_file_is_made_again(workflow):
 def test_a_full_disk_and_signals_leave_no_half_written_result(workflow):
     """Every stage meets the full disk; signals meet those that have nothing to save. Then the same command finishes."""
     jobs = jobs_of(workflow.first)
-    assert len(jobs) == 10
+    assert len(jobs) == 11
     signals = {"SIGTERM": -15, "SIGUSR1": -10, "preempted": 75}
     asked = []
     for rule, wildcards in jobs:
