@@ -83,7 +83,8 @@ def test_a_model_is_read_out_with_the_arithmetic_of_its_training(tmp_path, monke
     """As on CUDA, where the choice matters; by the options that the plan gives to this stage."""
     seen, plain = [], numerics.products_in
     monkeypatch.setattr(model_tracker, "products_in", lambda precision, _: plain(precision, "cuda"))
-    monkeypatch.setattr(model_tracker, "load_model", lambda *_: SimpleNamespace(frames=3, frame_size=(20, 30)))
+    model = SimpleNamespace(frames=3, frame_size=(20, 30), parameters=torch.nn.Linear(1, 1).parameters)
+    monkeypatch.setattr(model_tracker, "load_model", lambda *_: model)
 
     def proposal(_, queries):
         seen.append(torch.backends.cuda.matmul.fp32_precision)
