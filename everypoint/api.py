@@ -23,9 +23,10 @@ from everypoint.artifacts.memory import free_memory
 from everypoint.artifacts.points import NO_CORRECTIONS, Corrections
 from everypoint.artifacts.tracks import Tracks, load_tracks
 from everypoint.artifacts.video import VideoMeta
-from everypoint.artifacts.weights import torch_index
+from everypoint.artifacts.weights import is_model_file
 from everypoint.config.cost import Size
 from everypoint.config.load import checked
+from everypoint.config.long_tracks import too_long
 from everypoint.config.presets import load_preset, successor
 from everypoint.config.sections import FramesOptions, QueryOptions
 from everypoint.config.trackers import ModelPreset, Preset
@@ -244,7 +245,7 @@ def open_clip(
     if published and checkpoint is None:
         raise ConfigError("published options belong to a checkpoint", cure="pass checkpoint as well")
     checked_device(device)
-    if checkpoint is not None and b"schema_version" in torch_index(checkpoint):
+    if checkpoint is not None and is_model_file(checkpoint):
         if published:
             raise ConfigError(f"{checkpoint} is a model of everypoint", "it has no published options", "leave them out")
         return _open_model(video, Path(checkpoint), device, fps, frames)
@@ -295,7 +296,7 @@ def read_video(
         source = only_entry(Path(video))
         size = source_sizes([source], None)[source.name] if isinstance(preset, ModelPreset) else None
         if size and (refusal := preset.refusal(working(size, options).frames)):  # before it fills the memory
-            raise InputError(f"{source.name} is too long", refusal, "choose fewer with start, stride and max_frames")
+            raise too_long(source.name, refusal)
         images, meta = read_frames(source, options)
     else:
         if not 0 < fps < math.inf:

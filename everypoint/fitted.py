@@ -16,6 +16,7 @@ from everypoint.api import Clip, Video, checked_device, open_clip, read_video
 from everypoint.artifacts.dense import Dense
 from everypoint.artifacts.points import Corrections
 from everypoint.artifacts.tracks import Tracks
+from everypoint.artifacts.weights import is_model_file
 from everypoint.config.presets import load_preset, successor
 from everypoint.config.trackers import ModelPreset
 from everypoint.errors import ConfigError, InputError
@@ -87,10 +88,8 @@ class Model:
 
     def depth(self, frame: int) -> np.ndarray:
         """The pseudo-depth float32 [H, W] of every pixel of an original frame."""
-        cells = torch.from_numpy(depth_map(self.network, frame, self._cells(frame, 1)))
-        return torch.nn.functional.interpolate(cells[None, None], self.meta.original_size, mode="bilinear")[
-            0, 0
-        ].numpy()
+        cells = torch.from_numpy(depth_map(self.network, frame, self._cells(frame, 1)))[None, None]
+        return torch.nn.functional.interpolate(cells, self.meta.original_size, mode="bilinear")[0, 0].numpy()
 
     def save(self, path: str | os.PathLike[str]) -> None:
         """Write the model, for :func:`load_model` or for ``everypoint.track(video, checkpoint=path)``."""
@@ -145,7 +144,7 @@ def load_model(path: str | os.PathLike[str], video: Video | None = None, device:
     The file is all that the model needs. With its ``video``, tracks are also refined if its preset does that.
     Raises :class:`everypoint.errors.EverypointError` for another file, or for another video than the model's.
     """
-    if not files.is_model_file(path):
+    if not is_model_file(path):
         why = "there is no such file" if not Path(path).is_file() else "it is damaged, or another program wrote it"
         raise InputError(f"{path} is not a model of everypoint", why, "for published checkpoints see docs/published.md")
     if video is not None:

@@ -49,6 +49,11 @@ def torch_index(path: str | os.PathLike[str]) -> bytes:
         return b""
 
 
+def is_model_file(path: str | os.PathLike[str]) -> bool:
+    """Whether a file looks like one of everypoint's motion models, without loading it."""
+    return b"schema_version" in torch_index(path)
+
+
 def _is_safetensors(path: str | os.PathLike[str]) -> bool:
     """Whether a file starts like safetensors: 8 bytes with the length of a JSON header, then the header."""
     with open(path, "rb") as file:

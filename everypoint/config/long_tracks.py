@@ -7,8 +7,14 @@ from pydantic import Field, PositiveFloat, PositiveInt
 from everypoint.config.base import Options
 from everypoint.config.models import Weight
 from everypoint.config.walk import WalkOptions
+from everypoint.errors import InputError
 
 MOST_FRAMES = 600  # of a video
+
+
+def too_long(video: str, refusal: str) -> InputError:
+    """The error for a video that a preset refuses, for the reason that ``ModelPreset.refusal`` gives."""
+    return InputError(f"{video} is too long", refusal, "choose fewer with start, stride and max_frames")
 
 
 class TrackLosses(Options):

@@ -21,10 +21,10 @@ from everypoint.artifacts.folder import fingerprint_of
 from everypoint.artifacts.video import VideoMeta, load_meta, write_video
 from everypoint.config.base import Method
 from everypoint.config.cost import Size
-from everypoint.config.long_tracks import LongTrackOptions
+from everypoint.config.long_tracks import LongTrackOptions, too_long
 from everypoint.config.presets import load_preset, preset_names
 from everypoint.config.trackers import ModelPreset
-from everypoint.errors import ArtifactError, InputError
+from everypoint.errors import ArtifactError
 from everypoint.features.stored import load_features
 from everypoint.flow.stored import frames_hash
 from everypoint.jobs.device import torch_device
@@ -32,7 +32,7 @@ from everypoint.motion.models.base import VideoModel
 from everypoint.motion.models.files import load_model
 from everypoint.motion.stages import depth, long_tracks, matches, optimize, sparse
 from everypoint.plan import costs, keys
-from everypoint.plan.advice import needs_a_gpu
+from everypoint.plan.advice import LONG, needs_a_gpu
 from everypoint.stages import features, flow
 from everypoint.tracking.base import TrackInputs
 from everypoint.video.decode import STILL_FPS
@@ -46,11 +46,11 @@ def fit(
 ) -> TrackInputs:
     """Fit the model of a preset; returns what its tracker reads. See :func:`everypoint.fit`."""
     if refusal := preset.refusal(len(frames)):
-        raise InputError(f"{meta.name} is too long", refusal, "choose fewer with start, stride and max_frames")
+        raise too_long(meta.name, refusal)
     place = torch_device(device)
-    hours = costs.optimize(Size(*frames.shape[:3]), preset).seconds / 3600
-    if preset.faster and place.type == "cpu" and hours > 1:
-        logger.warning("%s", needs_a_gpu(name, preset, hours))
+    seconds = costs.optimize(Size(*frames.shape[:3]), preset).seconds
+    if preset.faster and place.type == "cpu" and seconds > LONG:
+        logger.warning("%s", needs_a_gpu(name, preset, seconds / 3600))
     work = Path(tempfile.mkdtemp(prefix="everypoint-")) if folder is None else folder
     threads = torch.get_num_threads(), cv2.getNumThreads()  # which stages set for their process
     with contextlib.ExitStack() as cleaning:

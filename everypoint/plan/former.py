@@ -13,8 +13,10 @@ NOTE = "This model keeps the recipe that it was fitted with. Delete this folder 
 
 def has_former_model(folder: Path) -> bool:
     """Whether a folder of the stage optimize belongs to a model that has not learned from long tracks."""
+    if (folder / MARK).exists():
+        return True
     index = torch_index(folder / "model.pt")
-    return (folder / MARK).exists() or (bool(index) and b"long_tracks" not in index)
+    return bool(index) and b"long_tracks" not in index
 
 
 def mark(folder: Path) -> None:

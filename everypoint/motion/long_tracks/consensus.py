@@ -70,12 +70,12 @@ def _feature(maps: np.ndarray, cells: np.ndarray, t: int, x: float, y: float, ou
 
 @compiled
 def _cosine(
-    maps: np.ndarray, cells: np.ndarray, t: int, x: float, y: float, own: np.ndarray, room: np.ndarray
+    maps: np.ndarray, cells: np.ndarray, t: int, x: float, y: float, own: np.ndarray, scratch: np.ndarray
 ) -> float:
-    """Of the feature at an index point with the unit vector ``own``; ``room`` is overwritten."""
-    length, product = _feature(maps, cells, t, x, y, room), np.float32(0)
+    """Of the feature at an index point with the unit vector ``own``; ``scratch`` is overwritten."""
+    length, product = _feature(maps, cells, t, x, y, scratch), np.float32(0)
     for k in range(len(own)):
-        product += own[k] * room[k]
+        product += own[k] * scratch[k]
     return product / length if len(own) else UNKNOWN
 
 
@@ -109,7 +109,7 @@ def _vote(
     similarity: np.ndarray,
 ) -> None:
     """Write the consensus of queries whose neighbours are the tracks ``near`` [N, K], with weights ``prior``."""
-    own, room = np.empty(maps.shape[3], np.float32), np.empty(maps.shape[3], np.float32)
+    own, scratch = np.empty(maps.shape[3], np.float32), np.empty(maps.shape[3], np.float32)
     span, neighbours = found.shape[1], near.shape[1]
     x, y, weight = np.empty((3, span, neighbours), np.float32)  # of each frame's proposals
     count, cosine = np.empty(span, np.int64), np.empty(span, np.float32)
@@ -124,7 +124,7 @@ def _vote(
             mean = 0.0
             for c in columns:
                 x[c, count[c]], y[c, count[c]] = xy[m, c + shift, 0] + offset_x, xy[m, c + shift, 1] + offset_y
-                cosine[c] = _cosine(maps, cells, first[n] + c, x[c, count[c]], y[c, count[c]], own, room)
+                cosine[c] = _cosine(maps, cells, first[n] + c, x[c, count[c]], y[c, count[c]], own, scratch)
                 mean += cosine[c] / len(columns)
             for c in columns:
                 weight[c, count[c]] = prior[n, k] * math.exp(SHARPNESS[0] * cosine[c] + SHARPNESS[1] * mean)
@@ -135,4 +135,4 @@ def _vote(
         for c in range(span):
             if count[c]:
                 found[n, c, 0], found[n, c, 1] = at_x, at_y = _median(x[c], y[c], weight[c], count[c])
-                similarity[n, c] = _cosine(maps, cells, first[n] + c, at_x, at_y, own, room)
+                similarity[n, c] = _cosine(maps, cells, first[n] + c, at_x, at_y, own, scratch)

@@ -33,9 +33,8 @@ def track_depths(tracks: LongTracks, camera: np.ndarray) -> np.ndarray:
     known = tracks.visible[:, 1:] & tracks.visible[:, :-1]
     velocity = (np.diff(world, axis=1) * known[..., None]).astype(np.float32)
     speeds = np.sort(np.where(known, np.linalg.norm(velocity, axis=-1), np.nan), axis=1)
-    speed = np.nan_to_num(
-        speeds[np.arange(len(speeds)), known.sum(1) // 2]
-    )  # the median: occluders drag tracks briefly
+    # The median, because occluders drag tracks briefly.
+    speed = np.nan_to_num(speeds[np.arange(len(speeds)), known.sum(1) // 2])
     scale = max(float(np.percentile(speed, 80)), LEAST_SPEED)
     depth = RANGE * (0.5 - np.tanh(speed / scale))
     member, apart = _groups(tracks, velocity, known, speed)

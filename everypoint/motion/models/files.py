@@ -12,7 +12,6 @@ import torch
 from everypoint.artifacts import atomic
 from everypoint.artifacts.long_tracks import LongTracks, checked
 from everypoint.artifacts.video import VideoMeta
-from everypoint.artifacts.weights import torch_index
 from everypoint.config.base import method_from
 from everypoint.config.models import ModelMethod
 from everypoint.errors import ArtifactError
@@ -36,11 +35,6 @@ def save_model(path: str | os.PathLike[str], model: VideoModel) -> None:
     if model.long_tracks is not None:
         content["long_tracks"] = {name: torch.from_numpy(getattr(model.long_tracks, name)) for name in ARRAYS}
     atomic.write_with(path, lambda file: torch.save(content, file))
-
-
-def is_model_file(path: str | os.PathLike[str]) -> bool:
-    """Whether a file looks like one of :func:`save_model`, without loading it."""
-    return b"schema_version" in torch_index(path)
 
 
 def load_model(path: str | os.PathLike[str], device: torch.device | str = "cpu") -> Any:

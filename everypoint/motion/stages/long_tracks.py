@@ -11,9 +11,8 @@ import numpy as np
 from everypoint.artifacts.flows import FlowStore
 from everypoint.artifacts.long_tracks import LongTracks, joined, save_long_tracks
 from everypoint.artifacts.video import load_frames, load_meta
-from everypoint.config.long_tracks import LongTrackOptions
+from everypoint.config.long_tracks import LongTrackOptions, too_long
 from everypoint.config.trackers import ModelPreset
-from everypoint.errors import InputError
 from everypoint.jobs.device import prepare
 
 VERSION = 1
@@ -40,7 +39,7 @@ def run(
     folder, preset = Path(frames).parent, ModelPreset.model_validate({**options, "refine": False})
     meta, chosen = load_meta(folder), preset.long_tracks or LongTrackOptions()
     if refusal := refusal or preset.refusal(meta.frames):
-        raise InputError(f"{meta.name} is too long", refusal, "choose fewer with start, stride and max_frames")
+        raise too_long(meta.name, refusal)
 
     from everypoint.features.compact import compact
     from everypoint.features.stored import load_features
