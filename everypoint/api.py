@@ -32,7 +32,7 @@ from everypoint.config.sections import FramesOptions
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.errors import ConfigError, InputError
 from everypoint.jobs.device import torch_device
-from everypoint.live import LiveTracks, Rank, fields_of, rows_of
+from everypoint.live import LiveTracks, Rank, fields_of, rated_of
 from everypoint.plan import costs
 from everypoint.plan.plan import reads_windows
 from everypoint.results import Dense, Tracks, load_dense, load_tracks
@@ -138,9 +138,9 @@ class Clip(ClipTracker):
         mask: str | os.PathLike[str] | ArrayLike | None = None,
         query_frame: int = 0,
     ) -> Iterator[Tracks]:
-        """The same as :meth:`track`, at once and then better: first a draft, then the exact tracks part by part.
+        """The same as :meth:`track`, at once and then better: first a draft, then the final tracks window by window.
 
-        Each item has all points and frames. The last one is what :meth:`track` returns. Parts become final from the
+        Each item has all points and frames. The last one is what :meth:`track` returns. Windows become final from the
         first query outwards; stop whenever the tracks are good enough.
 
         >>> for tracks in everypoint.open_clip("clip.mp4").follow([(0, 30, 20)]):
@@ -169,7 +169,7 @@ class Clip(ClipTracker):
         """
         look, frames = int(draft.queries[0, 0]), range(len(self.frames))
         live = LiveTracks(draft.visible.shape, with_queries(draft.queries, corrections))
-        live.write(0, rows_of(draft), Rank.DRAFT)
+        live.write(0, rated_of(draft), Rank.DRAFT)
         while growing.distance(look, frames) is not None:
             for columns, first, tracks, final in growing.extend(look, frames):
                 live.write(first, self.in_original(tracks), Rank.FINAL if final else Rank.BETTER, columns)

@@ -60,7 +60,7 @@ class LiveTracks:
         return (self.rank == Rank.FINAL).all(axis=1)
 
 
-def rows_of(tracks: Tracks) -> Rated:
+def rated_of(tracks: Tracks) -> Rated:
     """The arrays [T, N] of tracks."""
     return Rated(*(getattr(tracks, name) for name in FIELDS))
 

@@ -1,5 +1,6 @@
 """Former import paths keep working: ``moved.json`` maps each to the module or package that has its code now."""
 
+import functools
 import importlib.abc
 import importlib.util
 import json
@@ -11,10 +12,14 @@ from types import ModuleType
 PREFIX = "everypoint."
 
 
+@functools.cache
+def _moves() -> dict[str, str]:
+    return json.loads(Path(__file__).with_suffix(".json").read_text())
+
+
 def new_name(name: str) -> str | None:
     """Where a former module of everypoint is now; None if it has not moved."""
-    moved = json.loads(Path(__file__).with_suffix(".json").read_text())
-    for old in sorted(moved, key=len, reverse=True):
+    for old in sorted(moved := _moves(), key=len, reverse=True):
         if f"{name}.".startswith(f"{PREFIX}{old}."):
             return PREFIX + moved[old] + name.removeprefix(PREFIX + old)
     return None

@@ -13,11 +13,11 @@ import numpy as np
 from everypoint import bilinear
 from everypoint.artifacts import atomic
 from everypoint.artifacts.folder import FolderWriter, check_folder, damaged, sha256_of
+from everypoint.config.flow import BLOCK_MB
 from everypoint.errors import ArtifactError
 
 SCALE = 32  # steps per pixel: rounding errors stay below 1/64 px, and the range is +-1023 px
 NOT_REPRESENTABLE = np.int16(-32768)
-BLOCK_MB = 128.0  # 78 flows at 854x480
 
 
 def encode_flow(flow: np.ndarray) -> np.ndarray:

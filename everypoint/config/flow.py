@@ -11,7 +11,7 @@ from everypoint.config.base import Method, Runtime, Weights, choice
 from everypoint.config.cost import NOTES, PLAIN_MB, START, TORCH_MB, Cost, Size
 
 POWERS = (1, 2, 4, 8, 16, 32)
-BLOCK_MB = 128  # of finished flows that wait to be written, as in everypoint.artifacts.flows
+BLOCK_MB = 128  # of finished flows that wait to be written into one file: 78 flows at 854x480
 
 
 def _checked_gaps(value: Any) -> Any:

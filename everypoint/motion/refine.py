@@ -14,11 +14,11 @@ from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.geometry import inside_index
 from everypoint.motion.long_tracks.consensus import consensus
 from everypoint.motion.models.base import VideoModel
-from everypoint.tracking.base import Rated, TrackArrays, TrackInputs, beside, rows_of
+from everypoint.tracking.base import Rated, TrackArrays, TrackInputs
 from everypoint.tracking.step1_walk.boundary import contrast, difference, patches
 from everypoint.tracking.step1_walk.slips import NOISE
 from everypoint.tracking.step4_finish.hold import GOOD, PLACED, SAME, averaged, hold
-from everypoint.tracking.step4_finish.last_look import PER_READING, refined
+from everypoint.tracking.step4_finish.last_look import in_batches, refined
 
 NEIGHBOURS = 16  # long tracks that vote; they are corrected already, so few suffice
 SEEN = 0.6  # evidence of the consensus from which a point is visible
@@ -40,10 +40,9 @@ class Refinement:
         """Better tracks of queries [N, 3] (t, x, y index) than those that the model has ``proposed``."""
         if not len(queries):
             return proposed
-        groups = rows_of(np.ones(len(queries), bool), PER_READING)
-        return TrackArrays(*beside(self._placed(queries[rows], proposed.columns(rows)) for rows in groups)[:3])
+        return TrackArrays(*in_batches(self._placed, proposed, queries)[:3])
 
-    def _placed(self, queries: np.ndarray, proposed: TrackArrays) -> Rated:
+    def _placed(self, proposed: TrackArrays, queries: np.ndarray) -> Rated:
         """Tracks that templates have placed, at the video's own resolution if its frames were shrunk."""
         found = self._joined(queries, proposed._replace(tracks=self._in_its_layer(queries)))
         held = hold(self._inputs.frames, queries, found.tracks, self._inputs.threads)

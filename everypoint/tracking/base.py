@@ -87,7 +87,7 @@ class Rated(NamedTuple):
             whole[:, chosen] = part
 
 
-Follow = Callable[[np.ndarray], TrackArrays]  # queries [N, 3] (t, x, y index) -> their tracks
+Follow = Callable[[np.ndarray], TrackArrays | Rated]  # queries [N, 3] (t, x, y index) -> their tracks
 
 
 def beside(parts: Iterable[TrackArrays | Rated]) -> Rated:
@@ -129,7 +129,9 @@ def open_tracker(preset: Preset, inputs: TrackInputs, device: torch.device | str
     return importlib.import_module(preset.implementation).open_tracker(preset, inputs, device)
 
 
-def track(preset: Preset, queries: np.ndarray, inputs: TrackInputs, device: torch.device | str = "cpu") -> TrackArrays:
+def track(
+    preset: Preset, queries: np.ndarray, inputs: TrackInputs, device: torch.device | str = "cpu"
+) -> TrackArrays | Rated:
     """Track queries once; see :func:`open_tracker`."""
     return open_tracker(preset, inputs, device)(queries)
 

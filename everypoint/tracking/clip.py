@@ -127,7 +127,7 @@ class ClipTracker:
     def grow(self, queries: np.ndarray, corrections: Corrections = NO_CORRECTIONS) -> GrowingPoints:
         """The same tracks, part by part, for presets that compute cheap flows."""
         if not self.grows:
-            raise InputError(f"the preset {self.name} cannot track part by part", "it has no cheap flows", "use quick")
+            raise InputError(f"the preset {self.name} cannot track in temporal windows", cure="use quick")
         return GrowingPoints(self._parts, self.preparation.images, *self._to_index(queries, corrections))
 
     @property
@@ -158,7 +158,7 @@ class ClipTracker:
         """
         direct = self.preset.follows_all
         if not direct and not self.grows:
-            raise InputError(f"the preset {self.name} cannot track every pixel", "it has no cheap flows", "use quick")
+            raise InputError(f"the preset {self.name} cannot track every pixel", cure="use quick")
         if len(self.frames) > DENSE and not direct:
             why = f"it has {len(self.frames)} frames, and every pixel can be tracked through {DENSE}"
             raise InputError(f"{self.meta.name} is too long", why, "choose fewer with start and max_frames")

@@ -18,7 +18,7 @@ from typing import NamedTuple
 import numpy as np
 
 from everypoint.artifacts.points import Corrections
-from everypoint.tracking.base import Rated, TrackArrays, beside
+from everypoint.tracking.base import Follow, Rated, TrackArrays, beside
 from everypoint.tracking.step1_walk.boundary import difference, patches
 
 AGREE = 4.0  # px between places that mean the same point
@@ -81,7 +81,7 @@ def correct(
     found: TrackArrays | Rated,
     queries: np.ndarray,
     corrections: Corrections,
-    follow: Callable[[np.ndarray], TrackArrays | Rated],
+    follow: Follow,
     images: np.ndarray,
     within: Callable[[np.ndarray, range], TrackArrays | Rated] | None = None,
 ) -> Rated:

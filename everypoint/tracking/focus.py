@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import functools
 import gc
-import logging
 from collections.abc import Callable, Generator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
@@ -18,12 +17,11 @@ import cv2
 import numpy as np
 
 from everypoint.config.draft import DraftOptions
-from everypoint.errors import InputError
 from everypoint.geometry import index_to_raster, raster_to_index
 from everypoint.tracking import draft
 from everypoint.tracking.base import Follow, Rated, TrackInputs
 from everypoint.tracking.parts import open_and_follow
-from everypoint.tracking.step4_finish.last_look import refined
+from everypoint.tracking.step4_finish.last_look import refined, unless_moved
 from everypoint.tracking.texture import surfaces_of
 
 CERTAIN = 0.9  # confidence of template alignment
@@ -34,8 +32,6 @@ SHARP = 0.3  # share of the working frame's pixels up to which a region is read 
 MOST_POINTS = 256  # more take longer to draft than a region saves
 
 Open = Callable[[TrackInputs, float], Follow]  # the tracker of some frames, given their share of the whole frame
-
-logger = logging.getLogger(__name__)
 
 
 class Region(NamedTuple):
@@ -118,11 +114,10 @@ class Focused:
         share = region.share(self._sides)
         self._spent += share
         gc.collect()  # loading compiled loops leaves cycles, which hold the flows of the region before
-        try:
-            inputs, per_pixel, corner = _cut(self._inputs, region, share)
-        except (InputError, FileNotFoundError) as error:  # it may have been moved since its frames were read
-            logger.warning("tracks are only as exact as the shrunk frames allow: %s", error)
-            inputs, per_pixel, corner = _cut(replace(self._inputs, originals=None), region, share)
+        cut = None
+        with unless_moved():
+            cut = _cut(self._inputs, region, share)
+        inputs, per_pixel, corner = cut or _cut(replace(self._inputs, originals=None), region, share)
         asked = queries.copy()
         asked[:, 1:] = raster_to_index((index_to_raster(queries[:, 1:]) - corner) / per_pixel)
         found = Rated.of(open_and_follow(lambda: self._open_region(inputs, share), asked, inputs.frames.shape[1:3]))

@@ -108,7 +108,7 @@ class InParts:
     def prepare(self) -> None:
         """Open all parts now, if they stay open."""
         if self._keep >= len(self.parts):
-            with Progress(len(self.parts), "preparation", unit="parts", logger=logger) as progress:
+            with Progress(len(self.parts), "preparation", unit="windows", logger=logger) as progress:
                 for part in self.parts:
                     with progress.item():
                         self._open(part)
@@ -133,7 +133,7 @@ class InParts:
         out, done = Rated.of(empty_tracks(len(self._images), queries)), 0
         if self._notes is not None:
             out, done = self._notes.load(queries, out)
-        with Progress(len(steps), "tracks", unit="parts", skipped=done, logger=logger) as progress:
+        with Progress(len(steps), "tracks", unit="windows", skipped=done, logger=logger) as progress:
             for number, direction in steps[done:]:
                 with progress.item():
                     self.extend(out, queries, number, home, direction)
@@ -212,7 +212,7 @@ class Notes(NamedTuple):
             found = atomic.load_npz(path)
             tracks, done = Rated(*(found[name] for name in Rated._fields)), int(found["done"])
         except (ArtifactError, KeyError) as error:
-            logger.warning("starting from the first part: %s", error)
+            logger.warning("starting from the first temporal window: %s", error)
             return new, 0
         logger.info("continuing after step %d", done)
         return tracks, done

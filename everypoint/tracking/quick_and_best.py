@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import functools
 from dataclasses import replace
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 
 import numpy as np
 
@@ -13,7 +13,7 @@ from everypoint.config.trackers import AllTrackerPreset, ModelPreset, WalkPreset
 from everypoint.config.walk import CompanionOptions
 from everypoint.progress import Progress
 from everypoint.tracking import base
-from everypoint.tracking.base import Follow, Rated, TrackArrays, TrackInputs, beside, needed, rows_of
+from everypoint.tracking.base import Follow, Rated, TrackArrays, TrackInputs, needed
 from everypoint.tracking.step1_walk.appearance import Looks
 from everypoint.tracking.step1_walk.direct import judge
 from everypoint.tracking.step1_walk.evidence import Evidence
@@ -25,10 +25,10 @@ from everypoint.tracking.step3_search.matcher import FeatureMatcher, Matcher
 from everypoint.tracking.step3_search.returns import Seeker, returned
 from everypoint.tracking.step4_finish import doubt
 from everypoint.tracking.step4_finish.hold import hold, placed
-from everypoint.tracking.step4_finish.last_look import PER_READING, refined
+from everypoint.tracking.step4_finish.last_look import in_batches, refined
 from everypoint.tracking.texture import surfaces_of
 from everypoint.tracking.weights import weights_of
-from everypoint.video.originals import Originals, started
+from everypoint.video.originals import started
 
 if TYPE_CHECKING:
     import torch
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
 def open_tracker(preset: WalkPreset, inputs: TrackInputs, device: torch.device | str) -> Follow:
     """See :func:`everypoint.tracking.base.open_tracker`."""
-    return cast(Follow, Method(preset, inputs, device).track)
+    return Method(preset, inputs, device).track
 
 
 def seeker_of(preset: WalkPreset, inputs: TrackInputs) -> Seeker | None:
@@ -69,29 +69,26 @@ class Method:
         aligns = self._preset.patches and seeker is not None and len(queries) > 0
         source = self._inputs.originals if aligns else None
         with contextlib.nullcontext() if source is None else started(source, len(images)) as originals:
-            found = walk.track(queries, direct=self._trained and self._trained(queries))  # chaining, then see `fuse`
+            direct = self._trained and TrackArrays(*self._trained(queries)[:3])
+            found = walk.track(queries, direct=direct)  # flow chaining, then the steps of `fuse`
             if seeker is not None:
                 found = returned(found, queries, seeker, walk.track)  # global re-detection
             if seeker is not None and self._preset.looks is not None:  # feature matching
                 plain, looks = surfaces_of(images, queries).plain, needed(walk.evidence.looks, "features")
                 found = found_by_looks(found, queries, looks, seeker.matcher, walk.track, plain)
-            if not aligns:
-                return found
-            groups = rows_of(np.ones(len(queries), bool), PER_READING)
-            return beside(self._finished(found.columns(rows), queries[rows], originals) for rows in groups)
+            finish = functools.partial(self._finished, replace(self._inputs, originals=originals))
+            return in_batches(finish, found, queries) if aligns else found
 
-    def _finished(self, found: TrackArrays, queries: np.ndarray, originals: Originals | None) -> Rated:
+    def _finished(self, inputs: TrackInputs, found: TrackArrays, queries: np.ndarray) -> Rated:
         """The last steps, for as many points as share one decoding of the original frames."""
-        images, evidence, preset = self._inputs.frames, self._walk.evidence, self._preset
+        images, evidence, preset = inputs.frames, self._walk.evidence, self._preset
         weights = weights_of("joined" if preset.looks else "resnet" if preset.features else "raft")
         surfaces = surfaces_of(images, queries)
-        held = hold(images, queries, found.tracks, self._inputs.threads)  # template alignment
+        held = hold(images, queries, found.tracks, inputs.threads)  # template alignment
         found, won = placed(held, found, images, evidence.appearance(queries), surfaces)
         signs = doubt.signs_of(found, queries, images, evidence, held, won, surfaces.line)  # confidence
         rated = doubt.rated(found.tracks, queries, signs, weights, evidence.size)
-        return refined(
-            rated, queries, held.warp[..., :2], replace(self._inputs, originals=originals)
-        )  # full resolution
+        return refined(rated, queries, held.warp[..., :2], inputs)  # full resolution
 
 
 class Walk:
@@ -132,7 +129,7 @@ class Walk:
 def walk_companions(evidence: Evidence, frames: int, options: CompanionOptions) -> list[Block]:
     """Companions of a video of so many frames, walked as queries are, block by block."""
     queries, found = starts(evidence.store, frames, options), []
-    with Progress(len(queries), "companions", unit="points") as progress:
+    with Progress(len(queries), "support points", unit="points") as progress:
         for begins, followed in blocks(frames, options):
             own = queries[(queries[:, 0] >= begins.start) & (queries[:, 0] < begins.stop)]
             if len(own):

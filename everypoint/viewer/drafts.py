@@ -11,11 +11,12 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 
 from everypoint import geometry
+from everypoint.artifacts.points import Corrections
 from everypoint.errors import EverypointError
 from everypoint.live import Rank
 from everypoint.points.queries_csv import Place
 from everypoint.tracking.base import Rated, TrackArrays, beside, empty_tracks
-from everypoint.tracking.corrections import blended, cut, hidden_from, spans_of
+from everypoint.tracking.corrections import blended, cut, hidden_from, pin, spans_of
 from everypoint.tracking.draft import Arrived, Draft
 from everypoint.viewer.board import Board, key_of, runs
 from everypoint.viewer.frames import Frames
@@ -221,8 +222,8 @@ class Drafts:
             rows = blended(paths._replace(tracks=np.nan_to_num(paths.tracks)), away.argmin(1), away)
         else:
             known, rows = np.zeros(len(frames), bool), Rated.of(empty_tracks(len(frames), np.zeros((1, 3))))
-        given = point.shown[(point.shown[:, 0] >= frames.start) & (point.shown[:, 0] < frames.stop)]
-        t = given[:, 0].astype(int) - frames.start
-        known[t], rows.tracks[t, 0], rows.visible[t], rows.confidence[t] = True, given[:, 1:], True, 1
+        count, known = len(point.shown), known | np.isin(frames, point.shown[:, 0])
+        given = Corrections(np.zeros(count, int), point.shown - [frames.start, 0, 0], np.ones(count, bool))
+        pin(rows, given, range(len(frames)))
         for first, last in runs(known):
             self._board.write([point.key], frames.start + first, cut(rows, range(first, last), [0]), Rank.DRAFT)

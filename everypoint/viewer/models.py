@@ -12,7 +12,7 @@ import cv2
 import numpy as np
 
 from everypoint.errors import InputError
-from everypoint.live import Rank, rows_of
+from everypoint.live import Rank, rated_of
 from everypoint.points.queries_csv import Place, arrays_of
 from everypoint.report.colours import depth_colours
 from everypoint.tracking.base import Rated, TrackInputs
@@ -64,7 +64,7 @@ class Answering:
             found = {key: self._board.found(key) for key in keys}
             if new := {key: places for key, places in zip(keys, points, strict=True) if not found[key].changes}:
                 queries, corrections = arrays_of(list(new.values()))
-                rows = rows_of(self._clip.track(queries, None, corrections))
+                rows = rated_of(self._clip.track(queries, None, corrections))
                 for n, key in enumerate(new):
                     found[key].write(0, rows.columns(slice(n, n + 1)), Rank.FINAL)
             return [found[key].rows for key in keys]

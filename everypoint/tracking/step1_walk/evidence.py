@@ -54,7 +54,7 @@ class Evidence:
         rival: Flows | None = None,
     ) -> None:
         if (options.boundary_radius or options.slip_fall or rival is not None) and images is None:
-            raise ValueError("flows that compete, and slips, can only be judged by the frames")
+            raise ValueError("competing flows and the drift check need the frames")
         self.store, self.options, self.images = store, options, images
         self.size: tuple[int, int] = store.size
         self.looks = features if features is None or isinstance(features, Looks) else Looks(features, self.size)

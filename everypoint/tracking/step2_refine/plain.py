@@ -56,8 +56,10 @@ def steady(found: TrackArrays, images: np.ndarray, queries: np.ndarray, companio
         lines, paint = asked & surfaces.line, asked & ~surfaces.line
         goals[lines] = motions(found.tracks, found.visible, lines, r, textured, side, VOTERS, surfaces.along)[:, 0]
         (times, points), with_frame = np.nonzero(paint), queries[:, 1:] + _of_frame(seen, r, len(tracks))
-        for like, group in (found.tracks, every), (found.tracks, textured), (with_frame, every):
-            motion, blind = motions(like, found.visible, paint, r, group, side, VOTERS), like is with_frame
+        # The frame's motion is blind to the track, so it must differ from it and fit much better.
+        tried = (found.tracks, every, False), (found.tracks, textured, False), (with_frame, every, True)
+        for like, group, blind in tried:
+            motion = motions(like, found.visible, paint, r, group, side, VOTERS)
             new = length(motion[:, 0] - tracks[paint]) >= SAME * blind  # not where the motion is unknown
             for t in np.unique(times[new]).tolist():
                 rows, own = points[new & (times == t)], motion[new & (times == t)]

@@ -9,8 +9,10 @@ The frames are decoded once, one at a time. Of those before a query, small windo
 
 from __future__ import annotations
 
+import contextlib
 import logging
 from collections import defaultdict
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING
 
@@ -19,7 +21,7 @@ from scipy.linalg import solveh_banded
 
 from everypoint.errors import InputError
 from everypoint.geometry import index_to_raster, inside_index, length, raster_to_index
-from everypoint.tracking.base import Rated, TrackInputs, beside
+from everypoint.tracking.base import Rated, TrackArrays, TrackInputs, beside, rows_of
 from everypoint.tracking.patch_loops import align
 from everypoint.tracking.patches import Patches, cut, warps, windows
 
@@ -42,18 +44,30 @@ PER_READING = 1600  # points that share one decoding of the originals: 90 kB eac
 logger = logging.getLogger(__name__)
 
 
+def in_batches(finish: Callable[[TrackArrays, np.ndarray], Rated], found: TrackArrays, queries: np.ndarray) -> Rated:
+    """``finish`` the tracks of queries [N, 3], as many at a time as share one decoding of the original frames."""
+    batches = rows_of(np.ones(len(queries), bool), PER_READING)
+    return beside(finish(found.columns(rows), queries[rows]) for rows in batches)
+
+
+@contextlib.contextmanager
+def unless_moved() -> Iterator[None]:
+    """Leave the block with a warning if the video cannot be read: it may have been moved since its frames were."""
+    try:
+        yield
+    except (InputError, FileNotFoundError) as error:
+        logger.warning("tracks are only as exact as the shrunk frames allow: %s", error)
+
+
 def refined(found: Rated, queries: np.ndarray, shapes: np.ndarray | None, inputs: TrackInputs) -> Rated:
     """:func:`last_look` where the frames were shrunk and the video can still be read; else the tracks as they are."""
     size = inputs.frames.shape[1], inputs.frames.shape[2]
-    if inputs.originals is None:
-        return found
-    shapes = np.broadcast_to(np.eye(2), (*found.tracks.shape, 2)) if shapes is None else shapes
-    try:
-        exact = last_look(found, queries, shapes, size, inputs.originals, inputs.threads)
-    except (InputError, FileNotFoundError) as error:  # it may have been moved since its frames were read
-        logger.warning("tracks are only as exact as the shrunk frames allow: %s", error)
-        return found
-    return exact._replace(visible=exact.visible & inside_index(exact.tracks, *size))
+    if inputs.originals is not None:
+        shapes = np.broadcast_to(np.eye(2), (*found.tracks.shape, 2)) if shapes is None else shapes
+        with unless_moved():
+            exact = last_look(found, queries, shapes, size, inputs.originals, inputs.threads)
+            return exact._replace(visible=exact.visible & inside_index(exact.tracks, *size))
+    return found
 
 
 def last_look(

@@ -87,10 +87,3 @@ def test_memory_of_flows_is_bounded_by_its_option():
 @pytest.mark.parametrize(("seconds", "count"), [(0, 1), (600, 1), (601, 2), (2401, 8), (1e9, 1024)])
 def test_work_is_split_into_powers_of_two(seconds, count):
     assert costs.pieces(seconds, 10.0) == count
-
-
-def test_estimates_know_how_many_flows_wait_to_be_written():
-    from everypoint.artifacts.flows import BLOCK_MB
-    from everypoint.config import flow
-
-    assert flow.BLOCK_MB == BLOCK_MB
