@@ -117,7 +117,7 @@ def _export_tracks(arguments: argparse.Namespace) -> str:
     if limit < 1:
         raise InputError(f"--limit must be 1 or more, not {limit}")
     if arguments.out.is_file() and arguments.format != LABELS:
-        raise InputError(f"{arguments.out} is there already", cure="delete it first, or name another file to write")
+        raise InputError(f"{arguments.out} already exists", cure="delete it first, or name another file to write")
     tracks = formats.chosen(load_tracks(arguments.source), arguments.ids or ())
     tracks = tracks.group(arguments.group) if arguments.group else tracks
     if arguments.format in DERIVED:

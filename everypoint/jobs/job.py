@@ -158,7 +158,7 @@ def _alone(log: Path, name: str, fingerprint: str) -> Iterator[bool]:
     path.parent.mkdir(parents=True, exist_ok=True)
     file, waited = take(path), False
     if file is None:
-        sentence = f"another process is still at work on this, see {log}"
+        sentence = f"another process is still running this job, see {log}"
         if not slurm.is_job():
             print(f"\n{name}: {sentence}; wait for it or stop it, then run again.", file=sys.stderr)  # noqa: T201 - as in run
             sys.exit(EXIT_TRY_AGAIN)

@@ -63,8 +63,8 @@ def _register_estimate(subparsers: argparse._SubParsersAction) -> None:
     parser = subparsers.add_parser(
         "estimate",
         help="estimate the time and disk space of a run",
-        description="Hours and bytes of each video, by the sizes that headers give; nothing is decoded and nothing "
-        "written. Hours are those of the machines that everypoint/plan/costs.py was measured on; see jobs.speed.",
+        description="Estimates come from the videos' headers; nothing is decoded or written. If your machine is faster "
+        "or slower than they assume, set jobs.speed.",
     )
     parser.add_argument("videos", nargs="?", metavar="VIDEOS", help="folder of videos, instead of the one configured")
     _add_keys(parser)
@@ -93,8 +93,13 @@ def _register_config(subparsers: argparse._SubParsersAction) -> None:
 # --------------------------------------------------------------------------------------------- the workflow
 
 
-def snakemake(config: Path, *, cores: int | None = None, extra: tuple[str, ...] = (), verbose: bool = False) -> int:
-    """Run the workflow with one configuration file; returns its exit code. ``verbose`` shows what Snakemake prints."""
+def snakemake(
+    config: Path, *, cores: int | None = None, extra: tuple[str, ...] = (), verbose: bool = False, lenient: bool = False
+) -> int:
+    """Run the workflow with one configuration file; returns its exit code.
+
+    ``verbose`` shows what Snakemake prints. With ``lenient``, failed jobs do not count as an error.
+    """
     from everypoint.plan.watch import STOPPED, run, watch
 
     files = workflow_folder()
@@ -102,9 +107,11 @@ def snakemake(config: Path, *, cores: int | None = None, extra: tuple[str, ...] 
     # The working directory may hold files of others: neither a profile nor a module of theirs may run.
     command += ["--workflow-profile", str(files / "profiles" / "default"), "--cores", str(cores or "all"), *extra]
     environment = {**os.environ, "PYTHONSAFEPATH": "1"}
-    code = run(command, env=environment) if verbose else watch(command, environment)
+    code = run(command, env=environment) if verbose else watch(command, environment, lenient)
     if code >= STOPPED:
-        print("Stopped. What is finished is kept: the same command goes on from there.", file=sys.stderr)
+        print("Stopped. Finished work is kept; repeat the command to resume.", file=sys.stderr)
+    elif lenient and verbose:  # only Snakemake's own output tells what has failed
+        return 0
     return code
 
 
@@ -121,7 +128,6 @@ def run_keys(keys: dict[str, Any], *, cores: int | None = None, dry_run: bool = 
     from everypoint.config.load import parse_config
     from everypoint.plan.origins import DECODING
     from everypoint.plan.results import HEADER, MADE, check_free, check_ours
-    from everypoint.plan.watch import STOPPED
 
     results = Path(parse_config(keys, "the command line").results).expanduser()
     with tempfile.TemporaryDirectory() as elsewhere:  # for a dry run, which leaves results as they are
@@ -132,7 +138,7 @@ def run_keys(keys: dict[str, Any], *, cores: int | None = None, dry_run: bool = 
         atomic.write_text(file, HEADER + dump_yaml(keys))
         if keys.get("recompute_outdated") and not dry_run:  # only new frames show whether models are outdated too
             print("First the frames:", flush=True)
-            if (code := snakemake(file, cores=cores, extra=("--until", *DECODING), verbose=verbose)) >= STOPPED:
+            if code := snakemake(file, cores=cores, extra=("--until", *DECODING), verbose=verbose, lenient=True):
                 return code
         extra = ("--dry-run",) if dry_run else ()
         return snakemake(file, cores=cores, extra=extra, verbose=verbose or dry_run)

@@ -8,7 +8,7 @@ from everypoint.artifacts import atomic
 from everypoint.artifacts.weights import torch_index
 
 MARK = "former-recipe.txt"  # it outlasts the model, which Snakemake deletes before a new fit
-NOTE = "This model keeps the recipe that it was fitted with. Delete this folder to fit the present one.\n"
+NOTE = "This model keeps the recipe that it was fitted with. Delete this folder to fit the current one.\n"
 
 
 def has_former_model(folder: Path) -> bool:

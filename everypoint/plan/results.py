@@ -70,7 +70,7 @@ def hold_lock(
 
 
 def check_free(folder: Path) -> None:
-    """Raise :class:`ResourceError` if another run is at work in the folder of results."""
+    """Raise :class:`ResourceError` if another run is using the folder of results."""
     if (folder / LOCK).exists():
         os.close(_locked(folder / LOCK, folder, f"wait for it, or {OTHER}"))
 
@@ -78,7 +78,7 @@ def check_free(folder: Path) -> None:
 def _locked(path: Path, folder: Path, cure: str) -> int:
     file = take(path)
     if file is None:
-        raise ResourceError(f"another run is at work in {folder}", cure=cure)
+        raise ResourceError(f"another run is using {folder}", cure=cure)
     return file
 
 

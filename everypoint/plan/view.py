@@ -66,7 +66,7 @@ class View:
             self._live.update(table, refresh=True)
         elif self._live is None and self.status.jobs and now - self._said >= SILENCE:
             running = ", ".join(map(_name, self.status.in_state("running")))
-            self.say(f"At work: {running}; about {roughly(_left(self.status, now))} left", now)
+            self.say(f"Running: {running}; about {roughly(_left(self.status, now))} left", now)
 
     def summarise(self, now: float) -> None:
         """Print the state of every video, where the results are, and what failed and why."""
@@ -104,7 +104,7 @@ def video_table(status: Status, now: float, lines: int) -> Table:
 def whole_run(status: Status, now: float) -> Text:
     """The line below the table."""
     done = f"{_done(status)} done, about {roughly(_left(status, now))} left"
-    return Text(f"{done}. Ctrl-C stops; what is finished is kept.", style="dim")
+    return Text(f"{done}. Ctrl-C stops; finished work is kept.", style="dim")
 
 
 def _done(status: Status) -> str:

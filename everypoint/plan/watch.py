@@ -32,8 +32,11 @@ UNMEASURED = "Benchmark: "  # begins a warning of Snakemake that it could not me
 STOPS = system.STOPS
 
 
-def watch(command: list[str], environment: Mapping[str, str]) -> int:
-    """Run Snakemake in the working directory and show how the run goes. Returns what :func:`run` returns."""
+def watch(command: list[str], environment: Mapping[str, str], lenient: bool = False) -> int:
+    """Run Snakemake in the working directory and show how the run goes.
+
+    Returns what :func:`run` returns. With ``lenient``, a run in which only jobs have failed returns 0.
+    """
     log = Path(f".snakemake/log/{datetime.now():%Y-%m-%dT%H%M%S}.{os.getpid()}.everypoint.log")
     make_folder(log.parent, "start everypoint in a folder of yours")
     view = View(Console(), time.time())
@@ -70,7 +73,7 @@ def watch(command: list[str], environment: Mapping[str, str]) -> int:
     if code and (full := _full(".", view.status.results)):
         view.say(f"The disk of {full} is full. Free some space, then run the same command again.")
     view.say(f"The log of Snakemake is {log}")
-    return code
+    return 0 if lenient and code < STOPPED and view.status.in_state("failed") else code
 
 
 def _full(*folders: str) -> str:

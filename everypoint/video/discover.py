@@ -145,5 +145,5 @@ def only_entry(path: Path) -> Entry:
     entries = discover(path)
     entries = [entry for entry in entries if entry.path == path] or entries  # images with videos below them
     if len(entries) > 1:
-        raise InputError(f"{shown(path)} holds {len(entries)} videos", cure=f"name one, such as {entries[0].path}")
+        raise InputError(f"{shown(path)} contains {len(entries)} videos", cure=f"name one, such as {entries[0].path}")
     return entries[0]

@@ -224,7 +224,7 @@ def test_the_driver_dies_and_its_job_lives_on(alone, expected):
     os.kill(script_of(old), signal.SIGSTOP)  # it shall not be done before the new one has begun
     alone.submit()
     new = alone.job("optimize alpha motion-model")
-    alone.until(lambda: "still at work on this" in alone.told(), "the new job to meet the old one")
+    alone.until(lambda: "still running this job" in alone.told(), "the new job to meet the old one")
     assert old in {job for job, *_ in alone.cluster.jobs("running")}
     os.kill(script_of(old), signal.SIGCONT)
     run = alone.succeeded()

@@ -128,7 +128,7 @@ def test_a_run_is_interrupted_and_killed_goes_on_and_then_has_nothing_to_do(fold
             process.send_signal(signal.SIGINT)
         output = run.communicate(timeout=wine.LIMIT)[0]
     assert (run.returncode, "Traceback" in output) == (130, False), output
-    assert "the same command goes on from there" in output
+    assert "repeat the command to resume" in output
 
     first = saved()
     assert first > 0  # only Ctrl-C can have saved it

@@ -31,7 +31,7 @@ def everypoint(workflow, *arguments: str) -> subprocess.CompletedProcess:
     )  # fmt: skip
 
 
-@pytest.mark.parametrize("name", ["clip.gif", "clip.queries.csv"])
+@pytest.mark.parametrize("name", [pytest.param("clip.gif", marks=pytest.mark.slow), "clip.queries.csv"])
 def test_an_older_file_in_the_place_of_another_is_noticed(workflow, name):
     """``cp -p`` and most synchronising programs bring the old time along."""
     path = workflow.videos / name
@@ -61,6 +61,7 @@ def test_a_run_from_another_directory_knows_how_results_were_made(workflow, tmp_
     assert set(elsewhere(workflow, tmp_path, "-n", seed=1).rules) == {"tracks", "report"}
 
 
+@pytest.mark.slow
 def test_results_that_were_moved_stay_up_to_date_and_those_without_records_do_not(workspace):
     folder = workspace()
     add_gif(folder.videos, "clip", frames_of("parallax", 3))
@@ -71,6 +72,7 @@ def test_results_that_were_moved_stay_up_to_date_and_those_without_records_do_no
     assert set(folder.finished("-n", "--config", "results=moved").rules) == {"frames", "queries", "tracks", "report"}
 
 
+@pytest.mark.slow
 def test_a_link_to_another_folder_replaces_nothing(workspace):
     """``videos`` is a link, which first leads to one shoot and then to another one with equal names of files."""
     folder = workspace()
@@ -87,6 +89,7 @@ def test_a_link_to_another_folder_replaces_nothing(workspace):
     assert "rename one of the two" in run.output
 
 
+@pytest.mark.slow
 def test_a_file_beside_a_video_or_another_way_to_write_its_path_decodes_nothing(workspace):
     folder = workspace()
     add_gif(folder.videos, "clip", frames_of("parallax", 3))
@@ -104,7 +107,7 @@ def test_a_second_run_into_the_same_results_waits_for_nobody(workflow, tmp_path)
     finally:
         os.close(held)
     assert run.code != 0
-    assert "everypoint: another run is at work in results" in run.output
+    assert "everypoint: another run is using results" in run.output
     assert "Traceback" not in run.output
 
 
@@ -173,6 +176,7 @@ def test_odd_files_stop_no_other_video(workspace):
     assert "<img src=x" not in (folder.results / "report.html").read_text()
 
 
+@pytest.mark.slow
 def test_an_export_replaces_no_file(workflow):
     """Neither the tracks themselves nor a video whose name was typed by mistake."""
     tracks = str(workflow.tracks("clip"))
@@ -180,5 +184,5 @@ def test_an_export_replaces_no_file(workflow):
         before = path.read_bytes()
         done = everypoint(workflow, "export", tracks, str(path), "--format", "csv")
         assert done.returncode == 1
-        assert "is there already; delete it first" in done.stderr
+        assert "already exists; delete it first" in done.stderr
         assert path.read_bytes() == before

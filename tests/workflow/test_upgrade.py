@@ -91,6 +91,7 @@ def test_frames_that_a_correction_changes_make_the_model_again(work):
 
 
 @pytest.mark.parametrize("earlier", [False, True])
+@pytest.mark.slow
 def test_other_frames_make_the_model_again_also_after_an_interruption(work, earlier):
     work.configure(**work.config, frames={"max_frames": 3})
     work.finished("--until", "frames")
@@ -158,6 +159,23 @@ def test_the_command_decodes_first(work):
     subprocess.run(command, cwd=work.folder, check=True)
     assert model.stat().st_mtime == times[0]
     assert frames.stat().st_mtime > times[1]
+
+
+@pytest.mark.slow
+def test_the_command_reports_a_planning_error_once(tmp_path):
+    (tmp_path / "empty").mkdir()
+    command = [sys.executable, "-m", "everypoint", "run", "empty", "--recompute-outdated"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stderr.count("contains no videos")) == (1, 1)
+
+
+@pytest.mark.slow
+def test_the_command_finishes_other_videos_if_one_cannot_be_decoded(tmp_path):
+    add_scene(tmp_path / "videos", "good", truth=False)
+    (tmp_path / "videos" / "bad.mp4").write_bytes(b"no video")
+    command = [sys.executable, "-m", "everypoint", "run", "videos", "--methods", "chain", "--recompute-outdated"]
+    assert subprocess.run(command, cwd=tmp_path, check=False).returncode == 1
+    assert (tmp_path / "results" / "good" / "tracks" / "chain" / "tracks.csv").exists()
 
 
 @pytest.mark.slow

@@ -38,7 +38,7 @@ def test_terminating_it_ends_snakemake_and_its_jobs(folder):
         run.send_signal(signal.SIGTERM)
         rest = run.stdout.read()  # until the last process that could write has ended
     assert run.returncode == 128 + signal.SIGTERM
-    assert "Stopped. What is finished is kept: the same command goes on from there." in rest
+    assert "Stopped. Finished work is kept; repeat the command to resume." in rest
     for lock in (folder.results / LOCK, *folder.results.rglob("logs/.*.lock")):
         file = take(lock)
         assert file is not None, f"the process that holds {lock} is alive"

@@ -164,7 +164,7 @@ def test_a_second_writer_is_refused(snakemake, other, capfd):
     with pytest.raises(SystemExit) as end:
         job.run(snakemake, lambda: pytest.fail("it ran"))
     assert end.value.code == job.EXIT_TRY_AGAIN
-    assert "another process is still at work on this" in capfd.readouterr().err
+    assert "another process is still running this job" in capfd.readouterr().err
     assert not Path(snakemake.log[0]).exists()
     other.close()
     job.run(snakemake, lambda: None)  # the lock ended with its holder

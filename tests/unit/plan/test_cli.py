@@ -139,13 +139,13 @@ def test_snakemake_is_watched_unless_everything_is_to_be_seen(tmp_path, monkeypa
     ((called, command),) = calls
     assert called == way
     assert command[1:3] == ["-m", "snakemake"]
-    assert "the same command goes on from there" in capsys.readouterr().err
+    assert "repeat the command to resume" in capsys.readouterr().err
 
 
 def test_a_second_run_leaves_the_configuration_of_the_first(started, capsys):
     chosen("--methods", "chain")
     lock = take(Path("results") / LOCK)
-    assert "another run is at work in results" in refused(capsys)
+    assert "another run is using results" in refused(capsys)
     os.close(lock)
     assert yaml.safe_load(Path("results/config.yaml").read_text())["methods"] == ["chain"]
 

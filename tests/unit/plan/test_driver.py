@@ -104,7 +104,7 @@ def test_a_second_run_is_refused_and_a_dead_one_is_forgotten(tmp_path, monkeypat
     environment = {**os.environ, "PYTHONPATH": root}
     assert subprocess.run([sys.executable, "-c", code], env=environment, check=False).returncode == -9
     hold_lock(lock)  # kill -9 left the file, not the lock
-    with pytest.raises(SystemExit, match="another run is at work in"):
+    with pytest.raises(SystemExit, match="another run is using"):
         hold_lock(lock)
     fcntl.flock(results._held[0], fcntl.LOCK_UN)
     hold_lock(lock)

@@ -202,7 +202,7 @@ def test_long_silence_is_broken():
         view.refresh(22.0 + 59.0)
         assert screen.file.getvalue() == before
         view.refresh(22.0 + 60.0)
-    assert screen.file.getvalue().removeprefix(before).startswith("At work: beta: tracks; about ")
+    assert screen.file.getvalue().removeprefix(before).startswith("Running: beta: tracks; about ")
 
 
 def test_on_a_terminal_the_table_is_redrawn_and_stays_at_the_end(tmp_path, monkeypatch):
