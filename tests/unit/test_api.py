@@ -44,6 +44,7 @@ def video(images, tmp_path_factory):
     return folder
 
 
+@pytest.mark.slow
 def test_the_import_is_quick():
     heavy = "{'torch', 'cv2', 'numpy', 'pydantic', 'everypoint.api'}"
     code = f"import sys, everypoint; assert not {heavy} & set(sys.modules); assert callable(everypoint.track)"

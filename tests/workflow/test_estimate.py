@@ -42,6 +42,7 @@ def written(folder) -> int:
     return sum(path.stat().st_size for path in folder.rglob("*") if path.is_file())
 
 
+@pytest.mark.slow
 def test_a_dry_run_says_it_once(workflow, plan):
     lines = estimate(plan).lines
     assert workflow.finished("-n").output.count("\n".join(lines[:-1])) == 1  # the last one says what is free just now

@@ -81,6 +81,7 @@ def test_touched_files_redo_nothing(workflow):
     assert workflow.finished("-n").jobs == []
 
 
+@pytest.mark.slow
 def test_a_video_that_comes_and_goes(workflow):
     add_gif(workflow.videos, "late", frames_of("rotation", 4))
     run = workflow.finished()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 
 import numpy as np
+import pytest
 
 from everypoint.artifacts.stored_tracks import load_tracks
 from tests.workflow.conftest import add_scene
@@ -59,6 +60,7 @@ BACKEND = Backend
 """
 
 
+@pytest.mark.slow
 def test_a_flow_method_of_another_package_runs_in_the_workflow(workspace, tmp_path):
     package, metadata = tmp_path / "pan_flow", tmp_path / "pan_flow-1.0.dist-info"
     package.mkdir()

@@ -1,5 +1,7 @@
 """Options of Snakemake itself do what the docs say."""
 
+import pytest
+
 from tests.workflow.conftest import Workflow, add_scene
 
 
@@ -11,6 +13,7 @@ def test_a_batch_plans_its_share_of_the_videos(tmp_path):
     assert jobs == ["frames b", "queries b", "tracks b chain"]
 
 
+@pytest.mark.slow
 def test_changed_options_are_noticed_with_the_other_persistence(tmp_path):
     workflow, other = Workflow(tmp_path), ("-n", "--until", "frames", "--persistence-backend", "db")
     add_scene(workflow.videos, "a", frames=4, truth=False)

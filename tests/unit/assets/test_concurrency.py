@@ -44,6 +44,7 @@ def start(server: Server, cache: Path, tmp_path: Path, monkeypatch: pytest.Monke
         process.wait()
 
 
+@pytest.mark.slow
 def test_two_processes_download_once(server: Server, cache: Path, start: object) -> None:
     asked, go_on = threading.Event(), threading.Event()
 

@@ -50,6 +50,7 @@ def source(**changes: str) -> dict[str, str]:
     return {"package": "everypoint-tiny", "version": "1.0", "member": MEMBER, **changes}
 
 
+@pytest.mark.slow
 def test_a_member_is_taken_out_and_nothing_is_installed(shelf: Path, cache: Path) -> None:
     a_wheel(shelf, requires_python=">=99")  # only the file is wanted, so the Python version does not matter
     path = fetch_asset(an_asset(source(), data=DATA))
@@ -58,6 +59,7 @@ def test_a_member_is_taken_out_and_nothing_is_installed(shelf: Path, cache: Path
     assert not any((Path(folder) / "tiny").exists() for folder in sys.path if folder)
 
 
+@pytest.mark.slow
 def test_a_changed_member_is_refused(shelf: Path, cache: Path) -> None:
     a_wheel(shelf, flipped(DATA))
     with pytest.raises(AssetError, match=f"expected sha256 {sha256(DATA)}, got {sha256(flipped(DATA))}"):

@@ -55,7 +55,14 @@ def run_until_ready(number, *, gentle, times=1):
     return watch.run([sys.executable, "-c", COMMAND, JOB.format(gentle=gentle)], look)
 
 
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
+@pytest.mark.parametrize(
+    "number",
+    [
+        signal.SIGINT,
+        pytest.param(signal.SIGTERM, marks=pytest.mark.slow),
+        pytest.param(signal.SIGHUP, marks=pytest.mark.slow),
+    ],
+)
 def test_a_signal_ends_the_command_and_its_jobs_which_save_first(tmp_path, monkeypatch, number):
     monkeypatch.chdir(tmp_path)
     before = signal.getsignal(number)
@@ -65,6 +72,7 @@ def test_a_signal_ends_the_command_and_its_jobs_which_save_first(tmp_path, monke
     assert signal.getsignal(number) is before
 
 
+@pytest.mark.slow
 def test_a_job_that_does_not_end_is_killed(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(watch, "GRACE", 0.3)

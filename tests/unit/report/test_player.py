@@ -57,6 +57,7 @@ def test_the_page_follows_the_track_under_the_pointer(tmp_path):
     assert errors == []
 
 
+@pytest.mark.slow
 def test_the_first_screen_has_the_video_and_its_files(tmp_path):
     """What somebody wants who has tracked one clip, without ground truth."""
     frames, tracks = player_files(tmp_path)

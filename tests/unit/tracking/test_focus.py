@@ -39,7 +39,7 @@ class Opened(list):
         return Focused(inputs, self.open, lambda: self.open(inputs), skip)
 
 
-@pytest.mark.parametrize("scale", [1, 2, 4])
+@pytest.mark.parametrize("scale", [1, 2, pytest.param(4, marks=pytest.mark.slow)])
 def test_one_point_is_tracked_in_a_region_with_the_details_of_the_video(scale):
     large, opened = spots(PATH, scale), Opened()
     originals = (lambda numbers: (large[t] for t in numbers)) if scale > 1 else None

@@ -211,6 +211,7 @@ def test_blocks_of_points_change_nothing(monkeypatch):
     assert in_blocks(lambda some: empty_tracks(5, some))(queries[:0]).visible.shape == (5, 0)
 
 
+@pytest.mark.slow
 def test_points_are_compared_with_their_queries_by_the_network():
     """A picture goes out of sight and comes back, shifted: its points are found there, and never where it is not."""
     texture = np.random.default_rng(0).integers(0, 256, (12, 16, 3), np.uint8).repeat(16, 0).repeat(16, 1)

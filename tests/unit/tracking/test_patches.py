@@ -45,6 +45,7 @@ def test_patches_hold_things_whose_flows_stay_behind(name, share):
     assert np.mean(np.linalg.norm(competed(frames, queries, behind) - true, axis=-1) < 3) > share
 
 
+@pytest.mark.slow
 def test_patches_turn_with_the_spokes_of_a_wheel():
     """The flows keep the points in place on the car, where every third frame shows another spoke."""
     scene = preset("wheel", (480, 854), 16)
@@ -69,6 +70,7 @@ def test_a_patch_does_not_follow_the_flows_to_a_twin():
     np.testing.assert_allclose(competed(frames, np.float32([[0, 60, 30]]), np.float32(hopped)), true, atol=0.1)
 
 
+@pytest.mark.slow
 def test_a_point_is_held_alike_alone_and_among_others():
     frames, queries, true = thin("rods8")
     alone = competed(frames, queries[3:4], true[:, 3:4] + 1)

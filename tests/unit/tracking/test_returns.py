@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import cv2
 import numpy as np
+import pytest
 
 from everypoint.config.presets import load_preset
 from everypoint.flow.live import LiveFlows
@@ -136,6 +137,7 @@ def test_tracks_are_joined_in_the_middle_of_a_gap():
     assert not found.tracks.any()
 
 
+@pytest.mark.slow
 def test_points_are_tracked_again_when_the_camera_turns_back():
     """With RAFT's published weights: flows alone lose what leaves the frame."""
     weights, (h, w) = str(things()), (128, 192)

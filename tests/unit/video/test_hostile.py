@@ -192,6 +192,7 @@ def test_a_picture_inside_that_claims_to_be_huge(tmp_path):
     assert "65535x65535" in meta.warnings[0]
 
 
+@pytest.mark.slow
 def test_huge_headers_take_no_memory(tmp_path):
     """65535 x 65535 pixels are 12.9 GB; what any of these processes ever had is less than 1 GB."""
     code = """if True:

@@ -36,6 +36,7 @@ def test_the_page_answers_until_ctrl_c(tmp_path):
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
+@pytest.mark.slow
 def test_ctrl_c_ends_the_exact_tracker_too(tmp_path):
     """Also while it prepares itself, when no answer is due for minutes."""
     command = [sys.executable, "-m", "everypoint", "view", str(made.make_video(tmp_path / "clip")), "--no-browser"]

@@ -112,6 +112,7 @@ def test_zooming_in_shows_the_pixels_of_the_original(window, tmp_path, monkeypat
     np.testing.assert_array_equal(shown, frames[1])
 
 
+@pytest.mark.slow
 def test_from_the_first_click_to_the_next_start(exact, window, tmp_path, monkeypatch):
     monkeypatch.setenv("EVERYPOINT_ASSETS", str(tmp_path / "cache"))
     video = make_video(tmp_path / "clip")

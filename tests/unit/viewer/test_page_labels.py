@@ -144,6 +144,7 @@ def test_wide_pixels_are_shown_wide_and_an_assumed_rate_is_named(visit, moving, 
     expect(page.locator("#smoothing")).to_contain_text("The frame rate is only assumed")
 
 
+@pytest.mark.slow
 def test_drafts_of_many_labels_come_before_the_exact_tracker_listens(moving):
     links, video = [], videos.find_videos(moving)[0]
     made.OPENED.append(opened := Opened(video, 0, lambda _, link: links.append(link)))

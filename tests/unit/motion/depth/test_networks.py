@@ -109,6 +109,7 @@ def backend_of(path, name: str):
 # -------------------------------------------------------------------------------------------------- structure
 
 
+@pytest.mark.slow
 def test_structure_of_depth_anything_v2_small():
     """24.8 million weights, the number of its authors; a head of four levels on the layers 3, 6, 9 and 12."""
     with torch.device("meta"):

@@ -58,6 +58,7 @@ def undisturbed(tmp_path_factory) -> tuple[dict, list[dict]]:
     return made.state(), jsonl(folder)
 
 
+@pytest.mark.slow
 def test_rows_are_means_over_the_steps_since_the_last_row(tmp_path):
     losses = []
     made = trainer(tiny_preset())

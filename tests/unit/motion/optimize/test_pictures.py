@@ -104,6 +104,7 @@ def fitted(folder, kind, **options):
     Fitting(made, Checkpoints(folder / "checkpoints", "f"), kind(images, 1.0)).train()
 
 
+@pytest.mark.slow
 def test_they_reach_tensorboard(tmp_path, monkeypatch):
     from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
 

@@ -131,6 +131,7 @@ def inputs(tmp_path) -> tuple[Path, Path]:
     return tmp_path / "matches.npz", video(tmp_path / "frames", matches.frames, matches.size)
 
 
+@pytest.mark.slow
 def test_a_stopped_job_goes_on_and_writes_the_same_model(inputs, tmp_path, monkeypatch):
     optimize(*inputs, tiny_preset(), tmp_path / "whole", CPU, 0)
     step = PlanesTrainer.step

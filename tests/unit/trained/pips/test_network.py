@@ -95,6 +95,7 @@ def test_beautify_halves_the_last_moves(vectors, inference, first):
     assert torch.allclose(moves[0], 2 * moves[1], atol=1e-4)
 
 
+@pytest.mark.slow
 def test_whole_driver(vectors, inference):
     """19 frames of 96 x 160 at 128 x 192, windows of 8, the last one shifted back; and the metrics of the result."""
     frames = vectors["full_rgb"].transpose(0, 2, 3, 1)
