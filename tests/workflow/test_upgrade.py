@@ -181,7 +181,7 @@ def test_the_command_finishes_other_videos_if_one_cannot_be_decoded(tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize(("release", "limit"), [("b5fb520", 0.2), ("0d68d41", 0.05)])
 def test_results_of_a_release_keep_their_models(release, limit, tmp_path):
-    """The first release refined tracks with more rounds of re-detection, which moves a few positions slightly."""
+    """The first release predicted lost points by another vote of support points, so a few positions differ slightly."""
     old = shared(f"promises/results-{release}")
     shutil.copytree(old, tmp_path, dirs_exist_ok=True, copy_function=shutil.copyfile)
     for folder, _, _ in os.walk(tmp_path):
