@@ -40,6 +40,7 @@ def download_from_hub(file: HubFile, target: Path, label: str, *, shared: bool) 
     """
     import huggingface_hub as hub
     from huggingface_hub.errors import HfHubHTTPError
+    from huggingface_hub.utils import build_hf_headers
 
     url = address(file)
     if hub.constants.HF_HUB_OFFLINE:
@@ -65,7 +66,7 @@ def download_from_hub(file: HubFile, target: Path, label: str, *, shared: bool) 
             log.info("%s: %s", label, error)
         except Exception as error:  # noqa: BLE001 - its network libraries differ by version; or its cache is full
             log.info("%s: %s", label, error)
-    download_url(url, target, label)
+    download_url(url, target, label, build_hf_headers().get("authorization", ""))
 
 
 def link_or_copy(source: Path, target: Path) -> None:

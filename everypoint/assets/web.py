@@ -38,9 +38,10 @@ def partial_file(url: str, folder: Path) -> Path:
     return folder / f".{hashlib.sha256(url.encode()).hexdigest()[:16]}.part"
 
 
-def download_url(url: str, target: Path, label: str) -> None:
+def download_url(url: str, target: Path, label: str, authorization: str = "") -> None:
     """Write the file at an address to ``target``. Only attempts that bring no new byte count as failures.
 
+    The header ``authorization`` goes to this address alone, never to one that it redirects to.
     Raises :class:`AssetError` if the server refuses, or after three failures in a row.
     """
     part = partial_file(url, target.parent)
@@ -48,7 +49,7 @@ def download_url(url: str, target: Path, label: str) -> None:
     while True:
         before = _size(part)
         try:
-            _receive(url, part, label)
+            _receive(url, part, label, authorization)
             patiently(os.replace, part, target)
             break
         except (*NETWORK_ERRORS, FileNotFoundError) as error:  # without locks, another process may take the file
@@ -86,7 +87,7 @@ def _seconds(retry_after: str) -> float:
     return email.utils.mktime_tz(date) - time.time() if date else 0.0
 
 
-def _receive(url: str, part: Path, label: str) -> None:
+def _receive(url: str, part: Path, label: str, authorization: str) -> None:
     """Write what is missing of the file, or all of it if the server sends no parts or the file has changed there.
 
     Bytes are written at their positions, not appended, so two processes without a lock write the same file.
@@ -95,7 +96,10 @@ def _receive(url: str, part: Path, label: str) -> None:
     validator = note.read_text(encoding="utf-8") if received and note.is_file() else ""
     headers = {"User-Agent": "everypoint"} | ({"Range": f"bytes={received}-"} if received else {})
     headers |= {"If-Range": validator} if validator else {}
-    with urllib.request.urlopen(urllib.request.Request(url, headers=headers), timeout=TIMEOUT) as response:
+    request = urllib.request.Request(url, headers=headers)
+    if authorization:
+        request.add_unredirected_header("Authorization", authorization)
+    with urllib.request.urlopen(request, timeout=TIMEOUT) as response:
         if response.status != HTTPStatus.PARTIAL_CONTENT:
             received = 0
             if validator != (current := _validator(response.headers)):

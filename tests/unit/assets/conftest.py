@@ -58,6 +58,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         """Send ``body``; with ``cut`` the connection closes after that many bytes."""
         self.send_response(status)
         self.send_header("Content-Length", str(len(body)))
+        self.send_header("Connection", "close")  # else a client may send its next request on this connection
         for name, value in (headers or {}).items():
             self.send_header(name, value)
         self.end_headers()

@@ -82,8 +82,16 @@ def test_a_damaged_copy_in_both_caches_is_downloaded_again(mirror, tmp_path):
 
 @pytest.mark.slow
 def test_what_the_hubs_client_gives_up_is_downloaded_from_the_same_mirror(mirror, server, tmp_path):
-    server.faults[PATH] = [lambda handler, data: None]  # the connection closes without an answer
+    """With the token, which the storage that the mirror redirects to must not get."""
+
+    def to_storage(handler, data):
+        server.tokens.append(handler.headers.get("Authorization"))
+        handler.answer(302, b"", headers={"Location": server.url("/storage")})
+
+    server.files["/storage"], server.faults["/storage"] = DATA, server.faults[PATH]
+    server.faults[PATH] = [lambda handler, data: None, to_storage]  # first the connection closes without an answer
     assert mirror().returncode == 0
+    assert server.tokens == ["Bearer made-up", None]
     assert (tmp_path / "scratch" / "everypoint" / "thing" / "thing.bin").read_bytes() == DATA
 
 
