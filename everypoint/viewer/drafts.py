@@ -122,7 +122,8 @@ class Drafts:
                 self._start(places_there, t)
             self._asked.notify_all()
         for point in several:  # as far as its places are known; the rest follows as it comes
-            self._join(point, range(self._board.frames))
+            with self._board.changed:
+                self._join(point, range(self._board.frames))
 
     def _start(self, new: dict[str, Place], t: int) -> None:
         queries = np.array([place[:3] for place in new.values()], np.float32)
@@ -198,10 +199,14 @@ class Drafts:
         with self._asked:
             touched = {point.key: point for key in walk.keys for point in self._joined[key]}
         for point in touched.values():
-            self._join(point, range(arrived[0].t, arrived[-1].t + 1))
+            with self._board.changed:
+                self._join(point, range(arrived[0].t, arrived[-1].t + 1))
 
     def _join(self, point: Corrected, frames: range) -> None:
-        """Write the draft of a point with corrections from those of its places."""
+        """Write the draft of a point with corrections from those of its places.
+
+        Hold the board's lock throughout. Otherwise a slow call overwrites what another thread has joined meanwhile.
+        """
         near = {
             key: of
             for key, (of, span) in point.followed.items()
@@ -209,13 +214,12 @@ class Drafts:
         }
         if near:
             places, at = np.array([place[:3] for place in near.values()]), slice(frames.start, frames.stop)
-            with self._board.changed:
-                found = [self._board.found(key) for key in near]
-                paths = beside(Rated(*(of[at] for of in one.rows)) for one in found)
-                ranks = np.hstack([one.rank[at] for one in found])
-                if len(point.marks):
-                    hidden = hidden_from(np.hstack([one.rows.visible for one in found]), places, point.marks)
-                    paths.visible[hidden[at]] = False
+            found = [self._board.found(key) for key in near]
+            paths = beside(Rated(*(of[at] for of in one.rows)) for one in found)
+            ranks = np.hstack([one.rank[at] for one in found])
+            if len(point.marks):
+                hidden = hidden_from(np.hstack([one.rows.visible for one in found]), places, point.marks)
+                paths.visible[hidden[at]] = False
             # The nearest path is chosen: the search of the final tracks needs images, and frames that are yet to come.
             away = np.where(ranks > Rank.UNKNOWN, np.abs(np.array(frames)[:, None] - places[:, 0]), 1e30)
             known = ranks.max(1) > Rank.UNKNOWN

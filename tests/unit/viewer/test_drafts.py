@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import numpy as np
 import pytest
 
 from everypoint.points.queries_csv import Place
+from everypoint.tracking.corrections import blended
 from everypoint.tracking.draft import Arrived
 from everypoint.viewer.board import Board, key_of
 from everypoint.viewer.drafts import Drafts
@@ -48,6 +50,29 @@ def test_asking_again_writes_nothing():
     drafts.ask([point])
     assert len(found.changes) == changes
     drafts.close()
+
+
+def test_no_thread_writes_while_paths_are_joined(monkeypatch):
+    """Else the old path that was read before replaces that of a new correction."""
+    board, free = Board(FRAMES), []
+
+    def is_free():
+        if taken := board.changed.acquire(blocking=False):
+            board.changed.release()
+        return taken
+
+    def watched(*arguments):
+        with ThreadPoolExecutor(1) as other:
+            free.append(other.submit(is_free).result())
+        return blended(*arguments)
+
+    monkeypatch.setattr("everypoint.viewer.drafts.blended", watched)
+    drafts = Drafts(Still(), board, (48, 64), (48, 64))
+    drafts.ask([[Place(2, 10, 10), Place(8, 30, 10)]])
+    while not drafts.resting:
+        pass
+    drafts.close()
+    assert set(free) == {False}
 
 
 class Jumping(Still):
