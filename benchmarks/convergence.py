@@ -26,11 +26,11 @@ from everypoint.config.load import deep_merge
 from everypoint.config.presets import load_preset
 from everypoint.evaluate.sampling import sample_queries
 from everypoint.evaluate.tapvid import tapvid_metrics
-from everypoint.motion.depth.prior import load_depth
-from everypoint.motion.models.base import VideoModel
-from everypoint.motion.models.readout import model_tracks
-from everypoint.motion.optimize.fit import prepare
-from everypoint.plan.keys import long_tracks_key, matches_key, method_key
+from everypoint.motion.fit import prepare
+from everypoint.motion.inputs.depth.prior import load_depth
+from everypoint.motion.model import VideoModel
+from everypoint.motion.readout import model_tracks
+from everypoint.plan.preset_jobs import jobs_of, method_key
 
 CLIP, SIDE, EVERY = "horsejump-high", 256, 250
 WEIGHTS = {"cadex": {"depth": {"weights": "zoedepth-nyu-kitti"}}}
@@ -66,10 +66,11 @@ def main() -> None:
     config = {"videos": str(work / "videos"), "methods": ["cadex"], "overrides": overrides}
     results, preset = work / "results" / CLIP, load_preset("cadex", overrides)
     run_workflow(work, config, 1, f"--until depth {'long_tracks' if preset.long_tracks else 'matches'}")
+    keys = {job.stage: job.key for job in jobs_of("", preset)}
     if preset.long_tracks:
-        matches = load_long_tracks(results / "long_tracks" / long_tracks_key(preset) / "long_tracks.npz")
+        matches = load_long_tracks(results / "long_tracks" / keys["long_tracks"] / "long_tracks.npz")
     else:
-        matches = load_matches(results / "matches" / matches_key(preset) / "matches.npz")
+        matches = load_matches(results / "matches" / keys["matches"] / "matches.npz")
     depth = load_depth(results / "depth" / method_key(preset.depth) / "depth.npy")
     torch.set_num_threads(1)
     trainer, name = prepare(matches, preset, "cpu", 0, None, depth), fingerprint_of(preset.depends())[:8]
@@ -80,7 +81,7 @@ def main() -> None:
     for step in range(state.get("step", 0) + 1, given.steps + 1):
         trainer.step(step - 1)
         if step % EVERY == 0:
-            trainer.settle()
+            trainer.write_depth_maps()
             rows.append([str(step), *scores(trainer.model), f"{trainer.held_out_error():.2f}"])
             checkpoints.save(step, trainer.state() | {"rows": rows})
             print(*rows[-1], flush=True)

@@ -31,7 +31,7 @@ from everypoint.artifacts import atomic
 HERE = Path(__file__).parent
 OUT = HERE / "out" / "gpu"
 PARTS = ("tests", "steps", "presets")
-TESTS = ("tests/gpu", "tests/unit/test_numerics.py", "tests/unit/motion/models/test_nvp.py")
+TESTS = ("tests/gpu", "tests/unit/test_numerics.py", "tests/unit/motion/omnimotion/test_nvp.py")
 Measurement = tuple[str, Callable[[], str]]  # its name, and the work that returns its result in words
 
 

@@ -7,7 +7,7 @@ import dataclasses
 import numpy as np
 
 from everypoint.artifacts.matches import CYCLE, LONG_RANGE, OCCLUDED, Matches, MatchRows
-from everypoint.motion.match.rows import table_of
+from everypoint.motion.inputs.match.rows import table_of
 from everypoint.scenes.presets import preset as scene_preset
 from everypoint.scenes.render import render
 from everypoint.scenes.truth import flow

@@ -22,8 +22,8 @@ from runs import markdown, provenance
 
 from everypoint.artifacts.matches import Matches
 from everypoint.config.presets import load_preset
-from everypoint.motion.optimize.fit import prepare
-from everypoint.numerics import products_in
+from everypoint.motion.fit import prepare
+from everypoint.numerics.reproducible import products_in
 
 PRESETS = ("planes", "omnimotion", "omnimotion-lite", "omnimotion-depth", "cadex", "cadex-nomatch")
 WARM_UP = 5  # steps that are not timed: three run as they are, then the graph is recorded and replayed

@@ -9,7 +9,7 @@ import importlib
 import sys
 from typing import TYPE_CHECKING, Any
 
-from everypoint import moved
+from everypoint import legacy
 
 if TYPE_CHECKING:
     from everypoint.api import Clip, Dense, Tracks, load_dense, load_tracks, open_clip, track
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 __version__ = "0.1.0"
 __all__ = ["Clip", "Dense", "Model", "Tracks", "fit", "load_dense", "load_model", "load_tracks", "open_clip", "track"]
-sys.meta_path.append(moved.Moved())
+sys.meta_path.append(legacy.Moved())
 
 
 def __getattr__(name: str) -> Any:

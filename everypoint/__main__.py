@@ -21,16 +21,17 @@ import importlib
 import os
 from collections.abc import Sequence
 
-from everypoint import __version__, system
+from everypoint import __version__
 from everypoint.errors import EXIT_INTERRUPTED, EverypointError
+from everypoint.host import system
 
 MODULES = (  # in the order of the help page
     "plan.cli",
     "viewer.cli",
     "assets.cli",
     "evaluate.cli",
-    "export",
-    "interop.cli",
+    "commands.export",
+    "commands.importing",
     "trained.cli",
     "scenes.cli",
 )

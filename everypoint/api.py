@@ -25,9 +25,10 @@ from everypoint.artifacts.points import Corrections
 from everypoint.artifacts.video import VideoMeta
 from everypoint.artifacts.weights import is_model_file
 from everypoint.config.cost import Size
+from everypoint.config.legacy import successor
 from everypoint.config.load import checked
 from everypoint.config.long_tracks import too_long
-from everypoint.config.presets import load_preset, successor
+from everypoint.config.presets import load_preset
 from everypoint.config.sections import FramesOptions
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.errors import ConfigError, InputError
@@ -272,19 +273,19 @@ def open_clip(
     images, meta, source = read_video(video, fps, frames, "open_clip", chosen)
     if not isinstance(chosen, ModelPreset):
         return Clip(images, meta, chosen, preset, device, source, model, reuse=reuse)
-    from everypoint.motion import at_once  # which the other presets never load
+    from everypoint.plan import in_process  # which the other presets never load
 
-    stored = at_once.fit(images, meta, chosen, preset, device, None, 0)
+    stored = in_process.fit(images, meta, chosen, preset, device, None, 0)
     return Clip(images, meta, chosen, preset, device, source, stored=stored)
 
 
 def _open_model(video: Video, path: Path, device: str, fps: float, frames: Mapping[str, Any]) -> Clip:
     """A video with a saved model of it. Unless other frames are asked for, those of the model are read."""
-    from everypoint.motion import at_once
-    from everypoint.motion.models.files import load_model
+    from everypoint.motion.files import load_model
+    from everypoint.plan import in_process
 
     model = load_model(path, torch_device(device))
-    own, (name, preset) = at_once.video_of(model, path), at_once.preset_of(model)
+    own, (name, preset) = in_process.video_of(model, path), in_process.preset_of(model)
     used: dict[str, Any] = {"start": own.start, "stride": own.stride, "max_frames": own.frames}
     used |= {} if own.size == working_size(*own.original_size, FRAMES) else {"max_side": max(own.size)}
     if own.size != working_size(*own.original_size, FRAMES.model_copy(update=used)):

@@ -16,22 +16,22 @@ from everypoint.api import Clip, Video, checked_device, open_clip, read_video
 from everypoint.artifacts.points import Corrections
 from everypoint.artifacts.stored_tracks import describe
 from everypoint.artifacts.weights import is_model_file
-from everypoint.config.presets import load_preset, successor
+from everypoint.config.legacy import successor
+from everypoint.config.presets import load_preset
 from everypoint.config.trackers import ModelPreset
 from everypoint.errors import ConfigError, InputError
 from everypoint.geometry import queries_to_index
 from everypoint.jobs.device import torch_device
-from everypoint.motion import at_once
-from everypoint.motion.models import files
-from everypoint.motion.models.base import VideoModel
-from everypoint.motion.models.depth import cell_centres
-from everypoint.motion.models.omnimotion import RayModel
-from everypoint.motion.models.readout import model_depths, model_tracks
-from everypoint.motion.pseudo_depth import depth_map
+from everypoint.motion import files
+from everypoint.motion.layers.grids import cell_centres
+from everypoint.motion.model import VideoModel
+from everypoint.motion.readout import depth_map, model_depths, model_tracks
+from everypoint.plan import in_process
 from everypoint.results import Dense, Tracks
 from everypoint.tracking.base import TrackInputs
 from everypoint.tracking.dense import CELL
 from everypoint.video.decode import STILL_FPS
+from everypoint.video.discover import only_entry
 
 __all__ = ["Model", "fit", "load_model"]
 
@@ -98,7 +98,7 @@ class Model:
         """Rows and columns of cells of ``side`` px, or larger ones for rays. The frame must exist."""
         if not isinstance(frame, (int, np.integer)) or not 0 <= frame < self.meta.frames:
             raise InputError(f"{self.meta.name} has no frame {frame}", f"it has {self.meta.frames} frames")
-        side = RAY_CELL if isinstance(self.network, RayModel) else side
+        side = RAY_CELL if self.network.has_rays else side
         return max(1, self.meta.height // side), max(1, self.meta.width // side)
 
 
@@ -133,7 +133,8 @@ def fit(
     if not isinstance(chosen, ModelPreset):
         raise ConfigError(f"the preset {preset} has no model", cure="use everypoint.track, or fit motion-model")
     images, meta, source = read_video(video, fps, frames, "fit", chosen)
-    stored = at_once.fit(images, meta, chosen, preset, device, None if folder is None else Path(folder), seed)
+    entry = only_entry(Path(video)) if isinstance(video, (str, os.PathLike)) else None
+    stored = in_process.fit(images, meta, entry, chosen, preset, device, None if folder is None else Path(folder), seed)
     return Model(Clip(images, meta, chosen, preset, device, source, stored=stored, seed=seed))
 
 
@@ -149,7 +150,7 @@ def load_model(path: str | os.PathLike[str], video: Video | None = None, device:
     if video is not None:
         return Model(open_clip(video, device=device, checkpoint=path))
     network = files.load_model(path, torch_device(checked_device(device)))
-    meta, (name, preset) = at_once.video_of(network, Path(path)), at_once.preset_of(network)
+    meta, (name, preset) = in_process.video_of(network, Path(path)), in_process.preset_of(network)
     blank = np.broadcast_to(np.zeros((), np.uint8), (meta.frames, *meta.size, 3))
     alone = preset.model_copy(update={"refine": False})
     return Model(Clip(blank, meta, alone, name, device, stored=TrackInputs(blank, model=network)), has_frames=False)

@@ -1,17 +1,7 @@
-# The plan of this run and what several rules share.
+# What several rules share.
 
-from everypoint.plan.announce import announce_jobs, announce_warnings
 from everypoint.plan.partial import partial as partial_report
-from everypoint.plan.make import CACHE
 from everypoint.plan.plan import stage_versions
-from everypoint.plan.needs import Needs
-
-announce_warnings()
-plan = plan_or_sentence(config, ", ".join(CONFIG), cache=CACHE)
-keep_records_in(plan.results, plan.config)
-needs = Needs(plan, here=lambda: workflow.local_exec and not workflow.dryrun)
-announce_jobs(workflow, needs)
-config["runtime"] = plan.runtime()
 
 
 pathvars:

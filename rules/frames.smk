@@ -3,7 +3,7 @@
 
 
 checkpoint shots:
-    # Only for on_cut: split. One shot is one entry from here on.
+    """Where a video is cut; only for on_cut: split. Each shot is a video of its own from here on."""
     output:
         "<results>/{video}/shots/shots.json",
     log:
@@ -24,6 +24,7 @@ checkpoint shots:
 
 
 use rule stage as frames with:
+    """Decode a video into its working frames."""
     input:
         unpack(plan.shots_file),
     output:
@@ -44,6 +45,7 @@ use rule stage as frames with:
 # A long video is read in windows, so its two files have a rule each, and frames.npy is made only if a stage needs it.
 # Both keep the inputs and parameters of rule frames: files that it has made stay valid.
 use rule frames as scan with:
+    """Describe a long video without storing its frames."""
     output:
         meta="<results>/{video}/frames/video.json",
     wildcard_constraints:
@@ -51,6 +53,7 @@ use rule frames as scan with:
 
 
 use rule frames as extract with:
+    """Store the frames of a long video, if some stage needs all of them."""
     output:
         frames="<results>/{video}/frames/frames.npy",
     pathvars:
@@ -63,6 +66,7 @@ ruleorder: scan > extract > frames
 
 
 use rule stage as queries with:
+    """The points to track: a grid, the user's points, or those of the ground truth."""
     input:
         unpack(plan.queries_inputs),
     output:

@@ -2,8 +2,10 @@
 
 
 use rule stage as overlay with:
+    """Two videos with the tracks drawn on the frames."""
     input:
-        unpack(plan.overlay_inputs),
+        unpack(plan.overlay_frames),
+        tracks="<results>/{video}/tracks/{preset}/tracks.npz",
     output:
         overlay=report(
             "<results>/{video}/overlay/{preset}/overlay.mp4",
@@ -28,6 +30,7 @@ use rule stage as overlay with:
 
 
 use rule stage as export with:
+    """The tracks in the format of another program."""
     input:
         tracks="<results>/{video}/tracks/{preset}/tracks.npz",
     output:
@@ -40,6 +43,7 @@ use rule stage as export with:
 
 
 use rule stage as measure with:
+    """Distances, speeds and angles along the tracks."""
     input:
         tracks="<results>/{video}/tracks/{preset}/tracks.npz",
     output:
@@ -55,6 +59,7 @@ use rule stage as measure with:
 
 
 use rule stage as evaluate with:
+    """TAP-Vid's metrics against the ground truth."""
     input:
         frames="<results>/{video}/frames/video.json",
         annotations="<results>/{video}/queries/annotations.npz",
@@ -75,6 +80,7 @@ use rule stage as evaluate with:
 
 
 rule report:
+    """One page and one table for all videos."""
     input:
         [products_of(video) for video in plan.videos.entries],
     output:

@@ -3,6 +3,7 @@
 
 
 rule stage:
+    """Template: log, benchmark and script of a job."""
     log:
         "<results>/{video}/logs/<job>.log",
     benchmark:
@@ -16,5 +17,6 @@ rule stage:
 
 
 use rule stage as torch_stage with:
+    """Template of the jobs that need torch."""
     conda:
         "../envs/torch.yaml"

@@ -2,8 +2,10 @@
 
 
 use rule torch_stage as optimize with:
+    """Fit the motion model of one video."""
     input:
-        unpack(plan.optimize_inputs),
+        unpack(plan.of("optimize").inputs),
+        **plan.frames("{video}"),
     output:
         model="<results>/{video}/optimize/{preset}/model.pt",
         training="<results>/{video}/optimize/{preset}/train.jsonl",
@@ -13,14 +15,16 @@ use rule torch_stage as optimize with:
     resources:
         **needs.of("optimize"),
     params:
-        options=plan.optimize_options,
+        options=plan.of("optimize").options,
         seed=plan.config.seed,
         version=VERSIONS["optimize"],
 
 
 use rule torch_stage as tracks with:
+    """Follow the queries through all frames with one preset."""
     input:
-        unpack(plan.tracks_inputs),
+        unpack(plan.of("tracks").inputs),
+        queries="<results>/{video}/queries/queries.npz",
     output:
         tracks=report(
             "<results>/{video}/tracks/{preset}/tracks.npz",
@@ -37,12 +41,13 @@ use rule torch_stage as tracks with:
     params:
         entry=plan.entry,
         original=plan.original,
-        options=plan.tracks_options,
+        options=plan.of("tracks").options,
         seed=plan.config.seed,
         version=VERSIONS["tracks"],
 
 
 use rule torch_stage as pseudo_depth with:
+    """Small pictures of a model's depth, for the report."""
     input:
         model="<results>/{video}/optimize/{preset}/model.pt",
     output:

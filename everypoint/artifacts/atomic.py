@@ -24,8 +24,8 @@ from typing import Any, BinaryIO
 
 import numpy as np
 
-from everypoint import system
 from everypoint.errors import ArtifactError, ResourceError
+from everypoint.host import system
 
 STALE_SECONDS = 24 * 3600  # no running process uses a temporary file older than this
 LONG_PATHS = "choose a shorter folder, or enable long paths in Windows (LongPathsEnabled)"

@@ -15,10 +15,10 @@ from typing import Any
 
 import torch
 
-from everypoint import system
 from everypoint.artifacts import atomic
 from everypoint.artifacts.folder import sha256_of
 from everypoint.errors import ArtifactError
+from everypoint.host import system
 
 logger = logging.getLogger(__name__)
 KEEP = 2

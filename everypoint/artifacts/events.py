@@ -12,8 +12,8 @@ import time
 from pathlib import Path
 from typing import Any
 
-from everypoint import system
 from everypoint.artifacts.locks import wait_for
+from everypoint.host import system
 
 VARIABLE = "EVERYPOINT_EVENTS"  # names the file; unset when nobody reads
 

@@ -10,11 +10,11 @@ from typing import Any
 
 import numpy as np
 
-from everypoint import bilinear
 from everypoint.artifacts import atomic
 from everypoint.artifacts.folder import FolderWriter, check_folder, damaged, sha256_of
 from everypoint.config.flow import BLOCK_MB
 from everypoint.errors import ArtifactError
+from everypoint.numerics import bilinear
 
 SCALE = 32  # steps per pixel: rounding errors stay below 1/64 px, and the range is +-1023 px
 NOT_REPRESENTABLE = np.int16(-32768)

@@ -14,9 +14,9 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from everypoint import system
 from everypoint.artifacts import atomic
 from everypoint.errors import ArtifactError
+from everypoint.host import system
 
 MANIFEST = "manifest.json"
 

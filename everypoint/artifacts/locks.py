@@ -8,7 +8,7 @@ import time
 
 from filelock import lock_descriptor
 
-from everypoint import system
+from everypoint.host import system
 
 POLL = 0.05  # s between two tries
 

@@ -14,10 +14,11 @@ from typing import Any, Self
 
 import numpy as np
 
-from everypoint import bilinear, geometry
+from everypoint import geometry
 from everypoint.artifacts import atomic
 from everypoint.artifacts.stored_tracks import source_frames
 from everypoint.errors import ArtifactError
+from everypoint.numerics import bilinear
 
 MOST_STEPS = 32767
 FINEST = 1 / 32  # px per step: tracks are not that exact, and finer steps would only store noise

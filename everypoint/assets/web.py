@@ -18,8 +18,8 @@ from typing import Any
 
 from everypoint.artifacts import atomic
 from everypoint.errors import AssetError
-from everypoint.progress import Progress
-from everypoint.system import patiently
+from everypoint.host.progress import Progress
+from everypoint.host.system import patiently
 
 log = logging.getLogger(__name__)
 

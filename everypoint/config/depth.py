@@ -35,7 +35,7 @@ class ConstantDepth(DepthMethod):
     """One depth everywhere, for scenes of which nothing is known."""
 
     kind: Literal["constant"] = "constant"
-    implementation: ClassVar[str] = "everypoint.motion.depth.constant"
+    implementation: ClassVar[str] = "everypoint.motion.inputs.depth.constant"
     needs_device: ClassVar[bool] = False
     has_outliers: ClassVar[bool] = False
 
@@ -49,7 +49,7 @@ class DepthFiles(DepthMethod):
     """A folder of depth files that you have: .npy, .npz or 16-bit .png, one per frame."""
 
     kind: Literal["file"] = "file"
-    implementation: ClassVar[str] = "everypoint.motion.depth.file"
+    implementation: ClassVar[str] = "everypoint.motion.inputs.depth.file"
     needs_device: ClassVar[bool] = False
 
     folder: str | None = Field(
@@ -64,7 +64,7 @@ class DepthAnything(DepthMethod):
     """Depth Anything V2 small: relative depth, one scale per video. Needs the package transformers."""
 
     kind: Literal["depth-anything"] = "depth-anything"
-    implementation: ClassVar[str] = "everypoint.motion.depth.depth_anything"
+    implementation: ClassVar[str] = "everypoint.motion.inputs.depth.depth_anything"
     network_cost: ClassVar[Cost] = Cost(seconds=4.0, megabytes=800.0)
 
     weights: Weights = Field(
@@ -80,7 +80,7 @@ class ZoeDepth(DepthMethod):
     """ZoeDepth K: metric depth, as OmniTrackFast uses it. Needs the package transformers."""
 
     kind: Literal["zoedepth"] = "zoedepth"
-    implementation: ClassVar[str] = "everypoint.motion.depth.zoedepth"
+    implementation: ClassVar[str] = "everypoint.motion.inputs.depth.zoedepth"
     network_cost: ClassVar[Cost] = Cost(seconds=30.0, megabytes=3000.0)
 
     weights: Weights = Field("zoedepth-kitti", description="An asset's name, a weight file or a model's folder.")

@@ -53,7 +53,7 @@ class MatchSource(Options):
 class Mutual(MatchSource):
     """Long-range matches: mutual nearest neighbours of ViT patches under OmniTrackFast's rules."""
 
-    implementation: ClassVar[str] = "everypoint.motion.sources.mutual"
+    implementation: ClassVar[str] = "everypoint.motion.inputs.sources.mutual"
     seconds_per_megapixel: ClassVar[float] = 6.0
 
     features: Features = Field(
@@ -76,7 +76,7 @@ class Mutual(MatchSource):
 class XFeat(MatchSource):
     """Long-range matches of XFeat, a light network for key points and their descriptors."""
 
-    implementation: ClassVar[str] = "everypoint.motion.sources.xfeat"
+    implementation: ClassVar[str] = "everypoint.motion.inputs.sources.xfeat"
     seconds_per_megapixel: ClassVar[float] = 3.0
 
     weights: Weights = Field("xfeat", description="An asset's name or the path of a weight file.")
@@ -111,7 +111,7 @@ class CotrackerOptions(Options):
 class CotrackerMatches(CotrackerOptions, MatchSource):
     """Tracks of CoTracker from a grid of points, checked by tracking back."""
 
-    implementation: ClassVar[str] = "everypoint.motion.sources.cotracker"
+    implementation: ClassVar[str] = "everypoint.motion.inputs.sources.cotracker"
     whole_tracks: ClassVar[bool] = True
     seconds_per_megapixel: ClassVar[float] = 60.0
 
@@ -125,7 +125,7 @@ class CotrackerMatches(CotrackerOptions, MatchSource):
 class AllTrackerMatches(AllTrackerOptions, MatchSource):
     """Tracks of AllTracker from a grid of points."""
 
-    implementation: ClassVar[str] = "everypoint.motion.sources.alltracker"
+    implementation: ClassVar[str] = "everypoint.motion.inputs.sources.alltracker"
     whole_tracks: ClassVar[bool] = True
     seconds_per_megapixel: ClassVar[float] = 200.0
 
@@ -138,7 +138,7 @@ class AllTrackerMatches(AllTrackerOptions, MatchSource):
 class TrackFiles(MatchSource):
     """Tracks that you have in a file, made by CoTracker, TAPIR or everypoint."""
 
-    implementation: ClassVar[str] = "everypoint.motion.sources.track_files"
+    implementation: ClassVar[str] = "everypoint.motion.inputs.sources.track_files"
     whole_tracks: ClassVar[bool] = True
 
     file: str | None = Field(

@@ -24,9 +24,14 @@ class ModelMethod(Method):
     """A bijection between every frame and a canonical space, with a depth for every pixel.
 
     ``implementation`` binds ``MODEL`` to a class that is built from frames, frame size, these options and a seed.
+    ``track_training`` and ``match_training`` name modules whose ``trainer_for(data, setup)`` returns its trainer.
     """
 
+    track_training: ClassVar[str] = "everypoint.motion.training.on_tracks"
+    match_training: ClassVar[str] = ""  # empty: it learns from long tracks alone
     uses_prior: ClassVar[bool] = False  # whether the model starts from a depth prior
+    has_rays: ClassVar[bool] = False  # whether a pixel costs a whole ray, through a field that learns last
+    grows_batch: ClassVar[bool] = False  # whether longer videos get larger batches instead of more steps
 
     def build(self, frames: int, frame_size: tuple[int, int], seed: int) -> Any:
         """A new model for a video of ``frames`` frames of (H, W)."""
@@ -85,7 +90,8 @@ class Planes(_OnPlanes):
     """Couplings on feature planes and a coarse depth map."""
 
     kind: Literal["planes"] = "planes"
-    implementation: ClassVar[str] = "everypoint.motion.models.planes_model"
+    implementation: ClassVar[str] = "everypoint.motion.planes.model"
+    match_training: ClassVar[str] = "everypoint.motion.planes.training"
 
     motion_depth: Weight = Field(
         0.5, description="Initial depth difference between background and independently moving surfaces. 0: none."
@@ -101,7 +107,8 @@ class Lattice(ModelMethod):
     """Affine couplings that are read from lattices, and a depth map. It learns from long tracks alone."""
 
     kind: Literal["lattice"] = "lattice"
-    implementation: ClassVar[str] = "everypoint.motion.models.lattice"
+    implementation: ClassVar[str] = "everypoint.motion.lattice.model"
+    grows_batch: ClassVar[bool] = True  # every step updates all lattices, so more steps would take quadratic time
 
     blocks: PositiveInt = Field(6, description="Number of couplings.")
     side: int = Field(33, ge=9, description="Nodes per side of the finest lattice.")
@@ -219,7 +226,10 @@ class RayField(_InBox):
     """OmniMotion: rays through a canonical field of colour and density."""
 
     kind: Literal["field"] = "field"
-    implementation: ClassVar[str] = "everypoint.motion.models.omnimotion"
+    implementation: ClassVar[str] = "everypoint.motion.omnimotion.model"
+    match_training: ClassVar[str] = "everypoint.motion.omnimotion.training"
+    track_training: ClassVar[str] = "everypoint.motion.omnimotion.on_tracks"
+    has_rays: ClassVar[bool] = True
 
     field: FieldOptions = FieldOptions()
     losses: FieldLosses = FieldLosses()
@@ -236,7 +246,8 @@ class Pixels(_InBox):
     """OmniMotion's bijection with one optimisable depth per pixel instead of a field."""
 
     kind: Literal["pixels"] = "pixels"
-    implementation: ClassVar[str] = "everypoint.motion.models.pixels"
+    implementation: ClassVar[str] = "everypoint.motion.omnimotion.depth_variant"
+    match_training: ClassVar[str] = implementation
     uses_prior: ClassVar[bool] = True
 
     motion_nearer: Annotated[float, Field(ge=0, lt=1)] = Field(
@@ -294,7 +305,8 @@ class Cadex(_OnPlanes):
     """CaDeX++: couplings on feature planes and a depth map that starts from a prior."""
 
     kind: Literal["cadex"] = "cadex"
-    implementation: ClassVar[str] = "everypoint.motion.models.cadex"
+    implementation: ClassVar[str] = "everypoint.motion.cadex.model"
+    match_training: ClassVar[str] = "everypoint.motion.cadex.training"
     uses_prior: ClassVar[bool] = True
 
     motion_nearer: Annotated[float, Field(ge=0, lt=1)] = Pixels.model_fields["motion_nearer"]

@@ -9,40 +9,18 @@ from pathlib import Path
 from typing import Any
 
 from everypoint.config.base import Method, Options
-from everypoint.config.checking import checked, deep_merge
+from everypoint.config.checking import checked
+from everypoint.config.legacy import FORMER, FORMER_SECTIONS, successor, with_successors
 from everypoint.config.trackers import TRACKERS, Preset
 from everypoint.config.yaml_file import read_yaml
 from everypoint.errors import ConfigError, nearest
 
 FOLDER = Path(__file__).resolve().parents[1] / "presets"
-RENAMED = {"chain-multi": "quick", "cpu": "best", "fast": "best"}  # former names, and what replaces them
-FORMER = {"motion-model": "planes"}  # presets whose recipe has changed, and the preset that has the former one
-FORMER_SECTIONS = ("rival", "matches", "walk", "readout")  # which only such recipes read
 
 
 def preset_names() -> list[str]:
     """Names of all presets."""
     return sorted(path.stem for path in FOLDER.glob("*.yaml"))
-
-
-@functools.cache
-def successor(name: str) -> str:
-    """Today's name of a preset. A former name gets one warning."""
-    if name in RENAMED:
-        logging.getLogger(__name__).warning("the preset %r is now called %r", name, RENAMED[name])
-    return RENAMED.get(name, name)
-
-
-def with_successors(keys: Mapping[str, Any]) -> dict[str, Any]:
-    """A user's keys with today's names in ``methods`` and ``overrides``. Overrides under today's name win."""
-    keys, methods, overrides = dict(keys), keys.get("methods"), keys.get("overrides")
-    if isinstance(methods, (list, tuple)) and any(str(name) in RENAMED for name in methods):
-        keys["methods"] = list(dict.fromkeys(successor(str(name)) for name in methods))
-    if isinstance(overrides, Mapping):
-        keys["overrides"] = {}
-        for name in sorted(overrides, key=lambda name: name not in RENAMED):
-            keys["overrides"] = deep_merge(keys["overrides"], {successor(name): overrides[name]})
-    return keys
 
 
 def load_preset(

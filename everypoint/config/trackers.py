@@ -63,11 +63,6 @@ class Preset(Options):
         """Feature maps that judge appearances, computed by a job of their own."""
         return None
 
-    @property
-    def all_feature_maps(self) -> list[FeatureMethod]:
-        """These, and those that a source of matches needs."""
-        return [self.feature_maps] if self.feature_maps else []
-
 
 class FlowPreset(Preset):
     """What trackers that need nothing but optical flow have in common."""
@@ -195,15 +190,6 @@ class ModelPreset(Preset):
         return self.features if needed else None
 
     @property
-    def all_feature_maps(self) -> list[FeatureMethod]:
-        return super().all_feature_maps + ([self.sparse.mutual.features] if "mutual" in self.match_sources else [])
-
-    @property
-    def match_sources(self) -> dict[str, MatchSource]:
-        """The sources of the table of matches besides the flows."""
-        return {} if self.long_tracks else self.sparse.sources
-
-    @property
     def track_sources(self) -> dict[str, MatchSource]:
         """The sources of long tracks besides the flows."""
         return {name: of for name, of in self.sparse.sources.items() if self.long_tracks and of.whole_tracks}
@@ -214,13 +200,10 @@ class ModelPreset(Preset):
         return f"it has {frames} frames, and a model of long tracks covers {MOST_FRAMES}" if too_long else ""
 
     def work(self, frames: int) -> tuple[int, int]:
-        """Steps and matches per step for a video of so many frames.
-
-        Every step updates all lattices. Their steps grow instead of their number, so that time stays linear.
-        """
+        """Steps and matches per step for a video of so many frames."""
         steps, batch, usual = self.optimize.steps, self.model.batch, self.optimize.per_frames
         factor = max(1.0, frames / usual) if usual and self.long_tracks else 1.0
-        return (steps, round(batch * factor)) if self.model.kind == "lattice" else (round(steps * factor), batch)
+        return (steps, round(batch * factor)) if self.model.grows_batch else (round(steps * factor), batch)
 
     @property
     def masking_depth(self) -> DepthMethod | None:
@@ -237,11 +220,11 @@ class ModelPreset(Preset):
         if self.long_tracks:
             if self.flow is None and not self.track_sources:
                 raise ValueError("it has neither a flow nor a source of tracks in sparse, so there is nothing to learn")
-            if self.model.kind == "field" and (self.optimize.early_stop or self.optimize.max_seconds):
+            if self.model.has_rays and (self.optimize.early_stop or self.optimize.max_seconds):
                 raise ValueError("its field learns last, so it cannot stop early; lower optimize.steps instead")
             return _needs_neighbours(self, self.flow) if self.flow else self
-        if self.model.kind == "lattice":
-            raise ValueError("a model of kind lattice learns from long tracks: set long_tracks to {}")
+        if not self.model.match_training:
+            raise ValueError(f"a model of kind {self.model.kind} learns from long tracks: set long_tracks to {{}}")
         if self.flow is None and self.refine:
             raise ValueError("its tracks are refined by flows: choose a flow, or set refine to false")
         if self.flow is None and not self.sparse.sources:
@@ -253,7 +236,7 @@ class ImportedPreset(Preset, PublishedOptions):
     """A checkpoint that `everypoint import` has read. A null option stays as imported; defaults are in brackets."""
 
     tracker: Literal["imported"] = "imported"
-    implementation: ClassVar[str] = "everypoint.motion.published.tracker"
+    implementation: ClassVar[str] = "everypoint.motion.imported"
 
 
 class DraftPreset(Preset, DraftOptions):

@@ -20,7 +20,6 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from everypoint import system
 from everypoint.artifacts import atomic
 from everypoint.artifacts.folder import MANIFEST, FolderWriter, check_folder
 from everypoint.artifacts.rates import advice, steady
@@ -31,6 +30,7 @@ from everypoint.exports.after_effects import position as after_effects
 from everypoint.exports.blender import markers_of as blender
 from everypoint.exports.nuke import tracker
 from everypoint.exports.poses import save_deeplabcut, save_napari, save_sleap
+from everypoint.host import system
 
 LONGEST_NAME = 80
 

@@ -15,7 +15,7 @@ import torch
 from everypoint.artifacts.folder import sha256_of
 from everypoint.assets.pretrained import Pretrained
 from everypoint.config.cost import Size
-from everypoint.numerics import full_precision
+from everypoint.numerics.reproducible import full_precision
 
 
 class FeatureBackend(Pretrained):

@@ -12,7 +12,7 @@ import numpy as np
 import torch
 import torch.nn.functional as F
 
-from everypoint.numerics import one_thread
+from everypoint.numerics.reproducible import one_thread
 
 CHANNELS = 32  # more do not check tracks any better
 MATCHED = 96  # channels of features in which points are also searched

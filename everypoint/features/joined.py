@@ -7,7 +7,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
-from everypoint.numerics import one_thread
+from everypoint.numerics.reproducible import one_thread
 
 SPREAD = 0.3  # of the mean variance, added to that of every direction: one in which the features hardly differ is noise
 

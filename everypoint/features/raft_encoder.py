@@ -19,7 +19,7 @@ from everypoint.artifacts.weights import check_fit, load_tensors, rename
 from everypoint.features.base import FeatureBackend
 from everypoint.networks.raft_encoder import STRIDE as CELL
 from everypoint.networks.raft_encoder import encoder_names, feature_encoder, shapes_of, without_values
-from everypoint.numerics import replace_pointwise
+from everypoint.numerics.reproducible import replace_pointwise
 
 
 def load_encoder(path: str | os.PathLike[str]) -> nn.Module:

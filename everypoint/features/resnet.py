@@ -18,7 +18,7 @@ from torch import Tensor, nn
 
 from everypoint.artifacts.weights import check_fit, load_tensors
 from everypoint.features.base import FeatureBackend
-from everypoint.numerics import replace_pointwise, side_by_side
+from everypoint.numerics.reproducible import replace_pointwise, side_by_side
 
 CELL = 8
 MEAN, DEVIATION = np.array([[0.485, 0.456, 0.406], [0.229, 0.224, 0.225]])  # of ImageNet's colours

@@ -14,7 +14,7 @@ from everypoint.artifacts import atomic
 from everypoint.artifacts.folder import sha256_of
 from everypoint.config.features import FeatureMethod
 from everypoint.errors import ArtifactError
-from everypoint.progress import Progress
+from everypoint.host.progress import Progress
 
 if TYPE_CHECKING:
     import torch

@@ -29,7 +29,7 @@ from everypoint.features.vit_weights import (
     position_table,
     weight_file,
 )
-from everypoint.numerics import replace_linear, side_by_side
+from everypoint.numerics.reproducible import replace_linear, side_by_side
 
 CUDA_BYTES = 2 * 2**30  # memory for the activations of one call on a GPU
 

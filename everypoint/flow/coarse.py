@@ -8,7 +8,7 @@ from typing import NamedTuple
 import cv2
 import numpy as np
 
-from everypoint import bilinear
+from everypoint.numerics import bilinear
 
 MOST_STEPS = 32767
 LARGEST = 2.0**15  # px; longer vectors are cut

@@ -8,7 +8,7 @@ import numpy as np
 
 from everypoint.errors import ArtifactError
 from everypoint.flow.coarse import CoarseFlow
-from everypoint.lookups import flows_at, per_point
+from everypoint.numerics.lookups import flows_at, per_point
 
 PASSING = 0.25  # share of the memory for flows that do not stay
 

@@ -16,7 +16,7 @@ from everypoint.errors import ArtifactError
 from everypoint.flow.coarse import CoarseFlow, unpack
 from everypoint.flow.dis import DisSession
 from everypoint.flow.held import HeldFlows
-from everypoint.progress import Progress
+from everypoint.host.progress import Progress
 
 if TYPE_CHECKING:
     from everypoint.flow.raft.composed import ComposedRaft

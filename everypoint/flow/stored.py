@@ -15,7 +15,7 @@ from everypoint.config.flow import FlowMethod
 from everypoint.flow.base import FlowSession, GroupedFlows
 from everypoint.flow.pairs import plan_pairs, shard_sources
 from everypoint.flow.sweeps import source_groups
-from everypoint.progress import Progress
+from everypoint.host.progress import Progress
 
 if TYPE_CHECKING:
     import torch

@@ -45,7 +45,7 @@ def torch_device(device: str) -> torch.device:
     """
     import torch
 
-    from everypoint.numerics import suit_processor
+    from everypoint.numerics.reproducible import suit_processor
 
     suit_processor()
     if device == "cpu":

@@ -18,9 +18,9 @@ import tempfile
 import time
 from pathlib import Path
 
-from everypoint import system
 from everypoint.artifacts.locks import take, wait_for
 from everypoint.errors import ResourceError
+from everypoint.host import system
 
 VISIBLE = "CUDA_VISIBLE_DEVICES"
 STAND_INS = "EVERYPOINT_DEVICES"  # devices by name, instead of those that are found; for tests

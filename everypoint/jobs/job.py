@@ -14,12 +14,13 @@ from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from everypoint import __version__, progress
+from everypoint import __version__
 from everypoint.artifacts import atomic, events
 from everypoint.artifacts.locks import remove, take, wait_for
 from everypoint.artifacts.result import record_path
 from everypoint.config.load import deep_merge
 from everypoint.errors import EXIT_INTERRUPTED, EXIT_TRY_AGAIN, ArtifactError, EverypointError, ResourceError
+from everypoint.host import progress
 from everypoint.jobs import devices, memory, slurm
 
 logger = logging.getLogger(__name__)
@@ -89,9 +90,14 @@ def arguments_of(snakemake: Any, stage: Callable[..., None], runtime: Mapping[st
     values["device"] = snakemake.config["runtime"]["device"]
     for named in (snakemake.wildcards, snakemake.output, snakemake.input, snakemake.params):
         values |= dict(named.items())
+    return arguments_from(values, stage, runtime)
+
+
+def arguments_from(values: dict[str, Any], stage: Callable[..., None], runtime: Mapping[str, Any]) -> dict[str, Any]:
+    """Those of the values that a stage takes, with ``runtime`` laid over their ``options``."""
     if options := values.get("options"):
         known = {name: new for name, new in runtime.items() if name in options or not isinstance(new, Mapping)}
-        values["options"] = deep_merge(options, known)
+        values = values | {"options": deep_merge(options, known)}
     return {name: values[name] for name in inspect.signature(stage).parameters if name in values}
 
 

@@ -1,1 +1,13 @@
-"""One motion model per video. The workflow enters through ``stages``; no other package imports this one."""
+"""One motion model per video. Each method has a folder; ``training``, ``layers`` and ``inputs`` import none of them.
+
+preset               paper                             folder       trainer
+omnimotion, -lite    Wang et al. 2023; first thesis    omnimotion   omnimotion.training
+omnimotion-depth     second thesis                     omnimotion   omnimotion.depth_variant
+omnimotion-fast      ours, after Wang et al.           omnimotion   omnimotion.on_tracks
+cadex, -nomatch      Song et al. 2024                  cadex        cadex.training
+cadex-fast           ours, after Song et al.           cadex        training.on_tracks
+motion-model         ours                              lattice      training.on_tracks
+planes               ours                              planes       planes.training
+
+``model`` is the interface of all, ``fit`` trains one, ``readout`` and ``tracker`` query it, and ``files`` stores it.
+"""

@@ -12,8 +12,8 @@ import torch
 
 from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.geometry import inside_index
-from everypoint.motion.long_tracks.consensus import consensus
-from everypoint.motion.models.base import VideoModel
+from everypoint.motion.inputs.long_tracks.consensus import consensus
+from everypoint.motion.model import VideoModel
 from everypoint.tracking.base import Rated, TrackArrays, TrackInputs
 from everypoint.tracking.step1_walk.boundary import contrast, difference, patches
 from everypoint.tracking.step1_walk.slips import NOISE
@@ -60,7 +60,7 @@ class Refinement:
         """The model's tracks [T, N, 2] from the depths at which the queries look most like themselves."""
         model, count = self._model, len(queries)
         asked = torch.from_numpy(queries.astype(np.float32)).to(next(model.parameters()).device)
-        xy, frame, parts = asked[:, 1:], asked[:, 0].long(), model.parts()
+        xy, frame, parts = asked[:, 1:], asked[:, 0].long(), model.frame_parameters()
         places = (xy[:, None] + xy.new_tensor(AROUND)).flatten(0, 1)
         around = model.depth(places, frame.repeat_interleave(len(AROUND))).view(count, -1)
         depths = torch.cat([model.depth(xy, frame)[None], around.quantile(xy.new_tensor(QUANTILES), dim=1)])

@@ -7,10 +7,10 @@ import torch
 
 from everypoint.config.trackers import ModelPreset
 from everypoint.errors import ArtifactError
-from everypoint.motion.models.base import VideoModel
-from everypoint.motion.models.files import load_model
-from everypoint.motion.models.readout import model_tracks
-from everypoint.numerics import products_in
+from everypoint.motion.files import load_model
+from everypoint.motion.model import VideoModel
+from everypoint.motion.readout import model_tracks
+from everypoint.numerics.reproducible import products_in
 from everypoint.tracking.base import Follow, TrackArrays, TrackInputs, needed
 from everypoint.tracking.quick_and_best import Walk
 

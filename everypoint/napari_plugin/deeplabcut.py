@@ -11,8 +11,9 @@ import numpy as np
 from napari.utils.notifications import show_error
 from napari_deeplabcut.tracking.core import data, models
 
-from everypoint import geometry, progress
+from everypoint import geometry
 from everypoint.errors import EverypointError
+from everypoint.host import progress
 from everypoint.napari_plugin.frames import frames_of
 
 

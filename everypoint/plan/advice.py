@@ -6,9 +6,9 @@ import logging
 import os
 from collections.abc import Container, Iterator
 
-from everypoint.config.presets import FORMER
+from everypoint.config.legacy import FORMER
 from everypoint.config.trackers import ModelPreset
-from everypoint.plan import former
+from everypoint.plan import legacy
 from everypoint.plan.needs import Needs
 from everypoint.plan.plan import Plan
 
@@ -53,7 +53,7 @@ def advise(needs: Needs, outdated: Container[str]) -> None:
     for name in plan.former:
         for video in _videos(plan):
             if plan.keeps_former(video, name):
-                former.mark(plan.model_folder(video, name))
+                legacy.mark(plan.model_folder(video, name))
 
 
 def _videos(plan: Plan) -> list[str]:

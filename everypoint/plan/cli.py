@@ -126,7 +126,7 @@ def run_keys(keys: dict[str, Any], *, cores: int | None = None, dry_run: bool = 
     from everypoint.artifacts import atomic
     from everypoint.config.generate import dump_yaml
     from everypoint.config.load import parse_config
-    from everypoint.plan.origins import DECODING
+    from everypoint.plan.patches.origins import DECODING
     from everypoint.plan.results import HEADER, MADE, check_free, check_ours
 
     results = Path(parse_config(keys, "the command line").results).expanduser()
@@ -157,7 +157,7 @@ def run_estimate(arguments: argparse.Namespace) -> int:
 
 def keys_of(arguments: argparse.Namespace) -> dict[str, Any]:
     """The keys of a run: those of the configuration, changed by the command line."""
-    from everypoint.config.presets import with_successors
+    from everypoint.config.legacy import with_successors
 
     asked = {key: getattr(arguments, key) for key in ("videos", "dataset", "methods", "results", "device")}
     given = {key: value for key, value in asked.items() if value is not None}

@@ -180,8 +180,8 @@ def optimize(size: Size, preset: ModelPreset) -> Cost:
 
 
 def pseudo_depth(size: Size, preset: ModelPreset) -> Cost:
-    """Small pictures of a model's depth; see :mod:`everypoint.motion.pseudo_depth`."""
-    rays = preset.model.kind == "field"
+    """Small pictures of a model's depth; see :mod:`everypoint.motion.readout`."""
+    rays = preset.model.has_rays
     cells = size.frames * size.pixels * min(1.0, (96 if rays else 256) / max(size.height, size.width)) ** 2
     each = preset.model.step_cost(size).seconds / preset.model.batch / 8 if rays else 2e-7
     return Cost(each * cells, TORCH_MB + 300 + 2 * preset.model.disk(size) / 1e6, disk=cells + NOTES)

@@ -12,10 +12,10 @@ from typing import Any
 
 import yaml
 
-from everypoint import system
 from everypoint.artifacts.atomic import LONG_PATHS
 from everypoint.config.load import read_yaml
 from everypoint.errors import ConfigError, ends_with_a_sentence
+from everypoint.host import system
 from everypoint.jobs import memory
 from everypoint.plan.make import make_plan
 from everypoint.plan.plan import Plan
@@ -42,7 +42,7 @@ def check_yaml(files: Iterable[str | os.PathLike[str]]) -> list[str]:
 
 
 @ends_with_a_sentence()
-def plan_or_sentence(value: Mapping[str, Any], source: str, cache: str | os.PathLike[str] | None = None) -> Plan:
+def checked_plan(value: Mapping[str, Any], source: str, cache: str | os.PathLike[str] | None = None) -> Plan:
     """:func:`make_plan` with folders that Snakemake can work with, or the end of the process."""
     plan = make_plan(value, source, cache)
     check_folder("results", plan.config.results, source)

@@ -75,7 +75,7 @@ def _job(needs: Needs, result: Result, *, done: bool) -> Job:
         pairs = count_pairs(size.frames, plan.methods["flow"][result.key].gaps) / shard_of(result.shard)[1]
     if stage == "tracks":
         pairs = costs.live_pairs(size, plan.presets[result.preset])
-    if stage == "long_tracks" and not (preset := plan.track_sets[result.key]).stored_flows and preset.flow:
+    if stage == "long_tracks" and not (preset := plan.job(stage, result).of).stored_flows and preset.flow:
         pairs = count_pairs(size.frames, preset.flow.gaps)
     temporary = stage == "features" and result.shard
     disk = LOGS + (0.0 if temporary else cost.disk)

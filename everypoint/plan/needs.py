@@ -39,7 +39,7 @@ class Needs:
             joins = stage == "features" and not getattr(wildcards, "shard", "") and plan.feature_parts(wildcards)
             return plan.methods[stage][wildcards.key].needs_device and not joins
         if stage == "long_tracks":  # only trained trackers gain from one
-            return bool(plan.track_sets[wildcards.key].track_sources.keys() - {"tracks"})
+            return bool(plan.job(stage, wildcards).of.track_sources.keys() - {"tracks"})
         return stage != "tracks" or plan.presets[wildcards.preset].needs_device
 
     def _cores(self, stage: str, wildcards: Any, threads: int) -> float:
@@ -75,12 +75,10 @@ class Needs:
         if stage in plan.methods:
             return self._of_method(stage, wildcards, plan.methods[stage][wildcards.key].cost(size))
         if stage == "sparse":
-            preset, source = plan.sources[wildcards.key]
-            return costs.sparse(size, preset.sparse, source)
-        if stage == "matches":
-            return costs.matches(size, plan.tables[wildcards.key])
-        if stage == "long_tracks":
-            return costs.long_tracks(size, plan.track_sets[wildcards.key])
+            job = plan.job(stage, wildcards)
+            return costs.sparse(size, job.of.sparse, job.source)
+        if stage in ("matches", "long_tracks"):
+            return getattr(costs, stage)(size, plan.job(stage, wildcards).of)
         if stage in ("optimize", "pseudo_depth"):
             return getattr(costs, stage)(size, plan.preset(video, wildcards.preset))
         if stage == "tracks":

@@ -13,16 +13,20 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from everypoint.artifacts.result import Result
-from everypoint.config.trackers import ModelPreset, Preset
-from everypoint.plan.keys import long_tracks_key, matches_key, method_key, source_key
-from everypoint.plan.rules import Rules, reads_windows
+from everypoint.config.trackers import Preset
+from everypoint.plan.preset_jobs import jobs_of
+from everypoint.plan.rules import OF_PRESETS, Rules, reads_windows
 from everypoint.video.discover import Entry
 
-OF_MODELS = ("depth", "sparse", "matches", "long_tracks", "optimize", "pseudo_depth")
 STAGES = (
-    *("shots", "frames", "scan", "extract", "queries", "flow", "features", *OF_MODELS, "tracks", "overlay"),
-    *("export", "measure", "evaluate", "report"),
+    *("shots", "frames", "scan", "extract", "queries", *OF_PRESETS),
+    *("pseudo_depth", "overlay", "export", "measure", "evaluate", "report"),
 )
+LOGS = {  # of the stages with more than one rule or job, by key
+    "flow": ("flow.{}.*",),
+    "optimize": ("optimize.{}", "pseudo_depth.{}"),
+    "features": ("features_part.{}.*", "features.{}"),
+}
 
 
 class Plan(Rules):
@@ -33,7 +37,7 @@ class Plan(Rules):
         return [item for name in names for item in self.made(name)]
 
     def made(self, video: str) -> list[Result]:
-        """The same of one video."""
+        """Every file of one video or shot that the report shows."""
         path = functools.partial(self.videos.path, video)
         files = [path("frames", file="video.json")]
         for name in self.presets:
@@ -45,14 +49,15 @@ class Plan(Rules):
                 files.append(path("measure", name, file="measures.csv"))
             if self.videos.is_annotated(video):
                 files.append(path("evaluate", name, file="metrics.json"))
-            if isinstance(preset := self.preset(video, name), ModelPreset):
-                files += [] if preset.long_tracks else [path("matches", matches_key(preset), file="filter.json")]
+            if name in self.jobs["optimize"]:
+                data: Any = self.job("optimize", path("optimize", name)).inputs["matches"]
+                files += [path("matches", data.key, file="filter.json")] if data.stage == "matches" else []
                 files.append(path("optimize", name, file="train.jsonl"))
                 files += [path("pseudo_depth", name, file="pseudo_depth.npy")] if self.config.overlay.enabled else []
         return files
 
     def all_made(self, wildcards: Any = None) -> Mapping[str, list[Result]]:
-        """The same by video or shot. No plain dict, which Snakemake would record beside the report's inputs."""
+        """The report's files by video or shot. No plain dict, which Snakemake would record beside its inputs."""
         return UserDict({name: self.made(name) for video in self.videos.entries for name in self.videos.parts(video)})
 
     def streamed_sources(self, wildcards: Any = None) -> Mapping[str, Entry]:
@@ -65,17 +70,11 @@ class Plan(Rules):
         return {name: self._report_preset(name, preset) for name, preset in self.presets.items()}
 
     def _report_preset(self, name: str, preset: Preset) -> dict[str, Any]:
-        matches, logs = None, [f"flow.{method_key(flow)}.*" for flow in preset.stored_flows.values()]
-        logs = logs if reads_windows(preset) else ["extract", *logs]
-        if isinstance(preset, ModelPreset):
-            matches = None if preset.long_tracks else matches_key(preset)
-            logs += [f"depth.{method_key(preset.depth)}"] if preset.depth else []
-            logs += [f"sparse.{source_key(preset, source)}" for source in preset.match_sources]
-            logs += [f"matches.{matches}" if matches else f"long_tracks.{long_tracks_key(preset)}"]
-            logs += [f"optimize.{name}", f"pseudo_depth.{name}"]
-        for key in map(method_key, preset.all_feature_maps):
-            logs += [f"features_part.{key}.*", f"features.{key}"]
-        logs += [f"{rule}.{name}" for rule in ("tracks", "overlay", "measure", "evaluate")]
+        jobs = sorted(jobs_of(name, preset), key=lambda job: OF_PRESETS.index(job.stage))
+        matches = next((job.key for job in jobs if job.stage == "matches"), None)
+        logs = [] if reads_windows(preset) else ["extract"]
+        logs += [log.format(job.key) for job in jobs for log in LOGS.get(job.stage, [job.stage + ".{}"])]
+        logs += [f"{rule}.{name}" for rule in ("overlay", "measure", "evaluate")]
         logs += [f"export.{name}.{kind}" for kind in self.config.exports]
         weights = [(section or "tracks", name) for section, name in preset.weights_used()]
         return {"description": preset.description, "weights": weights, "matches": matches, "logs": logs}
@@ -85,18 +84,7 @@ class Plan(Rules):
 
         ``options`` are those of each stage that never affect a result, by key or preset.
         """
-        options = {
-            stage: {key: one.runtime() for key, one in methods.items()} for stage, methods in self.methods.items()
-        }
-        options["sparse"] = {
-            key: {"source": {name: preset.sparse.sources[name].runtime()}}
-            for key, (preset, name) in self.sources.items()
-        }
-        options["long_tracks"] = {
-            key: {"sparse": {name: source.runtime() for name, source in preset.track_sources.items()}}
-            for key, preset in self.track_sets.items()
-        }
-        options["optimize"] = options["tracks"] = {name: preset.runtime() for name, preset in self.presets.items()}
+        options = {stage: {key: job.runtime for key, job in jobs.items()} for stage, jobs in self.jobs.items()}
         return {
             "device": self.config.device,
             "per_gpu": self.config.jobs.per_gpu,
@@ -112,8 +100,7 @@ def expanded(folder: str | None) -> str | None:
 
 def stage_module(name: str) -> Any:
     """The module of a rule, with ``run`` and ``VERSION``."""
-    package = "motion.stages" if name in OF_MODELS else "stages"
-    return importlib.import_module(f"everypoint.{package}.{name}")
+    return importlib.import_module(f"everypoint.stages.{name}")
 
 
 def stage_versions() -> dict[str, int]:

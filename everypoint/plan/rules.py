@@ -8,28 +8,21 @@ import os
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, cast
 
 from everypoint.artifacts.result import Result
 from everypoint.config.base import Method
-from everypoint.config.depth import DepthFiles
-from everypoint.config.trackers import DraftPreset, ModelPreset, Preset, WalkPreset
+from everypoint.config.trackers import DraftPreset, Preset, WalkPreset
 from everypoint.config.user import Config
 from everypoint.plan import costs
-from everypoint.plan.former import has_former_model
-from everypoint.plan.keys import (
-    long_tracks_key,
-    long_tracks_options,
-    matches_key,
-    matches_options,
-    method_key,
-    optimize_options,
-    source_key,
-    source_options,
-)
+from everypoint.plan.legacy import has_former_model
+from everypoint.plan.preset_jobs import Job, jobs_of
 from everypoint.plan.videos import Videos
 from everypoint.points.units import names_a_length
 from everypoint.video.discover import Entry
+
+OF_PRESETS = ("flow", "depth", "sparse", "matches", "long_tracks", "optimize", "features", "tracks")
 
 
 @dataclass(frozen=True)
@@ -37,7 +30,7 @@ class Rules:
     """The rules of one configuration over the videos that were found.
 
     Methods that take ``wildcards`` are input and parameter functions of rules; they return paths or plain values.
-    ``RULE_inputs`` and ``RULE_options`` are those of one rule.
+    The stages from flow to tracks get theirs from :func:`everypoint.plan.preset_jobs.jobs_of`.
     """
 
     config: Config
@@ -60,15 +53,6 @@ class Rules:
         """Where the model of a video and preset is."""
         return Path(self.videos.path(video, "optimize", name))
 
-    @functools.cached_property
-    def _recipes(self) -> list[Preset]:
-        """All options that some video may have."""
-        return [*self.former.values(), *self.presets.values()]
-
-    @property
-    def _models(self) -> list[ModelPreset]:
-        return [preset for preset in self._recipes if isinstance(preset, ModelPreset)]
-
     @property
     def results(self) -> str:
         """The folder of results."""
@@ -82,7 +66,7 @@ class Rules:
         }
 
     def windows(self, video: str) -> dict[str, str]:
-        """The same for stages that can read a long video from its source."""
+        """The frames for stages that can read a long video from its source: of such a video, only its description."""
         return {"meta": self.frames(video)["meta"]} if self.videos.is_streamed(video) else self.frames(video)
 
     def stores_frames(self, video: str) -> bool:
@@ -91,8 +75,10 @@ class Rules:
 
     def inputs(self, result: Result) -> list[Result]:
         """What the job of a result reads besides the frames, which every run makes."""
-        function = getattr(self, f"{result.stage}_inputs", None)
-        found = function(result).values() if function and not result.shard else ()
+        found = (
+            [] if result.shard or result.stage not in OF_PRESETS else [*self.inputs_of(result.stage, result).values()]
+        )
+        found += [self.videos.path(result.video, "queries", file="queries.npz")] if result.stage == "tracks" else []
         return [path for value in found for path in ([cast(Result, value)] if isinstance(value, str) else value)]
 
     # ---------------------------------------------------------------------------------- rules: frames, queries
@@ -106,7 +92,7 @@ class Rules:
         return dataclasses.replace(self.videos.entry(wildcards.video), name=wildcards.video)
 
     def original(self, wildcards: Any) -> Entry | None:
-        """The same for trackers, which look at the original frames unless an exact size is set."""
+        """The source for trackers, which look at the original frames unless an exact size is set."""
         return None if self.videos.frames_of(wildcards.video).resize else self.entry(wildcards)
 
     def source(self, wildcards: Any) -> list[str]:
@@ -148,29 +134,73 @@ class Rules:
         scale = entry.measure if entry.measure and entry.queries and names_a_length(entry.queries) else None
         return self.videos.content(*filter(None, (entry.annotations, entry.queries, mask, scale)))
 
-    # --------------------------------------------------------------------------- rules: flow, features, depth
+    # ---------------------------------------------------------------------------------- rules: flow to tracks
+
+    @functools.cached_property
+    def jobs(self) -> dict[str, dict[str, Job]]:
+        """The jobs of all presets and of their former recipes, by stage and key.
+
+        Of several flows that differ in ``Runtime`` options only, the one with the largest batch counts.
+        """
+        jobs = [job for recipe in (*self.former.items(), *self.presets.items()) for job in jobs_of(*recipe)]
+        jobs.sort(key=lambda job: getattr(job.of, "batch", 0) if job.stage == "flow" else 0)
+        return {stage: {job.key: job for job in jobs if job.stage == stage} for stage in OF_PRESETS}
 
     @functools.cached_property
     def methods(self) -> dict[str, dict[str, Method]]:
-        """The methods of the stages flow, features and depth that the presets need, by key.
-
-        Of several that differ in ``Runtime`` options only, the one with the largest batch counts.
-        """
-        used: dict[str, list[Any]] = {
-            "flow": [flow for preset in self._recipes for flow in preset.stored_flows.values()],
-            "features": [maps for preset in self._recipes for maps in preset.all_feature_maps],
-            "depth": [preset.depth for preset in self._models],
+        """The methods of the stages flow, features and depth, by key."""
+        return {
+            stage: {key: job.of for key, job in self.jobs[stage].items()} for stage in ("flow", "features", "depth")
         }
-        used["flow"].sort(key=lambda flow: getattr(flow, "batch", 0))
-        return {stage: {method_key(one): one for one in methods if one} for stage, methods in used.items()}
 
-    def method_options(self, stage: str) -> Any:
-        """The function for the parameters of rule flow, features or depth."""
-        return lambda wildcards: self.methods[stage][wildcards.key].depends()
+    def job(self, stage: str, wildcards: Any) -> Job:
+        """The job of a stage that has these wildcards."""
+        if stage not in ("optimize", "tracks"):
+            return self.jobs[stage][wildcards.key]
+        if self.keeps_former(wildcards.video, name := wildcards.preset):
+            return next(job for job in jobs_of(name, self.former[name]) if job.stage == stage)
+        return self.jobs[stage][name]
 
-    def features_inputs(self, wildcards: Any) -> dict[str, Any]:
-        """Inputs of rule features: the frames and, for a long video, the parts that are joined."""
-        return self.frames(wildcards.video) | self.feature_parts(wildcards)
+    def of(self, stage: str) -> SimpleNamespace:
+        """A rule's functions for its varying ``inputs``, its ``options``, the user's ``file`` and its ``content``."""
+
+        def content(wildcards: Any) -> str:
+            paths = self.job(stage, wildcards).user_paths(*self._source(wildcards))
+            return self.videos.content(*paths) if paths else ""
+
+        return SimpleNamespace(
+            inputs=lambda wildcards: self.inputs_of(stage, wildcards),
+            options=lambda wildcards: self.job(stage, wildcards).options,
+            file=lambda wildcards: self.job(stage, wildcards).user_file(*self._source(wildcards)),
+            content=content,
+        )
+
+    def _source(self, wildcards: Any) -> tuple[str, Entry]:
+        entry = self.videos.entry(wildcards.video)
+        return entry.name, entry
+
+    def inputs_of(self, stage: str, wildcards: Any) -> dict[str, Any]:
+        """The inputs of a job that depend on its preset or on the length of its video."""
+        video, job = wildcards.video, self.job(stage, wildcards)
+        inputs = {name: self._results(video, given) for name, given in job.inputs.items()}
+        if stage == "features":
+            return self.feature_parts(wildcards)
+        if stage == "long_tracks" and self.refusal(wildcards):  # refused at once
+            return {}
+        if stage != "tracks":
+            return inputs
+        if job.of.tracker == "imported" and os.path.exists(model := self.imported(video)):  # else its job explains
+            inputs["model"] = model
+        return (self.windows(video) if reads_windows(job.of) else self.frames(video)) | inputs
+
+    def _results(self, video: str, job: Job | list[Job]) -> Any:
+        """The path of a job's result, or the paths of several jobs or shards."""
+        if isinstance(job, list):
+            return [self._results(video, one) for one in job]
+        if job.stage != "flow":
+            return self.videos.path(video, job.stage, job.key, file=job.result)
+        count = self.shards("flow", video, job.key)
+        return [self.videos.path(video, "flow", job.key, f"{shard}of{count}") for shard in range(1, count + 1)]
 
     def feature_parts(self, wildcards: Any) -> dict[str, list[str]]:
         """The files of rule features_part that rule features joins; empty for short videos."""
@@ -181,23 +211,6 @@ class Rules:
         names = {"parts": "features.npy", "descriptions": "features.json"}
         return {kind: [self.videos.path(*place, file=name) for place in places] for kind, name in names.items()}
 
-    def depth_folder(self, wildcards: Any) -> Path | None:
-        """The user's folder that depth is read from; None for other methods, and where there is none."""
-        method, video = self.methods["depth"][wildcards.key], wildcards.video
-        if not isinstance(method, DepthFiles):
-            return None
-        return self._named(method.folder, video) or self.videos.own_folder(video)
-
-    def depth_content(self, wildcards: Any) -> str:
-        """A digest of that folder."""
-        folder = self.depth_folder(wildcards)
-        return self.videos.content(folder, folder / "raw_depth/depth") if folder else ""
-
-    def _named(self, template: str | None, video: str) -> Path | None:
-        """The path of a user's files, in which ``{video}`` stands for the name."""
-        name = self.videos.entry(video).name
-        return Path(os.path.expanduser(template.replace("{video}", name))) if template else None
-
     def shards(self, stage: str, video: str, key: str) -> int:
         """How many jobs share the flows or features of a video.
 
@@ -207,133 +220,18 @@ class Rules:
         wanted = costs.pieces(method.cost(size).seconds / costs.GPU_SPEED[stage], self.config.jobs.minutes)
         return min(wanted, costs.power_of_two(size.frames // 2))
 
-    def _maps(self, video: str, stage: str, method: Method | None) -> dict[str, str]:
-        return {stage: self.videos.path(video, stage, method_key(method), file=f"{stage}.npy")} if method else {}
-
-    def _flow_folders(self, video: str, flow: Method) -> list[str]:
-        key = method_key(flow)
-        count = self.shards("flow", video, key)
-        return [self.videos.path(video, "flow", key, f"{shard}of{count}") for shard in range(1, count + 1)]
-
-    # -------------------------------------------------------------------- rules: sparse, matches, long_tracks
-
-    @functools.cached_property
-    def sources(self) -> dict[str, tuple[ModelPreset, str]]:
-        """The presets and names of the sources that rule sparse computes, by key."""
-        return {source_key(preset, name): (preset, name) for preset in self._models for name in preset.match_sources}
-
-    def sparse_options(self, wildcards: Any) -> dict[str, Any]:
-        return source_options(*self.sources[wildcards.key])
-
-    def sparse_inputs(self, wildcards: Any) -> dict[str, str]:
-        """Inputs of rule sparse: frames, and what its source reads besides."""
-        (preset, name), video = self.sources[wildcards.key], wildcards.video
-        inputs = self.frames(video)
-        if name == "mutual" and preset.sparse.mutual:
-            inputs |= self._maps(video, "features", preset.sparse.mutual.features)
-            inputs |= self._maps(video, "depth", preset.masking_depth)
-        return inputs
-
-    def track_file(self, wildcards: Any) -> Path | None:
-        """The user's file of tracks; None for sources that compute their matches, and entries of a TAP-Vid file."""
-        preset, name = self.sources.get(wildcards.key) or (self.track_sets[wildcards.key], "tracks")
-        entry = self.videos.entry(wildcards.video)
-        if name != "tracks" or preset.sparse.tracks is None:
-            return None
-        if named := self._named(preset.sparse.tracks.file, wildcards.video):
-            return named
-        if entry.kind == "tapvid":
-            return None  # one file of many videos; the job explains what is missing
-        source = self.videos.own_folder(wildcards.video) or entry.path
-        return source.with_name(f"{source.stem if source.is_file() else source.name}.tracks.npz")
-
-    def track_content(self, wildcards: Any) -> str:
-        """A digest of that file."""
-        file = self.track_file(wildcards)
-        return self.videos.content(file) if file else ""
-
-    @functools.cached_property
-    def tables(self) -> dict[str, ModelPreset]:
-        """The presets whose matches rule matches collects, by key."""
-        return {matches_key(preset): preset for preset in self._models if not preset.long_tracks}
-
-    def matches_inputs(self, wildcards: Any) -> dict[str, Any]:
-        video, preset = wildcards.video, self.tables[wildcards.key]
-        inputs: dict[str, Any] = self.frames(video) | self._maps(video, "features", preset.feature_maps)
-        if preset.flow:
-            inputs["flow"] = self._flow_folders(video, preset.flow)
-            inputs |= self._maps(video, "depth", preset.masking_depth)
-        tables = [
-            self.videos.path(video, "sparse", source_key(preset, name), file="matches.npz")
-            for name in preset.sparse.sources
-        ]
-        return inputs | ({"sparse": tables} if tables else {})
-
-    def matches_options(self, wildcards: Any) -> dict[str, Any]:
-        return matches_options(self.tables[wildcards.key])
-
-    @functools.cached_property
-    def track_sets(self) -> dict[str, ModelPreset]:
-        """The presets whose long tracks rule long_tracks makes, by key."""
-        return {long_tracks_key(preset): preset for preset in self._models if preset.long_tracks}
-
-    def long_tracks_inputs(self, wildcards: Any) -> dict[str, Any]:
-        """Inputs of rule long_tracks. A video that is too long gets none but its frames, and is refused at once."""
-        video, preset = wildcards.video, self.track_sets[wildcards.key]
-        if self.refusal(wildcards):
-            return self.frames(video)
-        flows = {name: self._flow_folders(video, flow) for name, flow in preset.stored_flows.items()}
-        return self.frames(video) | flows | self._maps(video, "features", preset.feature_maps)
-
-    def long_tracks_options(self, wildcards: Any) -> dict[str, Any]:
-        return long_tracks_options(self.track_sets[wildcards.key])
-
     def refusal(self, wildcards: Any) -> str:
         """Why a video gets no long tracks; empty if it gets some."""
-        return self.track_sets[wildcards.key].refusal(self.videos.size(wildcards.video).frames)
-
-    # --------------------------------------------------------------------------------- rules: optimize, tracks
-
-    def _model(self, wildcards: Any) -> ModelPreset:
-        return cast(ModelPreset, self.preset(wildcards.video, wildcards.preset))
-
-    def optimize_inputs(self, wildcards: Any) -> dict[str, str]:
-        preset, video = self._model(wildcards), wildcards.video
-        if preset.long_tracks:
-            matches = self.videos.path(video, "long_tracks", long_tracks_key(preset), file="long_tracks.npz")
-        else:
-            matches = self.videos.path(video, "matches", matches_key(preset), file="matches.npz")
-        return self.frames(video) | {"matches": matches} | self._maps(video, "depth", preset.depth_prior)
-
-    def optimize_options(self, wildcards: Any) -> dict[str, Any]:
-        return optimize_options(self._model(wildcards))
-
-    def tracks_inputs(self, wildcards: Any) -> dict[str, Any]:
-        """Inputs of rule tracks: what the preset's tracker reads."""
-        video, preset = wildcards.video, self.preset(wildcards.video, wildcards.preset)
-        frames = self.windows(video) if reads_windows(preset) else self.frames(video)
-        inputs: dict[str, Any] = frames | {"queries": self.videos.path(video, "queries", file="queries.npz")}
-        if isinstance(preset, ModelPreset):
-            inputs["model"] = self.videos.path(video, "optimize", wildcards.preset, file="model.pt")
-            if preset.long_tracks or not preset.refine:
-                return inputs
-        if preset.tracker == "imported" and os.path.exists(model := self.imported(video)):  # else its job explains
-            inputs["model"] = model
-        inputs |= {name: self._flow_folders(video, flow) for name, flow in preset.stored_flows.items()}
-        return inputs | self._maps(video, "features", preset.feature_maps)
+        return self.job("long_tracks", wildcards).of.refusal(self.videos.size(wildcards.video).frames)
 
     def imported(self, video: str) -> Result:
         """The model that ``everypoint import`` writes. No rule makes it."""
         return self.videos.path(video, "imported", file="model.pt")
 
-    def tracks_options(self, wildcards: Any) -> dict[str, Any]:
-        return self.preset(wildcards.video, wildcards.preset).depends()
-
     # ----------------------------------------------------------------------------------------- rules: results
 
-    def overlay_inputs(self, wildcards: Any) -> dict[str, Any]:
-        tracks = self.videos.path(wildcards.video, "tracks", wildcards.preset, file="tracks.npz")
-        return self.windows(wildcards.video) | {"tracks": tracks}
+    def overlay_frames(self, wildcards: Any) -> dict[str, str]:
+        return self.windows(wildcards.video)
 
     def overlay_options(self, wildcards: Any) -> dict[str, Any]:
         return self.config.overlay.model_dump(mode="json", exclude={"enabled"})

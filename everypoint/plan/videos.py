@@ -124,14 +124,6 @@ class Videos:
             self._identities[name] = [*found, "in order of time"] if misread else found
         return list(self._identities[name])
 
-    def own_folder(self, name: str) -> Path | None:
-        """The folder of a video of images: the one that contains ``color``, or the images themselves."""
-        entry = self.entry(name)
-        if entry.kind != "images":
-            return None
-        nested = entry.path.is_file() or (entry.path.name == "color" and not (entry.path / "raw_depth").is_dir())
-        return entry.path.parent if nested else entry.path
-
     # ------------------------------------------------------------------------------------------------- sizes
 
     @functools.cached_property

@@ -13,8 +13,8 @@ from rich.table import Table
 from rich.text import Text
 
 from everypoint.errors import some
+from everypoint.host.progress import duration
 from everypoint.plan.status import Job, Status, progress
-from everypoint.progress import duration
 
 MARGIN = 6  # lines of the terminal that the table leaves free
 BAR = 24  # width of a progress bar

@@ -17,9 +17,9 @@ from typing import Any
 
 from rich.console import Console
 
-from everypoint import system
 from everypoint.artifacts import events
 from everypoint.artifacts.result import record_path
+from everypoint.host import system
 from everypoint.plan.results import make_folder
 from everypoint.plan.view import View
 

@@ -22,9 +22,7 @@ logger = logging.getLogger(__name__)
 
 def every_stage(plan: Plan) -> list[tuple[str, str]]:
     """All jobs of a plan that may load weights."""
-    keys: dict[str, Iterable[str]] = {"sparse": plan.sources, "long_tracks": plan.track_sets, "tracks": plan.presets}
-    keys |= plan.methods
-    return [(stage, key) for stage, found in keys.items() for key in found]
+    return [(stage, key) for stage, jobs in plan.jobs.items() for key in jobs]
 
 
 def weights_of(plan: Plan, stages: Stages) -> list[str]:
@@ -42,11 +40,11 @@ def _parts(plan: Plan, stage: str, key: str) -> Iterator[Options]:
     if stage in plan.methods:
         yield plan.methods[stage][key]
     elif stage == "sparse":
-        preset, name = plan.sources[key]
-        if name != "mutual":  # which reads stored features
-            yield preset.sparse.sources[name]
+        job = plan.jobs[stage][key]
+        if job.source != "mutual":  # which reads stored features
+            yield job.of.sparse.sources[job.source]
     elif stage == "long_tracks":
-        yield from plan.track_sets[key].track_sources.values()
+        yield from plan.jobs[stage][key].of.track_sources.values()
     elif stage == "tracks" and not isinstance(plan.presets[key], ModelPreset):
         yield plan.presets[key]
 

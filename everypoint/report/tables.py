@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import PurePath
 from typing import Any
 
-from everypoint.progress import duration
+from everypoint.host.progress import duration
 from everypoint.report.data import PresetReport, VideoReport, finite
 from everypoint.report.scores import MAIN, Mean, Means, Metric, common_protocol, protocol_short
 

@@ -7,8 +7,8 @@ import re
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from everypoint import system
 from everypoint.errors import ArtifactError, InputError, some
+from everypoint.host import system
 
 if TYPE_CHECKING:
     import numpy as np

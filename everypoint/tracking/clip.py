@@ -83,7 +83,7 @@ class ClipTracker:
     def prepare(self) -> None:
         """Compute now what all points share; otherwise the first call of :meth:`track` does.
 
-        ``everypoint.progress.listeners`` are told how far it is.
+        ``everypoint.host.progress.listeners`` are told how far it is.
         """
         self.preparation.at_once = self.preparation.in_advance = True
         _ = self._follow

@@ -22,7 +22,7 @@ from everypoint.artifacts import atomic
 from everypoint.config.cost import PART, POINTS_AT_ONCE, SHARED
 from everypoint.errors import ArtifactError
 from everypoint.geometry import length
-from everypoint.progress import Progress, within
+from everypoint.host.progress import Progress, within
 from everypoint.tracking.base import Follow, Rated, TrackArrays, beside, empty_tracks
 from everypoint.tracking.step3_search.returns import EVERY, Seeker
 from everypoint.tracking.step3_search.templates import recognised

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import numpy as np
 
-from everypoint.compiled import compiled, inlined
-from everypoint.lookups import colours_at, packed, per_point
+from everypoint.numerics.compiled import compiled, inlined
+from everypoint.numerics.lookups import colours_at, packed, per_point
 from everypoint.tracking.patches import (
     COLOURS,
     HOPE,

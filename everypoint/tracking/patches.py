@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from everypoint import bilinear
+from everypoint.numerics import bilinear
 
 # Colours are luma and two differences of colours, in levels of 255.
 COLOURS = np.array([[0.299, 0.587, 0.114], [0.75, -0.6285, -0.1215], [-0.2535, -0.4965, 0.75]], np.float32)

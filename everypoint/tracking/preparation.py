@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from everypoint import progress
 from everypoint.artifacts import atomic
 from everypoint.config.draft import DraftOptions
 from everypoint.config.features import FeatureMethod
 from everypoint.config.trackers import Preset, WalkPreset
 from everypoint.flow.live import LiveFlows
 from everypoint.flow.pairs import plan_pairs
+from everypoint.host import progress
 from everypoint.tracking.base import Follow, TrackInputs, open_tracker
 from everypoint.tracking.enlarged import EnlargedFrames
 from everypoint.tracking.focus import Focused

@@ -11,7 +11,7 @@ import numpy as np
 
 from everypoint.config.trackers import AllTrackerPreset, ModelPreset, WalkPreset
 from everypoint.config.walk import CompanionOptions
-from everypoint.progress import Progress
+from everypoint.host.progress import Progress
 from everypoint.tracking import base
 from everypoint.tracking.base import Follow, Rated, TrackArrays, TrackInputs, needed
 from everypoint.tracking.step1_walk.appearance import Looks

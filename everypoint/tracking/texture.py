@@ -8,8 +8,8 @@ import cv2
 import numpy as np
 from scipy.ndimage import maximum_filter
 
-from everypoint import bilinear
 from everypoint.geometry import inside_index
+from everypoint.numerics import bilinear
 from everypoint.tracking.base import rows_of
 
 POINT_WINDOW = 21  # px, side of the window in which the texture of a point is measured

@@ -18,7 +18,7 @@ from typing import NamedTuple
 
 from pydantic import BaseModel
 
-from everypoint import system
+from everypoint.host import system
 from everypoint.video.cache import recall, remember
 
 CACHE = "content"  # folder with one small file per video

@@ -17,7 +17,7 @@ from __future__ import annotations
 import cv2
 import numpy as np
 
-from everypoint import bilinear
+from everypoint.numerics import bilinear
 
 THUMBNAIL = 96  # longer side in pixels
 NEIGHBOURS = 3  # frames on either side that define the usual change

@@ -25,7 +25,7 @@ from everypoint.artifacts.folder import sha256_of
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.sections import FramesOptions
 from everypoint.errors import InputError, ResourceError, some
-from everypoint.progress import Progress
+from everypoint.host.progress import Progress
 from everypoint.video.bars import BarDetector
 from everypoint.video.calibration import Calibration, calibrated, of_stills, of_stream
 from everypoint.video.cuts import CutDetector

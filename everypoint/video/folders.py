@@ -9,8 +9,8 @@ from collections.abc import Collection
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from everypoint import system
 from everypoint.errors import some
+from everypoint.host import system
 from everypoint.video.beside import NO_VIDEO, Beside, is_meant
 from everypoint.video.names import Source
 from everypoint.video.paths import (

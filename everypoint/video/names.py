@@ -21,9 +21,9 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Literal, NamedTuple
 
-from everypoint import system
 from everypoint.artifacts import atomic
 from everypoint.errors import ArtifactError
+from everypoint.host import system
 from everypoint.video.cache import recall, remember
 from everypoint.video.paths import shown, source_name
 

@@ -13,8 +13,8 @@ from typing import BinaryIO
 
 import imageio_ffmpeg
 
-from everypoint import system
 from everypoint.errors import MissingPackageError
+from everypoint.host import system
 from everypoint.video.paths import shown
 
 WEIGHING = 0.1  # s between two looks at the memory of a child, where the system does not limit it

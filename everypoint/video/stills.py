@@ -9,10 +9,10 @@ from abc import ABC, abstractmethod
 import cv2
 import numpy as np
 
-from everypoint import system
 from everypoint.artifacts.folder import sha256_of
 from everypoint.config.sections import FramesOptions
 from everypoint.errors import InputError
+from everypoint.host import system
 from everypoint.video import tiff
 from everypoint.video.discover import Entry
 from everypoint.video.images import SAMPLES, channels, decode_image, decode_raw, levels_of, to_rgb8

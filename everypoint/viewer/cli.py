@@ -53,8 +53,8 @@ def run(arguments: argparse.Namespace) -> None:
     import socket
     import webbrowser
 
-    from everypoint import system
     from everypoint.errors import ResourceError
+    from everypoint.host import system
     from everypoint.viewer.videos import find_videos
 
     videos = find_videos(arguments.path, _frames(arguments))

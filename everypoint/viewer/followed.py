@@ -15,8 +15,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from everypoint import system
 from everypoint.errors import InputError
+from everypoint.host import system
 from everypoint.points.queries_csv import Place
 from everypoint.tracking.base import Rated
 from everypoint.viewer.board import Board, Piece, changed_since, key_of

@@ -13,12 +13,12 @@ from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import NamedTuple
 
-from everypoint import progress
 from everypoint.api import Clip
 from everypoint.artifacts.stored_dense import Dense, save_dense
 from everypoint.config.presets import load_preset
 from everypoint.errors import EverypointError, ResourceError
 from everypoint.flow.kept_flows import KeptFlows
+from everypoint.host import progress
 from everypoint.live import Rank
 from everypoint.points.queries_csv import arrays_of
 from everypoint.tracking.growing import GrowingPoints

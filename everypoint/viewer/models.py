@@ -42,8 +42,8 @@ class Answering:
     def _clip(self) -> Clip:
         from everypoint.api import Clip  # these take seconds to load, so a page without models does not
         from everypoint.jobs.device import torch_device
-        from everypoint.motion.at_once import preset_of
-        from everypoint.motion.models.files import load_model
+        from everypoint.motion.files import load_model
+        from everypoint.plan.in_process import preset_of
 
         model, meta, images = load_model(self._path, torch_device("auto")), self._frames.meta, as_array(self._frames)
         if (model.frames, model.frame_size) != (meta.frames, meta.size):
@@ -53,7 +53,7 @@ class Answering:
 
     @functools.cached_property
     def _nearness(self) -> Callable[[int], np.ndarray]:
-        from everypoint.motion.pseudo_depth import Nearness
+        from everypoint.motion.readout import Nearness
 
         return Nearness(self._clip.model)
 

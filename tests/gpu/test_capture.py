@@ -1,6 +1,6 @@
 """Steps replayed as CUDA graphs are the plain steps. Skipped where there is no CUDA device.
 
-tests/unit/motion/optimize/test_captured.py shows on a CPU that nothing of a step is left to the host; here are what
+tests/unit/motion/training/test_captured.py shows on a CPU that nothing of a step is left to the host; here are what
 only CUDA has: streams, memory of graphs, waiting.
 """
 
@@ -15,10 +15,10 @@ from collections.abc import Iterator
 import pytest
 import torch
 
-from everypoint.motion.optimize.captured import WARM_UP, CapturedStep
-from everypoint.motion.optimize.trainer import Trainer
-from everypoint.numerics import products_in
-from tests.unit.motion.optimize.test_no_sync import VARIANTS, trainer_of
+from everypoint.motion.training.cuda_graph import WARM_UP, CapturedStep
+from everypoint.motion.training.trainer import Trainer
+from everypoint.numerics.reproducible import products_in
+from tests.unit.motion.training.test_no_sync import VARIANTS, trainer_of
 
 pytestmark = [pytest.mark.gpu, pytest.mark.skipif(not torch.cuda.is_available(), reason="there is no CUDA device")]
 

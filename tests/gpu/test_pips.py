@@ -7,7 +7,7 @@ import copy
 import pytest
 import torch
 
-from everypoint.numerics import full_precision
+from everypoint.numerics.reproducible import full_precision
 from everypoint.trained.pips.network import PipsInference
 from everypoint.trained.pips.train_data import Samples, batches
 from everypoint.trained.pips.trainer import PipsTrainer

@@ -12,13 +12,13 @@ import torch.nn.functional as F
 from everypoint.artifacts import atomic
 from everypoint.config.flow import Raft
 from everypoint.config.matches import MatchOptions
-from everypoint.motion.match.table import build_matches
-from everypoint.motion.match.video import MatchVideo
-from everypoint.motion.optimize import fit as run
+from everypoint.motion import fit as run
+from everypoint.motion.inputs.match.table import build_matches
+from everypoint.motion.inputs.match.video import MatchVideo
 from tests.unit.flow.weights import formula_weights
-from tests.unit.motion.match.worlds import translation
-from tests.unit.motion.optimize import test_ray_trainers as rays
-from tests.unit.motion.optimize.made import terms_of
+from tests.unit.motion.inputs.match.worlds import translation
+from tests.unit.motion.omnimotion import test_ray_trainers as rays
+from tests.unit.motion.training.made import terms_of
 
 pytestmark = [pytest.mark.gpu, pytest.mark.skipif(not torch.cuda.is_available(), reason="there is no CUDA device")]
 

@@ -3,7 +3,7 @@
 import pytest
 import torch
 
-from tests.unit.motion.models.test_tinycudann import assert_alike, codes_and_gradient
+from tests.unit.motion.omnimotion.test_tinycudann import assert_alike, codes_and_gradient
 
 
 @pytest.mark.gpu

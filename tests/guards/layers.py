@@ -7,12 +7,12 @@ import graphlib
 from collections.abc import Iterator, Mapping
 from pathlib import PurePosixPath
 
-from everypoint.moved import new_name
+from everypoint.legacy import new_name
 from tests.guards import Finding
 
 LAYERS = (  # from the lowest to the highest; packages in the same layer do not import each other
-    ("errors", "moved", "compiled", "numerics", "progress", "system"),
-    ("bilinear", "geometry", "lookups"),
+    ("errors", "host", "legacy", "numerics"),
+    ("geometry",),
     ("config",),
     ("artifacts",),
     ("assets", "networks", "scenes", "video"),
@@ -20,14 +20,14 @@ LAYERS = (  # from the lowest to the highest; packages in the same layer do not 
     ("evaluate", "measure", "tracking"),
     ("exports", "report"),
     ("jobs",),
-    ("stages",),
-    ("plan",),
     ("trained",),
     ("motion",),
+    ("stages",),
+    ("plan",),
     ("arguments", "live", "results"),
     ("api",),
     ("fitted",),
-    ("export", "interop", "napari_plugin", "viewer"),
+    ("commands", "napari_plugin", "viewer"),
     ("__main__",),
 )
 LAYER_OF = {package: number for number, packages in enumerate(LAYERS, 1) for package in packages}
@@ -53,7 +53,7 @@ def upward_imports(path: str, tree: ast.Module) -> Iterator[Finding]:
             elif (
                 target != package
                 and LAYER_OF[target] >= layer
-                and (package or target not in ("api", "fitted", "moved"))
+                and (package or target not in ("api", "fitted", "legacy"))
             ):
                 yield Finding(node.lineno, f"{package or 'everypoint'} imports {target}, which is not in a lower layer")
         if any(map(new_name, _imported(node))):

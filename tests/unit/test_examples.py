@@ -8,12 +8,13 @@ import numpy as np
 import pytest
 
 import everypoint
-from everypoint import api, geometry, progress, results
+from everypoint import api, geometry, results
 from everypoint.artifacts import flows, stored_tracks
 from everypoint.assets import fetch
 from everypoint.config.presets import load_preset
 from everypoint.evaluate import sampling as queries
 from everypoint.flow import pairs
+from everypoint.host import progress
 from everypoint.report import charts
 from everypoint.scenes import presets, truth
 from everypoint.scenes.render import render

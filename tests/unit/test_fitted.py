@@ -18,12 +18,12 @@ import everypoint
 from everypoint import api
 from everypoint.config.presets import load_preset
 from everypoint.errors import ConfigError, EverypointError, InputError, TrainingError
-from everypoint.motion import at_once
-from everypoint.motion.optimize.track_trainer import TrackTrainer
+from everypoint.motion.training.on_tracks import TrackTrainer
+from everypoint.plan import in_process
 from everypoint.video.encode import write_mp4
 from tests.shared import shared
-from tests.unit.motion.long_tracks import made
-from tests.unit.motion.long_tracks.made import small
+from tests.unit.motion.inputs.long_tracks import made
+from tests.unit.motion.inputs.long_tracks.made import small
 
 INDEX = np.float32([[0, 27, 31], [0, 56, 28], [4, 60, 5]])  # on the square; soon behind it; far from it
 POINTS, FRAMES = INDEX + np.float32([0, 0.5, 0.5]), made.images()
@@ -92,7 +92,7 @@ def test_track_fits_any_preset_and_leaves_nothing_behind(name, tmp_path, monkeyp
     """``planes`` learns from matches here, and its flows refine it."""
     options = small(name) | ({"long_tracks": None, "rival": None} if name == "planes" else {})
     monkeypatch.setattr(api, "load_preset", lambda name, source: load_preset(name, {name: options}))
-    monkeypatch.setattr("everypoint.motion.optimize.camera.ADJUSTMENT_STEPS", 20)
+    monkeypatch.setattr("everypoint.motion.training.camera.ADJUSTMENT_STEPS", 20)
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     threads = torch.get_num_threads()
     found = everypoint.track(FRAMES[:4], POINTS[:2], preset=name, device="cpu")
@@ -115,9 +115,30 @@ def test_tracks_of_a_file_teach_without_any_flow(tmp_path):
     assert (found.visible == visible.T).mean() > 0.9 > visible.mean()
 
 
+def test_a_changed_file_of_tracks_gives_a_new_model_in_the_same_folder(tmp_path):
+    true, counts = made.exact_tracks(), []
+    options = {"flow": None, "sparse": {"tracks": {"file": str(tmp_path / "given.npz")}}}
+    for kept in (50, 80, 80):
+        np.savez(tmp_path / "given.npz", tracks=true.xy[:kept].swapaxes(0, 1), visibility=np.ones((10, kept), bool))
+        counts.append(len(fit(steps=2, options=options, folder=tmp_path / "work").network.long_tracks.xy))
+    assert counts == [50, 80, 80]
+    assert len(list(tmp_path.glob("work/*/optimize/*"))) == 2
+
+
+def test_the_file_of_tracks_beside_a_video_is_found_as_in_the_workflow(tmp_path):
+    write_mp4(tmp_path / "clip.mp4", FRAMES, 10)
+    np.savez(
+        tmp_path / "clip.tracks.npz",
+        tracks=made.exact_tracks().xy[:50].swapaxes(0, 1),
+        visibility=np.ones((10, 50), bool),
+    )
+    model = fit(tmp_path / "clip.mp4", steps=2, options={"flow": None, "sparse": {"tracks": {}}})
+    assert len(model.network.long_tracks.xy) == 50
+
+
 @pytest.mark.slow
 def test_matches_of_a_sparse_source_teach_too(tmp_path, monkeypatch):
-    monkeypatch.setattr("everypoint.motion.optimize.camera.ADJUSTMENT_STEPS", 20)
+    monkeypatch.setattr("everypoint.motion.training.camera.ADJUSTMENT_STEPS", 20)
     true = made.exact_tracks(count=300)
     np.savez(tmp_path / "given.npz", tracks=true.xy.swapaxes(0, 1), visibility=true.visible.T)
     options = {
@@ -171,7 +192,7 @@ def test_what_cannot_be_fitted_gets_one_sentence(tmp_path):
 
 
 def test_a_published_preset_warns_before_it_starts(monkeypatch, caplog):
-    monkeypatch.setattr(at_once._Stages, "run", lambda *_: sys.exit())
+    monkeypatch.setattr(in_process._Stages, "run", lambda *_: sys.exit())
     with caplog.at_level(logging.WARNING), pytest.raises(KeyboardInterrupt):
         everypoint.fit(FRAMES, "omnimotion", "cpu")
     assert "omnimotion needs a GPU: on a CPU its optimisation takes about 73 hours. omnimotion-fast" in caplog.text

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 from scipy.ndimage import map_coordinates
 
-from everypoint import lookups
+from everypoint.numerics import lookups
 
 RANDOM = np.random.default_rng(0)
 XY = np.vstack([RANDOM.uniform(-5, 45, (200, 2)), [[39, 23], [0, 0], [np.nan, 3], [1e9, -1e9], [np.inf, np.inf]]])

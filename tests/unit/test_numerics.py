@@ -8,7 +8,7 @@ import pytest
 import torch
 from torch import nn
 
-from everypoint.numerics import (
+from everypoint.numerics.reproducible import (
     Pointwise,
     Rows,
     full_precision,

@@ -26,10 +26,10 @@ from everypoint.config.matches import AllTrackerMatches, CotrackerMatches, Match
 from everypoint.config.presets import load_preset, preset_names
 from everypoint.errors import ResourceError
 from everypoint.jobs.device import prepare
-from everypoint.motion.models.files import save_model
-from everypoint.motion.optimize import camera
-from everypoint.motion.optimize.pictures import Pictures
-from everypoint.motion.sources.base import SparseVideo
+from everypoint.motion.files import save_model
+from everypoint.motion.inputs.sources.base import SparseVideo
+from everypoint.motion.training import camera
+from everypoint.motion.training.pictures import Pictures
 from everypoint.tracking.base import TrackInputs
 from everypoint.tracking.clip import ClipTracker
 from everypoint.trained.pips.train_data import Samples, batches
@@ -41,12 +41,12 @@ from tests.unit.features.test_vit import authors_file
 from tests.unit.flow.scenes import shifted_texture
 from tests.unit.flow.weights import formula_weights
 from tests.unit.motion import checkpoints
-from tests.unit.motion.depth import test_networks as depth_networks
-from tests.unit.motion.depth.videos import depth_of, frames_and_meta
-from tests.unit.motion.long_tracks.made import images
-from tests.unit.motion.optimize.made import SIZE
-from tests.unit.motion.optimize.test_no_sync import trainer_of
-from tests.unit.motion.sources.xfeat_made import formula_file
+from tests.unit.motion.inputs.depth import test_networks as depth_networks
+from tests.unit.motion.inputs.depth.videos import depth_of, frames_and_meta
+from tests.unit.motion.inputs.long_tracks.made import images
+from tests.unit.motion.inputs.sources.xfeat_made import formula_file
+from tests.unit.motion.training.made import SIZE
+from tests.unit.motion.training.test_no_sync import trainer_of
 from tests.unit.tracking.worlds import constant_store
 from tests.unit.trained.alltracker_weights import alltracker_weights
 from tests.unit.trained.pips.made import Sliding, options
@@ -256,7 +256,7 @@ def test_motion_models(name, tmp_path, caplog, quick_camera):
     with caplog.at_level(logging.WARNING):
         expected, found = on_both(work)
     assert np.allclose(found, expected, rtol=1e-2, atol=1e-2)
-    assert [record.name for record in caplog.records] == ["everypoint.motion.optimize.captured"]
+    assert [record.name for record in caplog.records] == ["everypoint.motion.training.cuda_graph"]
 
 
 @pytest.mark.slow

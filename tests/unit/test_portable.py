@@ -9,10 +9,10 @@ import numpy as np
 import pytest
 
 import everypoint
-from everypoint import system
 from everypoint.__main__ import main
 from everypoint.artifacts import atomic
 from everypoint.exports import formats
+from everypoint.host import system
 from everypoint.video.content import content_of
 from everypoint.video.discover import discover
 from everypoint.video.encode import write_mp4
@@ -42,7 +42,7 @@ def posix_only(tree: ast.AST) -> list[str]:
 
 def test_only_one_module_calls_what_windows_lacks():
     found = {name: posix_only(tree_of(name)) for name in modules("everypoint/", "scripts/", "pips_training/")}
-    assert {"resource", "os.killpg", "signal.SIGKILL", "process_group"} <= set(found.pop("everypoint/system.py"))
+    assert {"resource", "os.killpg", "signal.SIGKILL", "process_group"} <= set(found.pop("everypoint/host/system.py"))
     assert {name: calls for name, calls in found.items() if calls} == {}
 
 

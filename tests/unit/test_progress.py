@@ -6,8 +6,8 @@ import logging
 
 import pytest
 
-from everypoint import progress
-from everypoint.progress import Progress, duration
+from everypoint.host import progress
+from everypoint.host.progress import Progress, duration
 
 
 class Clock:

@@ -10,10 +10,10 @@ import cv2
 import numpy as np
 import pytest
 
-from everypoint import system
 from everypoint.artifacts import atomic, events, locks
 from everypoint.artifacts.folder import FolderWriter, check_folder
 from everypoint.errors import ConfigError, ResourceError
+from everypoint.host import system
 from everypoint.plan import driver, watch
 from everypoint.video.encode import write_mp4
 from everypoint.video.process import Child

@@ -21,8 +21,8 @@ FOR_TESTS = ("pytest", "httpx", "httpx2", "matplotlib", "playwright")  # starlet
 SUITE = (  # every declared package is used by one of them
     "tests/versions",
     "tests/unit/assets/test_places.py",
-    "tests/unit/motion/depth/test_networks.py",
-    "tests/unit/motion/optimize/test_pictures.py",
+    "tests/unit/motion/inputs/depth/test_networks.py",
+    "tests/unit/motion/training/test_pictures.py",
     "tests/unit/plan/test_tested.py",
     "tests/unit/plan/test_view.py",
     "tests/unit/points/test_formats.py",

@@ -20,7 +20,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from everypoint import system
+from everypoint.host import system
 from everypoint.plan import alone
 from everypoint.plan.files import workflow_folder
 

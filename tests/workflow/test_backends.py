@@ -19,7 +19,7 @@ from everypoint.artifacts.flows import FlowStore
 from everypoint.artifacts.matches import CYCLE, LONG_RANGE, load_matches
 from everypoint.artifacts.stored_tracks import load_tracks
 from tests.fakes import cotracker_weights
-from tests.unit.motion.match import omnimotion_folder
+from tests.unit.motion.inputs.match import omnimotion_folder
 from tests.unit.trained.alltracker_weights import alltracker_weights
 from tests.workflow.conftest import ROOT, SIZE, add_scene, truth_of
 
@@ -44,7 +44,7 @@ def weights(tmp_path_factory):
     import torch
 
     from tests.unit.flow.weights import formula_weights
-    from tests.unit.motion.sources.xfeat_made import formula_weights as formula_weights_of_xfeat
+    from tests.unit.motion.inputs.sources.xfeat_made import formula_weights as formula_weights_of_xfeat
 
     folder = tmp_path_factory.mktemp("weights")
     torch.manual_seed(0)
@@ -294,7 +294,7 @@ def test_each_missing_thing_is_one_sentence_and_stops_no_other_video(workspace):
 
 @pytest.mark.parametrize("name", ["depth-anything", "zoedepth"])
 def test_a_depth_network_masks_the_matches(workspace, tmp_path, name):
-    from tests.unit.motion.depth.test_networks import saved
+    from tests.unit.motion.inputs.depth.test_networks import saved
 
     saved(tmp_path / "depth.safetensors", name)
     folder = workspace(

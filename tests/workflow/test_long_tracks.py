@@ -12,7 +12,7 @@ import everypoint
 from everypoint.artifacts import atomic
 from tests.shared import shared
 from tests.unit.features.test_resnet import random_resnet
-from tests.unit.motion.long_tracks.made import small
+from tests.unit.motion.inputs.long_tracks.made import small
 from tests.workflow.conftest import add_scene
 
 METHODS = ["motion-model", "cadex-fast", "omnimotion-fast"]

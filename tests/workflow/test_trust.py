@@ -10,7 +10,7 @@ import sys
 import pytest
 
 from everypoint.artifacts.locks import take
-from everypoint.plan.records import FOLDER
+from everypoint.plan.patches.records import FOLDER
 from everypoint.plan.results import LOCK
 from tests.workflow.conftest import ROOT, Workflow, add_gif, frames_of
 

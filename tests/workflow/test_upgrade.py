@@ -13,8 +13,8 @@ import yaml
 
 import everypoint
 from everypoint.config.load import deep_merge
-from everypoint.plan.keeper import PREVIOUS
-from everypoint.plan.origins import DECODING, EXPENSIVE
+from everypoint.plan.patches.keeper import PREVIOUS
+from everypoint.plan.patches.origins import DECODING, EXPENSIVE
 from tests.shared import shared
 from tests.workflow.conftest import ROOT, Workflow, add_scene, sha256
 

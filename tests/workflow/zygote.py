@@ -31,13 +31,18 @@ from typing import Any, NoReturn
 JOB = Path(__file__).with_name("job.py")
 DRIVER = (  # imported by every call of Snakemake
     *("PIL.Image", "nbformat", "requests", "smart_open", "snakemake.benchmark", "snakemake.cli", "snakemake.report"),
-    *("everypoint.jobs.slurm_driver", "everypoint.plan.announce", "everypoint.plan.driver", "everypoint.plan.estimate"),
-    *("everypoint.plan.needs", "everypoint.plan.partial", "everypoint.plan.plan", "everypoint.plan.records"),
+    *(
+        "everypoint.plan.patches.slurm",
+        "everypoint.plan.announce",
+        "everypoint.plan.driver",
+        "everypoint.plan.estimate",
+    ),
+    *("everypoint.plan.needs", "everypoint.plan.partial", "everypoint.plan.plan", "everypoint.plan.patches.records"),
     "everypoint.plan.results",
 )
 JOBS = (  # by the jobs, most of them through torch
     *("cv2", "matplotlib.backends.backend_agg", "scipy.ndimage", "torch"),
-    *("everypoint.flow.live", "everypoint.jobs.job", "everypoint.motion.optimize.fit", "everypoint.report.html"),
+    *("everypoint.flow.live", "everypoint.jobs.job", "everypoint.motion.fit", "everypoint.report.html"),
     *("everypoint.tracking.clip", "everypoint.tracking.quick_and_best"),
 )
 

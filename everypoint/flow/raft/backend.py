@@ -35,7 +35,7 @@ from everypoint.flow.raft.network import Context, FrameCode, LookupPlan, RaftNet
 from everypoint.flow.raft.readback import encode, one_ahead, to_host
 from everypoint.flow.raft.weights import load_weights
 from everypoint.flow.sweeps import Pair, calls
-from everypoint.numerics import full_precision
+from everypoint.numerics.reproducible import full_precision
 
 logger = logging.getLogger(__name__)
 

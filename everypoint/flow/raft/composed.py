@@ -13,7 +13,7 @@ import torch.nn.functional as F
 
 from everypoint.flow.coarse import CoarseFlow, added, pack
 from everypoint.flow.raft.frames import CELL, EncodedFrames
-from everypoint.numerics import full_precision
+from everypoint.numerics.reproducible import full_precision
 
 
 class ComposedRaft:

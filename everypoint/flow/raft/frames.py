@@ -21,8 +21,8 @@ from everypoint.flow.raft.maps import FeatureMaps
 from everypoint.flow.raft.network import VOLUME, Context, FrameCode, LookupPlan, RaftNetwork
 from everypoint.flow.raft.parts import LEVELS
 from everypoint.flow.raft.weights import load_weights
-from everypoint.numerics import full_precision, side_by_side
-from everypoint.progress import Progress
+from everypoint.host.progress import Progress
+from everypoint.numerics.reproducible import full_precision, side_by_side
 
 CELL = 8  # pixels of the encoded image
 SEEN = 7  # cells on each side that the context of a cell depends on

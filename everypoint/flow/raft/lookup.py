@@ -29,7 +29,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
-from everypoint.numerics import linear
+from everypoint.numerics.reproducible import linear
 
 TILE = 8  # side of a tile in cells at the finest level; TILE * 2^l at level l
 GATHER_BYTES = 2**27  # gathered features in memory at once

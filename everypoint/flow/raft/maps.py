@@ -10,7 +10,7 @@ from torch import Tensor
 
 from everypoint.networks import byte_encoder
 from everypoint.networks.raft_encoder import ResidualEncoder
-from everypoint.numerics import full_precision, side_by_side
+from everypoint.numerics.reproducible import full_precision, side_by_side
 
 
 class FeatureMaps:

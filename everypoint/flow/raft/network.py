@@ -33,7 +33,7 @@ from everypoint.flow.raft.lookup import (
 from everypoint.flow.raft.parts import LEVELS, ConvGru, RaftParts
 from everypoint.geometry import pixel_grid
 from everypoint.networks.raft_encoder import fold_norms, without_values
-from everypoint.numerics import replace_pointwise
+from everypoint.numerics.reproducible import replace_pointwise
 
 PRECISIONS = {"float32": torch.float32, "float16": torch.float16, "bfloat16": torch.bfloat16}
 

@@ -19,7 +19,7 @@ from everypoint.config.walk import PointOptions
 from everypoint.flow.raft.frames import CELL, EncodedFrames
 from everypoint.flow.raft.lookup import HeldLevel, Lookup
 from everypoint.geometry import index_to_raster, pixel_grid, scale_index
-from everypoint.numerics import full_precision, side_by_side
+from everypoint.numerics.reproducible import full_precision, side_by_side
 
 SIDES = (33, 25, 21, 17)  # cells of the target, level by level, among which a point is looked for
 POINTS_AT_ONCE = 32

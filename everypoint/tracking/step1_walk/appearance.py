@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import numpy as np
 
 from everypoint.config.walk import WalkOptions
-from everypoint.lookups import features_at, per_point, readable
+from everypoint.numerics.lookups import features_at, per_point, readable
 from everypoint.tracking.base import TrackArrays
 
 if TYPE_CHECKING:

@@ -20,7 +20,7 @@ from everypoint.tracking.step2_refine.kin import places_by_kin
 from everypoint.tracking.step2_refine.plain import steady
 from everypoint.tracking.step2_refine.recover import recover
 from everypoint.tracking.step2_refine.rescue import rescue
-from everypoint.tracking.step2_refine.squeeze import pushed
+from everypoint.tracking.step2_refine.squeeze import dragged_by_occluder
 from everypoint.tracking.step3_search.matcher import Matcher
 
 KNOWN_SHARE, KNOWN = 0.3, 0.5  # a model knows a track if it is this many px off at most in this share of its frames
@@ -66,7 +66,7 @@ def fuse(
     found = adjust(found, evidence, queries, options, direct, matcher)
     if companions is not None and proposal is None and evidence.images is not None:
         found = steady(found, evidence.images, queries, companions)  # plain surfaces
-        found = _hiding(found, pushed(found, queries, evidence, around.appearance))  # squeezed points
+        found = _hiding(found, dragged_by_occluder(found, queries, evidence, around.appearance))  # squeezed points
     return around.hidden_places(found)
 
 

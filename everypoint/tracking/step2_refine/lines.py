@@ -5,8 +5,8 @@ from __future__ import annotations
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
-from everypoint import bilinear
 from everypoint.geometry import inside_index
+from everypoint.numerics import bilinear
 from everypoint.tracking.texture import grey_of, slopes_at
 
 STRIDE, STRIDES = 12.0, 18  # px of one step at most, and their number

@@ -20,7 +20,9 @@ UNLIKE = 0.3  # cosine with its typical looks under which a squeezed point is co
 _SIDES = np.float32([[REACH, 0], [-REACH, 0], [0, REACH], [0, -REACH]])
 
 
-def pushed(found: TrackArrays, queries: np.ndarray, evidence: Evidence, appearance: Appearance) -> np.ndarray:
+def dragged_by_occluder(
+    found: TrackArrays, queries: np.ndarray, evidence: Evidence, appearance: Appearance
+) -> np.ndarray:
     """Visible points bool [T, N] of queries [N, 3] (t, x, y index) that ride on the edge of what covers them."""
     covered = found.visible & (appearance.likeness(appearance.typical(found), found.tracks) < UNLIKE)
     rows = np.flatnonzero(covered.any(0))  # most points look like themselves all the time

@@ -23,7 +23,7 @@ from everypoint.flow.raft.lookup import Lookup, build_lookup, first_held_level
 from everypoint.flow.raft.network import combined
 from everypoint.geometry import pixel_grid
 from everypoint.networks.raft_encoder import shapes_of, without_values
-from everypoint.numerics import full_precision
+from everypoint.numerics.reproducible import full_precision
 from everypoint.trained.alltracker.parts import HIDDEN, LEVELS, RADIUS, AllTrackerParts
 
 CELL = 8  # pixels

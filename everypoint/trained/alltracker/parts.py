@@ -12,7 +12,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from everypoint.numerics import linear, linear_gelu
+from everypoint.numerics.reproducible import linear, linear_gelu
 from everypoint.trained.pips.encoder import Encoder
 
 WINDOW = 16  # frames

@@ -22,7 +22,7 @@ from everypoint.assets.fetch import locate
 from everypoint.config.alltracker import AllTrackerOptions
 from everypoint.flow.raft.backend import padding, resize_image
 from everypoint.geometry import sample_resized
-from everypoint.progress import Progress
+from everypoint.host.progress import Progress
 from everypoint.trained.alltracker.network import MULTIPLE, AllTrackerNetwork, State, Window
 from everypoint.trained.alltracker.parts import WINDOW
 from everypoint.trained.point_tracks import PointTracks, untracked

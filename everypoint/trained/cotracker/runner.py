@@ -36,7 +36,7 @@ from everypoint.assets.fetch import locate
 from everypoint.config.matches import CotrackerOptions
 from everypoint.errors import AssetError, MissingPackageError
 from everypoint.geometry import scale_corners
-from everypoint.numerics import full_precision
+from everypoint.numerics.reproducible import full_precision
 from everypoint.trained.point_tracks import PointTracks, untracked
 
 logger = logging.getLogger(__name__)

@@ -17,7 +17,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
-from everypoint.bilinear import tensor_corners
+from everypoint.numerics.bilinear import tensor_corners
 
 LEVELS = 4
 RADIUS = 3

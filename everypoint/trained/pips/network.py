@@ -22,7 +22,7 @@ from torch.utils.checkpoint import checkpoint
 
 from everypoint.artifacts.weights import check_fit, load_tensors
 from everypoint.networks.raft_encoder import shapes_of
-from everypoint.numerics import replace_layers
+from everypoint.numerics.reproducible import replace_layers
 from everypoint.trained.pips.correlation import BLOCKS, LATTICE, Pyramid, windows
 from everypoint.trained.pips.delta import INPUTS, DeltaBlock, TimeConv, point_bytes
 from everypoint.trained.pips.encoder import CHANNELS, STRIDE, Encoder, frame_bytes

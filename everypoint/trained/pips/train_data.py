@@ -16,8 +16,8 @@ import torch
 from torch import Tensor
 from torch.utils.data import DataLoader, Dataset, default_collate
 
-from everypoint import system
 from everypoint.errors import EverypointError, InputError
+from everypoint.host import system
 from everypoint.trained.pips.clip import Sample
 from everypoint.trained.pips.loss import start_positions, transposed
 

@@ -13,7 +13,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from everypoint.numerics import linear
+from everypoint.numerics.reproducible import linear
 
 TILE = 4
 _KERNEL = (

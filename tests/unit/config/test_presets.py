@@ -10,8 +10,9 @@ import pytest
 
 import everypoint
 from everypoint.config.flow import Dis, FlowMethod
+from everypoint.config.legacy import RENAMED, successor
 from everypoint.config.load import parse_config, read_yaml
-from everypoint.config.presets import FOLDER, RENAMED, load_preset, preset_names, successor
+from everypoint.config.presets import FOLDER, load_preset, preset_names
 from everypoint.config.trackers import parse_preset
 from everypoint.errors import ConfigError
 from tests.shared import ROOT

@@ -15,7 +15,7 @@ from everypoint.features.stored import compute_features, load_features
 from everypoint.features.vit import Vit, build_network
 from everypoint.features.vit_weights import ARCHITECTURES, expected_shapes, load_vit
 from everypoint.geometry import sample_resized
-from everypoint.numerics import threads
+from everypoint.numerics.reproducible import threads
 from tests.unit.features import plain_vit
 from tests.unit.flow.scenes import shifted_texture
 

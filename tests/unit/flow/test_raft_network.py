@@ -10,7 +10,7 @@ from everypoint.flow.raft import lookup as raft_lookup
 from everypoint.flow.raft.backend import to_network_range
 from everypoint.flow.raft.network import Context, FrameCode, LookupPlan, RaftNetwork, stack_maps
 from everypoint.flow.raft.weights import load_weights, to_torchvision
-from everypoint.numerics import threads
+from everypoint.numerics.reproducible import threads
 from tests.shared import shared
 from tests.unit.flow.peak import PeakBytes
 from tests.unit.flow.weights import formula_weights, random_network, things

@@ -7,10 +7,10 @@ import sys
 import pytest
 import torch
 
-from everypoint import numerics
 from everypoint.errors import ResourceError
 from everypoint.jobs import device, devices
 from everypoint.networks import byte_encoder
+from everypoint.numerics import reproducible
 from everypoint.plan import watch
 
 NO_KERNEL = "CUDA error: no kernel image is available for execution on the device\nSearch for `cudaErrorNoKernel..."
@@ -81,4 +81,4 @@ def test_onednn_is_off_below_avx2(monkeypatch, machine, capability, allowed, use
     monkeypatch.setattr(torch.backends.mkldnn, "enabled", True)
     cpu = device.torch_device("cpu")
     assert torch.backends.mkldnn.enabled == used
-    assert used or not (numerics.fast(torch.ones(1)) or byte_encoder.suits(cpu))
+    assert used or not (reproducible.fast(torch.ones(1)) or byte_encoder.suits(cpu))

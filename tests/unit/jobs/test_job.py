@@ -13,9 +13,9 @@ import numpy as np
 import pytest
 from snakemake.iocontainers import Namedlist
 
-from everypoint import progress
 from everypoint.artifacts import atomic, events
 from everypoint.errors import ArtifactError, InputError
+from everypoint.host import progress
 from everypoint.jobs import job
 
 

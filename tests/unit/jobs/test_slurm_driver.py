@@ -10,7 +10,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from everypoint.jobs.slurm_driver import PLUG_IN, keeping, outlive_outages
+from everypoint.plan.patches.slurm import PLUG_IN, keeping, patch_slurm_plugin
 
 
 @pytest.mark.parametrize(
@@ -34,8 +34,8 @@ def corrected(age):
     real = importlib.import_module(PLUG_IN)
     executor = type("Executor", (real.Executor,), {})
     plug_in = SimpleNamespace(Executor=executor, query_job_status=real.query_job_status, get_min_job_age=lambda: age)
-    outlive_outages(plug_in)
-    outlive_outages(plug_in)
+    patch_slurm_plugin(plug_in)
+    patch_slurm_plugin(plug_in)
     assert plug_in.query_job_status.__wrapped__ is real.query_job_status
     return plug_in
 
@@ -70,4 +70,4 @@ def test_the_plug_in_has_what_is_replaced():
 
 
 def test_other_programs_have_no_plug_in():
-    outlive_outages(ModuleType("other"))
+    patch_slurm_plugin(ModuleType("other"))

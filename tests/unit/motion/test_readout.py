@@ -7,12 +7,12 @@ import pytest
 import torch
 
 from everypoint.config.trackers import ModelPreset
-from everypoint.motion.models import readout as rays_room
-from everypoint.motion.models.files import save_model
-from everypoint.motion.models.readout import model_tracks, points_at_once
+from everypoint.motion import readout as rays_room
+from everypoint.motion.files import save_model
+from everypoint.motion.readout import model_tracks, points_at_once
 from everypoint.tracking.base import TrackInputs, track
-from tests.unit.motion.models import made_cadex
-from tests.unit.motion.models.made_rays import SIZE, omnimotion, parallax, pixels, still
+from tests.unit.motion.cadex import made_cadex
+from tests.unit.motion.omnimotion.made_rays import SIZE, omnimotion, parallax, pixels, still
 
 FRAMES = 5
 
@@ -36,7 +36,7 @@ def spread(count: int = 23) -> np.ndarray:
 @torch.no_grad()
 def test_tracks_against_one_query_and_frame_at_a_time(kind):
     made, queries = MADE[kind](wild=2.0), spread()
-    found, parts = model_tracks(made, queries), made.parts()
+    found, parts = model_tracks(made, queries), made.frame_parameters()
     for n, (t, x, y) in enumerate(queries.tolist()):
         for j in range(FRAMES):
             xy, i = torch.tensor([[x, y]]), torch.tensor([int(t)])

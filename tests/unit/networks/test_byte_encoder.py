@@ -10,7 +10,7 @@ from everypoint.features.raft_encoder import load_encoder
 from everypoint.networks import byte_encoder
 from everypoint.networks.byte_encoder import ByteEncoder
 from everypoint.networks.raft_encoder import feature_encoder
-from everypoint.numerics import threads
+from everypoint.numerics.reproducible import threads
 from everypoint.scenes.presets import preset
 from everypoint.scenes.render import render
 from tests.shared import cached

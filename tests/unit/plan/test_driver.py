@@ -18,14 +18,14 @@ from snakemake.scheduling import job_scheduler
 from snakemake.settings.types import MaxJobsPerTimespan
 
 from everypoint.plan import driver, results
-from everypoint.plan.driver import check_yaml, default_config, plan_or_sentence
+from everypoint.plan.driver import check_yaml, checked_plan, default_config
 from everypoint.plan.results import hold_lock, open_results
 
 
 def test_failures_end_the_process_with_one_sentence(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     with pytest.raises(SystemExit) as end:
-        plan_or_sentence({"metods": []}, "c.yaml")
+        checked_plan({"metods": []}, "c.yaml")
     assert end.value.code == "everypoint: c.yaml: unknown key 'metods', did you mean 'methods'."
     (tmp_path / "workflow_config.yaml").write_text("a: [")
     assert str(default_config("/checkout")) == "workflow_config.yaml"
@@ -72,26 +72,26 @@ BRACES = "{ } < > have another meaning in Snakemake's paths; choose another name
 )
 def test_folders_that_cannot_take_outputs(videos, keys, why):
     with pytest.raises(SystemExit) as end:
-        plan_or_sentence(keys, "c.yaml")
+        checked_plan(keys, "c.yaml")
     assert end.value.code.startswith(f"everypoint: c.yaml: {why}")
 
 
 def test_folders_that_can(videos, monkeypatch):
     for keys in ({}, {"results": "deep/new"}, {"results": "videos"}):
-        plan = plan_or_sentence(keys, "c.yaml")
+        plan = checked_plan(keys, "c.yaml")
         open_results(plan)
         assert Path(plan.results).is_dir()
 
 
 def test_results_that_cannot_be_made_or_written(videos, monkeypatch):
-    plan = plan_or_sentence({"results": "/proc/nowhere/results"}, "c.yaml")  # even root cannot
+    plan = checked_plan({"results": "/proc/nowhere/results"}, "c.yaml")  # even root cannot
     with pytest.raises(
         SystemExit, match=r"^everypoint: cannot write to /proc/nowhere/results: .*; check its permissions"
     ):
         open_results(plan)
     monkeypatch.setattr(os, "access", lambda *_: False)
     with pytest.raises(SystemExit, match=r"^everypoint: cannot write to results: results is not writable; "):
-        open_results(plan_or_sentence({}, "c.yaml"))
+        open_results(checked_plan({}, "c.yaml"))
 
 
 def test_a_second_run_is_refused_and_a_dead_one_is_forgotten(tmp_path, monkeypatch):

@@ -44,7 +44,7 @@ def test_the_fast_presets_share_features_and_long_tracks():
     assert stages(needs) == ["features", "long_tracks", "optimize", "optimize", "optimize"]
     assert {name for preset in needs.plan.presets.values() for _, name in preset.weights_used()} == {"resnet18"}
     other = needs_of("motion-model", "cadex-fast", **{"cadex-fast": {"long_tracks": {"losses": {"depth": 1}}}})
-    assert other.plan.track_sets.keys() == needs.plan.track_sets.keys()
+    assert other.plan.jobs["long_tracks"].keys() == needs.plan.jobs["long_tracks"].keys()
 
 
 def test_a_published_preset_takes_long_tracks_in_place_of_its_matches():

@@ -56,12 +56,12 @@ def test_a_shot_has_its_own_size(videos):
 def test_a_long_video_is_split_into_jobs_and_a_short_one_is_not(videos):
     plan = plan_of(jobs={"minutes": 0.02})
     (features,) = plan.methods["features"]
-    assert len(plan.tracks_inputs(of(plan, "long"))["flow"]) > 5
-    assert len(plan.tracks_inputs(of(plan, "short"))["flow"]) == 1
-    parts = plan.features_inputs(of(plan, "long", "features"))["parts"]
+    assert len(plan.inputs_of("tracks", of(plan, "long"))["flow"]) > 5
+    assert len(plan.inputs_of("tracks", of(plan, "short"))["flow"]) == 1
+    parts = plan.inputs_of("features", of(plan, "long", "features"))["parts"]
     assert len(parts) > 1
     assert parts[0] == f"results/long/features/{features}/1of{len(parts)}/features.npy"
-    assert "parts" not in plan.features_inputs(of(plan, "short", "features"))
+    assert "parts" not in plan.inputs_of("features", of(plan, "short", "features"))
     gpus = Needs(plan_of(jobs={"minutes": 0.02}, device="cuda")).of("features")["gpu"]
     assert gpus(of(plan, "long", "features")) == 0  # joining them needs none
     assert gpus(of(plan, "long", "features", shard="1of2")) == gpus(of(plan, "short", "features")) == 1

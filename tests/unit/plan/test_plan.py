@@ -12,9 +12,9 @@ import pytest
 
 from everypoint.artifacts import atomic
 from everypoint.errors import ConfigError, InputError
-from everypoint.plan.keys import method_key
 from everypoint.plan.make import make_plan
 from everypoint.plan.plan import STAGES, stage_versions
+from everypoint.plan.preset_jobs import method_key
 
 
 def of(video: str, preset: str = "chain", key: str = "") -> SimpleNamespace:
@@ -42,7 +42,7 @@ def plan_of(**keys):
 def test_chain_reads_flows_only(videos):
     plan = plan_of(methods=["chain"], overrides={"chain": {"flow": {"kind": "raft"}}})
     (key,) = plan.methods["flow"]
-    assert plan.tracks_inputs(of("a")) == {
+    assert plan.inputs_of("tracks", of("a")) == {
         "frames": "results/a/frames/frames.npy",
         "meta": "results/a/frames/video.json",
         "queries": "results/a/queries/queries.npz",
@@ -53,31 +53,35 @@ def test_chain_reads_flows_only(videos):
 @pytest.mark.parametrize("method", ["chain", "quick"])
 def test_cheap_flows_are_computed_by_the_job_that_tracks(videos, method):
     plan = plan_of(methods=[method, "planes"], overrides={"planes": {"flow": {"kind": "dis"}, "rival": None}})
-    assert "flow" not in plan.tracks_inputs(of("a", method))
-    assert plan.tracks_options(of("a", method))["flow"]["kind"] == "dis"
+    assert "flow" not in plan.inputs_of("tracks", of("a", method))
+    assert plan.of("tracks").options(of("a", method))["flow"]["kind"] == "dis"
     (key,) = plan.methods["flow"]  # the matches of the model are made from files
-    assert plan.tracks_inputs(of("a", "planes"))["flow"] == [f"results/a/flow/{key}/1of1"]
+    assert plan.inputs_of("tracks", of("a", "planes"))["flow"] == [f"results/a/flow/{key}/1of1"]
 
 
 def test_walks_read_the_flows_of_a_rival_and_matches_do_not(videos):
     plan = plan_of(methods=["planes"])
     own, rival = plan.presets["planes"].stored_flows.values()
-    inputs = plan.tracks_inputs(of("a", "planes"))
+    inputs = plan.inputs_of("tracks", of("a", "planes"))
     assert inputs["flow"] == [f"results/a/flow/{method_key(own)}/1of1"]
     assert inputs["rival"] == [f"results/a/flow/{method_key(rival)}/1of1"]
-    (key,) = plan.tables
-    assert "rival" not in plan.matches_inputs(of("a", key=key))
+    (key,) = plan.jobs["matches"]
+    assert "rival" not in plan.inputs_of("matches", of("a", key=key))
     alone = plan_of(methods=["planes"], overrides={"all": {"refine": False}})
     assert set(alone.tracks_inputs(of("a", "planes"))) == {"frames", "meta", "queries", "model"}
 
 
 def test_an_optimiser_reads_all(videos):
     plan = plan_of(methods=["planes"], results="./out/")
-    inputs, (key,), (features,) = plan.tracks_inputs(of("a", "planes")), plan.tables, plan.methods["features"]
+    inputs, (key,), (features,) = (
+        plan.inputs_of("tracks", of("a", "planes")),
+        plan.jobs["matches"],
+        plan.methods["features"],
+    )
     assert inputs["features"] == f"out/a/features/{features}/features.npy"
     assert inputs["model"] == "out/a/optimize/planes/model.pt"
-    assert plan.optimize_inputs(of("a", "planes"))["matches"] == f"out/a/matches/{key}/matches.npz"
-    assert plan.matches_inputs(of("a", key=key)) == {
+    assert plan.inputs_of("optimize", of("a", "planes"))["matches"] == f"out/a/matches/{key}/matches.npz"
+    assert plan.inputs_of("matches", of("a", key=key)) == {
         "frames": "out/a/frames/frames.npy",
         "meta": "out/a/frames/video.json",
         "flow": inputs["flow"],
@@ -90,37 +94,37 @@ ALL_SOURCES = {"flow": None, "refine": False, "depth": {"kind": "constant"}, "sp
 
 def test_matches_without_flows_come_from_their_sources(videos):
     plan = plan_of(methods=["planes"], overrides={"planes": ALL_SOURCES})
-    (key,), (mutual, tracks) = plan.tables, plan.sources
+    (key,), (mutual, tracks) = plan.jobs["matches"], plan.jobs["sparse"]
     (features,), (depth,) = plan.methods["features"], plan.methods["depth"]
     assert key.startswith("mutual-")
     frames = {"frames": "results/a/frames/frames.npy", "meta": "results/a/frames/video.json"}
-    assert plan.matches_inputs(of("a", key=key)) == frames | {
+    assert plan.inputs_of("matches", of("a", key=key)) == frames | {
         "sparse": [f"results/a/sparse/{source}/matches.npz" for source in (mutual, tracks)]
     }
-    assert plan.sparse_inputs(of("a", key=mutual)) == frames | {
+    assert plan.inputs_of("sparse", of("a", key=mutual)) == frames | {
         "features": f"results/a/features/{features}/features.npy",
         "depth": f"results/a/depth/{depth}/depth.npy",
     }
-    assert plan.sparse_inputs(of("a", key=tracks)) == frames  # the user's file counts by its content
-    before = plan.track_content(of("a", key=tracks))
+    assert plan.inputs_of("sparse", of("a", key=tracks)) == frames  # the user's file counts by its content
+    before = plan.of("sparse").content(of("a", key=tracks))
     (videos / "a.tracks.npz").write_text("new")
     plan = plan_of(methods=["planes"], overrides={"planes": ALL_SOURCES})
-    assert plan.track_content(of("a", key=tracks)) != before
-    assert set(plan.tracks_inputs(of("a", "planes"))) == {"frames", "meta", "queries", "model"}
+    assert plan.of("sparse").content(of("a", key=tracks)) != before
+    assert set(plan.inputs_of("tracks", of("a", "planes"))) == {"frames", "meta", "queries", "model"}
 
 
 def test_appearance_of_sparse_rows_needs_features(videos):
     sparse = {"flow": None, "refine": False, "sparse": {"xfeat": {}, "appearance_threshold": 0.2}}
     plan = plan_of(methods=["planes"], overrides={"planes": sparse})
-    (key,) = plan.tables
-    assert set(plan.matches_inputs(of("a", key=key))) == {"frames", "meta", "features", "sparse"}
+    (key,) = plan.jobs["matches"]
+    assert set(plan.inputs_of("matches", of("a", key=key))) == {"frames", "meta", "features", "sparse"}
 
 
 def test_tracks_made_elsewhere_lie_beside_the_video(videos):
     def path(video: str, **tracks) -> str:
         plan = plan_of(methods=["planes"], overrides={"planes": {"sparse": {"tracks": tracks}}})
-        (key,) = plan.sources
-        return str(plan.track_file(of(video, key=key)))
+        (key,) = plan.jobs["sparse"]
+        return str(plan.of("sparse").file(of(video, key=key)))
 
     assert path("a") == "videos/a.tracks.npz"
     assert path("c") == "videos/c.tracks.npz"
@@ -131,7 +135,7 @@ def test_depth_files_are_known_by_names_and_sizes(videos):
     def folder(video: str, **options):
         plan = plan_of(methods=["omnimotion-depth"], overrides={"all": {"depth": {"kind": "file", **options}}})
         (key,) = plan.methods["depth"]
-        return str(plan.depth_folder(of(video, key=key))), plan.depth_content(of(video, key=key))
+        return str(plan.of("depth").file(of(video, key=key))), plan.of("depth").content(of(video, key=key))
 
     (videos / "d" / "color").mkdir(parents=True)
     (videos / "d" / "color" / "0.jpg").touch()

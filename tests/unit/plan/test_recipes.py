@@ -3,10 +3,10 @@
 from everypoint.artifacts.folder import fingerprint_of
 from everypoint.config.presets import load_preset, preset_names
 from everypoint.config.trackers import ModelPreset
-from everypoint.plan import keys
+from everypoint.plan.preset_jobs import jobs_of
 
 # To add an option, mark it `Added`. To change a recipe, keep the old one under another name: see FORMER in
-# everypoint/config/presets.py.
+# everypoint/config/legacy.py.
 RELEASED = {
     "cadex": "41c01c5ddfd3",
     "cadex-fast": "ed2597ff449f",
@@ -21,9 +21,9 @@ RELEASED = {
 
 
 def recipe(preset):
-    learns_from = keys.long_tracks_key(preset) if preset.long_tracks else keys.matches_key(preset)
-    depth = preset.depth_prior and keys.method_key(preset.depth_prior)
-    return fingerprint_of([learns_from, depth, keys.optimize_options(preset)])[:12]
+    job = next(job for job in jobs_of("any", preset) if job.stage == "optimize")
+    depth = job.inputs.get("depth")
+    return fingerprint_of([job.inputs["matches"].key, depth and depth.key, job.options])[:12]
 
 
 def test_no_recipe_has_changed():

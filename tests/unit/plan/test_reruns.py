@@ -13,10 +13,6 @@ from everypoint.plan.plan import Plan
 PARAMETERS = {
     "frames": "frames_options",
     "queries": "query_options",
-    "sparse": "sparse_options",
-    "matches": "matches_options",
-    "optimize": "optimize_options",
-    "tracks": "tracks_options",
     "overlay": "overlay_options",
 }
 
@@ -35,6 +31,7 @@ def jobs_of(plan: Plan) -> dict[tuple[str, ...], Any]:
         result = wanted.pop()
         if result.job not in found:
             options = getattr(plan, PARAMETERS[result.stage])(result) if result.stage in PARAMETERS else None
+            options = plan.job(result.stage, result).options if result.stage in plan.jobs else options
             found[result.job] = (options, {"all": plan.inputs(result)})
             wanted += plan.inputs(result)
     return found
@@ -99,7 +96,7 @@ def test_a_key_runs_the_stages_that_depend_on_it(preset, changes, stages):
 
 def test_presets_with_equal_options_share_what_they_read():
     plan = make_plan({"methods": ["omnimotion", "omnimotion-lite", "cadex", "cadex-nomatch"]}, "c")
-    assert (len(plan.methods["flow"]), len(plan.methods["features"]), len(plan.tables)) == (2, 2, 3)
+    assert (len(plan.methods["flow"]), len(plan.methods["features"]), len(plan.jobs["matches"])) == (2, 2, 3)
 
 
 def test_shared_flows_are_computed_in_the_largest_batches():
@@ -109,6 +106,6 @@ def test_shared_flows_are_computed_in_the_largest_batches():
         (key,) = {
             path.split("/")[3]
             for name in methods
-            for path in plan.tracks_inputs(plan.videos.path("a", "tracks", name))["flow"]
+            for path in plan.inputs_of("tracks", plan.videos.path("a", "tracks", name))["flow"]
         }
         assert plan.runtime()["options"]["flow"][key]["batch"] == 8

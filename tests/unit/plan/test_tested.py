@@ -6,7 +6,7 @@ import tomllib
 
 import pytest
 
-from everypoint.plan import keeper, records, tested
+from everypoint.plan.patches import keeper, records, tested
 from tests.shared import ROOT
 
 

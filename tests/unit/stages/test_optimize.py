@@ -7,10 +7,10 @@ import torch
 
 from everypoint.artifacts.folder import sha256_of
 from everypoint.artifacts.matches import save_matches
-from everypoint.motion.optimize import camera
-from everypoint.motion.stages import optimize
-from tests.unit.motion.optimize.made import camera_matches
-from tests.unit.motion.optimize.test_run import small_preset, video
+from everypoint.motion.training import camera
+from everypoint.stages import optimize
+from tests.unit.motion.training.made import camera_matches
+from tests.unit.motion.training.test_run import small_preset, video
 
 
 @pytest.fixture(autouse=True)

@@ -10,19 +10,19 @@ import pytest
 import torch
 
 import everypoint
-from everypoint import numerics
 from everypoint.artifacts import atomic
 from everypoint.artifacts.points import NO_CORRECTIONS, Corrections
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.presets import load_preset
 from everypoint.config.trackers import ModelPreset
 from everypoint.motion import tracker as model_tracker
+from everypoint.numerics import reproducible
 from everypoint.stages import tracks as stage
 from everypoint.tracking import clip
 from everypoint.tracking.base import Rated, empty_tracks
 from everypoint.tracking.corrections import pin, with_queries
 from tests.shared import cached
-from tests.unit.motion.optimize.test_run import video
+from tests.unit.motion.training.test_run import video
 
 
 def meta(**changes) -> VideoMeta:
@@ -88,7 +88,7 @@ def test_the_description_holds_no_time_and_no_place():
 @pytest.mark.parametrize(("matmul", "within"), [("float32", "ieee"), ("tf32", "tf32")])
 def test_a_model_is_read_out_with_the_arithmetic_of_its_training(tmp_path, monkeypatch, matmul, within):
     """As on CUDA, where the choice matters; by the options that the plan gives to this stage."""
-    seen, plain = [], numerics.products_in
+    seen, plain = [], reproducible.products_in
     monkeypatch.setattr(model_tracker, "products_in", lambda precision, _: plain(precision, "cuda"))
     model = SimpleNamespace(frames=3, frame_size=(20, 30), parameters=torch.nn.Linear(1, 1).parameters)
     monkeypatch.setattr(model_tracker, "load_model", lambda *_: model)

@@ -5,7 +5,7 @@ import numpy as np
 import pytest
 
 import everypoint
-from everypoint import progress
+from everypoint.host import progress
 from everypoint.tracking.base import TrackArrays, TrackInputs
 from everypoint.tracking.focus import Focused
 

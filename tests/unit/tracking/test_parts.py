@@ -8,10 +8,10 @@ import weakref
 import numpy as np
 import pytest
 
-from everypoint import progress
 from everypoint.config.walk import PointOptions
 from everypoint.flow.raft.frames import EncodedFrames
 from everypoint.flow.raft.points import PointMatcher
+from everypoint.host import progress
 from everypoint.tracking import parts
 from everypoint.tracking.base import Rated, TrackArrays, empty_tracks
 from everypoint.tracking.parts import InParts, Notes, compare, in_blocks, parts_of

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from everypoint.tracking.base import TrackArrays
-from everypoint.tracking.step2_refine.squeeze import UNLIKE, pushed, widths
+from everypoint.tracking.step2_refine.squeeze import UNLIKE, dragged_by_occluder, widths
 
 FRAMES, OWN = 6, 2
 CENTRE = np.float32([50, 40])
@@ -62,4 +62,7 @@ def test_only_squeezed_points_that_look_otherwise_are_covered():
     appearance = SimpleNamespace(typical=lambda found: None, likeness=lambda typical, places: likeness)
     evidence = SimpleNamespace(store=Linear(np.diag([0.3, 1.0])))
     queries = np.column_stack([np.full(2, OWN), np.tile(CENTRE, (2, 1))])
-    assert pushed(still(2), queries, evidence, appearance).T.tolist() == [[False] * 4 + [True] * 2, [False] * FRAMES]
+    assert dragged_by_occluder(still(2), queries, evidence, appearance).T.tolist() == [
+        [False] * 4 + [True] * 2,
+        [False] * FRAMES,
+    ]

@@ -14,8 +14,8 @@ from everypoint.config.trackers import ChainPreset, ModelPreset, Preset, WalkPre
 from everypoint.config.walk import CompanionOptions, ReadoutOptions, WalkOptions
 from everypoint.errors import ArtifactError
 from everypoint.flow.raft.frames import EncodedFrames
-from everypoint.motion.models.files import save_model
-from everypoint.motion.models.planes_model import MotionModel
+from everypoint.motion.files import save_model
+from everypoint.motion.planes.model import MotionModel
 from everypoint.motion.tracker import model_tracks
 from everypoint.scenes.render import render
 from everypoint.tracking.base import TrackInputs, track
@@ -184,7 +184,7 @@ def test_parts_of_the_queries_give_the_same_as_all_at_once(monkeypatch):
     made = MotionModel(FRAMES, SIZE, SMALL, 3)
     queries = np.column_stack([np.arange(23) % FRAMES, np.linspace(0, 31, 23), np.linspace(0, 23, 23)]).astype("f4")
     whole = model_tracks(made, queries)
-    monkeypatch.setattr("everypoint.motion.models.readout.points_at_once", lambda *_: 7)
+    monkeypatch.setattr("everypoint.motion.readout.points_at_once", lambda *_: 7)
     parts = model_tracks(made, queries)
     np.testing.assert_allclose(parts.tracks, whole.tracks, atol=1e-4)
     np.testing.assert_array_equal(parts.visible, whole.visible)

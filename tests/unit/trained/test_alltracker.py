@@ -9,8 +9,8 @@ import torch
 from everypoint.config.alltracker import AllTrackerOptions
 from everypoint.config.matches import AllTrackerMatches
 from everypoint.errors import AssetError
-from everypoint.motion.sources import alltracker
-from everypoint.motion.sources.base import SparseVideo
+from everypoint.motion.inputs.sources import alltracker
+from everypoint.motion.inputs.sources.base import SparseVideo
 from everypoint.trained.alltracker import network as alltracker_network
 from everypoint.trained.alltracker.network import AllTrackerNetwork, State, Window
 from everypoint.trained.alltracker.video import AllTrackerVideo

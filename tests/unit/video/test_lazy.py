@@ -9,9 +9,9 @@ from concurrent.futures import ThreadPoolExecutor
 import numpy as np
 import pytest
 
-from everypoint import progress
 from everypoint.config.sections import FramesOptions
 from everypoint.errors import InputError
+from everypoint.host import progress
 from everypoint.video import decode, seek
 from everypoint.video.decode import read_frames
 from everypoint.video.discover import only_entry

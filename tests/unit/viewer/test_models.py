@@ -13,12 +13,12 @@ from playwright.sync_api import expect
 from starlette.testclient import TestClient
 
 from everypoint.config.presets import load_preset
-from everypoint.motion.models.files import save_model
-from everypoint.motion.models.lattice import LEVELS
+from everypoint.motion.files import save_model
+from everypoint.motion.lattice.model import LEVELS
 from everypoint.viewer import improving
 from everypoint.viewer.server import make_server
 from everypoint.viewer.videos import find_videos
-from tests.unit.motion.long_tracks.made import KINDS
+from tests.unit.motion.inputs.long_tracks.made import KINDS
 from tests.unit.viewer import made
 from tests.unit.viewer.test_page_answers import at, expect_place, page_of
 

@@ -17,7 +17,7 @@ from everypoint.artifacts import atomic
 from everypoint.artifacts.folder import fingerprint_of
 from everypoint.config.pips_training import ExportOptions
 from everypoint.errors import ArtifactError, InputError
-from everypoint.progress import Progress
+from everypoint.host.progress import Progress
 from everypoint.trained.pips.data import clip_files
 from everypoint.trained.pips.data.odyssey import OdysseyDataset
 from everypoint.trained.pips.data.pipeline import REASONS, Drawn

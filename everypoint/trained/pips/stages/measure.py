@@ -29,7 +29,7 @@ def measure(
     """
     from everypoint.assets.fetch import locate
     from everypoint.jobs.device import prepare
-    from everypoint.numerics import full_precision
+    from everypoint.numerics.reproducible import full_precision
     from everypoint.trained.pips.network import PipsInference, load_network
     from everypoint.trained.pips.testing import measure_set, table, videos_of
 

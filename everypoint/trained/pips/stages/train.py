@@ -13,10 +13,10 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
-from everypoint import system
 from everypoint.artifacts import atomic
 from everypoint.config.pips_training import PipsTrainOptions
 from everypoint.errors import EXIT_TRY_AGAIN, TrainingError, ends_with_a_sentence
+from everypoint.host import system
 from everypoint.jobs.devices import claim
 
 VERSION = 1

@@ -1,1 +1,0 @@
-"""Commands that read the labels, checkpoints and folders of other programs."""

@@ -1,0 +1,39 @@
+"""Former import paths keep working: ``moved.json`` maps each to the module or package that has its code now."""
+
+import functools
+import importlib.abc
+import importlib.util
+import json
+import sys
+from importlib.machinery import ModuleSpec
+from pathlib import Path
+from types import ModuleType
+
+PREFIX = "everypoint."
+
+
+@functools.cache
+def _moves() -> dict[str, str]:
+    return json.loads(Path(__file__).with_name("moved.json").read_text())
+
+
+def new_name(name: str) -> str | None:
+    """Where a former module of everypoint is now; None if it has not moved."""
+    for old in sorted(moved := _moves(), key=len, reverse=True):
+        if f"{name}.".startswith(f"{PREFIX}{old}."):
+            return PREFIX + moved[old] + name.removeprefix(PREFIX + old)
+    return None
+
+
+class Moved(importlib.abc.MetaPathFinder, importlib.abc.Loader):
+    """Python asks this finder last. A former module is the new one itself, so its classes exist only once."""
+
+    def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
+        new = new_name(name) if name.startswith(PREFIX) else None
+        if new is None or (spec := importlib.util.find_spec(new)) is None:
+            return None
+        return ModuleSpec(name, self, origin=new, is_package=spec.submodule_search_locations is not None)
+
+    def exec_module(self, module: ModuleType) -> None:
+        if not hasattr(module, "__path__"):  # a former package stays empty, so that its modules are looked up here too
+            sys.modules[module.__name__] = importlib.import_module(str(new_name(module.__name__)))

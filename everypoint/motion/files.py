@@ -1,0 +1,68 @@
+"""Reads and writes model files, which contain everything needed to rebuild a model of any kind."""
+
+from __future__ import annotations
+
+import dataclasses
+import os
+import zipfile
+from typing import Any
+
+import torch
+
+from everypoint.artifacts import atomic
+from everypoint.artifacts.long_tracks import LongTracks, checked
+from everypoint.artifacts.video import VideoMeta
+from everypoint.config.base import method_from
+from everypoint.config.models import ModelMethod
+from everypoint.errors import ArtifactError
+from everypoint.motion.model import VideoModel
+
+SCHEMA_VERSION = 1  # of the file
+ARRAYS = ("xy", "visible", "first", "appearance")  # of long tracks
+
+
+def save_model(path: str | os.PathLike[str], model: VideoModel) -> None:
+    """Write a model with everything needed to rebuild it."""
+    content: dict[str, Any] = {
+        "schema_version": SCHEMA_VERSION,
+        "frames": model.frames,
+        "frame_size": list(model.frame_size),
+        "options": model.options.depends(),
+        "state": {name: value.detach().cpu() for name, value in model.state_dict().items()},
+    }
+    if model.video is not None:
+        content |= {"video": dataclasses.asdict(model.video) | {"source": "", "warnings": []}, "preset": model.preset}
+    if model.long_tracks is not None:
+        content["long_tracks"] = {name: torch.from_numpy(getattr(model.long_tracks, name)) for name in ARRAYS}
+    atomic.write_with(path, lambda file: torch.save(content, file))
+
+
+def load_model(path: str | os.PathLike[str], device: torch.device | str = "cpu") -> Any:
+    """Read a model; raises :class:`ArtifactError` if the file is missing, damaged, or not a model."""
+    try:
+        with zipfile.ZipFile(path) as archive:  # torch does not verify its checksums
+            damaged = archive.testzip()
+        if damaged:
+            raise ValueError(f"the checksum of {damaged} differs")
+        content = torch.load(path, map_location="cpu", weights_only=True)
+        if content["schema_version"] != SCHEMA_VERSION:
+            raise ValueError(f"its schema version is {content['schema_version']}, not {SCHEMA_VERSION}")
+        options = method_from(ModelMethod, content["options"])
+        model = options.build(content["frames"], tuple(content["frame_size"]), seed=0)
+        model.load_state_dict(content["state"])
+        if "video" in content:
+            model.video, model.preset = VideoMeta(**content["video"]), str(content["preset"])
+        if "long_tracks" in content:
+            arrays = {name: content["long_tracks"][name].numpy() for name in ARRAYS}
+            model.keep(checked(LongTracks(**arrays, size=model.frame_size), model.frames))
+    except FileNotFoundError as error:
+        raise ArtifactError(f"{path} is missing", cure="run the workflow again") from error
+    except Exception as error:  # torch raises many types of errors for damaged files
+        raise ArtifactError(f"{path} is not a motion model", _reason(error), "delete it and run again") from error
+    return model.to(device).requires_grad_(False).eval()
+
+
+def _reason(error: Exception) -> str:
+    """The first sentence of an error; torch's messages continue with advice to load the file unsafely."""
+    lines = str(error).strip().splitlines() or [""]
+    return f"{type(error).__name__} {lines[0].split('. ')[0]}".strip()

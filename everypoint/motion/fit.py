@@ -1,0 +1,100 @@
+"""Fits the motion model of one video to its long tracks or matches."""
+
+from __future__ import annotations
+
+import importlib
+from pathlib import Path
+
+import numpy as np
+import torch
+
+from everypoint.artifacts.checkpoint import Checkpoints
+from everypoint.artifacts.folder import fingerprint_of, sha256_of
+from everypoint.artifacts.long_tracks import LongTracks, load_long_tracks
+from everypoint.artifacts.matches import Matches, load_matches
+from everypoint.artifacts.video import load_frames, load_meta
+from everypoint.config.trackers import ModelPreset
+from everypoint.errors import InputError
+from everypoint.motion.files import save_model
+from everypoint.motion.inputs.depth.prior import load_depth
+from everypoint.motion.training.loop import Fitting
+from everypoint.motion.training.pictures import Pictures
+from everypoint.motion.training.setup import Prior, Setup
+from everypoint.motion.training.trainer import Trainer
+from everypoint.numerics.reproducible import products_in
+
+LEAST_MATCHES = 64
+CHECKPOINTS = "0.1.0"  # the release that last changed what a checkpoint holds; others continue each other's fits
+
+
+def optimize(
+    matches_path: Path,
+    frames_folder: Path,
+    preset: ModelPreset,
+    out_folder: Path,
+    device: torch.device,
+    seed: int,
+    depth_path: Path | None = None,
+    name: str = "",
+) -> None:
+    """Write ``model.pt``, ``train.jsonl`` and ``events/`` into ``out_folder``, resuming a killed run if there is one.
+
+    ``matches_path`` is the file of long tracks if the preset has some, and ``name`` is the preset's.
+
+    Raises :class:`InputError` if the video has too few matches, :class:`TrainingError` if the loss diverges.
+    """
+    meta = load_meta(frames_folder)
+    matches = _tracks(matches_path, meta.name) if preset.long_tracks else _matches(matches_path, meta.name)
+    fingerprint = fingerprint_of(
+        {
+            "matches": sha256_of(matches_path),
+            "video": [meta.source_hash, meta.start, meta.stride, meta.frames, meta.size],
+            "depth": sha256_of(depth_path) if depth_path else None,
+            "model": preset.model.depends(),
+            "optimize": preset.optimize.depends(),
+            "seed": seed,
+            "version": CHECKPOINTS,
+        }
+        | ({"losses": preset.long_tracks.losses.depends()} if preset.long_tracks else {})
+    )
+    images = load_frames(frames_folder)
+    checkpoints = Checkpoints(out_folder / "checkpoints", fingerprint)
+    with products_in(preset.optimize.matmul, device):
+        trainer = prepare(matches, preset, device, seed, images, load_depth(depth_path) if depth_path else None)
+        Fitting(trainer, checkpoints, Pictures(images, preset.optimize.pictures)).train()
+    trainer.write_depth_maps()
+    trainer.model.video, trainer.model.preset = meta, name
+    save_model(out_folder / "model.pt", trainer.model)
+    checkpoints.clear()
+
+
+def _matches(path: Path, video: str) -> Matches:
+    matches = load_matches(path)
+    if len(matches) < LEAST_MATCHES:
+        raise InputError(
+            f"video {video} has only {len(matches)} matches",
+            "forward and backward flows rarely agree, as in static, blank or very fast videos",
+            "look at filter.json, or raise matches.cycle_threshold",
+        )
+    return matches
+
+
+def _tracks(path: Path, video: str) -> LongTracks:
+    tracks = load_long_tracks(path)
+    if not (tracks.visible.sum(1) > 1).any():
+        why = "no point is visible in two of its frames, so a model has nothing to learn"
+        raise InputError(f"video {video} has no long track", why, "check that its frames show the same scene")
+    return tracks
+
+
+def prepare(
+    matches: Matches | LongTracks,
+    preset: ModelPreset,
+    device: torch.device | str,
+    seed: int,
+    images: np.ndarray | None = None,
+    depth: Prior | None = None,
+) -> Trainer:
+    """Model, sampler and optimiser of one video, ready for step 0; the arguments are those of :class:`Setup`."""
+    module = preset.model.track_training if isinstance(matches, LongTracks) else preset.model.match_training
+    return importlib.import_module(module).trainer_for(matches, Setup(preset, device, seed, images, depth))

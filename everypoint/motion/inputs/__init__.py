@@ -1,0 +1,1 @@
+"""What models learn from: long tracks, tables of matches, their sources, and depth priors."""

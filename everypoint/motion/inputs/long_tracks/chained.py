@@ -1,0 +1,130 @@
+"""Long tracks from optical flow: chained over several intervals, then corrected by their neighbours."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+
+import cv2
+import numpy as np
+
+from everypoint.artifacts.flows import FlowStore
+from everypoint.artifacts.long_tracks import LongTracks, joined
+from everypoint.config.flow import Dis
+from everypoint.config.long_tracks import LongTrackOptions
+from everypoint.config.trackers import WalkPreset
+from everypoint.features.compact import as_features
+from everypoint.flow.live import LiveFlows
+from everypoint.flow.pairs import plan_pairs
+from everypoint.geometry import inside_index, scale_index
+from everypoint.host.progress import Progress
+from everypoint.motion.inputs.long_tracks.consensus import Consensus, consensus
+from everypoint.tracking.enlarged import EnlargedFrames
+from everypoint.tracking.step1_walk.evidence import Cut, Evidence
+from everypoint.tracking.step1_walk.walk import walk_tracks
+
+EVERY = 2  # frames between those in which tracks start
+SPACING = 4  # px between the places where they may start
+FAST = 4.0  # px per frame against the camera; faster places are not preferred any further
+NEIGHBOURS = 32  # that correct a track
+AGREEMENT = 3.0  # px from the consensus within which a track keeps its own position
+FOUND = 0.7  # evidence from which the consensus replaces a track's own position
+
+
+def windows(frames: int, span: int) -> list[tuple[range, range]]:
+    """The frames through which tracks are followed together, each with the frames in which these tracks start.
+
+    >>> windows(5, 6), windows(9, 6)
+    ([(range(0, 5), range(0, 5))], [(range(0, 6), range(0, 4)), (range(2, 8), range(4, 6)), (range(3, 9), range(6, 9))])
+    """
+    if frames <= span:
+        return [(range(frames), range(frames))]
+    firsts = [*range(0, frames - span, span // 3), frames - span]
+    starts = [0, *(first + 2 * span // 3 for first in firsts[:-1]), frames]
+    return [(range(first, first + span), range(*starts[k : k + 2])) for k, first in enumerate(firsts)]
+
+
+def chained_tracks(
+    frames: np.ndarray,
+    flow: Dis | FlowStore,
+    appearance: np.ndarray,
+    options: LongTrackOptions,
+    seed: int,
+    threads: int,
+) -> LongTracks:
+    """Long tracks of frames uint8 [T, H, W, 3], from stored flows or from those of DIS, which are computed here.
+
+    ``appearance`` is as in :class:`LongTracks`.
+    """
+    size, parts, random = (frames.shape[1], frames.shape[2]), [], np.random.default_rng(seed)
+    cut = windows(len(frames), options.span)
+    with Progress(len(cut), "long tracks", unit="windows") as progress:
+        sources = _flows(frames, flow, [followed for followed, _ in cut], threads)
+        for followed, starting in cut:
+            with progress.item():
+                store, images = next(sources)
+                features = as_features(appearance[followed.start : followed.stop])
+                evidence = Evidence(store, options.chaining, features, images)  # type: ignore[arg-type]
+                times = [t - followed.start for t in starting if t % EVERY == 1] or [starting.start - followed.start]
+                queries = np.concatenate([_starts(evidence, t, len(followed), options, random) for t in times])
+                found = walk_tracks(evidence, queries, len(followed))
+                xy = scale_index(found.tracks.swapaxes(0, 1), store.size, size)
+                visible, first = found.visible.T & inside_index(xy, *size), np.full(len(xy), followed.start)
+                tracks = LongTracks(xy.astype(np.float32, "C"), visible.copy(), first, appearance, size)
+                parts.append(corrected(tracks, queries[:, 0].astype(int), threads))
+    return joined(parts)
+
+
+def _flows(
+    frames: np.ndarray, flow: Dis | FlowStore, followed: list[range], threads: int
+) -> Iterator[tuple[LiveFlows | Cut, np.ndarray]]:
+    """The flows and frames of each window. DIS gets small frames enlarged, and reuses the last window's flows."""
+    size, before = WalkPreset().tracked_size((frames.shape[1], frames.shape[2])), None
+    for k, window in enumerate(followed):
+        part = slice(window.start, window.stop)
+        if not isinstance(flow, Dis):
+            yield Cut(flow, window.start), frames[part]
+            continue
+        images = (frames if size == frames.shape[1:3] else EnlargedFrames(frames, size))[part]
+        live = LiveFlows(images, flow, plan_pairs(len(window), flow.gaps))
+        if before is not None:
+            live.adopt(before, window.start - followed[k - 1].start)
+        before = live
+        live.prepare(threads)
+        yield live, images
+
+
+def _starts(
+    evidence: Evidence, t: int, frames: int, options: LongTrackOptions, random: np.random.Generator
+) -> np.ndarray:
+    """Queries float32 [n, 3] of a frame, most of them where the flow differs from the camera's."""
+    y, x = np.mgrid[: evidence.size[0] : SPACING, : evidence.size[1] : SPACING].reshape(2, -1)
+    places = np.minimum(np.column_stack([x, y]) + (SPACING - 1) / 2, np.subtract(evidence.size[::-1], 1))
+    places, share = places.astype(np.float32), np.full(len(x), 1e-6)
+    other = next((s for s in (t + 1, t - 1) if 0 <= s < frames and evidence.both_ways(t, s)), None)
+    if other is not None and len(places) >= 4:
+        there = places + np.nan_to_num(evidence.store.sample(t, other, places))
+        some = slice(None, None, len(places) // 2000 | 1)
+        camera = cv2.findHomography(places[some], there[some], cv2.RANSAC, 1.5)[0]
+        expected = places if camera is None else cv2.perspectiveTransform(places[None], camera)[0]
+        share += np.fmin(np.linalg.norm(expected - there, axis=-1), FAST) ** 2
+    moving = min(options.moving_share, share.sum())  # nothing moves in a still video
+    chance = moving * share / share.sum() + (1 - moving) / len(share)
+    chosen = random.choice(len(places), min(EVERY * options.per_frame, len(places)), replace=False, p=chance)
+    return np.insert(places[chosen], 0, t, axis=1)
+
+
+def corrected(tracks: LongTracks, start: np.ndarray, threads: int = 1) -> LongTracks:
+    """Tracks that go with their neighbours where they were lost or disagree; each starts in column ``start`` [N]."""
+    queries = np.column_stack([tracks.first + start, tracks.xy[np.arange(len(start)), start]])
+
+    def vote(rows: np.ndarray) -> Consensus:
+        return consensus(tracks, queries[rows], tracks.first[rows], tracks.span, NEIGHBOURS)
+
+    with ThreadPoolExecutor(threads) as pool:
+        parts = pool.map(vote, np.array_split(np.arange(len(start)), threads))
+        found = Consensus(*map(np.concatenate, zip(*parts, strict=True)))
+    own = tracks.visible & (np.linalg.norm(found.xy - tracks.xy, axis=-1) < AGREEMENT)
+    other = ~own & (found.evidence > FOUND) & inside_index(found.xy, *tracks.size)
+    return replace(tracks, xy=np.where(other[..., None], found.xy, tracks.xy), visible=own | other)

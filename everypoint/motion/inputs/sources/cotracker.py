@@ -1,0 +1,91 @@
+"""CoTracker as a source of matches: it tracks grids of points, and each track gives matches between its frames.
+
+In every ``query_stride``-th frame, CoTracker starts a grid of points and tracks them to both ends of the video. A track
+gives a match for each pair of frames in which it is visible. Frames in which it is within a pixel of the border do not
+count, because points that have left the frame collect there. At most ``sparse.per_pair`` matches per pair are kept,
+chosen at random.
+
+The optional cycle check doubles the time. The parts of a track before and after its query are checked separately. Each
+part is tracked back from its last visible frame, and frames where both tracks agree to ``cycle_threshold`` px are
+confirmed. If the way back also reaches the query, these frames match with the query and with confirmed frames of the
+other part. Otherwise they match only with each other. Unconfirmed frames produce no match.
+"""
+
+from __future__ import annotations
+
+import functools
+import logging
+from collections.abc import Iterator
+from typing import Any
+
+import numpy as np
+
+from everypoint.artifacts.matches import CYCLE, MatchRows
+from everypoint.host.progress import Progress
+from everypoint.motion.inputs.sources.base import SparseSource, SparseVideo
+from everypoint.motion.inputs.sources.track_rows import PairReservoir
+from everypoint.trained.cotracker.runner import CotrackerRunner
+from everypoint.trained.point_tracks import PointTracks, query_groups
+
+logger = logging.getLogger(__name__)
+
+TRUSTED, AFTER, BEFORE = 1, 2, 3  # sets of frames of a track; frames in the same set match with each other
+
+
+class CotrackerSource(SparseSource):
+    """Matches from CoTracker's tracks."""
+
+    @functools.cached_property
+    def _runner(self) -> CotrackerRunner:
+        return CotrackerRunner(self._options, self._device)
+
+    def describe(self) -> dict[str, Any]:
+        own = self._options.model_dump(exclude={"weights"})
+        return {"source": "cotracker", "per_pair": self._per_pair} | own | self._runner.describe()
+
+    def rows(self, video: SparseVideo, seed: int) -> MatchRows:
+        """Rows with frame_i < frame_j; flag CYCLE. See :class:`SparseSource`."""
+        reservoir = PairReservoir(len(video.frames), self._per_pair, seed)
+        for tracks, sets in self._groups(video.frames, seed):
+            reservoir.add(tracks.xy, tracks.score, sets)
+        return reservoir.rows(CYCLE)
+
+    def tracks(self, video: SparseVideo, seed: int) -> Iterator[tuple[np.ndarray, np.ndarray]]:
+        return ((tracks.xy, sets == TRUSTED) for tracks, sets in self._groups(video.frames, seed))
+
+    def _groups(self, frames: np.ndarray, seed: int) -> Iterator[tuple[PointTracks, np.ndarray]]:
+        """The tracks of each group of queries, with the result of their cycle check."""
+        options, count, size = self._options, len(frames), (frames.shape[1], frames.shape[2])
+        groups = list(query_groups(count, size, options.query_stride, options.grid, options.points_at_once, seed))
+        with Progress(len(groups), "cotracker", unit="groups of queries", logger=logger) as progress:
+            for queries in groups:
+                tracks = self._runner.track(frames, queries)
+                yield tracks, self._confirmed(frames, queries, tracks)
+                progress.advance()
+
+    def _confirmed(self, frames: np.ndarray, queries: np.ndarray, tracks: PointTracks) -> np.ndarray:
+        """The cycle check, explained at the top of this file, of the tracks of queries [N, 3] (t, x, y index).
+
+        Returns uint8 [T, N], 0 for unconfirmed frames. Frames of a track match if they have the same number above 0.
+        """
+        usable = tracks.usable(frames.shape[1:3], self._options.visibility)
+        times, query_frames = np.arange(len(frames))[:, None], queries[:, 0].astype(int)
+        sets = np.zeros(usable.shape, np.uint8)
+        for ahead, alone in ((True, AFTER), (False, BEFORE)):
+            half = usable & (times > query_frames if ahead else times < query_frames)
+            some = np.flatnonzero(half.any(axis=0))
+            half = half[:, some]
+            end = len(frames) - 1 - half[::-1].argmax(axis=0) if ahead else half.argmax(axis=0)
+            column = np.arange(len(some))
+            starts = np.column_stack([end, tracks.xy[end, some]])
+            back = self._runner.track(frames, starts, forward=not ahead, backward=ahead)
+            error = np.linalg.norm(back.xy - tracks.xy[:, some], axis=-1)  # [T, n]
+            valid = back.confidence > 0  # confidence 0: the tracker gave no valid position
+            close = (error <= self._options.cycle_threshold) & valid
+            returned = close[query_frames[some], column]
+            sets[:, some] += (half & close) * np.where(returned, TRUSTED, alone).astype(np.uint8)
+        sets[query_frames, np.arange(len(query_frames))] = TRUSTED
+        return sets
+
+
+SOURCE = CotrackerSource

@@ -1,0 +1,1 @@
+"""Layers that several models share: chains of couplings, linear layers, depth maps, and the tensors of checkpoints."""

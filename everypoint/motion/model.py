@@ -1,0 +1,132 @@
+"""What every motion model offers: it anchors a pixel once, places it in any frame, and tells whether it is seen."""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple
+
+import numpy as np
+import torch
+from torch import Tensor, nn
+
+from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.artifacts.video import VideoMeta
+
+
+class Anchor(NamedTuple):
+    """The canonical points of a pixel. They are computed once and can be placed in any number of frames."""
+
+    points: Tensor  # [N, S, 3] canonical, in the bijection's precision
+    weights: Tensor  # [N, S] of their images in a frame
+
+
+class Transported(NamedTuple):
+    """Positions in frame j of points from frame i."""
+
+    xy: Tensor  # [N, 2] index coordinates in frame j
+    z: Tensor  # [N] depth in frame j, normalised units, larger is farther
+
+
+class VideoModel(nn.Module):
+    """Maps pixels between any two of T ``frames`` of ``frame_size`` (H, W). Subclasses also take a seed.
+
+    Points are index points [N, 2], each with its frame [N]. ``parts`` is the result of :meth:`frame_parameters`.
+    """
+
+    bijection: Any
+    depth: Any  # gives the depths [N] of points of frames
+    colour: Any = None  # gives the colours [N, 3] of points of frames, if the model has any
+    has_rays = False  # whether a pixel costs a whole ray
+    frames_at_once = 2**16  # of a read-out, at most
+    long_tracks: LongTracks | None = None  # from which it has learned, if any
+    video: VideoMeta | None = None  # that it was fitted to; unknown in older files
+    preset = ""  # the name that it was fitted under; unknown in older files
+    point_bytes: int  # of one hidden layer for one point, which determines how many a read-out handles at once
+
+    def __init__(self, frames: int, frame_size: tuple[int, int], options: Any) -> None:
+        super().__init__()
+        self.frames, self.frame_size, self.options = frames, (frame_size[0], frame_size[1]), options
+        self.steady = CameraCompensation()
+
+    @property
+    def depth_range(self) -> tuple[float, float]:
+        """The smallest and the largest depth of a usual surface."""
+        return -1.0, 1.0
+
+    def set_camera(self, homographies: np.ndarray) -> None:
+        """Take out the camera's motion: affine maps [T, 3, 3] of index points into any common plane."""
+        self.steady.set(homographies, self.frame_size)
+
+    def start_without_prior(self) -> None:
+        """Prepare for training on long tracks, whose depths span :attr:`depth_range` and have no unit."""
+
+    def roughness(self) -> Tensor | None:
+        """A penalty on sudden motion, for training on long tracks; None if the bijection is smooth in time anyway."""
+        return None
+
+    def keep(self, tracks: LongTracks) -> None:
+        """Keep the tracks that the model learns from, which can refine its answers."""
+        self.long_tracks = tracks
+
+    def frame_parameters(self) -> Any:
+        """What is the same for all points; computed once per step or read-out."""
+        return self.bijection.frame_parts()
+
+    def anchor(self, xy: Tensor, frame: Tensor, parts: Any) -> Anchor:
+        """The canonical points of pixels."""
+        raise NotImplementedError
+
+    def place(self, anchor: Anchor, frame: Tensor, parts: Any) -> Transported:
+        """Where anchors are in frames."""
+        raise NotImplementedError
+
+    def visibility(self, xy: Tensor, z: Tensor, frame: Tensor, parts: Any) -> Tensor:
+        """Confidence [N], 0..1, that points of depths z [N] are seen; at least 0.5: visible."""
+        raise NotImplementedError
+
+    def seen(self, anchor: Anchor, there: Transported, frame: Tensor, parts: Any) -> Tensor:
+        """Confidence [N] that anchors are visible where :meth:`place` has put them."""
+        return self.visibility(there.xy, there.z, frame, parts)
+
+    def carry(self, xy: Tensor, depth: Tensor, i: Tensor, j: Tensor, parts: Any) -> Transported:
+        """Carry points with given depths [N] from frames i to frames j."""
+        raise NotImplementedError
+
+    def transport(self, xy: Tensor, i: Tensor, j: Tensor, parts: Any = None) -> Transported:
+        """Carry points from frames i to frames j."""
+        parts = self.frame_parameters() if parts is None else parts
+        return self.place(self.anchor(xy, i, parts), j, parts)
+
+    def discount(self, visible: np.ndarray, inside: np.ndarray) -> np.ndarray:
+        """The factor of the confidence of tracks, which keeps it low outside of the frame."""
+        return np.where(inside, 1, np.float32(0.4))
+
+
+class CameraCompensation(nn.Module):
+    """One affine map per frame, into a common plane of the size of a frame. Until they are set, points stay."""
+
+    maps: Tensor | None  # [2, T, 6]: into the plane and back, the first two rows of each matrix
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.register_buffer("maps", None)
+
+    def set(self, camera: np.ndarray, size: tuple[int, int]) -> None:
+        """Use maps [T, 3, 3] of index points into any plane, scaled so that all frames (H, W) together fill one."""
+        last = np.maximum(np.subtract(size[::-1], 1), 1)
+        corners = np.array([[0, 0, 1], [last[0], 0, 1], [0, last[1], 1], [*last, 1]])
+        spread = np.einsum("tab,cb->tca", camera[:, :2], corners).reshape(-1, 2)
+        scale = last / np.ptp(spread, axis=0)
+        into = np.vstack([np.column_stack([np.diag(scale), -scale * spread.min(0)]), [0, 0, 1]]) @ camera
+        self.maps = torch.from_numpy(np.stack([into, np.linalg.inv(into)])[:, :, :2].reshape(2, -1, 6))
+
+    def forward(self, xy: Tensor, frame: Tensor, back: bool = False) -> Tensor:
+        """Index points [N, 2] of frames [N] in the plane, or the other way."""
+        if self.maps is None:
+            return xy
+        (a, b, c, d, e, f), (x, y) = self.maps[int(back)].index_select(0, frame).unbind(1), xy.double().unbind(1)
+        return torch.stack([a * x + b * y + c, d * x + e * y + f], 1).to(xy.dtype)
+
+    def _load_from_state_dict(self, state_dict: dict[str, Any], prefix: str, *args: Any, **options: Any) -> None:
+        if self.maps is None and f"{prefix}maps" in state_dict:
+            self.maps = torch.empty_like(state_dict[f"{prefix}maps"])
+        super()._load_from_state_dict(state_dict, prefix, *args, **options)

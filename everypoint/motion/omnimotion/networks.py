@@ -1,0 +1,169 @@
+"""GaborNet, OmniMotion's network for frame codes and the canonical field, and the periodic encoding of coordinates.
+
+Source: Fathony et al., Multiplicative Filter Networks, ICLR 2021, in the form of OmniMotion (Wang et al., ICCV 2023).
+"""
+
+from __future__ import annotations
+
+import math
+
+import torch
+from torch import Tensor, nn
+from torch.autograd.function import once_differentiable
+
+from everypoint.motion.layers.linear import DrawnLinear, dense
+from everypoint.numerics.reproducible import fast
+
+FREQUENCY_SCALE = 256.0
+ENCODED_SCALE = 4.0  # the same for periodically encoded inputs
+POINT = 3  # number of inputs for which the distribution of widths was chosen
+
+
+class GaborFilter(nn.Module):
+    """g(x) = sin(W x + b) exp(-gamma |x - mu|^2 / 2), with one row of W, b, gamma and centre mu per output.
+
+    Args:
+        inputs, outputs: widths.
+        shape: shape parameter of the Gamma distribution that the initial gamma are drawn from (rate 1).
+        scale: factor of the initial W, besides sqrt(gamma).
+        wider: factor of the initial gamma; below 1, filters are wider.
+    """
+
+    def __init__(
+        self,
+        inputs: int,
+        outputs: int,
+        shape: float,
+        scale: float,
+        generator: torch.Generator,
+        wider: float = 1.0,
+    ) -> None:
+        super().__init__()
+        gamma = _gamma_draws(outputs, shape, generator)
+        weight = _uniform((outputs, inputs), inputs**-0.5, generator)
+        self.weight = nn.Parameter(weight * scale * gamma.sqrt()[:, None])
+        self.bias = nn.Parameter(_uniform((outputs,), math.pi, generator))
+        self.mu = nn.Parameter(_uniform((outputs, inputs), 1.0, generator))
+        self.gamma = nn.Parameter(gamma * wider)
+
+    def forward(self, x: Tensor, square: Tensor, value: Tensor | None = None) -> Tensor:
+        """Filter values [..., outputs] at ``x`` [..., inputs]; ``square`` [..., inputs + 1] is (x, |x|^2).
+
+        The exponent is linear in (x, |x|^2), so one matrix product computes it. ``value`` [..., outputs] is multiplied
+        by the filter.
+        """
+        gamma = self.gamma[:, None]
+        factors = torch.cat([gamma * self.mu, -0.5 * gamma], -1)
+        exponent = dense(square, factors, -0.5 * self.gamma * self.mu.square().sum(-1))
+        phase = dense(x, self.weight, self.bias)
+        if fast(x):
+            return _Wave.apply(phase, exponent, value)
+        wave = phase.sin() * exponent.exp()
+        return wave if value is None else wave * value
+
+
+class _Wave(torch.autograd.Function):
+    """sin(phase) exp(exponent) value, in few passes. The backward pass computes the sine again."""
+
+    @staticmethod
+    def forward(
+        ctx: torch.autograd.function.FunctionCtx, phase: Tensor, exponent: Tensor, value: Tensor | None
+    ) -> Tensor:
+        envelope = exponent.exp()
+        out = phase.sin().mul_(envelope)
+        ctx.save_for_backward(phase, envelope, value)
+        return out if value is None else out.mul_(value)
+
+    @staticmethod
+    @once_differentiable
+    def backward(ctx: torch.autograd.function.FunctionCtx, grad: Tensor) -> tuple[Tensor | None, ...]:
+        phase, envelope, value = ctx.saved_tensors
+        wave = phase.sin().mul_(envelope)
+        of_value = None if value is None else grad * wave
+        grad = grad if value is None else grad * value
+        return phase.cos().mul_(envelope).mul_(grad), wave.mul_(grad), of_value
+
+
+class GaborNet(nn.Module):
+    """z = g_0(x); z = g_k(x) * (A_k z + c_k) for k = 1..layers; output B z + d. No activation at the end.
+
+    Args:
+        inputs, hidden, outputs: widths.
+        layers: multiplications; there are ``layers + 1`` filters.
+        alpha: the gamma are drawn from Gamma(alpha / (layers + 1), rate 1).
+        generator: source of every initial value.
+        encoded: whether the inputs are a periodic encoding. Squared distances grow with the number of inputs, so with
+            the usual initial values the filters would be almost zero everywhere. They then start as wide as for three
+            inputs, and with low frequencies.
+    """
+
+    def __init__(
+        self,
+        inputs: int,
+        hidden: int,
+        layers: int,
+        outputs: int,
+        alpha: float,
+        generator: torch.Generator,
+        encoded: bool = False,
+    ) -> None:
+        super().__init__()
+        filters = layers + 1
+        scale = (ENCODED_SCALE * math.sqrt(inputs / POINT) if encoded else FREQUENCY_SCALE) / math.sqrt(filters)
+        wider = POINT / inputs if encoded else 1.0
+        self.filters = nn.ModuleList(
+            GaborFilter(inputs, hidden, alpha / filters, scale, generator, wider) for _ in range(filters)
+        )
+        self.linears = nn.ModuleList(DrawnLinear(hidden, hidden, generator) for _ in range(layers))
+        self.last = DrawnLinear(hidden, outputs, generator)
+
+    def forward(self, x: Tensor) -> Tensor:
+        """Outputs [..., outputs] at ``x`` [..., inputs]."""
+        square = torch.cat([x, x.square().sum(-1, keepdim=True)], -1)
+        z = self.filters[0](x, square)
+        for linear, gabor in zip(self.linears, self.filters[1:], strict=True):
+            z = gabor(x, square, dense(z, linear.weight, linear.bias))
+        return dense(z, self.last.weight, self.last.bias)
+
+
+def _uniform(shape: tuple[int, ...], bound: float, generator: torch.Generator) -> Tensor:
+    return torch.empty(shape).uniform_(-bound, bound, generator=generator)
+
+
+def _gamma_draws(count: int, shape: float, generator: torch.Generator) -> Tensor:
+    """Draws [count] of Gamma(shape, rate 1), by inverse distribution, because torch's sampler takes no generator."""
+    from scipy.special import gammaincinv
+
+    uniform = torch.rand(count, dtype=torch.float64, generator=generator)
+    return torch.from_numpy(gammaincinv(shape, uniform.numpy())).float()
+
+
+class Periodic(nn.Module):
+    """u -> [u, sin(u'), cos(u'), sin(2 u'), cos(2 u'), ...] with u' = pi u or u; no parameters.
+
+    The order is that of NeRF: the point, then all sines and all cosines of each frequency.
+
+    Args:
+        frequencies: number of frequencies 2^0, 2^1, ...
+        scale_pi: multiply the angles by pi.
+        damped: divide each wave by its frequency, so that all are equally steep.
+    """
+
+    def __init__(self, frequencies: int, *, scale_pi: bool, damped: bool = False) -> None:
+        super().__init__()
+        self.scale_pi, self._damped = scale_pi, damped
+        powers = torch.tensor([2.0**power for power in range(frequencies)])  # exact in every floating type
+        self.register_buffer("powers", powers, persistent=False)
+
+    def width(self, inputs: int) -> int:
+        """Length of the encoding of ``inputs`` coordinates."""
+        return inputs * (2 * len(self.powers) + 1)
+
+    def forward(self, values: Tensor) -> Tensor:
+        """Encode ``values`` [..., D] -> [..., width(D)]."""
+        columns = values.reshape(-1, values.shape[-1]).t().contiguous()  # [D, N]: long rows are faster
+        angles = columns * math.pi if self.scale_pi else columns
+        angles = angles * self.powers[:, None, None]  # [F, D, N]
+        waves = torch.stack([angles.sin(), angles.cos()], 1)
+        waves = (waves / self.powers[:, None, None, None] if self._damped else waves).flatten(0, 2)
+        return torch.cat([columns, waves]).t().reshape(*values.shape[:-1], -1)

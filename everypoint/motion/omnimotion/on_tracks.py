@@ -1,0 +1,143 @@
+"""Training of OmniMotion on long tracks, in three phases.
+
+Rays from a random field rarely find a moving animal, and each costs as much as dozens of points. So the bijection first
+learns from points on the surface. Then the field learns that surface while the bijection rests. Finally both learn
+from rays, with OmniMotion's losses.
+"""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple
+
+import torch
+from torch import Tensor
+
+from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.config.long_tracks import TrackLosses
+from everypoint.config.optimize import OptimizeOptions
+from everypoint.motion.omnimotion import losses as omnimotion_losses
+from everypoint.motion.omnimotion import rays
+from everypoint.motion.omnimotion.model import OmniMotionModel
+from everypoint.motion.omnimotion.training import acceleration_of, frame_colours
+from everypoint.motion.training import schedules
+from everypoint.motion.training.batches import Batch, mix, random_numbers
+from everypoint.motion.training.on_tracks import TrackTrainer, started
+from everypoint.motion.training.setup import Setup
+from everypoint.motion.training.surface import Surface
+from everypoint.motion.training.track_sampler import TrackSampler
+from everypoint.motion.training.trainer import StepSettings, Trainer
+
+SHARES = 0.6, 0.35  # of the steps in the first two phases
+POINTS_PER_RAY = 8  # points on the surface that a step draws per ray of the model's sampler
+THICKNESS = 1.0  # spacings of the samples before and behind the surface that learn to move with it
+ON_SURFACE = 10.0  # weight of the cross-entropy between a ray's weights and the surface
+LAST_RATE = 0.03  # of the learning rates, in the last phase
+
+
+class Given(NamedTuple):
+    """Everything random in a step."""
+
+    points: Batch
+    rays: Batch
+    places: Tensor  # [R, K] position of each sample in its interval
+    off: Tensor  # [B] depth by which each point lies behind the surface
+
+
+class FieldTrackTrainer(TrackTrainer):
+    """Also takes ``images`` uint8 [T, H, W, 3], the working frames, on the device of the model."""
+
+    model: OmniMotionModel
+    at_once, held_out_matches = 1024, 512  # rays have many samples
+
+    def __init__(
+        self,
+        model: OmniMotionModel,
+        sampler: TrackSampler,
+        surface: Surface,
+        losses: TrackLosses,
+        options: OptimizeOptions,
+        images: Tensor,
+    ) -> None:
+        super().__init__(
+            model, sampler, surface, losses, options, [(options.field_learning_rate, model.field.parameters())]
+        )
+        self._images, self._phase = images, 0
+        self._begins = [0, *(schedules.step_of(sum(SHARES[: k + 1]), options.steps) for k in range(2)), options.steps]
+
+    def plan(self, step: int) -> StepSettings:
+        """Rates, and the phase. Each phase has its own cosine."""
+        self._phase = phase = (step >= self._begins[1]) + (step >= self._begins[2])
+        first, end = self._begins[phase : phase + 2]
+        rate = schedules.cosine(step - first, end - first) * (LAST_RATE if phase == 2 else 1)
+        return StepSettings(self._scaled(rate), {}, (phase == 1, phase == 2))
+
+    def draw(self, step: int) -> Given:
+        """The batches of a step, with the positions of the samples."""
+        count, samples = self.sampler.count // POINTS_PER_RAY, self.model.samples
+        sizes = [count * samples, self.sampler.count]
+        places, off = random_numbers(mix(self.sampler.seed, 2**61), step, sum(sizes), self.device).float().split(sizes)
+        batches = self.sampler.draw(step), self.sampler.draw(step + 2**32, count)
+        return Given(*batches, places.view(count, -1), (2 * off - 1) * THICKNESS * 2 / (samples - 1))
+
+    def losses(self, given: Given, plan: StepSettings) -> tuple[dict[str, Tensor], None]:
+        """Weighted loss terms (scalars) of the step's phase."""
+        field_alone, together = plan.flags
+        if field_alone:
+            return self._field_terms(given.rays, given.places), None
+        parts = self.model.frame_parameters()
+        terms = self.surface_terms(given.points, parts, given.off)
+        return (terms | self._ray_terms(given.rays, given.places, parts) if together else terms), None
+
+    def _field_terms(self, batch: Batch, places: Tensor) -> dict[str, Tensor]:
+        with torch.no_grad():
+            depths, _, canonical = self.model.samples_of(batch.xy_i, batch.i, self.model.frame_parameters(), places)
+        colours, alpha = self.model.field(canonical.float())
+        weights = rays.weights_of(alpha)
+        return self._rendering_terms(batch, weights, depths, rays.composite(weights, colours))
+
+    def _rendering_terms(self, batch: Batch, weights: Tensor, depths: Tensor, colour: Tensor) -> dict[str, Tensor]:
+        """The colour, and how far the weights [R, K] are from the two samples around the surface."""
+        surface = self.middle + self.unit * self.surface.at(self.surface.corners(batch.xy_i, batch.i))
+        target = (1 - (depths - surface[:, None]).abs() / (2 * self.unit / (self.model.samples - 1))).relu()
+        target = target / target.sum(1, keepdim=True).clamp(min=1e-6)
+        shown = (
+            colour[None],
+            frame_colours(self._images, batch.xy_i, batch.i)[None],
+            torch.ones_like(batch.occluded)[None],
+        )
+        colours = omnimotion_losses.colour(*shown) + omnimotion_losses.colour_difference(*shown)
+        return {
+            "surface": -ON_SURFACE * (target * (weights + 1e-6).log()).sum(1).mean(),
+            "colour": self.model.options.losses.colour * colours,
+        }
+
+    def _ray_terms(self, batch: Batch, places: Tensor, parts: Any) -> dict[str, Tensor]:
+        model, weights = self.model, self.model.options.losses
+        traced = model.trace(batch.xy_i, batch.i, batch.j, parts, places)
+        terms = {
+            "ray_flow": weights.flow * self.robust(traced.xy, batch),
+            "flow_difference": weights.flow_difference
+            * omnimotion_losses.flow_difference(traced.xy[None], batch.xy_j[None], batch.omega[None]),
+            "depth_range": weights.depth_range
+            * omnimotion_losses.depth_range(traced.mapped[..., 2], model.near, model.far),
+            "distortion": weights.distortion * omnimotion_losses.distortion(traced.masked, traced.depths),
+        }
+        if weights.acceleration:
+            found = acceleration_of(model, batch.i, traced.local, traced.canonical, parts, pairs=1)
+            terms["acceleration"] = weights.acceleration * found
+        return terms | self._rendering_terms(batch, traced.weights, traced.depths, traced.colour)
+
+    def predicted(self, batch: Batch, parts: Any) -> Tensor:
+        """Points of the surface in the first phase, and then the model's own answers."""
+        return Trainer.predicted(self, batch, parts) if self._phase else super().predicted(batch, parts)
+
+    def write_depth_maps(self) -> None:
+        """Nothing: the field holds the depth."""
+
+
+def trainer_for(tracks: LongTracks, setup: Setup) -> FieldTrackTrainer:
+    """The trainer of ``omnimotion-fast``."""
+    model, surface, losses, options = started(tracks, setup)
+    count = setup.preset.work(tracks.frames)[1] * POINTS_PER_RAY
+    sampler = TrackSampler(tracks, count, setup.run(max(1, int(SHARES[0] * options.steps))))
+    return FieldTrackTrainer(model, sampler, surface, losses, options, setup.frames())

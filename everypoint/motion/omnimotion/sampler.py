@@ -1,0 +1,270 @@
+"""Draws pairs of frames and their matches on the device, as OmniMotion does, without host synchronisation.
+
+Each step draws B pairs (id1, id2) and P matches per pair:
+
+* At first, id1 takes all frames in turn, in a new random order each time. Later, frames are drawn in proportion to
+  their accumulated error.
+* id2 is a frame in a growing window around id1. Its weight is the number of valid pixels of the pair, except that the
+  two adjacent frames have a fixed weight.
+* Matches are rows of the table, drawn evenly and with replacement. Later, a share of them is drawn in proportion to
+  their accumulated error.
+* Half of the pairs are swapped. If id2 hides a point, it has no match in the other direction, and its omega is 0.
+
+Pairs without a trainable row are never drawn. A frame without a pair in the window waits until the window is large
+enough. A draw depends only on (seed, step) and on the sampler's state, which are the errors.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+
+import numpy as np
+import torch
+import torch.nn.functional as F
+from torch import Tensor
+
+from everypoint.artifacts.matches import Matches
+from everypoint.config.models import RayDraws
+from everypoint.errors import ArtifactError, InputError
+from everypoint.motion.training import schedules
+from everypoint.motion.training.batches import Batch, Sampler, SamplingRun, between, by_weight, mix, random_numbers
+
+_TURNS = 2**62  # not a step: random stream of the orders of frames
+_SECOND_TOP = 2.0**40  # integer weight that stands for a share of 1
+ERROR_MEMORY = 0.7  # weight of the past in the running mean of a match's error
+FLOOR = 0.02  # least weight of a match or frame, as a share of the largest, so that all can be drawn
+_TOP = 32_000  # largest weight of a match; with the floor added it still fits int16
+_FRAME_TOP = 2**30  # largest weight of a frame
+_UNSEEN = -1.0  # error of a match that was never measured
+_SAMPLE = 100_000  # matches from which the quantile is estimated
+
+
+class RaySampler(Sampler):
+    """Draws batches of R = B * P matches, pair by pair. The course's ``scale`` stretches the growth of the window.
+
+    Raises :class:`InputError` if the table has no row to train on, and :class:`ArtifactError` if it lists a pair twice.
+    """
+
+    start_interval, grow_every = 20, 2000  # largest gap at the start, and published steps after which it grows by one
+    adjacent_floor = 0.5  # fixed weight of each adjacent frame; the others in the window add up to 1
+    hard_start = 0.2  # share of the steps after which errors guide the draws
+    hard_quantile = 0.98  # errors above this quantile are clipped to it: the worst matches are wrong
+
+    def __init__(self, matches: Matches, options: RayDraws, run: SamplingRun) -> None:
+        super().__init__(matches, options, run)
+        first = np.concatenate([[0], np.cumsum(self._trainable)])[matches.offsets]  # of each pair in ``all_rows``
+        self._first = self._tensor(first)
+        self._prepare_frames(matches, np.diff(first))
+        self._turns = mix(self.seed, _TURNS)
+        self._hard_from = schedules.step_of(self.hard_start, run.steps)
+        self._hard_points = self._tensor(_spread(options.points, options.hard_share))
+        self._errors = None
+        if options.hard_share:
+            first_frame, trainable = self.pairs[:, 0].contiguous(), self._tensor(self._trainable)
+            self._errors = MatchErrors(self.offsets, first_frame, self.frames, trainable, quantile=self.hard_quantile)
+
+    def _prepare_frames(self, matches: Matches, rows: np.ndarray) -> None:
+        """Build the tables of candidates per frame from the number of trainable rows [P] per pair."""
+        i, j = matches.pairs.T.astype(np.int64)
+        if len(np.unique(i * matches.frames + j)) < len(i):
+            raise ArtifactError("the table of matches is damaged", "it names a pair twice", "delete it and run again")
+        use = (rows > 0) & (i != j)
+        if not use.any():
+            raise InputError("there is no match to train on", cure="look at filter.json")
+        valid = np.zeros((matches.frames, matches.frames), np.int64)  # 0: never drawn
+        valid[i[use], j[use]] = np.maximum(matches.valid_count[use], 1)
+        pair_of = np.full_like(valid, -1)
+        pair_of[i[use], j[use]] = np.flatnonzero(use)
+        nearest = np.full(matches.frames, np.iinfo(np.int64).max)  # smallest gap of each frame's candidates
+        np.minimum.at(nearest, i[use], np.abs(i - j)[use])
+        order = np.argsort(nearest, kind="stable")[: np.count_nonzero(valid.any(1))]
+        self._nearest_sorted = nearest[order].tolist()
+        self._valid, self._pair_of, self._nearest, self._by_nearest = map(
+            self._tensor, (valid, pair_of, nearest, order)
+        )
+
+    def largest_gap(self, step: int) -> int:
+        """Half-width of the window at a step; at least the smallest available gap."""
+        window = schedules.grown(step, self.start_interval, 1, self.grow_every, self.scale)
+        return max(min(window, self.frames - 1), self._nearest_sorted[0])
+
+    def mines(self, step: int) -> bool:
+        """Whether a step draws in proportion to accumulated errors."""
+        return self._errors is not None and step >= self._hard_from
+
+    def draw(self, step: int) -> Batch:
+        """The batch of a step."""
+        pairs, points = self.options.pairs, self.options.points
+        uniform = random_numbers(self.seed, step, pairs * (3 + points), self.device)
+        u_first, u_second, u_swap, u_point = uniform.split([pairs, pairs, pairs, pairs * points])
+        gap = self.largest_gap(step)
+        mines = self.mines(step)
+        first = self._errors.frames(self._nearest <= gap, u_first) if mines else self._in_turn(step, gap)
+        pair = self._pair_of[first, self._second(first, gap, u_second)]
+        u_point = u_point.reshape(pairs, points)
+        rows = self.all_rows[between(self._first[pair, None], self._first[pair + 1, None], u_point)]
+        if mines:
+            rows = torch.where(self._hard_points, self._errors.rows(pair, u_point), rows)
+        return self._batch(rows.flatten(), (u_swap < 0.5).repeat_interleave(points, output_size=pairs * points), gap)
+
+    def sweep_rows(self, part: int, parts: int) -> Tensor:
+        """Every ``parts``-th trainable row, from ``part`` on; the last row fills up parts that are shorter."""
+        rows = len(self.all_rows)
+        places = torch.arange(part, part + parts * -(-rows // parts), parts, device=self.device)
+        return self.all_rows[places.clamp_(max=rows - 1)]
+
+    def fold(self, batch: Batch, error: Tensor) -> None:
+        """Update the running means with the errors [R] (px) of a batch, except where omega is 0."""
+        if self._errors is not None:
+            self._errors.fold(batch.rows, error, batch.omega > 0)
+
+    def refresh_after(self, step: int) -> None:
+        """Update the error-weighted tables if this step is due."""
+        done = step + 1
+        due = done == self._hard_from or (done > self._hard_from and done % self.options.refresh == 0)
+        if self._errors is not None and due:
+            self._errors.refresh()
+
+    def note_sweep(self, rows: Tensor, error: Tensor) -> None:
+        """Replace the running means of rows [R] by current errors [R], and update the error-weighted tables."""
+        if self._errors is not None:
+            self._errors.fold(rows, error, torch.ones_like(rows, dtype=torch.bool), memory=0.0)
+            self._errors.refresh()
+
+    def state(self) -> dict[str, Tensor]:
+        return {} if self._errors is None else self._errors.state()
+
+    def load_state(self, state: dict[str, Tensor]) -> None:
+        if self._errors is not None:
+            self._errors.load_state(state)
+
+    def _in_turn(self, step: int, gap: int) -> Tensor:
+        """id1 [B]: the next B frames of an endless sequence of random orders."""
+        pairs, frames = self.options.pairs, bisect_right(self._nearest_sorted, gap)
+        start = step * pairs
+        orders = []
+        for turn in range(start // frames, (start + pairs - 1) // frames + 1):
+            order = random_numbers(self._turns, turn, frames, self.device).argsort()
+            orders.append(self._by_nearest[:frames][order])
+        return torch.cat(orders)[start % frames : start % frames + pairs]
+
+    def _second(self, first: Tensor, gap: int, uniform: Tensor) -> Tensor:
+        """id2 [B] for id1 [B]: weights normalised over the window, then those of adjacent frames set."""
+        away = (torch.arange(self.frames, device=self.device) - first[:, None]).abs()  # [B, T]
+        valid = self._valid[first] * (away <= gap)
+        share = valid / valid.sum(1, keepdim=True).double()
+        share = torch.where((away == 1) & (valid > 0), self.adjacent_floor, share)
+        return by_weight((share * _SECOND_TOP).ceil().long(), uniform[:, None])[:, 0]
+
+    def _batch(self, rows: Tensor, swapped: Tensor, gap: float) -> Batch:
+        _, i, j, xy_i, xy_j, *_, occluded = self.gather(rows)
+        omega = torch.cos(((i - j).abs() - 1) * (torch.pi / 2 / gap)) * ~(swapped & occluded)
+        i, j = torch.where(swapped, j, i), torch.where(swapped, i, j)
+        xy_i, xy_j = torch.where(swapped[:, None], xy_j, xy_i), torch.where(swapped[:, None], xy_i, xy_j)
+        return Batch(rows, i, j, xy_i, xy_j, omega, swapped, occluded)
+
+
+def _spread(points: int, share: float) -> np.ndarray:
+    """Which points of a pair are drawn by error: bool [P], evenly spread."""
+    hard = round(points * share)
+    return np.diff(np.arange(points + 1) * hard // points) > 0
+
+
+class MatchErrors:
+    """Running means of the errors [M], and the weights that each refresh derives from them.
+
+    An unmeasured match gets the mean weight of its pair, or of all matches if nothing of its pair was measured. The
+    weight of a frame is the mean clipped error of the measured matches that start in it.
+
+    Args:
+        offsets: int64 [P + 1], rows of each pair.
+        first_frame: int64 [P], frame i of each pair.
+        frames: T.
+        trainable: bool [M]; other matches are never drawn and enter no mean.
+        quantile: errors above this quantile are clipped to it.
+    """
+
+    def __init__(
+        self, offsets: Tensor, first_frame: Tensor, frames: int, trainable: Tensor, *, quantile: float
+    ) -> None:
+        self.quantile = quantile
+        self._offsets, self._first_frame, self._trainable = offsets, first_frame, trainable
+        self.error = torch.full(trainable.shape, _UNSEEN, device=trainable.device)  # float32 [M], px
+        self.frame_weight = torch.ones(frames, dtype=torch.int64, device=trainable.device)
+        self._sums = _running_sums(trainable.long())  # of the weights
+
+    def fold(self, rows: Tensor, error: Tensor, counts: Tensor, memory: float = ERROR_MEMORY) -> None:
+        """Update the running means of rows [R] with errors [R] (px), where ``counts`` bool [R].
+
+        A row that occurs several times is updated once with its mean, so the result does not depend on the order.
+        """
+        rows, order = rows.sort(stable=True)
+        error, counts = error.detach()[order], counts[order]
+        begins = torch.ones_like(counts)
+        begins[1:] = rows[1:] != rows[:-1]
+        group = begins.cumsum(0) - 1
+        total = torch.zeros(len(rows), dtype=torch.float64, device=rows.device)
+        number = torch.zeros_like(total).index_add_(0, group, counts.double())[group]
+        total = total.index_add_(0, group, torch.where(counts, error, 0).double())[group]
+        past = self.error[rows]
+        mean = (total / number.clamp(min=1)).float()
+        folded = torch.where(past < 0, mean, torch.lerp(mean, past, memory))
+        self.error[rows] = torch.where(number > 0, folded, past)
+
+    def refresh(self) -> None:
+        """Derive the weights of matches and frames from the current running means."""
+        seen = (self.error >= 0) & self._trainable
+        limit = self._limit(seen)
+        level = (torch.minimum(self.error, limit) * (_TOP / limit)).round().long() * seen
+        sums, numbers = (_running_sums(values)[self._offsets].diff() for values in (level, seen.long()))  # [P]
+        everywhere = sums.sum() / numbers.sum().clamp(min=1)
+        usual = torch.where(numbers > 0, sums / numbers.clamp(min=1), everywhere).round().long()
+        usual = usual.repeat_interleave(self._offsets.diff(), output_size=len(level))
+        floor = round(FLOOR * _TOP)
+        self._sums = _running_sums((torch.where(seen, level, usual) + floor) * self._trainable)
+        self.frame_weight = self._frame_weights(sums, numbers, everywhere)
+
+    def rows(self, pair: Tensor, uniform: Tensor) -> Tensor:
+        """Rows [B, n] of pairs [B] in proportion to their weights, from float64 numbers [B, n] in [0, 1)."""
+        ends = self._sums[self._offsets]
+        marks = between(ends[pair, None], ends[pair + 1, None], uniform)
+        return torch.searchsorted(self._sums, marks, right=True) - 1
+
+    def frames(self, eligible: Tensor, uniform: Tensor) -> Tensor:
+        """Frames [n] among ``eligible`` bool [T] (at least one) by weight, from numbers [n] in [0, 1)."""
+        return by_weight(self.frame_weight * eligible, uniform)
+
+    def state(self) -> dict[str, Tensor]:
+        """Running means, and the weights of the last refresh (int16 holds them)."""
+        return {"error": self.error, "weight": self._sums.diff().short(), "frame_weight": self.frame_weight}
+
+    def load_state(self, state: dict[str, Tensor]) -> None:
+        self.error.copy_(state["error"])
+        self.frame_weight = state["frame_weight"].to(self.error.device)
+        self._sums = _running_sums(state["weight"].to(self.error.device).long())
+
+    def _limit(self, seen: Tensor) -> Tensor:
+        """The quantile (linear between ranks) of a spread sample of the errors ``seen`` bool [M]; a scalar > 0.
+
+        torch.quantile cannot leave out unseen errors.
+        """
+        step = max(1, len(seen) // _SAMPLE)
+        sample = torch.where(seen, self.error, torch.inf)[::step].sort().values  # unseen errors come last
+        rank = self.quantile * (seen[::step].sum() - 1).clamp(min=0).double()
+        low, high = sample[torch.stack([rank.floor(), rank.ceil()]).long()].unbind()
+        limit = torch.lerp(low, high, (rank - rank.floor()).float())
+        return torch.where(seen[::step].any(), limit, 0).clamp(min=1e-6)
+
+    def _frame_weights(self, sums: Tensor, numbers: Tensor, everywhere: Tensor) -> Tensor:
+        """int64 [T] from sums and numbers of measured matches by pair [P]."""
+        total, number = (
+            torch.zeros_like(self.frame_weight).index_add_(0, self._first_frame, part) for part in (sums, numbers)
+        )
+        mean = torch.where(number > 0, total / number.clamp(min=1), everywhere)
+        share = mean / mean.max().clamp(min=1) + FLOOR
+        return (share * _FRAME_TOP).round().long()
+
+
+def _running_sums(values: Tensor) -> Tensor:
+    """Sums [M + 1] of the first 0 ... M of integers [M]."""
+    return F.pad(values.cumsum(0), (1, 0))

@@ -1,0 +1,179 @@
+"""OmniMotion's training on matches, as published. The variant with depth maps shares its base class."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+import torch
+from torch import Tensor, nn
+
+from everypoint.artifacts.matches import Matches
+from everypoint.config.optimize import OptimizeOptions
+from everypoint.geometry import inside_index
+from everypoint.motion.omnimotion import losses
+from everypoint.motion.omnimotion import schedules as omnimotion_schedules
+from everypoint.motion.omnimotion.bijection import FrameParts
+from everypoint.motion.omnimotion.model import OmniMotionModel, Traced
+from everypoint.motion.omnimotion.sampler import RaySampler
+from everypoint.motion.training import schedules
+from everypoint.motion.training.batches import Batch, mix
+from everypoint.motion.training.schedules import PUBLISHED_STEPS
+from everypoint.motion.training.setup import Setup
+from everypoint.motion.training.trainer import StepSettings, Trainer
+from everypoint.numerics import bilinear
+from typing import Any
+
+SWEEP_EVERY = 0.2  # share of the steps between sweeps; a sweep also measures matches that were not drawn
+SWEEP_ROWS = 65536  # matches per sweep, at most
+SWEEP_COST = 4  # a sweep measures at most a quarter of the matches drawn since the last one
+_JITTER = 2**61  # random stream of the positions of samples along rays
+
+
+class RayTrainer(Trainer):
+    """Base class for models with an :class:`~everypoint.motion.omnimotion.bijection.NvpBijection`.
+
+    ``other`` is the learning rate and the parameters of the rest of the model.
+    """
+
+    at_once, held_out_matches = 1024, 2048  # rays have many samples
+
+    def __init__(
+        self,
+        model: Any,
+        sampler: RaySampler,
+        options: OptimizeOptions,
+        other: tuple[float, Iterable[nn.Parameter]],
+    ) -> None:
+        codes = model.bijection.code_net.parameters()
+        rest = [value for name, value in model.bijection.named_parameters() if not name.startswith("code_net.")]
+        groups = [(options.learning_rate, rest), (options.code_learning_rate, codes), other]
+        super().__init__(model, sampler, options, groups)
+
+    def plan(self, step: int) -> StepSettings:
+        """Rates and weights of a step, and whether the codes are frozen."""
+        weights = omnimotion_schedules.loss_weights(step, self.options.steps, self.model.options.losses)
+        counting = {name: weight for name, weight in weights.items() if weight}
+        return StepSettings(self._rates(step), counting, (self.model.bijection.codes_frozen,))
+
+    def before(self, step: int) -> None:
+        """Freeze the codes if this step is due."""
+        bijection, share = self.model.bijection, self.model.options.nvp.freeze_code
+        if omnimotion_schedules.code_frozen(step, self.options.steps, share) and not bijection.codes_frozen:
+            bijection.freeze()
+
+    def predicted(self, batch: Batch, parts: FrameParts) -> Tensor:
+        """Predicted points [R, 2]; samples of rays are evenly spaced."""
+        return self.model.trace(batch.xy_i, batch.i, batch.j, parts).xy
+
+    def note(self, given: Any, error: Tensor) -> None:
+        """Update the running means of the errors."""
+        self.sampler.fold(given, error)
+
+    def after(self, step: int) -> None:
+        """Update the error-weighted tables and sweep, each if it is due.
+
+        A sweep measures a part of all matches, so that the errors of undrawn ones stay current.
+        """
+        self.sampler.refresh_after(step)
+        options = self.model.options.sampler
+        every = schedules.step_of(SWEEP_EVERY, self.options.steps)
+        if not (options.hard_share and every) or (step + 1) % every:
+            return
+        limit = min(SWEEP_ROWS, max(1, int(every * options.pairs * options.points / SWEEP_COST)))
+        parts = max(1, -(-len(self.sampler.all_rows) // limit))
+        rows = self.sampler.sweep_rows((step + 1) // every % parts, parts)
+        self.sampler.note_sweep(rows, self._errors(rows))
+
+    def acceleration(self, batch: Batch, local: Tensor, canonical: Tensor, parts: FrameParts) -> Tensor:
+        """Acceleration of samples [R, K, 3] over three frames, for a quarter of the points."""
+        return acceleration_of(self.model, batch.i, local, canonical, parts, self.sampler.options.pairs)
+
+
+def acceleration_of(
+    model: Any, i: Tensor, local: Tensor, canonical: Tensor, parts: FrameParts, pairs: int
+) -> Tensor:
+    """See :meth:`RayTrainer.acceleration`; the rays of frames i [R] belong to so many pairs."""
+    frame, here, points = (losses.first_points(values, pairs) for values in (i, local, canonical))
+    last = model.frames - 1
+    before, after = (
+        model.bijection.local(points, (frame + shift).clamp(0, last), parts).to(here.dtype) for shift in (-1, 1)
+    )
+    return losses.acceleration(before, here, after, (frame > 0) & (frame < last))
+
+
+class Given(NamedTuple):
+    """Everything random in a step."""
+
+    batch: Batch
+    places: Tensor  # [R, K] position of each sample in its interval
+
+
+class FieldTrainer(RayTrainer):
+    """Also takes ``images`` uint8 [T, H, W, 3], the working frames, on the device of the model."""
+
+    model: OmniMotionModel
+
+    def __init__(self, model: OmniMotionModel, sampler: RaySampler, images: Tensor, options: OptimizeOptions) -> None:
+        super().__init__(model, sampler, options, (options.field_learning_rate, model.field.parameters()))
+        self.images = images
+        self._jitter = mix(sampler.seed, _JITTER)
+
+    def plan(self, step: int) -> StepSettings:
+        """The plan of all ray trainers, and whether the nearest samples are empty."""
+        plan = super().plan(step)
+        near = omnimotion_schedules.near_masked(step, self.options.steps, self.model.options.losses.mask_near)
+        return plan._replace(flags=(*plan.flags, near))
+
+    def draw(self, step: int) -> Given:
+        """The batch of a step with the positions of its samples."""
+        batch = self.sampler.draw(step)
+        return Given(batch, self._places(len(batch.rows), step))
+
+    def note(self, given: Given, error: Tensor) -> None:
+        """Update the running means of the errors."""
+        super().note(given.batch, error)
+
+    def losses(self, given: Given, plan: StepSettings) -> tuple[dict[str, Tensor], Tensor]:
+        """Weighted loss terms (scalars) and the error [R] in px."""
+        batch, weights, (_, near) = given.batch, plan.weights, plan.flags
+        parts, shape = self.model.frame_parameters(), (self.sampler.options.pairs, self.sampler.options.points)
+        traced = self.model.trace(batch.xy_i, batch.i, batch.j, parts, given.places, near)
+        terms = {"flow": losses.flow(traced.xy, batch.xy_j, batch.omega, self.model.frame_size)}
+        if "flow_difference" in weights:
+            by_pair = (values.unflatten(0, shape) for values in (traced.xy, batch.xy_j, batch.omega))
+            terms["flow_difference"] = losses.flow_difference(*by_pair)
+        if "colour" in weights:
+            terms["colour"] = self._colour(batch, traced, shape)
+        terms["depth_range"] = losses.depth_range(traced.mapped[..., 2], self.model.near, self.model.far)
+        if "distortion" in weights:
+            terms["distortion"] = losses.distortion(traced.masked, traced.depths)
+        if "acceleration" in weights:
+            terms["acceleration"] = self.acceleration(batch, traced.local, traced.canonical, parts)
+        return self.weighted(terms, weights), (traced.xy - batch.xy_j).detach().norm(dim=-1)
+
+    def _places(self, rays: int, step: int) -> Tensor:
+        """Position [R, K] of each sample in its interval; depends only on (seed, step)."""
+        generator = torch.Generator(self.device).manual_seed(mix(self._jitter, step))
+        return torch.rand(rays, self.model.samples, generator=generator, device=self.device)
+
+    def _colour(self, batch: Batch, traced: Traced, shape: tuple[int, int]) -> Tensor:
+        """Loss of the rendered colours and of their consecutive differences."""
+        truth = frame_colours(self.images, batch.xy_i, batch.i).reshape(*shape, 3)
+        rendered = traced.colour.reshape(*shape, 3)
+        inside = inside_index(batch.xy_i, *self.model.frame_size).reshape(shape)
+        return losses.colour(rendered, truth, inside) + losses.colour_difference(rendered, truth, inside)
+
+
+def frame_colours(frames: Tensor, xy: Tensor, frame: Tensor) -> Tensor:
+    """Colours float32 [R, 3] in 0..1 of frames uint8 [T, H, W, 3], at index points [R, 2] of the frames [R]."""
+    cells, across, down = bilinear.tensor_corners(*xy.float().T, *frames.shape[1:3])
+    (a, b, c, d), across, down = frames.flatten(1, 2)[frame, cells], across[:, None], down[:, None]
+    return ((a * (1 - across) + b * across) * (1 - down) + (c * (1 - across) + d * across) * down) / 255
+
+
+def trainer_for(matches: Matches, setup: Setup) -> FieldTrainer:
+    """The trainer of ``omnimotion``."""
+    model = setup.model_of(matches).to(setup.device)
+    sampler = RaySampler(matches, model.options.sampler, setup.published_run(PUBLISHED_STEPS))
+    return FieldTrainer(model, sampler, setup.frames(), setup.preset.optimize)

@@ -1,0 +1,95 @@
+"""The motion model of kind planes: camera maps, depth maps and a bijection, with one 3-D point per pixel."""
+
+from __future__ import annotations
+
+import numpy as np
+import torch
+from torch import Tensor, nn
+
+from everypoint.config.models import Planes
+from everypoint.motion.cadex.bijection import Bijection
+from everypoint.motion.layers.grids import OCCLUSION_DEPTH, DepthGrid
+from everypoint.motion.model import Anchor, Transported, VideoModel
+
+
+class PlanesModel(VideoModel):
+    """Maps pixels between any two frames through a canonical space (orthographic local spaces).
+
+    The ``camera`` homography of a frame maps its pixels into the video's common plane, scaled so that all frames lie in
+    [-1, 1]^2. The depth map adds the third coordinate, and the bijection carries the point on. Every part has an exact
+    inverse.
+    """
+
+    def __init__(self, frames: int, frame_size: tuple[int, int], options: Planes, seed: int) -> None:
+        super().__init__(frames, frame_size, options)
+        generator = torch.Generator().manual_seed(seed)
+        self.bijection = Bijection(frames, options, generator)
+        self.point_bytes, self.frames_at_once = 512, 1
+        height, width = (max(2, round(side * options.depth_scale)) for side in frame_size)
+        self.depth = DepthGrid(frames, (height, width), frame_size)
+        unit = self._to_unit()
+        self._scale = float(unit[0, 0])
+        self.register_buffer("_shift", torch.tensor(unit[:2, 2], dtype=torch.float32), persistent=False)
+        self.camera = nn.Parameter(torch.empty(frames, 3, 3))
+        self.set_camera(np.repeat(np.eye(3)[None], frames, axis=0))
+
+    def set_camera(self, homographies: np.ndarray) -> None:
+        """Set the camera maps from homographies [T, 3, 3] of index coordinates into any common plane."""
+        height, width = self.frame_size
+        corners = np.array([[0, 0, 1], [width - 1, 0, 1], [0, height - 1, 1], [width - 1, height - 1, 1]], float)
+        spread = np.einsum("tab,cb->tca", homographies, corners).reshape(-1, 3)
+        spread = spread[:, :2] / spread[:, 2:]
+        low, high = spread.min(0), spread.max(0)
+        half = max(float((high - low).max()) / 2, 1.0)
+        centre = (low + high) / 2
+        shrink = np.array([[1 / half, 0, -centre[0] / half], [0, 1 / half, -centre[1] / half], [0, 0, 1]])
+        scaled = shrink @ homographies @ np.linalg.inv(self._to_unit())
+        with torch.no_grad():
+            self.camera.copy_(torch.from_numpy(scaled / scaled[:, 2:, 2:]))
+
+    def _to_unit(self) -> np.ndarray:
+        """Map [3, 3] from index coordinates to [-1, 1] along the longer side. Camera maps act on these."""
+        height, width = self.frame_size
+        scale = 2 / max(height - 1, width - 1, 1)
+        return np.array([[scale, 0, -scale * (width - 1) / 2], [0, scale, -scale * (height - 1) / 2], [0, 0, 1]])
+
+    def set_depth(self, maps: np.ndarray) -> None:
+        """Set the depth maps [T, h, w] (normalised units, larger is farther)."""
+        with torch.no_grad():
+            self.depth.map.copy_(torch.from_numpy(maps.reshape(-1, 1)))
+
+    def lift(self, xy: Tensor, frame: Tensor, depth: Tensor | None = None) -> Tensor:
+        """Index points [N, 2] of frames [N] as local 3-D points [N, 3], by default on the depth map."""
+        depth = self.depth(xy, frame) if depth is None else depth
+        camera = self.camera.index_select(0, frame)  # [N, 3, 3]
+        unit = xy * self._scale + self._shift
+        plane = (camera[:, :, :2] * unit[:, None]).sum(-1) + camera[:, :, 2]  # [N, 3], homogeneous
+        return torch.cat([plane[:, :2] / plane[:, 2:], depth[:, None]], -1)
+
+    def carry(self, xy: Tensor, depth: Tensor, i: Tensor, j: Tensor, parts: list[Tensor]) -> Transported:
+        return self.place(Anchor(self.bijection.canonical(self.lift(xy, i, depth), i, parts)[:, None], xy), j, parts)
+
+    def anchor(self, xy: Tensor, frame: Tensor, parts: list[Tensor]) -> Anchor:
+        return Anchor(self.bijection.canonical(self.lift(xy, frame), frame, parts)[:, None], torch.ones_like(xy[:, :1]))
+
+    def place(self, anchor: Anchor, frame: Tensor, parts: list[Tensor]) -> Transported:
+        local = self.bijection.local(anchor.points[:, 0], frame, parts)
+        inverse = adjugate(self.camera).index_select(0, frame)  # the scale of a homography does not matter
+        back = (inverse[:, :, :2] * local[:, None, :2]).sum(-1) + inverse[:, :, 2]
+        return Transported((back[:, :2] / back[:, 2:] - self._shift) / self._scale, local[:, 2])
+
+    def visibility(self, xy: Tensor, z: Tensor, frame: Tensor, parts: list[Tensor]) -> Tensor:
+        return torch.sigmoid(4 * (1 - (z - self.depth(xy, frame)) / OCCLUSION_DEPTH))
+
+    def discount(self, visible: np.ndarray, inside: np.ndarray) -> np.ndarray:
+        return np.where(visible, 1, np.float32(0.5))
+
+
+def adjugate(matrices: Tensor) -> Tensor:
+    """Adjugates [T, 3, 3] of matrices [T, 3, 3]: their inverses times their determinants."""
+    first, second, third = matrices.unbind(1)
+    pairs = ((second, third), (third, first), (first, second))
+    return torch.stack([torch.linalg.cross(a, b) for a, b in pairs], -1)
+
+
+MODEL = PlanesModel

@@ -1,1 +1,0 @@
-"""What the published programs have written: checkpoints, annotations and preprocessed folders."""

@@ -1,0 +1,107 @@
+"""Inference: the tracks, depths and pseudo-depth pictures of a motion model."""
+
+from __future__ import annotations
+
+import numpy as np
+import torch
+
+from everypoint.geometry import inside_index
+from everypoint.motion.layers.grids import cell_centres
+from everypoint.motion.model import Anchor, VideoModel
+from everypoint.tracking.base import TrackArrays, empty_tracks
+
+MEMORY = {"cpu": 2**28, "cuda": 2**32}  # bytes of hidden layers in one pass
+LAYERS_ALIVE = 8  # hidden layers and what they are made from that exist at the same time
+SIDE, RAY_SIDE = 256, 96  # longer side of a picture; rays cost far more than a look-up
+SAMPLED = 3  # frames that set the range of the pictures
+
+
+def points_at_once(model: VideoModel, device: torch.device) -> int:
+    """Points of one pass, for which the hidden layers of all their samples fit the device's budget."""
+    return max(1, MEMORY.get(device.type, MEMORY["cpu"]) // (LAYERS_ALIVE * model.point_bytes))
+
+
+@torch.no_grad()
+def model_tracks(model: VideoModel, queries: np.ndarray, frames: range | None = None) -> TrackArrays:
+    """Carry queries [N, 3] (t, x, y index) into successive ``frames`` of the model, by default all.
+
+    Every query's canonical points are found once and placed in all frames, several frames at once where there are few
+    queries. A point is occluded where the model says that it is hidden, and outside of the frame. The query itself is
+    kept as it was given, and is always seen.
+    """
+    device = next(model.parameters()).device
+    out = empty_tracks(model.frames, queries)
+    parts, frames = model.frame_parameters(), frames or range(model.frames)
+    limit = points_at_once(model, device)
+    for first in range(0, len(queries), limit):
+        rows = slice(first, first + limit)
+        frame = torch.from_numpy(queries[rows, 0].astype(np.int64)).to(device)
+        xy = torch.from_numpy(queries[rows, 1:].astype(np.float32)).to(device)
+        anchor = model.anchor(xy, frame, parts)
+        together = min(model.frames_at_once, limit // len(frame))
+        for start in frames[::together]:
+            targets = range(start, min(start + together, frames.stop))
+            position, confidence = _in_frames(model, anchor, targets, parts)
+            out.tracks[targets.start : targets.stop, rows] = position
+            out.confidence[targets.start : targets.stop, rows] = confidence
+    inside = inside_index(out.tracks, *model.frame_size)
+    out.visible[:] = (out.confidence >= 0.5) & inside
+    out.confidence[:] *= model.discount(out.visible, inside)
+    own = queries[:, 0].astype(int), np.arange(len(queries))
+    out.tracks[own], out.visible[own], out.confidence[own] = queries[:, 1:], True, 1.0
+    return out
+
+
+def _in_frames(model: VideoModel, anchor: Anchor, targets: range, parts: object) -> tuple[np.ndarray, np.ndarray]:
+    """Positions [F, N, 2] and confidences [F, N] of N anchors in F frames, in one pass."""
+    count = len(anchor.points)
+    frame = torch.arange(targets.start, targets.stop, device=anchor.points.device).repeat_interleave(count)
+    copies = type(anchor)(*(values.repeat(len(targets), *[1] * (values.dim() - 1)) for values in anchor))
+    there = model.place(copies, frame, parts)
+    confidence = model.seen(copies, there, frame, parts)
+    return there.xy.reshape(len(targets), count, 2).cpu().numpy(), confidence.reshape(len(targets), count).cpu().numpy()
+
+
+@torch.no_grad()
+def model_depths(model: VideoModel, queries: np.ndarray) -> np.ndarray:
+    """The depths float32 [T, N] of queries [N, 3] (t, x, y index) in all frames."""
+    device, parts = next(model.parameters()).device, model.frame_parameters()
+    found = [np.zeros((model.frames, 0), np.float32)]
+    for some in torch.from_numpy(queries.astype(np.float32)).to(device).split(points_at_once(model, device)):
+        frame = some[:, 0].long()
+        anchor = model.anchor(some[:, 1:], frame, parts)
+        found.append(
+            torch.stack([model.place(anchor, frame * 0 + t, parts).z for t in range(model.frames)]).cpu().numpy()
+        )
+    return np.hstack(found)
+
+
+def small_size(frame_size: tuple[int, int], side: int) -> tuple[int, int]:
+    """(h, w) of at most ``side`` px with the shape of a frame (H, W)."""
+    shrink = min(1.0, side / max(frame_size))
+    return max(1, round(frame_size[0] * shrink)), max(1, round(frame_size[1] * shrink))
+
+
+@torch.no_grad()
+def depth_map(model: VideoModel, frame: int, size: tuple[int, int], *, colour: bool = False) -> np.ndarray:
+    """Depths float32 [h, w] of cells that tile a frame; larger is farther. With ``colour``, their colours [h, w, 3]."""
+    device, values = next(model.parameters()).device, model.colour if colour else model.depth
+    parts = cell_centres(size, model.frame_size).reshape(-1, 2).to(device).split(points_at_once(model, device))
+    found = [values(xy, torch.full((len(xy),), frame, device=device)) for xy in parts]
+    return torch.cat(found).unflatten(0, size).float().cpu().numpy()
+
+
+class Nearness:
+    """Small pictures of a model's depth, in which a grey means the same in all frames."""
+
+    def __init__(self, model: VideoModel) -> None:
+        side = RAY_SIDE if model.has_rays else SIDE
+        self._model, self._size = model, small_size(model.frame_size, side)
+        frames = np.linspace(0, model.frames - 1, SAMPLED).astype(int).tolist()
+        self._known = {t: depth_map(model, t, self._size) for t in frames}
+        self._near, self._far = np.percentile(list(self._known.values()), (0.5, 99.5))
+
+    def __call__(self, frame: int) -> np.ndarray:
+        """The picture uint8 [h, w] of a frame; 255 is nearest."""
+        depth = self._known[frame] if frame in self._known else depth_map(self._model, frame, self._size)
+        return (255 * np.clip((self._far - depth) / max(self._far - self._near, 1e-6), 0, 1)).round().astype(np.uint8)

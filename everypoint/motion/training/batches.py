@@ -1,0 +1,105 @@
+"""Shared by the samplers: the matches on the device, random streams of (seed, step), and draws by integer weights.
+
+Weights are integers so that running sums are exact on every device and in every order of addition. Rows of weight zero
+are therefore never drawn, and equal states give equal draws.
+"""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple
+
+import numpy as np
+import torch
+from torch import Tensor
+
+from everypoint.artifacts.matches import OCCLUDED, Matches
+
+_GOLDEN = 2654435761  # Knuth's multiplier; it spreads the held-out rows evenly
+
+
+class SamplingRun(NamedTuple):
+    """What a sampler must know about the run."""
+
+    seed: int  # of all draws
+    steps: int  # length of the run
+    scale: float  # stretches published steps (see :mod:`everypoint.motion.training.schedules`)
+    holdout: float = 0.0  # share of rows that are never drawn
+    device: torch.device | str = "cpu"  # of the matches and of all draws
+
+
+class Batch(NamedTuple):
+    """Matches of one step. In a swapped match, i and j are those of the table in reverse order."""
+
+    rows: Tensor  # int64 [R], rows of the matches table
+    i: Tensor  # int64 [R], frame of the point
+    j: Tensor  # int64 [R], frame of the match
+    xy_i: Tensor  # float32 [R, 2], index coordinates
+    xy_j: Tensor  # float32 [R, 2]
+    omega: Tensor  # float32 [R], weight of the match; 0: no match in this direction
+    swapped: Tensor  # bool [R]
+    occluded: Tensor  # bool [R], the point is hidden in frame j, or in frame i of a swapped match
+
+
+class Sampler:
+    """Holds a table of matches on the device. Subclasses draw batches of the size that ``options`` gives."""
+
+    def __init__(self, matches: Matches, options: Any, run: SamplingRun) -> None:
+        self.options, self.seed, self.scale = options, run.seed, run.scale
+        self.device, self.frames = torch.device(run.device), matches.frames
+        self.pairs, self.offsets = (self._tensor(of.astype(np.int64)) for of in (matches.pairs, matches.offsets))
+        self.xy_i, self.xy_j = self._tensor(matches.xy_i), self._tensor(matches.xy_j)
+        self.occluded = self._tensor((matches.flags & OCCLUDED) > 0)
+        self._trainable = ~held_out(len(matches), run.holdout)
+        self.held_out = self._tensor(np.flatnonzero(~self._trainable))
+        self.all_rows = self._tensor(np.flatnonzero(self._trainable))  # grouped by pair, as the table
+
+    def _tensor(self, array: np.ndarray) -> Tensor:
+        return torch.from_numpy(array).to(self.device)
+
+    def gather(self, rows: Tensor) -> Batch:
+        """The matches of given rows [R], none swapped, each with omega 1."""
+        pair = torch.searchsorted(self.offsets, rows.contiguous(), right=True) - 1  # skips pairs without rows
+        i, j = self.pairs[pair].unbind(-1)
+        xy_i, xy_j, occluded = self.xy_i[rows], self.xy_j[rows], self.occluded[rows]
+        return Batch(rows, i, j, xy_i, xy_j, torch.ones_like(xy_i[:, 0]), torch.zeros_like(occluded), occluded)
+
+    def state(self) -> dict[str, Tensor]:
+        """What draws depend on besides (seed, step); a checkpoint needs it to resume exactly."""
+        return {}
+
+    def load_state(self, state: dict[str, Tensor]) -> None:
+        """Restore a :meth:`state`."""
+
+
+def mix(seed: int, step: int) -> int:
+    """A 63-bit seed from (seed, step), different for neighbours (splitmix64's finaliser)."""
+    value = (seed * 0x9E3779B97F4A7C15 + step + 1) % 2**64
+    value = (value ^ (value >> 30)) * 0xBF58476D1CE4E5B9 % 2**64
+    value = (value ^ (value >> 27)) * 0x94D049BB133111EB % 2**64
+    return (value ^ (value >> 31)) >> 1
+
+
+def random_numbers(seed: int, step: int, count: int, device: torch.device) -> Tensor:
+    """Float64 numbers [count] in [0, 1) that depend only on (seed, step)."""
+    generator = torch.Generator(device).manual_seed(mix(seed, step))
+    return torch.rand(count, generator=generator, device=device, dtype=torch.float64)
+
+
+def held_out(rows: int, share: float) -> np.ndarray:
+    """Which rows are never trained on: bool [rows], the same for every seed."""
+    return (np.arange(rows, dtype=np.uint64) * _GOLDEN % 2**32) < share * 2**32
+
+
+def between(start: Tensor | int, stop: Tensor | int, uniform: Tensor) -> Tensor:
+    """Integers in [start, stop) from float64 numbers in [0, 1); all broadcast. Exact while stop - start < 2^52."""
+    return start + (uniform * (stop - start)).long()
+
+
+def by_weight(weight: Tensor, uniform: Tensor) -> Tensor:
+    """Indices [..., n] drawn in proportion to integer weights [..., N], from float64 numbers [..., n] in [0, 1).
+
+    Each row of weights must have a positive sum.
+    """
+    cumulated = weight.cumsum(-1)
+    marks = between(0, cumulated[..., -1:], uniform)
+    return torch.searchsorted(cumulated, marks, right=True)

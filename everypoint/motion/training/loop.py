@@ -1,0 +1,74 @@
+"""The steps of the model of one video: a row of the log every few steps, and the conditions for an early end."""
+
+import logging
+import math
+import time
+from typing import Any
+
+from everypoint.artifacts.checkpoint import Checkpoints
+from everypoint.host.progress import Progress
+from everypoint.motion.training.pictures import Pictures
+from everypoint.motion.training.trainer import Trainer
+from everypoint.networks.training import Loop
+
+logger = logging.getLogger(__name__)
+
+
+class Fitting(Loop):
+    """One run in the folder around ``checkpoints``."""
+
+    rate_option = "optimize.learning_rate"
+
+    def __init__(self, trainer: Trainer, checkpoints: Checkpoints, pictures: Pictures | None = None) -> None:
+        super().__init__(trainer, checkpoints)
+        self._pictures = pictures
+
+    def start(self, done: int, state: dict[str, Any]) -> None:
+        self._sums = {name: value.to(self.trainer.device) for name, value in state.get("sums", {}).items()}
+        self._board = self.board("", done) if self.options.tensorboard else None
+        self._progress = self.opened.enter_context(
+            Progress(self.options.steps, "training", unit="steps", skipped=done, logger=logger)
+        )
+        self._started = time.monotonic() - (self.rows[-1]["seconds"] if self.rows else 0.0)
+
+    def state(self) -> dict[str, Any]:
+        self.require_finite(all(map(math.isfinite, self._sums.values())), self._progress.done)
+        return {"sums": self._sums}
+
+    def step(self, step: int) -> bool:
+        if self.rows and (self._is_up(self.rows[-1]["seconds"]) or self._is_stuck()):  # rows survive a resume
+            return False
+        for name, value in self.trainer.step(step - 1).items():  # added on the device, without waiting for it
+            self._sums[name] = self._sums.get(name, 0) + value
+        seconds = time.monotonic() - self._started
+        if step == self.options.steps or step % self.options.log_every == 0 or self._is_up(seconds):
+            self._row(step, seconds)
+        self._progress.advance()
+        return True
+
+    def _is_up(self, seconds: float) -> bool:
+        return seconds >= (self.options.max_seconds or math.inf)
+
+    def _is_stuck(self) -> bool:
+        """Whether the held-out error no longer falls."""
+        patience = self.options.early_stop
+        if patience is None or len(self.rows) <= patience:
+            return False
+        errors = [row["error"] for row in self.rows]
+        return not min(errors[-patience:]) < min(errors[:-patience])
+
+    def _row(self, step: int, seconds: float) -> None:
+        """Note the means since the last row. Here the host waits for the device."""
+        count, trainer = (step - 1) % self.options.log_every + 1, self.trainer
+        row, self._sums = {name: float(value) / count for name, value in self._sums.items()}, {}
+        self.require_finite(math.isfinite(row["loss"]), step)
+        row |= {"seconds": round(seconds, 3), "error": trainer.held_out_error(), "learning_rate": trainer.rates[0]}
+        self.rows.append({"step": step, **row})
+        logger.info("step %d: median error %.2f px", step, row["error"])
+        if self._board is not None:
+            for name, number in row.items():
+                self._board.add_scalar(name, number, step)
+            if self._pictures is not None and self._pictures.due(seconds):
+                trainer.write_depth_maps()
+                for name, picture in self._pictures.make(trainer.model).items():
+                    self._board.add_image(name, picture, step, dataformats="HWC")

@@ -1,0 +1,160 @@
+"""Training of any motion model on long tracks. Each match is one point on the surface that its frame shows."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+import numpy as np
+import torch
+from torch import Tensor, nn
+
+from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.config.long_tracks import TrackLosses
+from everypoint.config.optimize import OptimizeOptions
+from everypoint.geometry import inside_index
+from everypoint.motion.inputs.long_tracks.camera import camera_of
+from everypoint.motion.inputs.long_tracks.first_depth import depth_maps, track_depths
+from everypoint.motion.layers.grids import normalise_depth
+from everypoint.motion.model import VideoModel
+from everypoint.motion.training import schedules
+from everypoint.motion.training.batches import Batch
+from everypoint.motion.training.setup import Setup
+from everypoint.motion.training.surface import CELLS, Surface
+from everypoint.motion.training.track_sampler import TrackSampler
+from everypoint.motion.training.trainer import StepSettings, Trainer
+
+BEHIND = 0.2  # depth by which an occluded point should lie behind the surface
+SMOOTH = 0.5  # px below which an error counts as its square
+PRIOR_RANGE = 0.8  # a prior is spread over -this..this
+
+
+class TrackTrainer(Trainer):
+    """Model, surface, optimiser and sampler of one run.
+
+    Depths are -1 (near) to 1 (far) here, and ``model.depth_range`` tells what these are for the model. The surface
+    becomes the model's depth maps when the run ends.
+
+    Args:
+        model: on its device.
+        sampler, surface: on the same device.
+        losses: their weights.
+        options: of the run.
+        more: further parameters with their learning rate.
+    """
+
+    model: VideoModel
+
+    def __init__(
+        self,
+        model: VideoModel,
+        sampler: TrackSampler,
+        surface: Surface,
+        losses: TrackLosses,
+        options: OptimizeOptions,
+        more: Iterable[tuple[float, Iterable[nn.Parameter]]] = (),
+    ) -> None:
+        named = dict(model.bijection.named_parameters())
+        codes = [named.pop(name) for name in list(named) if name.startswith("code_net.")]
+        groups = [(options.learning_rate, named.values()), (options.code_learning_rate, codes), *more]
+        super().__init__(model, sampler, options, [*groups, (options.depth_learning_rate, [])], betas=(0.9, 0.99))
+        self.surface, self.weights = surface, losses
+        near, far = model.depth_range
+        self.middle, self.unit = (near + far) / 2, (far - near) / 2
+
+    def plan(self, step: int) -> StepSettings:
+        """Rates; the weights are the same at all steps."""
+        return StepSettings(self._scaled(schedules.cosine(step, self.options.steps)), {})
+
+    def losses(self, given: Any, plan: StepSettings) -> tuple[dict[str, Tensor], None]:
+        """Weighted loss terms (scalars)."""
+        return self.surface_terms(given, self.model.frame_parameters()), None
+
+    def surface_terms(self, batch: Batch, parts: Any, off: Tensor | float = 0.0) -> dict[str, Tensor]:
+        """Weighted loss terms of matches whose points lie on the surface, or ``off`` [B] behind it."""
+        surface, weights = self.surface, self.weights
+        corners = surface.corners(torch.cat([batch.xy_i, batch.xy_j]), torch.cat([batch.i, batch.j]))
+        depth_i, depth_j = surface.learning(corners).chunk(2)
+        there = self.model.carry(batch.xy_i, self.middle + self.unit * (depth_i + off), batch.i, batch.j, parts)
+        z, xy = (there.z - self.middle) / self.unit - off, there.xy.detach()
+        hidden = batch.occluded & inside_index(xy, *self.model.frame_size)
+        terms = {
+            "flow": self.robust(there.xy, batch),
+            "depth": weights.depth * (batch.omega * (z - depth_j).abs()).mean(),
+            "occlusion": weights.occlusion
+            * (hidden * (BEHIND + surface.at(surface.corners(xy, batch.j)) - z).relu()).mean(),
+        }
+        if weights.smoothness and (roughness := self.model.roughness()) is not None:
+            terms["smoothness"] = weights.smoothness * roughness
+        if weights.prior:
+            terms["depth_prior"] = (
+                weights.prior * (depth_i - surface.at(corners, surface.first).chunk(2)[0]).abs().mean()
+            )
+        return terms
+
+    def robust(self, xy: Tensor, batch: Batch) -> Tensor:
+        """The mean distance of points [B, 2] to their visible matches in px; far ones count less and less."""
+        x, y = (xy - batch.xy_j).unbind(1)
+        error = (x * x + y * y + SMOOTH**2).sqrt()
+        return self.weights.scale * (batch.omega * (error / self.weights.scale).log1p()).mean()
+
+    def update(self, given: Any, plan: StepSettings) -> dict[str, Tensor]:
+        """Also move the surface."""
+        found = super().update(given, plan)
+        self.surface.step(plan.rates[-1])
+        return found
+
+    def predicted(self, batch: Batch, parts: Any) -> Tensor:
+        """Points of the surface, carried into the batch's frames j."""
+        depth = self.surface.at(self.surface.corners(batch.xy_i, batch.i))
+        return self.model.carry(batch.xy_i, self.middle + self.unit * depth, batch.i, batch.j, parts).xy
+
+    @torch.no_grad()
+    def write_depth_maps(self) -> None:
+        """Write the surface into the model's depth maps."""
+        depth = self.model.depth
+        depth.map.copy_((self.middle + self.unit * self.surface.maps(depth.size)).view_as(depth.map))
+
+    def tensors(self) -> Iterator[Tensor]:
+        """All floats that the next step depends on."""
+        yield from super().tensors()
+        yield from self.surface.state().values()
+
+    def state(self) -> dict[str, Any]:
+        """Everything that a resumed run needs besides the number of steps done."""
+        return super().state() | {"surface": self.surface.state()}
+
+    def load_state(self, state: dict[str, Any]) -> None:
+        """Restore a :meth:`state`."""
+        super().load_state(state)
+        for name, values in self.surface.state().items():
+            values.copy_(state["surface"][name])
+
+
+def started(tracks: LongTracks, setup: Setup) -> tuple[Any, Surface, TrackLosses, OptimizeOptions]:
+    """A model with the camera of long tracks, its first depth, and the losses and options of its training.
+
+    Without a prior, or with a constant one, the tracks give the first depth.
+    """
+    preset, prior = setup.preset, setup.prior
+    model, camera = setup.model_of(tracks), camera_of(tracks)
+    losses = preset.long_tracks.losses if preset.long_tracks else TrackLosses()
+    if prior is not None and np.ptp(prior[0]) > 0:
+        size = max(1, tracks.size[0] // CELLS[0]), max(1, tracks.size[1] // CELLS[0])
+        disparity = -1 / np.maximum(prior[0].astype(np.float32), 1e-3)
+        first = normalise_depth(disparity, prior[1], size, -PRIOR_RANGE, PRIOR_RANGE)
+    else:
+        first = torch.from_numpy(depth_maps(tracks, track_depths(tracks, camera)))
+        losses = losses.model_copy(update={"prior": 0.0})
+    model.set_camera(camera)
+    model.keep(tracks)
+    model.start_without_prior()
+    options = preset.optimize.model_copy(update={"steps": preset.work(tracks.frames)[0]})
+    return model.to(setup.device), Surface(first, tracks.size, torch.device(setup.device)), losses, options
+
+
+def trainer_for(tracks: LongTracks, setup: Setup) -> TrackTrainer:
+    """The trainer of any model that has ``carry`` and depth maps. Some track must be visible in two frames."""
+    model, surface, losses, options = started(tracks, setup)
+    sampler = TrackSampler(tracks, setup.preset.work(tracks.frames)[1], setup.run(options.steps))
+    return TrackTrainer(model, sampler, surface, losses, options)

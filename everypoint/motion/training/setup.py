@@ -1,0 +1,44 @@
+"""What a method needs, besides matches or long tracks, to build its trainer."""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple
+
+import numpy as np
+import torch
+
+from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.artifacts.matches import Matches
+from everypoint.config.trackers import ModelPreset
+from everypoint.motion.training.batches import SamplingRun
+from everypoint.motion.training.schedules import scale_of
+
+HOLDOUT = 0.02  # share of the matches or tracks that measure the error and are never trained on
+Prior = tuple[np.ndarray, np.ndarray | None]  # depth [T, h, w], and bool of the same shape: known there
+
+
+class Setup(NamedTuple):
+    """Of one fit."""
+
+    preset: ModelPreset
+    device: torch.device | str
+    seed: int  # of initial values and draws
+    images: np.ndarray | None = None  # uint8 [T, H, W, 3]; only models with colours need them
+    prior: Prior | None = None
+
+    def model_of(self, data: Matches | LongTracks) -> Any:
+        """A new model, on the host."""
+        return self.preset.model.build(data.frames, data.size, self.seed)
+
+    def run(self, steps: int, scale: float = 1.0) -> SamplingRun:
+        """What a sampler must know about a run of so many steps."""
+        return SamplingRun(self.seed, steps, scale, HOLDOUT, self.device)
+
+    def published_run(self, published_steps: int) -> SamplingRun:
+        """The run of a published schedule, stretched to the preset's steps."""
+        steps = self.preset.optimize.steps
+        return self.run(steps, scale_of(steps, self.preset.model.losses.ramp_steps, published_steps))
+
+    def frames(self) -> torch.Tensor:
+        """The images on the device."""
+        return torch.from_numpy(np.array(self.images)).to(self.device)

@@ -1,0 +1,63 @@
+"""Draws matches from long tracks on the device, without host synchronisation. Draws depend only on (seed, step)."""
+
+from __future__ import annotations
+
+import numpy as np
+import torch
+from torch import Tensor
+
+from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.motion.training.batches import Batch, SamplingRun, between, held_out, random_numbers
+
+GROWING = 1 / 3  # share of the steps in which the largest gap grows from 2 frames to the whole track
+
+
+class TrackSampler:
+    """A match starts at a visible point of a track, and ends in another frame of that track, visible or not.
+
+    A row is a track's number times the span, plus a column. ``count`` matches are drawn per step, and gaps grow over
+    the run's steps.
+    """
+
+    def __init__(self, tracks: LongTracks, count: int, run: SamplingRun) -> None:
+        self.count, self.seed, self.scale, self.device = count, run.seed, run.scale, torch.device(run.device)
+        self._steps, self._span = run.steps, tracks.span
+        self._xy, self._visible = self._tensor(tracks.xy.reshape(-1, 2)), self._tensor(tracks.visible.ravel())
+        self._first = self._tensor(tracks.first)
+        usable = tracks.visible & (tracks.visible.sum(1, keepdims=True) > 1)
+        apart = held_out(len(usable) + 1, run.holdout)[1:, None] & (usable.any(1).sum() > 100)
+        self.rows, self.held_out = (self._tensor(np.flatnonzero(usable & part)) for part in (~apart, apart))
+        last = tracks.span - 1 - tracks.visible[:, ::-1].argmax(1)
+        self._ends = self._tensor(np.stack([tracks.visible.argmax(1), last]))
+
+    def _tensor(self, array: np.ndarray) -> Tensor:
+        return torch.from_numpy(np.ascontiguousarray(array)).to(self.device)
+
+    def draw(self, step: int, count: int | None = None) -> Batch:
+        """The batch of a step."""
+        count, span = count or self.count, self._span
+        which, where = random_numbers(self.seed, step, 2 * count, self.device).view(2, count)
+        rows = self.rows.index_select(0, between(0, len(self.rows), which))
+        column, gap = rows % span, 2 + int(span * step / (GROWING * self._steps))
+        other = between((column - gap).clamp(min=0), (column + gap).clamp(max=span - 1), where)
+        return self._batch(rows, other + (other >= column))
+
+    def gather(self, rows: Tensor) -> Batch:
+        """Matches from rows [R] to the farther visible end of their tracks."""
+        first, last = self._ends[:, rows // self._span]
+        return self._batch(rows, torch.where(2 * (rows % self._span) > first + last, first, last))
+
+    def _batch(self, rows: Tensor, other: Tensor) -> Batch:
+        track = rows // self._span
+        first, partner = self._first.index_select(0, track), track * self._span + other
+        xy_i, xy_j = self._xy.index_select(0, rows), self._xy.index_select(0, partner)
+        visible = self._visible.index_select(0, partner)
+        i, j = first + rows - track * self._span, first + other
+        return Batch(rows, i, j, xy_i, xy_j, visible.float(), torch.zeros_like(visible), ~visible)
+
+    def state(self) -> dict[str, Tensor]:
+        """Nothing, because draws depend only on seed and step."""
+        return {}
+
+    def load_state(self, state: dict[str, Tensor]) -> None:
+        """Restore a :meth:`state`."""

@@ -1,0 +1,198 @@
+"""The base class of all trainers: the parts of a step, the held-out error, and the state of a run."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+import torch
+from torch import Tensor, nn
+
+from everypoint.config.optimize import OptimizeOptions
+from everypoint.motion.training import schedules
+from everypoint.motion.training.adam import Adam
+from everypoint.motion.training.cuda_graph import captured_step
+
+
+class StepSettings(NamedTuple):
+    """What the host decides about a step before anything is computed."""
+
+    rates: Sequence[float | Tensor]  # learning rates of the optimiser's groups
+    weights: Mapping[str, float | Tensor]  # of the loss terms that this step computes; none is 0
+    flags: tuple[bool, ...] = ()  # whatever else decides which operations the step consists of
+
+    @property
+    def phase(self) -> tuple[tuple[str, ...], tuple[bool, ...]]:
+        """Steps of the same phase run the same operations on different numbers."""
+        return tuple(self.weights), self.flags
+
+
+class Trainer:
+    """Base class: model, optimiser and sampler of one run. A step depends only on (seed, step) and :meth:`state`.
+
+    A step is planned by the host (:meth:`plan`), its batch is drawn (:meth:`draw`), and :meth:`update` does the rest.
+    ``update`` is a function of tensors with fixed shapes and does not know the step, so on CUDA it can be recorded once
+    and replayed as a graph (:mod:`everypoint.motion.training.cuda_graph`).
+
+    Args:
+        model: on its device.
+        sampler: of matches, on the same device.
+        options: schedule and weights.
+        groups: parameters by learning rate.
+        betas: of Adam.
+    """
+
+    held_out_matches = 8192  # matches that measure the held-out error; up to twice as many
+    at_once = 16_384  # matches per pass without gradients
+    fall = 20_000, 0.5  # published steps after which the learning rates fall, and by which factor
+
+    def __init__(
+        self,
+        model: Any,
+        sampler: Any,
+        options: OptimizeOptions,
+        groups: Iterable[tuple[float, Iterable[nn.Parameter]]],
+        betas: tuple[float, float] = (0.9, 0.999),
+    ) -> None:
+        self.model, self.sampler, self.options = model, sampler, options
+        self.device: torch.device = sampler.device
+        self._base_rates, parameters = zip(*groups, strict=True)
+        self.optimizer = Adam(parameters, betas)
+        self.rates: Sequence[float] = self._base_rates  # of the last step
+        self.captured = captured_step(self._from_tensors, options.capture, self.device)  # None: steps run directly
+
+    # ------------------------------------------------------------------------------------------------ the step
+
+    def step(self, step: int) -> dict[str, Tensor]:
+        """Run one optimiser step; returns detached scalars, still on the device: ``loss`` and its terms."""
+        self.before(step)
+        plan, given = self.plan(step), self.draw(step)
+        self.rates = plan.rates
+        found = None
+        if self.captured is not None:
+            found = self.captured(plan.phase, given, [*plan.rates, *plan.weights.values()])
+        if found is None:
+            found = self.update(given, plan)
+        self.after(step)
+        return found
+
+    def update(self, given: Any, plan: StepSettings) -> dict[str, Tensor]:
+        """Compute the losses of a batch and their gradients, and move the parameters."""
+        terms, error = self.losses(given, plan)
+        loss = torch.stack(list(terms.values())).sum()
+        self.optimizer.zero_grad()
+        loss.backward()
+        self.clip()
+        self.optimizer.step(plan.rates)
+        self.note(given, error)
+        return {"loss": loss.detach(), **{name: term.detach() for name, term in terms.items()}}
+
+    def _from_tensors(
+        self, phase: tuple[tuple[str, ...], tuple[bool, ...]], given: Any, numbers: Tensor
+    ) -> dict[str, Tensor]:
+        """:meth:`update` with the numbers of the plan [groups + terms] on the device."""
+        names, flags = phase
+        rates, weights = numbers.split([len(self._base_rates), len(names)])
+        return self.update(
+            given, StepSettings(rates.unbind(), dict(zip(names, weights.float().unbind(), strict=True)), flags)
+        )
+
+    # ------------------------------------------------------------------------------- what a trainer must define
+
+    def plan(self, step: int) -> StepSettings:
+        """Learning rates and loss weights of a step."""
+        raise NotImplementedError
+
+    def losses(self, given: Any, plan: StepSettings) -> tuple[dict[str, Tensor], Tensor | None]:
+        """Weighted loss terms (scalars) and the errors [B] in px, from the result of :meth:`draw`."""
+        raise NotImplementedError
+
+    # ----------------------------------------------------------------------------------------- and what it may
+
+    def draw(self, step: int) -> Any:
+        """Everything random in a step: a tuple of tensors that depends on (seed, step) and the state."""
+        return self.sampler.draw(step)
+
+    def predicted(self, batch: Any, parts: Any) -> Tensor:
+        """Predicted points [B, 2] in the batch's frames j; ``parts`` comes from the model."""
+        return self.model.transport(batch.xy_i, batch.i, batch.j, parts).xy
+
+    def before(self, step: int) -> None:
+        """Occasional work before a step."""
+
+    def clip(self) -> None:
+        """Limit the norm of each group's gradient. Frozen groups have none."""
+        for group in self.optimizer.groups if self.options.gradient_clip else ():
+            if any(parameter.grad is not None for parameter in group):
+                nn.utils.clip_grad_norm_(group, self.options.gradient_clip)
+
+    def note(self, given: Any, error: Any) -> None:
+        """Remember the errors of a batch."""
+
+    def after(self, step: int) -> None:
+        """Occasional work after a step."""
+
+    def write_depth_maps(self) -> None:
+        """Bring the model up to date before it is looked at or saved."""
+
+    def weighted(self, terms: Mapping[str, Tensor], weights: Mapping[str, float | Tensor]) -> dict[str, Tensor]:
+        """Terms times their weights, without terms that have none."""
+        return {name: weights[name] * term for name, term in terms.items() if name in weights}
+
+    def _rates(self, step: int) -> list[float]:
+        """The learning rates of a step by the option ``decay``."""
+        if self.options.decay == "steps":
+            return self._scaled(schedules.rate(step, self.sampler.scale, *self.fall))
+        return self._scaled(schedules.cosine(step, self.options.steps))
+
+    def _scaled(self, multiplier: float) -> list[float]:
+        """All learning rates times ``multiplier``."""
+        return [rate * multiplier for rate in self._base_rates]
+
+    # --------------------------------------------------------------------------------------------- held-out error
+
+    @torch.no_grad()
+    def held_out_error(self) -> float:
+        """Median error in px over a fixed sample of the held-out matches; NaN if there are none."""
+        rows = self.sampler.held_out
+        if not len(rows):
+            return float("nan")
+        return float(self._errors(rows[:: max(1, len(rows) // self.held_out_matches)]).median())
+
+    @torch.no_grad()
+    def _errors(self, rows: Tensor) -> Tensor:
+        """Current errors [R] in px of rows [R] of the table."""
+        parts, errors = self.model.frame_parameters(), []
+        for part in rows.split(self.at_once):
+            batch = self.sampler.gather(part)
+            errors.append((self.predicted(batch, parts) - batch.xy_j).norm(dim=-1))
+        return torch.cat(errors)
+
+    # ------------------------------------------------------------------------------------------------ the state
+
+    def tensors(self) -> Iterator[Tensor]:
+        """All floats that the next step depends on."""
+        yield from self.model.parameters()
+        for moments in self.optimizer.state_dict()["state"].values():
+            yield from moments.values()
+        yield from self.sampler.state().values()
+
+    def is_finite(self) -> bool:
+        """Whether all of these are finite."""
+        return bool(torch.stack([tensor.isfinite().all().to(self.device) for tensor in self.tensors()]).all())
+
+    def state(self) -> dict[str, Any]:
+        """Everything that a resumed run needs besides the number of steps done."""
+        return {
+            "model": self.model.state_dict(),
+            "optimizer": self.optimizer.state_dict(),
+            "sampler": self.sampler.state(),
+        }
+
+    def load_state(self, state: dict[str, Any]) -> None:
+        """Restore a :meth:`state`."""
+        self.model.load_state_dict(state["model"])
+        self.optimizer.load_state_dict(state["optimizer"])
+        self.sampler.load_state(state["sampler"])
+        if self.captured is not None:
+            self.captured.forget()  # the optimiser's moments have moved

@@ -1,0 +1,150 @@
+"""Keeps the jobs whose results are valid out of a run, whatever Snakemake thinks of them. See :mod:`origins`."""
+
+from __future__ import annotations
+
+import logging
+import os
+from collections.abc import Awaitable, Callable, Iterable, Iterator
+from pathlib import Path
+from typing import Any
+
+from everypoint.artifacts import atomic
+from everypoint.assets.hub import link_or_copy
+from everypoint.errors import ends_with_a_sentence, some
+from everypoint.plan.patches.origins import DECODING, EXPENSIVE, Job, Origins, stage_of
+
+PREVIOUS = "model.previous.pt"  # a model that is being replaced, until its successor is complete
+logger = logging.getLogger(__name__)
+
+
+def has_origin(job: Job) -> bool:
+    """Whether a job makes an expensive result, or what one is made from."""
+    return job.rule.name in DECODING or job.rule.name in EXPENSIVE
+
+
+class Keeper:
+    """Decides for Snakemake's graph which of the jobs up to the models run.
+
+    Args:
+        dag: Snakemake's graph of jobs.
+        origins: of the folder of results.
+        recompute: whether results of an earlier version of their stage are to be made again.
+    """
+
+    def __init__(self, dag: Any, origins: Origins, *, recompute: bool) -> None:
+        self._dag, self._origins, self._recompute = dag, origins, recompute
+        self._incomplete: set[Job] = set()
+        self._requested: dict[Job, bool] = {}  # to be made again on the user's wish
+        self._kept: set[Job] = set()
+        self._running: set[Job] = set()  # once a job is part of the run, it stays so
+        self._begun = False
+
+    async def choose(self, update_needrun: Callable[..., Awaitable[None]], **options: Any) -> None:
+        """Let Snakemake choose the jobs of the run from those that are not kept.
+
+        It ignores jobs that it takes for finished. A kept job whose output is missing joins the run if another job
+        needs that output. It then only restores the file, and the kept jobs after it stay kept.
+        """
+        dag = self._dag
+        jobs = [job for job in dag.jobs if has_origin(job) and not dag.finished(job) and job not in self._running]
+        for job in jobs:
+            if job not in self._requested and await dag.workflow.persistence.incomplete(job):
+                self._incomplete.add(job)
+        kept = {job for job in jobs if self._can_be_kept(job)}
+        kept |= {maker for job in kept for maker in dag.dependencies[job] if self._is_another_shard(maker)}
+        while True:
+            dag._finished |= kept
+            try:
+                await update_needrun(**options)
+            finally:
+                dag._finished -= kept
+                dag._len = len(dag._finished | set(dag.needrun_jobs()))
+            needed = set(self._needed(dag.needrun_jobs(), kept))
+            if not needed:
+                break
+            kept -= needed
+        self._kept = kept
+        if self._begun:  # after a checkpoint
+            self.begin()
+
+    def must_run(self, job: Job) -> bool:
+        """Whether a job's outputs are to be replaced, although Snakemake's record of it may fit."""
+        if not has_origin(job) or not self._origins.is_known(job):
+            return False
+        return self._is_requested(job) or not self._origins.is_valid(job)
+
+    def _can_be_kept(self, job: Job) -> bool:
+        if self._is_renewed(job) or job in self._incomplete or not self._origins.is_valid(job):
+            return False
+        if job in self._dag.targetjobs and not all(map(os.path.exists, job.output)):
+            return False
+        corrected = job.rule.name in DECODING and self._origins.is_outdated(job)
+        return not corrected or self._origins.has_expensive_results(job)  # else new frames cost nothing
+
+    def _is_another_shard(self, job: Job) -> bool:
+        """Whether a job is new only because the work is now split in another way."""
+        return bool(job.wildcards.get("shard")) and not (self._origins.is_known(job) or self._is_renewed(job))
+
+    def _is_renewed(self, job: Job) -> bool:
+        """Whether the user has requested this job, or one before it."""
+        return any([self._is_requested(job), *map(self._is_renewed, self._dag.dependencies[job])])
+
+    def _is_requested(self, job: Job) -> bool:
+        if job not in self._requested:
+            dag = self._dag
+            forced = job.rule in dag.forcerules and job not in dag.omitforce
+            forced |= job not in self._incomplete and not dag.forcefiles.isdisjoint(job.output)
+            self._requested[job] = forced or (self._recompute and self._origins.is_outdated(job))
+        return self._requested[job]
+
+    def _needed(self, jobs: Iterable[Job], kept: set[Job]) -> Iterator[Job]:
+        """The kept jobs that must restore a missing input of these jobs, or of each other."""
+        for job in jobs:
+            for maker, files in self._dag.dependencies[job].items():
+                if maker in kept and not all(map(os.path.exists, files)):
+                    yield maker
+                    yield from self._needed([maker], kept)
+
+    # ------------------------------------------------------------------------------------------------ the run
+
+    def notice(self, *, again: bool = True) -> list[str]:
+        """A sentence about results that are kept although their stage has changed; ``again`` also for known ones."""
+        jobs = [job for job in self._outdated() if again or not self._origins.was_told(job)]
+        if not jobs:
+            return []
+        stages = " and ".join(sorted({stage_of(job) for job in jobs}))
+        videos = some(sorted({job.wildcards.video for job in jobs}), 2)
+        return [
+            f"An update has corrected the stage {stages}. The earlier results of {videos} are kept, with the flows and "
+            "models that were made from them. `everypoint run --recompute-outdated` applies the correction; after new "
+            "frames it computes flows and models again only where the pixels differ."
+        ]
+
+    def _outdated(self) -> list[Job]:
+        return [job for job in self._kept if job in self._dag.jobs and self._origins.is_outdated(job)]
+
+    @ends_with_a_sentence()
+    def begin(self) -> None:
+        """Before jobs start: note what is kept and what is given up, and save the models that will be replaced."""
+        self._begun = True
+        for sentence in self.notice(again=False):
+            logger.warning("%s", sentence)
+        for job in self._outdated():
+            self._origins.note_told(job)
+        for job in set(filter(has_origin, self._dag.needrun_jobs())) - self._running:
+            self._running.add(job)
+            parts = [maker for maker in self._dag.dependencies[job] if maker.rule.name == "features_part"]
+            if job.rule.name in EXPENSIVE and any(map(self._is_requested, [job, *parts])):
+                self._origins.discard(job)  # so that the next run finishes what was requested
+            if job.rule.name == "optimize" and os.path.exists(job.output.model):
+                model = Path(job.output.model)  # Snakemake deletes it when the job starts
+                with atomic.atomic_path(model.with_name(PREVIOUS)) as temporary:
+                    link_or_copy(model, temporary)
+        self._origins.save()
+
+    def finished(self, job: Job) -> None:
+        """Note the origin of what a job has made. Snakemake also calls this for jobs that have failed."""
+        if has_origin(job):
+            self._origins.note_finished(job, requested=self._is_requested(job))
+        if job.rule.name == "optimize" and os.path.exists(job.output.model):
+            Path(job.output.model).with_name(PREVIOUS).unlink(missing_ok=True)

@@ -1,0 +1,150 @@
+"""The jobs of a preset: which stage reads what, with which options. The rules, ``fit`` and the report read this list.
+
+The key of an intermediate result is a name and a hash of all that it depends on. Presets with equal keys share it.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from everypoint.artifacts.folder import fingerprint_of
+from everypoint.config.base import Method
+from everypoint.config.depth import DepthFiles
+from everypoint.config.trackers import ModelPreset, Preset
+from everypoint.video.discover import Entry
+
+RESULT = {"sparse": "matches.npz", "optimize": "model.pt", "features": "features.npy", "depth": "depth.npy"}
+
+
+@dataclass(frozen=True)
+class Job:
+    """One stage of one preset, for any video. Besides its inputs, every job reads the frames."""
+
+    stage: str
+    key: str  # from the model on, the preset's name
+    of: Any  # the method of flow, features or depth; else the preset
+    options: dict[str, Any]  # what the result depends on, besides its inputs and the user's file
+    runtime: dict[str, Any]  # options that never affect it
+    inputs: Mapping[str, Job | list[Job]]  # by the stage's argument
+    file: str | None = None  # the name of a user's file or folder that it reads; empty: the one beside the video
+
+    @property
+    def result(self) -> str:
+        """The name of the file that other jobs read."""
+        return RESULT.get(self.stage, f"{self.stage}.npz")
+
+    @property
+    def source(self) -> str:
+        """The name of the source of a job of the stage sparse."""
+        return next(iter(self.options["source"]))
+
+    def with_inputs(self) -> Iterator[Job]:
+        """All jobs that this one needs, each after its own inputs, and then itself. Shared ones come repeatedly."""
+        for given in self.inputs.values():
+            for job in given if isinstance(given, list) else [given]:
+                yield from job.with_inputs()
+        yield self
+
+    def user_file(self, video: str, entry: Entry | None) -> Path | None:
+        """Where the user's file is for a video. ``{video}`` in its name stands for the video's."""
+        if self.file:
+            return Path(os.path.expanduser(self.file.replace("{video}", video)))
+        if self.file is None or entry is None or entry.kind == "tapvid":  # the job explains what is missing
+            return None
+        folder = None
+        if entry.kind == "images":  # the folder that contains ``color``, or the images themselves
+            nested = entry.path.is_file() or (entry.path.name == "color" and not (entry.path / "raw_depth").is_dir())
+            folder = entry.path.parent if nested else entry.path
+        if self.stage == "depth":
+            return folder
+        source = folder or entry.path
+        return source.with_name(f"{source.stem if source.is_file() else source.name}.tracks.npz")
+
+    def user_paths(self, video: str, entry: Entry | None) -> list[Path]:
+        """The user's files and folders on whose content the result depends."""
+        file = self.user_file(video, entry)
+        return [] if file is None else [file, file / "raw_depth/depth"] if self.stage == "depth" else [file]
+
+
+def jobs_of(name: str, preset: Preset) -> list[Job]:
+    """The jobs of a preset, each once and after its inputs. The last one is that of the stage tracks."""
+    inputs: dict[str, Any] = {of: _method("flow", flow) for of, flow in preset.stored_flows.items()}
+    inputs["features"] = _method("features", preset.feature_maps)
+    if isinstance(preset, ModelPreset):
+        inputs = {"model": _optimize(name, preset)} | ({} if preset.long_tracks or not preset.refine else inputs)
+    tracks = Job("tracks", name, preset, preset.depends(), preset.runtime(), _given(**inputs))
+    return list({(job.stage, job.key): job for job in tracks.with_inputs()}.values())
+
+
+def key_of(name: str, *values: Any) -> str:
+    """``raft-1a2b3c``: a name, and a hash of all that a result depends on."""
+    return f"{name}-{fingerprint_of(list(values))[:6]}"
+
+
+def method_key(method: Method | None) -> Any:
+    """The key of what a method computes; None without one."""
+    return method and key_of(method.kind, method.depends())
+
+
+def _given(**inputs: Any) -> dict[str, Any]:
+    return {name: given for name, given in inputs.items() if given}
+
+
+def _method(stage: str, method: Method | None) -> Job | None:
+    """The job of flow, features or depth."""
+    if method is None:
+        return None
+    file = (method.folder or "") if isinstance(method, DepthFiles) else None
+    return Job(stage, method_key(method), method, method.depends(), method.runtime(), {}, file)
+
+
+def _track_file(preset: ModelPreset) -> str | None:
+    return (preset.sparse.tracks.file or "") if preset.sparse.tracks else None
+
+
+def _sparse(preset: ModelPreset, name: str) -> Job:
+    source, inputs = preset.sparse.sources[name], {}
+    options = {"source": {name: source.depends()}, "per_pair": preset.sparse.per_pair}
+    depth = preset.masking_depth if name == "mutual" else None
+    if name == "mutual" and preset.sparse.mutual:
+        inputs = _given(features=_method("features", preset.sparse.mutual.features), depth=_method("depth", depth))
+    key, file = key_of(name, options, method_key(depth)), _track_file(preset) if name == "tracks" else None
+    return Job("sparse", key, preset, options, {"source": {name: source.runtime()}}, inputs, file)
+
+
+def _matches(preset: ModelPreset) -> Job:
+    sparse, features = [_sparse(preset, name) for name in preset.sparse.sources], preset.feature_maps
+    options = {
+        "matches": preset.matches.depends() if preset.flow else {},
+        "appearance_threshold": preset.sparse.appearance_threshold if sparse and features else None,
+    }
+    methods = [method_key(one) for one in (preset.flow, features, preset.masking_depth)]
+    key = key_of(preset.flow.kind if preset.flow else sparse[0].source, methods, [job.key for job in sparse], options)
+    depth = _method("depth", preset.masking_depth if preset.flow else None)
+    inputs = _given(features=_method("features", features), flow=_method("flow", preset.flow), depth=depth)
+    return Job("matches", key, preset, options, {}, inputs | _given(sparse=sparse))
+
+
+def _long_tracks(preset: ModelPreset) -> Job:
+    sources = {name: source.depends() for name, source in preset.track_sources.items()}
+    options = {
+        "long_tracks": {name: of for name, of in preset.depends()["long_tracks"].items() if name != "losses"},
+        "flow": preset.flow and preset.flow.depends(),
+        "sparse": sources and sources | {"appearance_threshold": preset.sparse.appearance_threshold},
+    }
+    key = key_of(preset.flow.kind if preset.flow else next(iter(sources)), method_key(preset.features), options)
+    runtime = {"sparse": {name: source.runtime() for name, source in preset.track_sources.items()}}
+    flow, features = _method("flow", preset.stored_flows.get("flow")), _method("features", preset.feature_maps)
+    return Job("long_tracks", key, preset, options, runtime, _given(flow=flow, features=features), _track_file(preset))
+
+
+def _optimize(name: str, preset: ModelPreset) -> Job:
+    options = {"tracker": preset.tracker, "model": preset.model.depends(), "optimize": preset.optimize.depends()}
+    options |= {"long_tracks": {"losses": preset.long_tracks.losses.depends()}} if preset.long_tracks else {}
+    data = _long_tracks(preset) if preset.long_tracks else _matches(preset)
+    inputs = _given(matches=data, depth=_method("depth", preset.depth_prior))
+    return Job("optimize", name, preset, options, preset.runtime(), inputs)

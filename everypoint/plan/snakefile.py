@@ -1,0 +1,50 @@
+"""The two calls of the Snakefile."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from everypoint.plan.patches.records import keep_records_in  # isort: skip - first: it checks Snakemake's version
+from everypoint.plan import announce, driver
+from everypoint.plan.advice import advise
+from everypoint.plan.estimate import warn_of_disk
+from everypoint.plan.make import CACHE
+from everypoint.plan.needs import Needs
+from everypoint.plan.patches.scripts import start_from_any_folder
+from everypoint.plan.patches.slurm import patch_slurm_plugin
+from everypoint.plan.plan import Plan
+from everypoint.plan.results import hold_lock, open_results
+from everypoint.plan.weights import fetch_weights
+
+
+def load_plan(workflow: Any) -> tuple[Plan, Needs]:
+    """Read the configuration; returns the plan and the resources of its jobs. Jobs on a cluster call this too.
+
+    One file counts: that of ``--configfile``, else that of the working directory, else that of the checkout.
+    """
+    driver.set_up_threads()
+    start_from_any_folder()
+    driver.share_memory(workflow)
+    files = driver.check_yaml(workflow.overwrite_configfiles or [driver.default_config(workflow.basedir)])
+    if not workflow.overwrite_configfiles:
+        workflow.configfile(files[0])
+    announce.announce_warnings()
+    plan = driver.checked_plan(workflow.config, ", ".join(files), cache=CACHE)
+    keep_records_in(plan.results, plan.config)
+    needs = Needs(plan, here=lambda: workflow.local_exec and not workflow.dryrun)
+    announce.announce_jobs(workflow, needs)
+    workflow.config["runtime"] = plan.runtime()
+    return plan, needs
+
+
+def start_run(workflow: Any, needs: Needs) -> None:
+    """Before the first job: lock the results, fetch weights, and warn of what will be slow or large."""
+    plan, coming = needs.plan, announce.to_be_made(workflow)
+    hold_lock(f"{CACHE}/run.lock")
+    open_results(plan)
+    fetch_weights(plan, announce.stages_to_run(workflow))
+    warn_of_disk(plan, coming)
+    advise(needs, coming)
+    workflow.persistence.keeper.begin()
+    patch_slurm_plugin()
+    driver.drop_rate_limit(workflow.scheduler)

@@ -1,0 +1,33 @@
+"""Stage depth: a depth prior of every frame, and which of its pixels can be relied on."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from everypoint.artifacts.video import load_frames, load_meta
+from everypoint.config.base import method_from
+from everypoint.config.depth import DepthMethod
+from everypoint.jobs.device import prepare
+
+VERSION = 1
+
+
+def run(
+    *,
+    frames: str,
+    options: Mapping[str, Any],
+    output: str,
+    device: str,
+    threads: int,
+    folder: Path | None = None,
+) -> None:
+    """Write ``depth.npy`` float16 [T, h, w], whose cells tile the frame, its outlier mask and what made them.
+
+    ``folder`` is the one that the method ``file`` reads.
+    """
+    from everypoint.motion.inputs.depth.prior import compute_depth
+
+    video, method = Path(frames).parent, method_from(DepthMethod, options)
+    compute_depth(load_frames(video), load_meta(video), method, Path(output), prepare(device, threads), folder)

@@ -1,0 +1,61 @@
+"""Stage long_tracks: thousands of tracks with their visibility, from which a motion model learns."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from everypoint.artifacts.flows import FlowStore
+from everypoint.artifacts.long_tracks import LongTracks, joined, save_long_tracks
+from everypoint.artifacts.video import load_frames, load_meta
+from everypoint.config.long_tracks import LongTrackOptions, too_long
+from everypoint.config.trackers import ModelPreset
+from everypoint.jobs.device import prepare
+
+VERSION = 1
+
+
+def run(
+    *,
+    frames: str,
+    options: Mapping[str, Any],
+    seed: int,
+    output: str,
+    device: str,
+    threads: int,
+    flow: Sequence[str] = (),
+    features: str | None = None,
+    file: Path | None = None,
+    refusal: str = "",
+) -> None:
+    """Write ``long_tracks.npz``.
+
+    ``options`` are the sections ``long_tracks``, ``flow`` and ``sparse`` of a preset. ``flow`` lists the shards of
+    stored flows, and ``file`` is the user's file of tracks. With a ``refusal`` the video is too long, for this reason.
+    """
+    folder, preset = Path(frames).parent, ModelPreset.model_validate({**options, "refine": False})
+    meta, chosen = load_meta(folder), preset.long_tracks or LongTrackOptions()
+    if refusal := refusal or preset.refusal(meta.frames):
+        raise too_long(meta.name, refusal)
+
+    from everypoint.features.compact import compact
+    from everypoint.features.stored import load_features
+    from everypoint.motion.inputs.long_tracks.chained import chained_tracks
+    from everypoint.motion.inputs.long_tracks.given import given_tracks
+    from everypoint.motion.inputs.sources.base import SparseVideo
+
+    images, place = load_frames(folder), prepare(device if preset.track_sources else "cpu", threads)
+    appearance = compact(load_features(features)) if features else np.zeros((meta.frames, 1, 1, 0), np.int8)
+    shape = 0, min(chosen.span, meta.frames)
+    none = LongTracks(np.zeros((*shape, 2), np.float32), np.zeros(shape, bool), np.zeros(0, int), appearance, meta.size)
+    parts = [none]
+    if preset.flow is not None:
+        source: Any = FlowStore([Path(shard) for shard in flow]) if flow else preset.flow
+        parts.append(chained_tracks(images, source, appearance, chosen, seed, threads))
+    for source in preset.track_sources.values():
+        found = source.open(preset.sparse.per_pair, place).tracks(SparseVideo(images, meta, place=file), seed)
+        parts += [given_tracks(xy, visible, none, preset.sparse.appearance_threshold) for xy, visible in found]
+    save_long_tracks(output, joined(parts))

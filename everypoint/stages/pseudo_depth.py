@@ -1,0 +1,19 @@
+"""Stage pseudo_depth: pictures of a model's depth, which the report shows beside the tracks."""
+
+from __future__ import annotations
+
+import numpy as np
+
+from everypoint.artifacts import atomic
+from everypoint.jobs.device import prepare
+
+VERSION = 1
+
+
+def run(*, model: str, output: str, device: str, threads: int) -> None:
+    """Write ``pseudo_depth.npy``, uint8 [T, h, w], whose cells tile the frame; 255 is nearest."""
+    from everypoint.motion.files import load_model
+    from everypoint.motion.readout import Nearness
+
+    loaded = load_model(model, prepare(device, threads))
+    atomic.save_npy(output, np.stack(list(map(Nearness(loaded), range(loaded.frames)))))

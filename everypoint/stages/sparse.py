@@ -1,0 +1,66 @@
+"""Stage sparse: the matches of one source that yields single matches instead of flows, as a table."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from everypoint.artifacts import atomic
+from everypoint.artifacts.matches import Matches, save_matches
+from everypoint.artifacts.video import load_frames, load_meta
+from everypoint.config.matches import SparseOptions
+from everypoint.jobs.device import prepare
+from everypoint.motion.inputs.depth.prior import load_depth
+
+VERSION = 1
+
+logger = logging.getLogger(__name__)
+
+
+def run(
+    *,
+    frames: str,
+    options: Mapping[str, Any],
+    seed: int,
+    output: str,
+    statistics: str,
+    device: str,
+    threads: int,
+    features: str | None = None,
+    depth: str | None = None,
+    file: Path | None = None,
+) -> None:
+    """Write ``matches.npz`` (``output``) of one source, and as ``statistics`` how many matches there are at each gap.
+
+    ``options`` has the keys ``source``, the section of ``sparse`` with this source alone, and ``per_pair``, the largest
+    number of matches per pair of frames. The mask of ``depth`` tells where matches may lie. ``file`` is the user's file
+    of tracks.
+    """
+    from everypoint.features.stored import load_features
+    from everypoint.motion.inputs.match.rows import table_of
+    from everypoint.motion.inputs.sources.base import SparseVideo
+
+    folder = Path(frames).parent
+    ((name, source),) = SparseOptions.model_validate(options["source"]).sources.items()
+    meta, found = load_meta(folder), source.open(options["per_pair"], prepare(device, threads))
+    maps = load_features(features) if features else None
+    video = SparseVideo(load_frames(folder), meta, maps, load_depth(depth)[1] if depth else None, file)
+    rows = found.rows(video, seed)
+    table = rows if isinstance(rows, Matches) else table_of(rows, meta.size, meta.frames, options["per_pair"], seed)
+    if not len(table):
+        logger.warning("%s: the source %s found no match", meta.name, name)
+    described = {"source": name, "made_by": found.describe(), "found": len(rows)}
+    atomic.write_json(statistics, described | by_gap(table))
+    save_matches(output, table)
+
+
+def by_gap(table: Matches) -> dict[str, Any]:
+    """Rows and pairs of a table, in all and by |i - j|."""
+    gaps = np.abs(table.pairs[:, 0] - table.pairs[:, 1])
+    rows = np.diff(table.offsets)
+    counted = {int(gap): int(rows[gaps == gap].sum()) for gap in np.unique(gaps)}
+    return {"rows": len(table), "pairs": len(table.pairs), "rows_by_gap": counted}

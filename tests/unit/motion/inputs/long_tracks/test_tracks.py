@@ -1,0 +1,160 @@
+"""Long tracks against the truth: from flows, from their neighbours, from files; and the camera and depth they give."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+from scipy.ndimage import map_coordinates
+
+from everypoint.artifacts import atomic
+from everypoint.artifacts.long_tracks import load_long_tracks, save_long_tracks
+from everypoint.config.flow import Dis
+from everypoint.config.long_tracks import LongTrackOptions
+from everypoint.errors import ArtifactError
+from everypoint.features.compact import compact
+from everypoint.motion.inputs.long_tracks import consensus as votes
+from everypoint.motion.inputs.long_tracks.camera import camera_of
+from everypoint.motion.inputs.long_tracks.chained import chained_tracks, corrected, windows
+from everypoint.motion.inputs.long_tracks.first_depth import depth_maps, track_depths
+from everypoint.motion.inputs.long_tracks.given import given_tracks
+from tests.unit.motion.inputs.long_tracks import made
+from tests.unit.motion.inputs.long_tracks.made import BACKGROUND, FRAMES, SIZE, SQUARE, exact_tracks
+from tests.unit.tracking.worlds import constant_store
+
+FLOW = Dis(quality="lean", gaps=(1, 2))
+
+
+def no_features(frames):
+    return np.zeros((frames, 1, 1, 0), np.int8)
+
+
+@pytest.mark.parametrize("span", [4, 7, 96])
+def test_every_frame_starts_tracks_once_and_inside_their_window(span):
+    for frames in range(1, 300):
+        cut = windows(frames, span)
+        assert [t for _, starting in cut for t in starting] == list(range(frames))
+        assert all(starting and set(starting) <= set(followed) for followed, starting in cut)
+        assert {len(followed) for followed, _ in cut} == {min(span, frames)}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("span", [6, 96])
+def test_flows_give_the_true_tracks_mostly_of_what_moves(span):
+    options = LongTrackOptions(per_frame=60, span=span)
+    found = chained_tracks(made.images(), FLOW, exact_tracks().appearance, options, 0, 1)
+    for t in (0, 4, FRAMES - 3):
+        _, here, there = found.shown(t, t + 2)
+        xy, visible, layer = made.truth(np.insert(here, 0, t, axis=1))
+        assert np.median(np.linalg.norm(there - xy[:, t + 2], axis=-1)) < 0.3
+        assert visible[:, t + 2].mean() > 0.8
+        assert layer.mean() > 0.3  # the square covers 11 % of the frame
+    again = chained_tracks(made.images(), FLOW, exact_tracks().appearance, options, 0, 3)
+    assert np.array_equal(again.xy, found.xy)
+
+
+def test_stored_flows_are_chained_window_by_window(tmp_path):
+    store, options = constant_store(tmp_path, FRAMES, SIZE, (2, 1)), LongTrackOptions(per_frame=20, span=6)
+    found = chained_tracks(made.images(), store, no_features(FRAMES), options, 0, 1)
+    for t in range(FRAMES - 1):
+        rows, here, there = found.shown(t, t + 1)
+        assert len(rows) > 20
+        np.testing.assert_allclose(there - here, np.broadcast_to([2, 1], here.shape), atol=0.01)
+
+
+def plain_consensus(tracks, query, neighbours):
+    """Positions [T, 2], support and similarity of one query, by the definition."""
+
+    def feature(t, xy):
+        at = (xy[::-1] + 0.5) * np.divide(tracks.appearance.shape[1:3], tracks.size) - 0.5
+        found = np.array([map_coordinates(of, at[:, None], float, 1, "nearest")[0] for of in tracks.appearance[t].T.mT])
+        return found / np.linalg.norm(found)
+
+    rows, here = tracks.shown(int(query[0]))
+    distance = np.linalg.norm(here - query[1:], axis=1)
+    near = distance.argsort()[:neighbours]
+    proposed, visible = tracks.xy[rows[near]] + (query[1:] - here[near])[:, None], tracks.visible[rows[near]]
+    own = feature(int(query[0]), query[1:])
+    cosine = np.array([[feature(t, xy) @ own for t, xy in enumerate(track)] for track in proposed])
+    prior = np.exp(votes.SHARPNESS[1] * cosine.mean(1, where=visible)) / (distance[near] + votes.SOFTENING) ** 2
+    weight = visible * prior[:, None] * np.exp(votes.SHARPNESS[0] * cosine)
+    xy = proposed[weight.argmax(0), np.arange(tracks.span)]
+    for _ in range(votes.ROUNDS):
+        share = weight / np.sqrt(((proposed - xy) ** 2).sum(-1) + 1)
+        xy = (share[..., None] * proposed).sum(0) / share.sum(0)[:, None]
+    return xy, prior @ visible / prior.sum(), np.array([feature(t, np.nan_to_num(at)) @ own for t, at in enumerate(xy)])
+
+
+@pytest.mark.filterwarnings("ignore:invalid value")
+def test_the_compiled_consensus_is_its_definition():
+    random, tracks = np.random.default_rng(0), exact_tracks(count=300)
+    noisy = tracks.xy + random.normal(size=tracks.xy.shape).astype(np.float32)
+    tracks = replace(tracks, xy=noisy, appearance=random.integers(-127, 127, (FRAMES, 5, 7, 3), np.int8))
+    queries = made.random_queries(12, seed=1)
+    found = votes.consensus(tracks, queries, np.zeros(12, np.int64), FRAMES, 6)
+    for n, query in enumerate(queries):
+        xy, support, similarity = plain_consensus(tracks, query, 6)
+        np.testing.assert_allclose(found.xy[n], xy, atol=1e-3)  # float32
+        np.testing.assert_allclose(found.support[n], support, atol=1e-4)
+        np.testing.assert_allclose(found.similarity[n][support > 0], similarity[support > 0], atol=1e-3)
+
+
+def test_neighbours_find_a_lost_track_and_leave_an_occluded_one():
+    true, start = exact_tracks(), made.random_queries(2500)[:, 0].astype(int)
+    lost = (np.arange(2500)[:, None] % 4 == 0) & (np.arange(FRAMES) > start[:, None]) & true.visible
+    found = corrected(replace(true, xy=true.xy + np.float32(9) * lost[..., None], visible=true.visible & ~lost), start)
+    assert found.visible[lost].mean() > 0.95
+    assert np.percentile(np.linalg.norm(found.xy - true.xy, axis=-1)[lost & found.visible], 95) < 0.5
+    assert found.visible[~true.visible].mean() < 0.25  # all of this background looks alike, so some go with the square
+
+
+def test_the_camera_is_the_background_although_most_tracks_lie_on_the_square():
+    tracks, layer = exact_tracks(), made.truth(made.random_queries(2500))[2]
+    rows = np.concatenate([np.flatnonzero(layer == 1).repeat(12), np.flatnonzero(layer == 0)])
+    camera = camera_of(replace(tracks, xy=tracks.xy[rows], visible=tracks.visible[rows], first=tracks.first[rows]))
+    np.testing.assert_allclose(camera[:, :2, 2], np.outer(FRAMES // 2 - np.arange(FRAMES), BACKGROUND[4:]), atol=0.01)
+
+
+@pytest.mark.parametrize(
+    "layers",
+    [(BACKGROUND, SQUARE), (BACKGROUND, (0, 10, 50, 40, 5.0, 0.0), (70, -99, 12, 999, -5.0, 0.5))],
+    ids=["fast in front", "slow pole before a fast thing"],
+)
+def test_the_first_depth_has_the_order_of_the_layers(layers):
+    tracks = exact_tracks(layers)
+    depth = depth_maps(tracks, track_depths(tracks, camera_of(tracks)))[5]
+    rows, columns = np.indices(depth.shape) + 0.5
+    layer = made.shown(np.stack([columns * SIZE[1] / depth.shape[1], rows * SIZE[0] / depth.shape[0]], -1), 5, layers)
+    assert (np.diff([np.median(depth[layer == k]) for k in range(len(layers))]) < -0.3).all()
+
+
+def test_whole_tracks_are_cut_into_windows_and_checked_by_appearance():
+    true = exact_tracks(count=200)
+    xy, visible = true.xy.swapaxes(0, 1), true.visible.T
+    found = given_tracks(xy, visible, replace(true, xy=true.xy[:0, :6]))
+    for t in range(FRAMES - 1):
+        assert set(map(tuple, found.shown(t, t + 1)[2])) == set(map(tuple, true.shown(t, t + 1)[2]))
+    first = made.shown(xy[0] + np.array([[[-2]], [[2]]]), 0, (BACKGROUND, SQUARE))
+    seen = visible[:3].all(0) & (first[0] == first[1])  # features blur at the outline
+    checked = given_tracks(xy[:, seen], np.ones_like(visible[:, seen]), true, 0.5)
+    inside = (np.abs(true.xy[seen] - [47.5, 31.5]) < [47, 31]).all(-1)
+    assert (checked.visible == true.visible[seen])[inside].mean() > 0.98 > true.visible[seen][inside].mean()
+
+
+def test_compact_features_keep_what_differs_and_drop_what_all_share():
+    kind = np.random.default_rng(0).integers(3, size=(2, 6, 9))
+    found = compact(np.float16(np.eye(40)[kind] * 0.2 + 0.15)).reshape(-1, 32) / 127  # cosines of 0.96 and more before
+    same = kind.reshape(-1, 1) == kind.ravel()
+    assert (found @ found.T)[same].min() > 0.97
+    assert (found @ found.T)[~same].max() < 0
+
+
+@pytest.mark.parametrize("change", [{"first": np.full(5, 3)}, {"xy": np.zeros((5, 3, 2), "f")}, {"schema_version": 2}])
+def test_a_file_opens_whole_or_not_at_all(tmp_path, change):
+    tracks = exact_tracks(count=5)
+    save_long_tracks(tmp_path / "tracks.npz", tracks)
+    np.testing.assert_equal(vars(load_long_tracks(tmp_path / "tracks.npz")), vars(tracks))
+    atomic.save_npz(tmp_path / "tracks.npz", **atomic.load_npz(tmp_path / "tracks.npz") | change)
+    with pytest.raises(ArtifactError, match="does not contain long tracks"):
+        load_long_tracks(tmp_path / "tracks.npz")
