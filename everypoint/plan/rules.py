@@ -75,8 +75,10 @@ class Rules:
 
     def inputs(self, result: Result) -> list[Result]:
         """What the job of a result reads besides the frames, which every run makes."""
+        if result.stage == "overlay":
+            return [self.videos.path(result.video, "tracks", result.preset, file="tracks.npz")]
         found = (
-            [] if result.shard or result.stage not in OF_PRESETS else [*self.inputs_of(result.stage, result).values()]
+            [*self.inputs_of(result.stage, result).values()] if result.stage in OF_PRESETS and not result.shard else []
         )
         found += [self.videos.path(result.video, "queries", file="queries.npz")] if result.stage == "tracks" else []
         return [path for value in found for path in ([cast(Result, value)] if isinstance(value, str) else value)]

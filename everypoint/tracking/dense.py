@@ -18,9 +18,10 @@ import cv2
 import numpy as np
 from scipy.spatial import cKDTree
 
-from everypoint import bilinear, geometry
+from everypoint import geometry
 from everypoint.config.walk import WalkOptions
 from everypoint.flow.live import LiveFlows
+from everypoint.numerics import bilinear
 from everypoint.tracking.base import Follow, TrackArrays
 from everypoint.tracking.step1_walk.slips import NOISE, OF_CONTRAST
 from everypoint.tracking.step1_walk.walk import LARGEST_ERROR, NEVER, consistent

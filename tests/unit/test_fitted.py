@@ -115,11 +115,16 @@ def test_tracks_of_a_file_teach_without_any_flow(tmp_path):
     assert (found.visible == visible.T).mean() > 0.9 > visible.mean()
 
 
+def save_still_tracks(path, count):
+    xy = np.random.default_rng(0).uniform(5, 60, (count, 2))
+    np.savez(path, tracks=np.tile(xy, (10, 1, 1)), visibility=np.ones((10, count), bool))
+
+
 def test_a_changed_file_of_tracks_gives_a_new_model_in_the_same_folder(tmp_path):
-    true, counts = made.exact_tracks(), []
+    counts = []
     options = {"flow": None, "sparse": {"tracks": {"file": str(tmp_path / "given.npz")}}}
     for kept in (50, 80, 80):
-        np.savez(tmp_path / "given.npz", tracks=true.xy[:kept].swapaxes(0, 1), visibility=np.ones((10, kept), bool))
+        save_still_tracks(tmp_path / "given.npz", kept)
         counts.append(len(fit(steps=2, options=options, folder=tmp_path / "work").network.long_tracks.xy))
     assert counts == [50, 80, 80]
     assert len(list(tmp_path.glob("work/*/optimize/*"))) == 2
@@ -127,11 +132,7 @@ def test_a_changed_file_of_tracks_gives_a_new_model_in_the_same_folder(tmp_path)
 
 def test_the_file_of_tracks_beside_a_video_is_found_as_in_the_workflow(tmp_path):
     write_mp4(tmp_path / "clip.mp4", FRAMES, 10)
-    np.savez(
-        tmp_path / "clip.tracks.npz",
-        tracks=made.exact_tracks().xy[:50].swapaxes(0, 1),
-        visibility=np.ones((10, 50), bool),
-    )
+    save_still_tracks(tmp_path / "clip.tracks.npz", 50)
     model = fit(tmp_path / "clip.mp4", steps=2, options={"flow": None, "sparse": {"tracks": {}}})
     assert len(model.network.long_tracks.xy) == 50
 

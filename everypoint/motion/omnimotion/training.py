@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import torch
 from torch import Tensor, nn
@@ -22,7 +22,6 @@ from everypoint.motion.training.schedules import PUBLISHED_STEPS
 from everypoint.motion.training.setup import Setup
 from everypoint.motion.training.trainer import StepSettings, Trainer
 from everypoint.numerics import bilinear
-from typing import Any
 
 SWEEP_EVERY = 0.2  # share of the steps between sweeps; a sweep also measures matches that were not drawn
 SWEEP_ROWS = 65536  # matches per sweep, at most
@@ -90,9 +89,7 @@ class RayTrainer(Trainer):
         return acceleration_of(self.model, batch.i, local, canonical, parts, self.sampler.options.pairs)
 
 
-def acceleration_of(
-    model: Any, i: Tensor, local: Tensor, canonical: Tensor, parts: FrameParts, pairs: int
-) -> Tensor:
+def acceleration_of(model: Any, i: Tensor, local: Tensor, canonical: Tensor, parts: FrameParts, pairs: int) -> Tensor:
     """See :meth:`RayTrainer.acceleration`; the rays of frames i [R] belong to so many pairs."""
     frame, here, points = (losses.first_points(values, pairs) for values in (i, local, canonical))
     last = model.frames - 1

@@ -70,7 +70,7 @@ def test_a_long_video_is_split_into_jobs_and_a_short_one_is_not(videos):
 @pytest.mark.parametrize("keys", [{"device": "cpu"}, {"device": "cuda"}, {"jobs": {"speed": 3.0, "memory": 2.0}}])
 def test_the_machine_does_not_change_the_number_of_jobs(videos, keys):
     one, other = plan_of(jobs={"minutes": 0.5}), plan_of(**{**keys, "jobs": {"minutes": 0.5, **keys.get("jobs", {})}})
-    assert one.tracks_inputs(of(one, "long")) == other.tracks_inputs(of(other, "long"))
+    assert one.inputs_of("tracks", of(one, "long")) == other.inputs_of("tracks", of(other, "long"))
 
 
 def test_every_try_requests_more_and_a_gpu_less_time_than_cores(videos):

@@ -45,7 +45,6 @@ def test_chain_reads_flows_only(videos):
     assert plan.inputs_of("tracks", of("a")) == {
         "frames": "results/a/frames/frames.npy",
         "meta": "results/a/frames/video.json",
-        "queries": "results/a/queries/queries.npz",
         "flow": [f"results/a/flow/{key}/1of1"],
     }
 
@@ -68,7 +67,7 @@ def test_walks_read_the_flows_of_a_rival_and_matches_do_not(videos):
     (key,) = plan.jobs["matches"]
     assert "rival" not in plan.inputs_of("matches", of("a", key=key))
     alone = plan_of(methods=["planes"], overrides={"all": {"refine": False}})
-    assert set(alone.tracks_inputs(of("a", "planes"))) == {"frames", "meta", "queries", "model"}
+    assert set(alone.inputs_of("tracks", of("a", "planes"))) == {"frames", "meta", "model"}
 
 
 def test_an_optimiser_reads_all(videos):
@@ -82,8 +81,6 @@ def test_an_optimiser_reads_all(videos):
     assert inputs["model"] == "out/a/optimize/planes/model.pt"
     assert plan.inputs_of("optimize", of("a", "planes"))["matches"] == f"out/a/matches/{key}/matches.npz"
     assert plan.inputs_of("matches", of("a", key=key)) == {
-        "frames": "out/a/frames/frames.npy",
-        "meta": "out/a/frames/video.json",
         "flow": inputs["flow"],
         "features": inputs["features"],
     }
@@ -97,27 +94,26 @@ def test_matches_without_flows_come_from_their_sources(videos):
     (key,), (mutual, tracks) = plan.jobs["matches"], plan.jobs["sparse"]
     (features,), (depth,) = plan.methods["features"], plan.methods["depth"]
     assert key.startswith("mutual-")
-    frames = {"frames": "results/a/frames/frames.npy", "meta": "results/a/frames/video.json"}
-    assert plan.inputs_of("matches", of("a", key=key)) == frames | {
+    assert plan.inputs_of("matches", of("a", key=key)) == {
         "sparse": [f"results/a/sparse/{source}/matches.npz" for source in (mutual, tracks)]
     }
-    assert plan.inputs_of("sparse", of("a", key=mutual)) == frames | {
+    assert plan.inputs_of("sparse", of("a", key=mutual)) == {
         "features": f"results/a/features/{features}/features.npy",
         "depth": f"results/a/depth/{depth}/depth.npy",
     }
-    assert plan.inputs_of("sparse", of("a", key=tracks)) == frames  # the user's file counts by its content
+    assert plan.inputs_of("sparse", of("a", key=tracks)) == {}  # the user's file counts by its content
     before = plan.of("sparse").content(of("a", key=tracks))
     (videos / "a.tracks.npz").write_text("new")
     plan = plan_of(methods=["planes"], overrides={"planes": ALL_SOURCES})
     assert plan.of("sparse").content(of("a", key=tracks)) != before
-    assert set(plan.inputs_of("tracks", of("a", "planes"))) == {"frames", "meta", "queries", "model"}
+    assert set(plan.inputs_of("tracks", of("a", "planes"))) == {"frames", "meta", "model"}
 
 
 def test_appearance_of_sparse_rows_needs_features(videos):
     sparse = {"flow": None, "refine": False, "sparse": {"xfeat": {}, "appearance_threshold": 0.2}}
     plan = plan_of(methods=["planes"], overrides={"planes": sparse})
     (key,) = plan.jobs["matches"]
-    assert set(plan.inputs_of("matches", of("a", key=key))) == {"frames", "meta", "features", "sparse"}
+    assert set(plan.inputs_of("matches", of("a", key=key))) == {"features", "sparse"}
 
 
 def test_tracks_made_elsewhere_lie_beside_the_video(videos):
