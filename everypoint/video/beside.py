@@ -15,7 +15,7 @@ from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 
 from everypoint.errors import MissingPackageError, require
-from everypoint.video.paths import IMAGE_SUFFIXES, shown, stays_inside
+from everypoint.video.paths import IMAGE_SUFFIXES, is_broken, shown
 
 TABLES = (".csv", ".tsv", ".txt")
 WORKBOOKS = (".xlsx", ".xls", ".ods", ".numbers")  # found, so that their reader can tell how to save them
@@ -55,7 +55,7 @@ class Beside:
         for kind, endings in KINDS.items():
             files = list(dict.fromkeys(self._candidates(dict.fromkeys((stem, name)), endings)))
             self.used.update(files)
-            inside = [file for file in files if stays_inside(self._folder / file, self._folder)]
+            inside = [file for file in files if not is_broken(self._folder / file)]
             inside = [file for file in inside if not _is_left_alone(self._folder / file)]
             if inside:
                 found[kind] = self._folder / inside[0]

@@ -17,6 +17,7 @@ from everypoint.video.paths import (
     IMAGE_SUFFIXES,
     VIDEO_SUFFIXES,
     image_files,
+    is_broken,
     is_image_name,
     is_special,
     natural_key,
@@ -37,6 +38,7 @@ _UNREAD = frozenset(
 _OF_PROGRAMS = frozenset({"__MACOSX", "__pycache__", "@eaDir", "$RECYCLE.BIN", "labeled-data", "node_modules"})
 _SIGNS = ("sources.json", "frames/video.json", "pyvenv.cfg")  # of our results, and of a Python environment
 _SINGLE = "they are single images; the images of a video need a folder of their own"
+_LINKED = "linked folders are not searched; link the videos themselves, or pass that folder"
 _OTHER = "they are neither videos nor folders of images"
 
 
@@ -68,7 +70,11 @@ class Found:
 
 
 class Search:
-    """The search below ``root``. It never leaves it, and never enters ``results``."""
+    """The search below ``root``. It never enters ``results``.
+
+    It follows links to videos and to folders of frames, whose points are saved beside the link. It searches no linked
+    folder, so it finds no loop and nothing is saved through a link.
+    """
 
     def __init__(self, root: Path, results: Path | None = None) -> None:
         self._root, self._results = root, results and os.path.realpath(results)
@@ -81,6 +87,9 @@ class Search:
         folder, found = self._root.joinpath(*above), Found()
         with os.scandir(folder) as listed:
             items = {item.name: item for item in listed if item.name[0] != "." and not system.is_litter(item.name)}
+        broken = sorted(name for name, item in items.items() if is_broken(item))
+        found.skip("they are links that lead nowhere", *("/".join((*above, name)) for name in broken))
+        items = {name: items[name] for name in items.keys() - broken}
         images = sorted(filter(is_image_name, items))
         stacks = any(is_stack(folder / name) for name in images[:SOME] if items[name].is_file())  # not thousands
         if above and not stacks:
@@ -90,11 +99,11 @@ class Search:
         beside, others = Beside(folder, items.keys() - special), {}
         for name in sorted(items.keys() - special, key=natural_key):
             item, path, (stem, suffix) = items[name], folder / name, os.path.splitext(name)
-            if item.is_symlink() and not stays_inside(path, self._root):
-                found.skip("they link to places outside the folder", "/".join((*above, name)))
-            elif item.is_dir():
+            if item.is_dir():
                 inner = self._folder((*above, name), beside, files_only=files_only)
-                if inner.sources:
+                if len(inner.sources) != 1 and not stays_inside(path, self._root):
+                    others[name] = _LINKED
+                elif inner.sources:
                     found.add(inner)
                 else:
                     others[name] = next(iter(inner.left), _why_not(name))
@@ -118,7 +127,7 @@ class Search:
             colour = [] if files_only else self.images_in(folder / "color")
             images = [] if files_only or colour else self.images_in(folder)
             below = Found()
-            if not colour and not folder.is_symlink() and len(names) < DEEPEST:  # a link's target is searched anyway
+            if not colour and not folder.is_symlink() and len(names) < DEEPEST:
                 below = self.scan(names, files_only=files_only or is_sequence(images))
         except OSError as error:
             return Found(left={f"they cannot be opened ({error.strerror})": []})
@@ -128,7 +137,9 @@ class Search:
             found.sources.append(Source(stem, relative, "images", folder / "color", sidecars=sidecars))
         elif any(item.path.parent == folder and is_image_name(item.path.name) for item in below.sources):
             pass  # its TIFF files are videos of their own
-        elif is_sequence(images) or (images and len(names) == 1 and not below.sources):
+        elif is_sequence(images) or (
+            images and len(names) == 1 and not below.sources and stays_inside(folder, self._root)
+        ):
             found = videos_of_images(Source(stem, relative, "images", folder, sidecars=beside.of(name, name)), images)
         else:
             found.skip(_SINGLE, *(f"{relative}/{image}" for image in images if ".mask." not in image.lower()))
@@ -139,10 +150,7 @@ class Search:
 
     def masks_in(self, folder: Path) -> dict[str, Path]:
         """The masks of a video whose images lie in ``folder/color``."""
-        return {"mask": folder / "mask"} if self._is_folder(folder / "mask") else {}
-
-    def _is_folder(self, path: Path) -> bool:
-        return path.is_dir() and stays_inside(path, self._root)
+        return {"mask": folder / "mask"} if os.path.isdir(folder / "mask") else {}
 
     def _is_results(self, folder: Path) -> bool:
         if self._results and os.path.realpath(folder) == self._results:
@@ -151,10 +159,11 @@ class Search:
 
     def images_in(self, folder: Path) -> list[str]:
         """The names of the images in a folder."""
-        if not self._is_folder(folder):
+        if not os.path.isdir(folder):
             return []
         with os.scandir(folder) as items:
-            return sorted(item.name for item in items if is_image_name(item.name) and item.is_file())
+            named = (item for item in items if is_image_name(item.name))
+            return sorted(item.name for item in named if not is_broken(item) and item.is_file())
 
 
 def is_sequence(names: Collection[str]) -> bool:

@@ -58,6 +58,11 @@ def stays_inside(path: Path, root: Path) -> bool:
         return False
 
 
+def is_broken(path: Path | os.DirEntry[str]) -> bool:
+    """Whether this is a symbolic link to nothing, or part of a loop of links."""
+    return path.is_symlink() and not os.path.exists(path)
+
+
 def is_special(item: os.DirEntry[str]) -> bool:
     """Whether this is a pipe, a socket or a device: who reads one may wait for ever."""
     if item.is_symlink():
@@ -66,7 +71,7 @@ def is_special(item: os.DirEntry[str]) -> bool:
 
 
 def image_files(path: Path) -> list[Path]:
-    """The images of a folder in the order of their numbers, without links that lead outside the folder's parent.
+    """The images of a folder in the order of their numbers.
 
     For an image, they are those of its series (:func:`everypoint.video.series.series_of`).
     """
@@ -78,7 +83,7 @@ def image_files(path: Path) -> list[Path]:
     names = sorted(_once(folder, names), key=natural_key)
     if decimals := decimal_parts([os.path.splitext(name)[0] for name in names]):
         names = [name for _, name in sorted(zip(map(decimal_key, decimals), names, strict=True))]
-    files = [file for name in names if stays_inside(file := folder / name, folder.parent)]
+    files = [folder / name for name in names]
     if folder == path:
         return files
     series = series_of([file.stem for file in files]).values()

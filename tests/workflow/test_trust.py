@@ -170,7 +170,7 @@ def test_odd_files_stop_no_other_video(workspace):
         os.mkfifo(folder.videos / name)
     run = folder.finished()
     assert run.rules.count("tracks") == len(HOSTILE)
-    assert "skipped, because they link to places outside the folder: loop.mp4" in run.output
+    assert "skipped, because they are links that lead nowhere: loop.mp4" in run.output
     assert "skipped, because they are pipes or devices, not files: c{word}d.queries.csv, pipe.mp4" in run.output
     assert not list(folder.folder.rglob("RAN"))
     assert "<img src=x" not in (folder.results / "report.html").read_text()

@@ -277,6 +277,17 @@ def test_queries_lie_beside_a_link_not_beside_the_file_that_it_leads_to(tmp_path
     assert next(entry for entry in discover(place) if entry.name == "shot").queries is not None
 
 
+def test_saving_replaces_a_linked_table_and_leaves_its_target(tmp_path, sequence):
+    (tmp_path / "videos").mkdir()
+    (table := tmp_path / "walk.queries.csv").write_text("t,x,y,id\n0,3,4,a\n")
+    for name in ("walk", table.name):
+        (tmp_path / "videos" / name).symlink_to(tmp_path / name)
+    (entry,) = discover(tmp_path / "videos")
+    write_tracks(queries_file(entry), META, {"b": [Place(0, 1, 2)]})
+    assert read_labels(entry.queries, META).rows.ids == ["a", "b"]
+    assert table.read_text() == "t,x,y,id\n0,3,4,a\n"
+
+
 def test_a_new_file_is_found_by_the_next_run(tmp_path, sequence):
     encode(tmp_path / "v.x.mkv", pattern(3))
     (tmp_path / "nested" / "color").mkdir(parents=True)

@@ -180,35 +180,41 @@ def test_slug_keeps_what_is_safe():
 # ------------------------------------------------------------------------------------------------ links
 
 
-def test_links_that_lead_outside_are_skipped(tmp_path, caplog):
-    outside = touch(tmp_path / "outside" / "secret.mp4").parent
-    touch(outside / "images" / "1.jpg")
-    root = tmp_path / "videos"
-    touch(root / "real.mp4")
-    touch(root / "SEQ" / "1.jpg")
-    (root / "out.mp4").symlink_to(outside / "secret.mp4")
-    (root / "dots.mp4").symlink_to("../outside/secret.mp4")
+def test_links_to_videos_frames_and_their_files_are_followed(tmp_path, caplog):
+    outside = touch(tmp_path / "outside" / "a.mp4").parent
+    for t in range(3):
+        touch(outside / "images" / f"{t}.jpg")
+    root = touch(tmp_path / "videos" / "real.mp4").parent
+    (root / "SEQ").mkdir()
+    (root / "out.mp4").symlink_to(outside / "a.mp4")
+    (root / "dots.mp4").symlink_to("../outside/a.mp4")
     (root / "pictures").symlink_to(outside / "images")
     (root / "SEQ" / "color").symlink_to(outside / "images")
-    (root / "real.queries.csv").symlink_to(outside / "secret.mp4")
+    (root / "out.queries.csv").symlink_to(touch(outside / "a.queries.csv"))
     (root / "inside.mp4").symlink_to("real.mp4")
-    (root / "dangling.mp4").symlink_to("gone.mp4")
-    with caplog.at_level(logging.WARNING):
-        entries = discover(root)
-    assert sorted(names(entries)) == ["SEQ", "inside", "real"]
-    assert next(entry for entry in entries if entry.name == "SEQ").path == root / "SEQ"
-    assert all(entry.queries is None for entry in entries)
-    for name in ("out.mp4", "dots.mp4", "pictures"):
-        assert name in caplog.text
+    entries = {entry.name: entry for entry in discover(root)}
+    assert sorted(entries) == ["SEQ", "dots", "inside", "out", "pictures", "real"]
+    assert (entries["SEQ"].path, entries["out"].queries) == (root / "SEQ/color", root / "out.queries.csv")
+    assert not caplog.text
 
 
-def test_a_folder_of_links_only_says_so(tmp_path):
-    touch(tmp_path / "outside.mp4")
-    root = tmp_path / "videos"
-    root.mkdir()
-    (root / "a.mp4").symlink_to(tmp_path / "outside.mp4")
-    with pytest.raises(InputError, match=r"link to places outside the folder: a\.mp4"):
-        discover(root)
+def test_links_that_lead_nowhere_are_named(tmp_path, caplog):
+    touch(tmp_path / "walk" / "1.jpg")
+    for link, target in {"gone.mp4": "none.mp4", "loop.mp4": "loop.mp4", "loop.png": "loop.png"}.items():
+        (tmp_path / link).symlink_to(target)
+    (tmp_path / "walk.queries.csv").symlink_to("none.csv")
+    assert [(entry.name, entry.queries) for entry in discover(tmp_path)] == [("walk", None)]
+    assert "links that lead nowhere: gone.mp4, loop.mp4, loop.png, walk.queries.csv" in caplog.text
+
+
+@pytest.mark.parametrize("inside", [["a.mp4", "a.jpg"], [f"cam{n}_{t}.png" for n in (0, 1) for t in range(6)]])
+def test_a_linked_folder_is_not_searched_since_points_would_be_saved_in_it(tmp_path, inside):
+    for name in inside:
+        touch(tmp_path / "outside" / name)
+    (tmp_path / "videos").mkdir()
+    (tmp_path / "videos" / "day").symlink_to(tmp_path / "outside")
+    with pytest.raises(InputError, match="link the videos themselves.*: day"):
+        discover(tmp_path / "videos")
 
 
 def test_hundreds_of_entries(tmp_path):

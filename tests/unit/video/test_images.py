@@ -224,13 +224,13 @@ def test_negative_numbers_come_first(tmp_path):
     assert sorted(["take-10", "take-2"], key=natural_key) == ["take-2", "take-10"]
 
 
-def test_images_that_are_links_out_of_the_folder_are_left_out(tmp_path):
+def test_images_that_are_links_are_frames(tmp_path):
     outside = save(tmp_path / "outside" / "9.png", FRAME)
     folder = tmp_path / "videos" / "walk"
     inside = save(folder / "0.png", FRAME)
     (folder / "1.png").symlink_to(outside)
     (folder / "2.png").symlink_to(inside)
-    assert [path.name for path in image_files(folder)] == ["0.png", "2.png"]
+    assert [path.name for path in image_files(folder)] == ["0.png", "1.png", "2.png"]
 
 
 # ------------------------------------------------------------------------------------------------ sizes
