@@ -16,6 +16,7 @@ from everypoint.artifacts.video import VideoMeta, load_meta
 from everypoint.config.sections import EvaluateOptions, QueryOptions
 from everypoint.errors import InputError
 from everypoint.video.discover import Entry
+from everypoint.video.paths import shown
 
 VERSION = 1
 
@@ -99,6 +100,8 @@ def collect(
         raise InputError(
             f"{entry.queries.name} contains no query in the frames in use", cure="check start, stride and max_frames"
         )
+    if names and entry.mask is not None and options.mask == "auto":
+        logger.warning("the mask %s is not used, because points have been chosen", shown(entry.mask.name))
     given = listed, np.array(names), np.full(len(names), "csv")  # first, so that corrections count their queries
     annotated = queries_from_annotations(*truth, evaluate.query_modes, evaluate.query_stride, meta.original_size)
     parts = [part for part in (given, annotated) if len(part[0])] or [default_queries(entry, meta, options)]

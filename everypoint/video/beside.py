@@ -38,8 +38,8 @@ class Beside:
     """The names in one folder, and which of them belong to a video there."""
 
     def __init__(self, folder: Path, names: Iterable[str] | None = None) -> None:
-        """``names`` are those in the folder if all its videos are looked at, which then reports what is left."""
-        self._folder, self._alone = folder, names is None
+        """``names`` are those in the folder, if it has been listed already."""
+        self._folder = folder
         self._names: dict[str, list[str]] = defaultdict(list)  # by their plain form
         self._videos: set[str] = set()  # names that other videos may have, with and without a suffix
         for name in sorted(_listed(folder) if names is None else names):
@@ -62,11 +62,9 @@ class Beside:
             for file in inside[1:]:
                 if not file.lower().endswith((SLEAP, *WORKBOOKS)):  # from which the table was saved
                     log.warning("%s is not read, because there is %s", shown(file), shown(inside[0]))
-        if self._alone and "queries" not in found:
-            self._warn(stem)
         return found
 
-    def _warn(self, stem: str) -> None:
+    def name_unread(self, stem: str) -> None:
         """Name tables that look like the points of a video, whose points are not chosen by any table."""
         meant = re.compile(rf"({re.escape(_plain(stem))}(\..*|.*(quer|point|spots|dlc).*)?|quer[^.]*|points)\.\w+")
         tables = [plain for plain in self._names if plain.endswith((*TABLES, *WORKBOOKS)) and meant.fullmatch(plain)]

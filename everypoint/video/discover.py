@@ -11,12 +11,13 @@ from typing import Literal
 from everypoint.errors import InputError
 from everypoint.video.beside import Beside, is_labels, labels_advice
 from everypoint.video.folders import Found, Search, is_sequence, videos_of_images
+from everypoint.video.masks import with_masks
 from everypoint.video.names import Source, names_of
 from everypoint.video.paths import VIDEO_SUFFIXES, is_image_name, shown
 from everypoint.video.tapvid import index_of, pickles_of
 from everypoint.video.tiff import is_stack
 
-_SEQUENCE = frozenset({"color", "mask", "raft_masks", "count_maps", "full_mask"})  # image folders of one video
+_SEQUENCE = frozenset({"color", "mask", "masks", "raft_masks", "count_maps", "full_mask"})  # image folders of one video
 
 log = logging.getLogger(__name__)
 
@@ -41,16 +42,22 @@ class Entry:
 
 
 def discover(
-    videos: Path | None, dataset: Path | None = None, cache_folder: Path | None = None, results: Path | None = None
+    videos: Path | None,
+    dataset: Path | None = None,
+    cache_folder: Path | None = None,
+    results: Path | None = None,
+    *,
+    hints: bool = True,
 ) -> list[Entry]:
     """All videos of a folder, of a TAP-Vid file, or of both, in natural order of their names.
 
     Args:
         videos: a folder with video files and image folders at any depth, one image folder, or one video file. The
-            images of a video may lie in ``color/`` and their masks in ``mask/``.
+            images of a video may lie in ``color/``. For their masks, see :mod:`everypoint.video.masks`.
         dataset: a TAP-Vid pickle, a folder of such pickles, or a folder of image folders (DAVIS).
         cache_folder: remembers the keys of pickles and names that had to be chosen.
         results: the folder of finished results, whose names are kept (:func:`everypoint.video.names.names_of`).
+        hints: if ``videos`` is one video without points, name the tables beside it that may be meant.
 
     Raises:
         InputError: a path does not exist or contains no video.
@@ -59,7 +66,10 @@ def discover(
         raise InputError("there are no videos to track", cure="set videos to a folder or dataset to a TAP-Vid file")
     sources: list[Source] = []
     if videos is not None:
-        sources += _from_videos(Path(videos), results)
+        sources += _from_videos(root := Path(videos), results)
+        if hints and sources[0].path in (root, root / "color") and "queries" not in sources[0].sidecars:
+            named = Path(os.path.abspath(root))
+            Beside(named.parent).name_unread(named.stem if named.is_file() else named.name)
     if dataset is not None:
         sources += _from_dataset(Path(dataset), cache_folder)
     names = names_of(sources, cache_folder, results)
@@ -84,14 +94,14 @@ def _from_pickle(path: Path, cache_folder: Path | None) -> list[Source]:
 
 def _from_videos(root: Path, results: Path | None = None) -> list[Source]:
     if root.is_file():
-        return [_from_file(root)]
+        return with_masks(Found([_from_file(root)])).sources
     if not root.is_dir() and root.suffix.lower() in VIDEO_SUFFIXES:
         raise InputError(f"there is no video {shown(root)}", cure="check its path")
     if not root.is_dir():
         raise InputError(f"the folder {shown(root)} does not exist", cure="create it and put videos into it")
     search = Search(root, results)
     found = search.scan()
-    found = _as_one_video(root, search, found) or found
+    found = with_masks(_as_one_video(root, search, found) or found)
     for sentence in found.notes:
         log.warning("%s", sentence)
     if not found.sources:
@@ -142,7 +152,7 @@ def only_entry(path: Path) -> Entry:
     """The video at a path; raises :class:`InputError` if there is none, or more than one."""
     if not path.exists():
         raise InputError(f"there is no video {shown(path)}")
-    entries = discover(path)
+    entries = discover(path, hints=False)  # the caller has the points, perhaps from one of these tables
     entries = [entry for entry in entries if entry.path == path] or entries  # images with videos below them
     if len(entries) > 1:
         raise InputError(f"{shown(path)} contains {len(entries)} videos", cure=f"name one, such as {entries[0].path}")

@@ -63,6 +63,14 @@ def test_a_grid_is_the_fallback(folder):
     assert occluded.shape == (0, 6)
 
 
+@pytest.mark.parametrize("mask", ["auto", "ignore"])
+def test_a_mask_beside_chosen_points_is_named(folder, caplog, mask):
+    (folder / "clip.queries.csv").write_text("t,x,y,id\n0,30,20,a\n")
+    both = entry(folder, queries=folder / "clip.queries.csv", mask=folder / "clip.mask.png")
+    stage.collect(both, meta(), QueryOptions(mask=mask), EvaluateOptions())
+    assert ("the mask clip.mask.png is not used" in caplog.text) == (mask == "auto")
+
+
 def test_a_grid_stays_inside_the_mask(folder):
     mask = np.zeros((40, 60), np.uint8)
     mask[:, 30:] = 255

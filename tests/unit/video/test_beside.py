@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from everypoint.video.beside import Beside
-from everypoint.video.discover import discover
+from everypoint.video.discover import discover, only_entry
 
 
 @pytest.mark.parametrize(
@@ -63,7 +63,9 @@ def test_of_several_the_plain_name_counts_and_the_other_is_named(tmp_path, caplo
 def test_tables_that_may_be_meant_are_named(tmp_path, caplog, name, named):
     for file in ("clip.mp4", name):
         (tmp_path / file).touch()
-    assert Beside(tmp_path).of("clip", "clip.mp4") == {}
+    assert only_entry(tmp_path / "clip.mp4").queries is None
+    assert not caplog.text  # import and Python may be reading this very table
+    assert discover(tmp_path / "clip.mp4")[0].queries is None
     says = f"{name} is not read; if it lists points to track, call it clip.queries.csv"
     assert caplog.messages == ([says] if named else [])
 
