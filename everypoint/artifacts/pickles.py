@@ -7,8 +7,11 @@ this module replaces the functions by checked versions, never calls classes, and
 
 from __future__ import annotations
 
+import contextlib
+import itertools
 import os
 import pickle
+import pickletools
 import re
 from typing import Any, ClassVar, NoReturn
 
@@ -159,6 +162,19 @@ def load_arrays_pickle(path: str | os.PathLike[str]) -> Any:
         raise InputError(
             f"{path} is not a pickle of plain arrays", _reason(error), "use a file in TAP-Vid's format"
         ) from error
+
+
+def integers_under(key: str, data: bytes) -> list[int]:
+    """The list of integers that a pickled dict has under a key; empty if there is none.
+
+    The pickle is only parsed, not loaded, so it may contain objects of any class.
+    """
+    with contextlib.suppress(ValueError):  # a damaged file
+        skipped = re.compile("MEMOIZE|FRAME|MARK|EMPTY_LIST|.*PUT")
+        values = (value for code, value, _ in pickletools.genops(data) if not skipped.fullmatch(code.name))
+        if key in values:  # which stops behind the key
+            return list(itertools.takewhile(lambda value: isinstance(value, int), values))
+    return []
 
 
 def _reason(error: Exception) -> str:

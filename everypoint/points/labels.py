@@ -18,7 +18,7 @@ from everypoint.artifacts.points import Role
 from everypoint.artifacts.video import VideoMeta
 from everypoint.errors import InputError
 from everypoint.points.numbers import Numbers
-from everypoint.points.query_rows import Rows, frame_of, label_of
+from everypoint.points.query_rows import Rows, check_scale, frame_of, label_of
 from everypoint.points.table import Sheet, Table
 from everypoint.video.discover import Entry
 from everypoint.video.paths import shown
@@ -107,8 +107,8 @@ class Collected:
 
     def add(self, point: int, t: int, x: float, y: float, visible: bool = True) -> None:
         """Add a label, unless its position is missing. The centre of the first pixel is (0, 0)."""
-        if math.isfinite(x + y):
-            self._values.extend((point, t, x, y, visible))
+        if math.isfinite(x + y):  # SLEAP parks a node that is not visible anywhere
+            self._values.extend((point, t, x, y, True) if visible else (point, t, math.nan, math.nan, False))
 
     def labels(self, bones: Iterable[tuple[str, str]] = (), pixel: tuple[float, float] = (1.0, 1.0)) -> Labels:
         """All labels inside the frame, each point's in the order of time.
@@ -118,6 +118,7 @@ class Collected:
             pixel: its width and height in the unit of the labels.
         """
         values = np.asarray(self._values).reshape(-1, 5)
+        check_scale(self._source.name, values[values[:, 4] > 0, 2:4] / pixel, self._source.meta)
         values[:, 2:4] = geometry.index_to_raster(values[:, 2:4] / pixel)
         values = values[self._inside(values[:, 2:4], values[:, 4] > 0)]
         values = values[np.isin(values[:, 0], values[values[:, 4] > 0, 0])]
@@ -145,7 +146,7 @@ class Collected:
             if count > max(1, OUTSIDE * visible.sum()) or count == visible.sum():
                 raise InputError(f"{name} does not fit {meta.name}", why, "is it of another video, or in another unit")
             log.warning("%s: %s and are left out", name, why)
-        return inside
+        return inside | ~visible
 
 
 def _roles(ids: Mapping[tuple[str, str], str], bones: Iterable[tuple[str, str]]) -> dict[str, Role]:

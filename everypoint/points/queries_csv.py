@@ -23,7 +23,7 @@ from everypoint.artifacts.video import VideoMeta
 from everypoint.errors import InputError
 from everypoint.points.labels import Labels
 from everypoint.points.numbers import Numbers
-from everypoint.points.query_rows import frame_of, outside_frame, rows_of
+from everypoint.points.query_rows import cell_of, frame_of, outside_frame, rows_of
 from everypoint.points.reading import read_labels
 from everypoint.points.roles import ROLE_COLUMNS, changed_cells, roles_in
 from everypoint.points.table import Table, open_points
@@ -91,7 +91,7 @@ def queries_of(labels: Labels, meta: VideoMeta) -> tuple[np.ndarray, list[str], 
 
 def queries_file(entry: Entry) -> Path:
     """Where the queries of a video are saved; raises :class:`InputError` for entries of a data set."""
-    if entry.queries is not None and entry.queries.suffix.lower() != SLEAP:
+    if entry.queries is not None and entry.queries.suffix.lower() not in (SLEAP, ".xls"):
         return entry.queries
     if entry.kind == "tapvid":
         raise InputError(f"{entry.name} cannot have a file of queries", "it is an entry of a TAP-Vid file")
@@ -107,7 +107,11 @@ def writable_file(entry: Entry, meta: VideoMeta) -> Path:
     """
     path = queries_file(entry)
     source = path if path.exists() else entry.queries
-    if source is not None and source.exists() and (labels := read_labels(source, meta, entry)).converted:
+    if (
+        source is not None
+        and source.exists()
+        and ((labels := read_labels(source, meta, entry)).converted or source != path)
+    ):
         if source == path:
             names = (path.with_name(f"{path.name}.before{n or ''}") for n in itertools.count())
             atomic.write_bytes(next(name for name in names if not name.exists()), bytes_of(path))
@@ -185,7 +189,7 @@ def _write(
         for column in (table.columns[name] for name in ROLE_COLUMNS if name in table.columns):
             blank[column] = next((cells[column] for cells in before.values() if cells[column]), "")
         for cells, (name, text) in itertools.product([blank, *before.values()], changed.get(label, {}).items()):
-            cells[table.columns[name]] = text
+            cells[table.columns[name]] = cell_of(text)
         kept = {t: cells for t, cells in before.items() if t not in used}
         frames = [used[place.t] for place in places]
         written = {
@@ -194,7 +198,9 @@ def _write(
         }
         rows[label] = kept | written if before and next(iter(before)) in kept else written | kept
     number = table.columns["id"]  # rows without an id are named by their lines, which may change now
-    lines = [[*cells[:number], label, *cells[number + 1 :]] for label, of in rows.items() for cells in of.values()]
+    lines = [
+        [*cells[:number], cell_of(label), *cells[number + 1 :]] for label, of in rows.items() for cells in of.values()
+    ]
     if lines:
         atomic.write_bytes(path, table.written(lines))
     else:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import math
+import re
 import unicodedata
 from array import array
 from collections.abc import Iterator
@@ -11,6 +12,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from everypoint.artifacts.stored_tracks import spreadsheet_safe
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.text import WESTERN
 from everypoint.errors import InputError
@@ -23,6 +25,8 @@ log = logging.getLogger(__name__)
 
 SEEN = {"": True} | dict.fromkeys(("1", "1.0", "true", "yes", "wahr", "ja", "vrai", "oui"), True)  # column visible
 SEEN |= dict.fromkeys(("0", "0.0", "false", "no", "falsch", "nein", "faux", "non"), False)
+CORNER = 1 / 30  # of the frame; positions in inches or centimetres of a print end up there
+_ESCAPED = re.compile(r"'+[=+@-]")
 
 
 class Rows(NamedTuple):
@@ -42,7 +46,7 @@ def rows_of(table: Table) -> Iterator[tuple[int, str, list[str]]]:
     label = table.columns.get("id")
     for index, (line, cells) in enumerate(table.rows()):
         if index > 0 or not _are_units(table, cells):
-            yield line, (label is not None and label_of(cells[label])) or str(line), cells
+            yield line, (label is not None and text_in(cells[label])) or str(line), cells
 
 
 def _are_units(table: Table, cells: list[str]) -> bool:
@@ -113,6 +117,29 @@ def label_of(text: str) -> str:
     return text if text.isascii() else unicodedata.normalize("NFC", text)
 
 
+def cell_of(text: str) -> str:
+    """A name as a cell that no spreadsheet runs as a formula, and that :func:`text_in` turns back."""
+    return f"'{text}" if _ESCAPED.match(text) else spreadsheet_safe(text)
+
+
+def text_in(cell: str) -> str:
+    """The name in a cell, without the apostrophe that keeps it from being a formula."""
+    text = label_of(cell)
+    return text[1:] if _ESCAPED.match(text) else text
+
+
+def check_scale(name: str, xy: np.ndarray, meta: VideoMeta) -> None:
+    """Refuse positions [N, 2] that all lie in the first pixel, and warn of those that all lie near it."""
+    height, width = meta.original_size
+    if (xy % 1).any() and xy.max() <= 1:
+        why = "all points lie in the first pixel, so x and y seem to go from 0 to 1"
+        raise InputError(
+            f"{name} cannot be used", why, f"multiply x by {width} and y by {height}, or convert their unit"
+        )
+    if (xy % 1).any() and (xy <= CORNER * max(width, height)).all():
+        log.warning("%s: all points lie in the upper left corner; are x and y in another unit than pixels?", name)
+
+
 def check_rows(table: Table, rows: Rows, meta: VideoMeta, last: int | None) -> None:
     """Raise :class:`InputError` for rows that do not fit the video or each other."""
     if not len(rows.t):
@@ -125,10 +152,7 @@ def check_rows(table: Table, rows: Rows, meta: VideoMeta, last: int | None) -> N
     outside = rows.visible & ~((rows.x >= 0) & (rows.x <= width) & (rows.y >= 0) & (rows.y <= height))
     for k in np.flatnonzero(outside)[:1]:
         raise outside_frame(f"line {rows.line[k]} of {table.name} is wrong", rows.x[k], rows.y[k], meta)
-    known = np.array([rows.x, rows.y])[:, rows.visible]
-    if known.size and known.max() <= 1 and (known % 1).any():
-        why = "all points lie in the first pixel, so x and y seem to go from 0 to 1"
-        raise InputError(f"{table.name} cannot be used", why, f"multiply x by {width} and y by {height}")
+    check_scale(table.name, np.column_stack([rows.x, rows.y])[rows.visible], meta)
     order = np.lexsort((rows.t, rows.track))
     same = (np.diff(rows.track[order]) == 0) & (np.diff(rows.t[order]) == 0)
     if same.any():

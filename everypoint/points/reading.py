@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import logging
+import re
 from collections.abc import Callable
 from pathlib import Path
 
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.sections import FramesOptions
 from everypoint.errors import InputError
-from everypoint.points.formats import deeplabcut, imagej, sleap, trackmate
+from everypoint.points.formats import deeplabcut, imagej, particles, sleap, trackmate
 from everypoint.points.labels import Labels, Source
+from everypoint.points.ownership import own_rows
 from everypoint.points.query_rows import Rows, check_rows, read_rows, units_of, warn_of
 from everypoint.points.roles import roles_in
 from everypoint.points.table import Table, plain
@@ -23,9 +25,12 @@ from everypoint.video.stills import is_stills, open_stills
 # A reader returns None for a file that is not of its format. They are asked in this order; then the file is ours.
 READERS: list[Callable[[Source], Labels | None]] = [
     sleap.read_slp,
+    sleap.read_h5,
+    trackmate.read_xml,
     deeplabcut.read,
     sleap.read_csv,
     trackmate.read,
+    particles.read,
     imagej.read,
 ]
 
@@ -50,7 +55,11 @@ def read_labels(path: Path, meta: VideoMeta, entry: Entry | None = None) -> Labe
 
 
 def _read_ours(source: Source, last: int | None) -> Labels:
-    table = source.sheet.points()
+    table = own_rows(source, whole := source.sheet.points())
+    if _is_tracker(table):
+        why = "it seems to be a table of Tracker, whose x and y are in metres or another unit, along its own axes"
+        cure = "export Tracker's columns frame, pixelx and pixely, and call them frame, x and y"
+        raise InputError(f"{table.name} cannot be used", why, cure)
     time, across, down = units_of(table)
     if time not in ("", FROM_1):
         raise InputError(f"{table.name} cannot be used", f"its t is in {shown(time)}", "add a column frame, from 0")
@@ -65,7 +74,17 @@ def _read_ours(source: Source, last: int | None) -> Labels:
         log.warning("%s: x and y are measured from the upper left corner, and a pixel is %s wide", table.name, size)
     check_rows(table, rows, source.meta, last)
     warn_of(table, rows)
-    return Labels(table.name, rows, roles_in(table), converted=bool(first or across or down))
+    return Labels(table.name, rows, roles_in(table), converted=bool(first or across or down or table != whole))
+
+
+def _is_tracker(table: Table) -> bool:
+    """Whether a table starts with seconds, and has the name of a track above it or a column ``step``."""
+    if "id" in table.columns or name_and_unit(table.header[0])[0] != "t":
+        return False
+    if re.search(r"\bmass[ _][A-Z]\b", table.above):
+        return True
+    marked = bool(table.above.strip()) or "step" in table.header
+    return marked and any(re.search(r"[.,]0*[1-9]|E-", cells[0]) for _, cells in table.rows())
 
 
 def _first_frame(table: Table, rows: Rows, unit: str, last: int | None) -> int:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from everypoint.artifacts.points import Role
 from everypoint.errors import some
-from everypoint.points.query_rows import label_of, rows_of
+from everypoint.points.query_rows import rows_of, text_in
 from everypoint.points.table import Table, open_points
 
 ROLE_COLUMNS = ("group", "line_to", "colour")
@@ -30,7 +30,7 @@ def roles_in(table: Table) -> dict[str, Role]:
     for _, name, cells in rows_of(table) if columns else ():
         own = texts.setdefault(name, {})
         for column, number in columns.items():
-            if (text := label_of(cells[number])) and own.setdefault(column, text) != text and column == "group":
+            if (text := text_in(cells[number])) and own.setdefault(column, text) != text and column == "group":
                 log.warning(
                     "%s: the rows of %r are one track; for another, write the id %r", table.name, name, f"{text}/{name}"
                 )

@@ -49,6 +49,7 @@ class Table:
     _first: int = 1  # line number of the header
     _text: str = field(default="", repr=False)
     _below: int = 0  # where the rows start in the text
+    _only: tuple[int, str] | None = None
 
     def rows(self) -> Iterator[tuple[int, list[str]]]:
         """Line number and cells of each row that is not blank, as many cells as the header has.
@@ -64,12 +65,17 @@ class Table:
                     continue
                 if len(cells) < width or any(map(str.strip, cells[width:])):
                     raise self.wrong(self._first + last, *_other_width(cells, width, self.separator))
-                yield self._first + last, cells[:width]
+                if self._only is None or cells[self._only[0]].strip() in ("", self._only[1]):
+                    yield self._first + last, cells[:width]
         except csv.Error as error:
             why = f"{error}; is a quotation mark not closed?"
             raise self.wrong(self._first + reader.line_num, why) from error
         if last - before > 1:
             self._check_end(before)
+
+    def only(self, column: int, text: str) -> Table:
+        """The same table with only those rows whose cell in a column is this text or empty."""
+        return dataclasses.replace(self, _only=(column, text))
 
     def _lines(self) -> Iterator[str]:
         return (match[0] for match in _LINE.finditer(self._text, self._below))
@@ -116,7 +122,7 @@ class Sheet:
 
     def __init__(self, path: Path) -> None:
         self.path, self.name = path, shown(path.name)
-        if path.suffix.lower() in WORKBOOKS:
+        if path.suffix.lower() in set(WORKBOOKS) - {".xls"}:  # ImageJ gives this ending to text
             cure = f"save it as 'CSV UTF-8' under the name {shown(path.stem)}.csv"
             raise InputError(f"{self.name} cannot be read", "it is a workbook", cure)
         if path.exists() and path.stat().st_size > MOST_MB * 1e6:

@@ -18,7 +18,7 @@ from everypoint.errors import InputError
 from everypoint.video.discover import Entry
 from everypoint.video.paths import shown
 
-VERSION = 1
+VERSION = 2
 
 logger = logging.getLogger(__name__)
 

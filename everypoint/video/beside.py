@@ -91,7 +91,7 @@ def is_meant(name: str) -> bool:
 
 def is_labels(path: Path) -> bool:
     """Whether a file's ending is that of labels, not of a video."""
-    return path.suffix.lower() in (*TABLES, *WORKBOOKS, SLEAP, ".h5") and not path.is_dir()
+    return path.suffix.lower() in (*TABLES, *WORKBOOKS, SLEAP, ".h5", ".xml") and not path.is_dir()
 
 
 def labels_advice(path: Path) -> str:

@@ -1,7 +1,7 @@
 """What the header of a video tells about time and space: the interval of its frames, the size and shape of its pixels.
 
 Microscopy stacks have them in ImageJ's description or in OME-XML. The resolution of other images, such as 72 dpi, is
-that of a print and is ignored.
+that of a print; only ImageJ measures by it.
 """
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ from everypoint.video.stills import STILL_FPS, is_stills
 from everypoint.video.units import MICROMETRES, micrometres, seconds
 
 _WITHOUT_TIMES = ("h264", "hevc", "mjpeg")  # streams without a container, for which ffmpeg falls back on 25
+_FINE = 10  # micrometres per pixel, up to which ImageJ may convert a resolution to micrometres
 
 
 class Calibration(NamedTuple):
@@ -39,12 +40,23 @@ def of_stream(stream: Stream) -> Calibration:
     return Calibration(assumed, pixel_aspect=stream.pixel_aspect)
 
 
+def _header_of(entry: Entry) -> tiff.Header:
+    files = image_files(entry.path)[:1] if entry.kind == "images" else [entry.path]
+    return tiff.header_of(files[0]) if files and files[0].suffix.lower() in tiff.SUFFIXES else tiff.Header({})
+
+
+def printed_pixels(entry: Entry) -> list[tuple[tuple[float, float], str]]:
+    """The sizes of a pixel and their units that ImageJ may take from the resolution of a TIFF. It ignores 72 dpi."""
+    _, _, (width, height), unit = _header_of(entry)
+    if not (unit and width and height) or (unit == "in" and math.isclose(width, 1 / 72)):
+        return []
+    fine = width * MICROMETRES[unit], height * MICROMETRES[unit]
+    return [((width, height), unit), *([(fine, "um")] if fine[0] <= _FINE else [])]
+
+
 def of_stills(entry: Entry) -> Calibration:
     """The calibration of a TIFF stack, or of the first image of a folder."""
-    files = image_files(entry.path)[:1] if entry.kind == "images" else [entry.path]
-    if not files or files[0].suffix.lower() not in tiff.SUFFIXES:
-        return Calibration()
-    header = tiff.header_of(files[0])
+    header = _header_of(entry)
     told = header.fields
     if header.ome:
         interval = _number(told.get("TimeIncrement")) * (seconds(told.get("TimeIncrementUnit", "s")) or 0)

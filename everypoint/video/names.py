@@ -13,19 +13,20 @@ from __future__ import annotations
 
 import collections
 import hashlib
+import itertools
 import logging
 import os
 import re
 import unicodedata
 from collections.abc import Callable, Mapping, Sequence
-from pathlib import Path
+from pathlib import Path, PureWindowsPath
 from typing import Literal, NamedTuple
 
 from everypoint.artifacts import atomic
 from everypoint.errors import ArtifactError
 from everypoint.host import system
 from everypoint.video.cache import recall, remember
-from everypoint.video.paths import shown, source_name
+from everypoint.video.paths import IMAGE_SUFFIXES, VIDEO_SUFFIXES, shown, source_name
 
 NAME_LENGTH = 64
 RESERVED = frozenset({"report.html", "metrics.csv", "report"})  # other names in the folder of results
@@ -77,6 +78,30 @@ def slug(stem: str) -> str:
     """
     plain = unicodedata.normalize("NFKD", stem).encode("ascii", "ignore").decode()
     return re.sub(r"[^A-Za-z0-9._-]+", "-", plain).lstrip(".-")[:NAME_LENGTH] or "video"
+
+
+def likeness_of(written: str, video: Path) -> int:
+    """How well a path that was written on any system fits a video, or the file that it links to; 0 for another name.
+
+    Equal names count from the end, without case and suffix. The name of its results fits too, as in our exports.
+
+    >>> [likeness_of(path, Path("/mice/cam.mp4")) for path in ("D:/mice/Cam.avi", "cam", "mice-cam.mp4", "cam.2.mp4")]
+    [3, 2, 1, 0]
+    """
+    theirs, best = [_bare(part) for part in reversed(PureWindowsPath(written).parts)] or [""], 0
+    for path in (video, Path(os.path.realpath(video))):
+        ours = [_bare(part) for part in reversed(path.parts)]
+        results = {slug("-".join(ours[k::-1])) for k in range(len(ours))}
+        results.add(_suffixed(Source(path.stem, path.name, "video", path)).casefold())
+        equal = itertools.takewhile(bool, map(str.__eq__, ours, theirs))
+        best = max(best, sum(equal) + (theirs[0] in results))
+    return best
+
+
+def _bare(name: str) -> str:
+    """A name in lower case, without the suffix of a video or an image."""
+    stem, suffix = os.path.splitext(name := unicodedata.normalize("NFC", name).casefold())
+    return stem if suffix in VIDEO_SUFFIXES | IMAGE_SUFFIXES else name
 
 
 def _as_before(sources: Sequence[Source], results: Path | None) -> Sequence[Source]:

@@ -16,6 +16,7 @@ SUFFIXES = frozenset({".tif", ".tiff"})
 MOST = 200_000  # pages; a damaged file may have a ring of them
 _WIDTH, _HEIGHT, _KIND, _DESCRIPTION, _SAMPLES = 256, 257, 254, 270, 277  # tags
 _RESOLUTIONS = 282, 283  # pixels per unit across and down
+_UNIT, _UNITS = 296, {2: "in", 3: "cm"}  # the tag of that unit, and its values
 _SHORT = 3  # type of 16-bit values; the others that we need have 32 bits
 _TEXT, _FRACTION = 2, 5  # types
 DESCRIBED = 1 << 18  # bytes of a description that are read; OME-XML may go on with megabytes about single pages
@@ -35,6 +36,7 @@ class Header(NamedTuple):
     fields: dict[str, str]  # of ImageJ's description, or the attributes of the first element Pixels of OME-XML
     ome: bool = False
     pixel_size: tuple[float, float] = (0.0, 0.0)  # width and height by the tags of resolution; 0 without them
+    unit: str = ""  # of these tags
 
 
 class _Layout(NamedTuple):
@@ -142,17 +144,17 @@ def _header(file: BinaryIO, layout: _Layout, tags: dict[int, int]) -> Header:
         file.seek(tags[tag])
         return file.read(count)
 
-    text = read(_DESCRIPTION, 8)
+    fractions = (struct.unpack(layout.order + "II", read(tag, 8).ljust(8, b"\0")) for tag in _RESOLUTIONS)
+    width, height = (units / pixels if pixels else 0.0 for pixels, units in fractions)
+    text, unit = read(_DESCRIPTION, 8), _UNITS.get(tags.get(_UNIT, 0), "")
     if not text.startswith((b"ImageJ=", b"<")):
-        return Header({})
+        return Header({}, False, (width, height), unit)
     data = read(_DESCRIPTION, DESCRIBED).partition(b"\0")[0]
     if text.startswith(b"<"):
         pixels = re.search(r"<(?:\w+:)?Pixels\s([^<>]{0,4000})>", data.decode("utf-8", "replace"))
         return Header(dict(re.findall(r"""(\w{1,40})=["']([^"']*)["']""", pixels[1])) if pixels else {}, ome=True)
-    fractions = (struct.unpack(layout.order + "II", read(tag, 8).ljust(8, b"\0")) for tag in _RESOLUTIONS)
-    width, height = (units / pixels if pixels else 0.0 for pixels, units in fractions)
     lines = data.replace("\u00b5".encode(), b"u").decode("latin-1").splitlines()
-    return Header(dict(line.partition("=")[::2] for line in lines), False, (width, height))
+    return Header(dict(line.partition("=")[::2] for line in lines), False, (width, height), unit)
 
 
 def _every(path: Path, header: Header, samples: int, following: int) -> int:

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import dataclasses
+import functools
 import logging
 import re
 from collections.abc import Callable, Iterator
-from pathlib import Path
+from pathlib import Path, PureWindowsPath
+from typing import Any
 
+from everypoint.artifacts.pickles import integers_under
 from everypoint.config.yaml_file import read_yaml
 from everypoint.errors import ConfigError, InputError, some
 from everypoint.points.labels import Cells, Collected, Labels, Source
+from everypoint.points.query_rows import text_in
 from everypoint.points.table import Table, plain
 from everypoint.video.image_header import image_size
 from everypoint.video.paths import bytes_of, image_files, shown
@@ -26,16 +30,25 @@ Columns = dict[tuple[str, str], dict[str, int]]  # individual and body part -> t
 def read(source: Source) -> Labels | None:
     """Read a table, the CSV twin of an ``.h5``, or the video's table in the folder of a project."""
     source = dataclasses.replace(source, path=path) if (path := _table_file(source)) != source.path else source
-    table = source.sheet.find({"scorer": ["scorer"]}, ["scorer"])
-    if table is None or table.columns["scorer"] != 0:
+    table = next((of for of in source.sheet.tables({}) if of.header and plain(of.header[0]) == "scorer"), None)
+    if table is None:
         return None
     rows = table.rows()
     columns = _columns(rows)
     if not columns:
         return None
+    if any("z" in of for of in columns.values()):
+        why = "its positions are 3-D, in the unit of the cameras' calibration"
+        raise InputError(f"{source.name} cannot be used", why, "import the table of one camera")
     first, found = min(min(of.values()) for of in columns.values()), Collected(source)
     points = [(found.point(*name), of["x"], of["y"], of.get("likelihood")) for name, of in columns.items()]
     folder, frame_of = _folder(source, table, first), _frame_numbers(source)
+    name, scorer, config = source.path.name.lower(), table.header[first].lower(), _config(source)
+    predicted = not folder or name.startswith("machinelabels") or scorer.startswith(("dlc", "deepcut"))
+    least = LIKELY if predicted and "collecteddata" not in name else 0  # refined labels keep their old likelihood
+    crops = [] if scorer == "everypoint" else _crops(config, folder)
+    assumed = functools.cache(lambda: _assumed(source, crops))
+    origin = None if folder else _origin_of_results(source)
     with Cells(table) as cells:
         for line, row in rows:
             own, image = _image(row[:first])
@@ -44,10 +57,12 @@ def read(source: Source) -> Labels | None:
             t = frame_of(image) if "." in image else cells.frame(image, line)
             if t is None:
                 raise table.wrong(line, f"{shown(image)[:80]!r} has no frame number in its name, as img012.png has")
+            left, top = (_origin_of_image(source, crops, folder, image) if folder else origin) or assumed()
             for point, x, y, likelihood in points:
-                if likelihood is None or cells.number(row[likelihood], line) >= LIKELY:
-                    found.add(point, t, cells.number(row[x], line), cells.number(row[y], line))
-    return found.labels(_skeleton(source))
+                if likelihood is None or not cells.number(row[likelihood], line) < least:
+                    found.add(point, t, cells.number(row[x], line) + left, cells.number(row[y], line) + top)
+    bones = config["skeleton"] if isinstance(config.get("skeleton"), list) else []
+    return found.labels((str(of[0]), str(of[1])) for of in bones if isinstance(of, list) and len(of) == 2)
 
 
 def _table_file(source: Source) -> Path:
@@ -62,7 +77,7 @@ def _table_file(source: Source) -> Path:
     if path.suffix.lower() != ".h5":
         return path
     if not path.with_suffix(".csv").is_file():  # pandas would unpickle parts of the file
-        cure = "save it as CSV (deeplabcut.analyze_videos_converth5_to_csv), or name SLEAP's .slp"
+        cure = "save it as CSV (deeplabcut.analyze_videos_converth5_to_csv)"
         raise InputError(f"{source.name} is not read", "DeepLabCut's HDF5 files can run code when opened", cure)
     return path.with_suffix(".csv")
 
@@ -71,12 +86,12 @@ def _columns(rows: Iterator[tuple[int, list[str]]]) -> Columns:
     """Take the rest of the header from the rows; empty if it is not DeepLabCut's."""
     levels: dict[str, list[str]] = {}
     for _, (_, cells) in zip(range(3), rows, strict=False):
-        levels[plain(cells[0])] = cells
+        levels[plain(cells[0])] = list(map(text_in, cells))
         if "coords" in levels:
             break
     columns: Columns = {}
     for k, coordinate in enumerate(map(plain, levels.get("coords", []) if "bodyparts" in levels else [])):
-        if coordinate in ("x", "y", "likelihood"):
+        if coordinate in ("x", "y", "z", "likelihood"):
             individual = levels["individuals"][k] if "individuals" in levels else ""
             columns.setdefault(("" if individual == ALONE else individual, levels["bodyparts"][k]), {})[coordinate] = k
     return {name: of for name, of in columns.items() if {"x", "y"} <= of.keys()}
@@ -89,9 +104,8 @@ def _image(index: list[str]) -> tuple[str, str]:
 
 
 def _folder(source: Source, table: Table, first: int) -> str:
-    """Which folder of images belongs to the video. Refuses cropped images, whose labels have other coordinates."""
-    images = dict(_image(cells[:first]) for _, cells in table.rows())
-    folders = [folder for folder in images if folder]
+    """Which folder of images belongs to the video."""
+    folders = list(filter(None, dict(_image(cells[:first]) for _, cells in table.rows())))
     if not folders:
         return ""
     folder = source.video.stem if source.video.stem in folders else folders[0]
@@ -100,12 +114,44 @@ def _folder(source: Source, table: Table, first: int) -> str:
         if len(folders) > 1:
             raise InputError(f"{source.name} has no labels of {shown(source.video.stem)}", why)
         log.warning("%s: %s; they are used for %s", source.name, why, shown(source.video.name))
-    image = source.path.parent / images[folder]
-    size = image_size(bytes_of(image)) if source.path.parent.name == folder and image.is_file() else None
-    if size not in (None, source.meta.original_size):
-        why = f"the labelled images have {size[1]}x{size[0]} pixels, so they were cropped or are of another video"
-        raise InputError(f"{source.name} does not fit {source.meta.name}", why)
     return folder
+
+
+def _crops(config: dict[str, Any], folder: str) -> list[list[int]]:
+    """The crops x1, x2, y1, y2 of a project: that of the labelled images in a folder, and that of analyses."""
+    videos = config["video_sets"].items() if isinstance(config.get("video_sets"), dict) else ()
+    texts = [of.get("crop") for key, of in videos if PureWindowsPath(str(key)).stem == folder and isinstance(of, dict)]
+    texts.append(config.get("cropping") and [config.get(key) for key in ("x1", "x2", "y1", "y2")])
+    return [crop for text in texts if len(crop := list(map(int, re.findall(r"\d{1,9}", str(text))))) == 4]
+
+
+def _origin_of_results(source: Source) -> tuple[int, int] | None:
+    """The corner of the crop that was analysed, from the metadata. ``config.yaml`` may have changed since."""
+    stem = re.sub("(_el|_bx|_sk)?(_filtered|filtered)?$", "", source.path.stem)
+    folders, endings = (source.path.parent, source.video.parent), ("_meta.pickle", "includingmetadata.pickle")
+    files = [file for folder in folders for end in endings if (file := folder / (stem + end)).is_file()]
+    crops = (integers_under("cropping_parameters", bytes_of(file)) for file in files)
+    return next(((crop[0], crop[2]) for crop in crops if len(crop) == 4), None)
+
+
+def _origin_of_image(source: Source, crops: list[list[int]], folder: str, image: str) -> tuple[int, int] | None:
+    """The corner of a labelled image in its frame, if the image is there. Only its size shows which crop it has."""
+    file = source.path.parent / image
+    if source.path.parent.name != folder or not file.is_file() or not (size := image_size(bytes_of(file))):
+        return None
+    height, width = source.meta.original_size
+    for left, right, top, bottom in ([0, width, 0, height], *crops):
+        if size == (min(bottom, height) - top, min(right, width) - left):
+            return left, top
+    why = f"the labelled images have {size[1]}x{size[0]} pixels, so they were cropped or are of another video"
+    raise InputError(f"{source.name} does not fit {source.meta.name}", why, "enter their crop in config.yaml")
+
+
+def _assumed(source: Source, crops: list[list[int]]) -> tuple[int, int]:
+    left, top = next(((crop[0], crop[2]) for crop in crops if crop[0] or crop[2]), (0, 0))
+    if left or top:
+        log.warning("%s: labels are moved by (%d, %d), the corner of the crop in config.yaml", source.name, left, top)
+    return left, top
 
 
 def _frame_numbers(source: Source) -> Callable[[str], int | None]:
@@ -120,16 +166,13 @@ def _frame_numbers(source: Source) -> Callable[[str], int | None]:
     return frame_of
 
 
-def _skeleton(source: Source) -> list[tuple[str, str]]:
-    """The lines in the ``config.yaml`` of the project that contains the table or the video."""
-    table, video = source.path.absolute().parent.parent, source.video.parent
-    for folder in (folder for folder, name in ((table, "labeled-data"), (video, "videos")) if folder.name == name):
-        if (file := folder.parent / "config.yaml").is_file():
+def _config(source: Source) -> dict[str, Any]:
+    """The ``config.yaml`` of the project that contains the table or the video; empty if there is none."""
+    near = *source.path.absolute().parents[:2], source.video.parent
+    for file in (folder.parent / "config.yaml" for folder in near if folder.name in ("labeled-data", "videos")):
+        if file.is_file():
             try:
-                bones = read_yaml(file).get("skeleton")
+                return read_yaml(file)
             except ConfigError as error:
-                log.warning("%s is read without its skeleton: %s", source.name, error)
-                break
-            pairs = [bone for bone in bones if isinstance(bone, list)] if isinstance(bones, list) else []
-            return [(str(bone[0]), str(bone[1])) for bone in pairs if len(bone) == 2]
-    return []
+                log.warning("%s is read without its skeleton and crop: %s", source.name, error)
+    return {}

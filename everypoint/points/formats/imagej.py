@@ -7,16 +7,17 @@ Results are in the unit of a calibrated image, which they do not name.
 from __future__ import annotations
 
 import logging
-from collections import Counter
 from typing import NamedTuple
 
 import numpy as np
 
 from everypoint import geometry
 from everypoint.points.labels import Cells, Collected, Labels, Source
+from everypoint.points.ownership import own_rows, own_video
 from everypoint.points.table import NAMES as OURS
 from everypoint.points.table import Table
 from everypoint.points.units import name_and_unit, own_pixel, pixel_in
+from everypoint.video.calibration import printed_pixels
 
 MEASURED = {"Area", "Mean", "Min", "Max", "Ch", "Counter", "XM", "IntDen"}  # columns by which we know its tables
 NAMES = {
@@ -25,8 +26,10 @@ NAMES = {
     "y": ["y", "ym"],
     "id": ["trackn", *OURS["id"]],
     "own": ["t"],
-    **{name: [name] for name in ("area", "label", "counter", "trackn")},
+    "extent": ["area", "perim.", "major", "feret", "stddev"],  # 0 for a point selection
+    **{name: [name] for name in ("min", "max", "label", "counter", "trackn")},
 }
+SINGLE = 0.75  # share of rows that must be left without repeats, for a name to mean one point
 
 log = logging.getLogger(__name__)
 
@@ -39,6 +42,7 @@ class Row(NamedTuple):
     y: float
     area: bool  # the centre of an area, not a point selection
     names: tuple[str, str, str]  # what may name its track: a column of ids, the selection's name, the counter
+    image: str
 
 
 def read(source: Source) -> Labels | None:
@@ -47,30 +51,41 @@ def read(source: Source) -> Labels | None:
     if table is None or not _is_imagej(table):
         return None
     units = name_and_unit(table.header[table.columns["x"]])[1], name_and_unit(table.header[table.columns["y"]])[1]
-    rows = _rows(table)
+    rows = _rows(own_rows(source, table))
     if any(row.t < 0 for row in rows):  # it counts from 0, so it only looks like one of ImageJ
         return None
+    if len(images := dict.fromkeys(row.image for row in rows if row.image)) > 1 and "t" in table.columns:
+        own = own_video(source, images)  # a single title is not compared: ImageJ changes titles
+        rows = [row for row in rows if row.image == own]
     if "t" not in table.columns:
         log.warning("%s has no column Slice or Frame, so its points lie in the first frame", source.name)
     pixel = pixel_in(units, source.name, source.meta, source.entry)
     if not any(units) and "trackn" not in table.columns:  # Manual Tracking writes pixels
         pixel = calibration(source, max((row.x for row in rows), default=0), max((row.y for row in rows), default=0))
-    found = Collected(source)
-    for row, name in zip(rows, _names(rows, source.name), strict=True):
-        xy = np.divide((row.x, row.y), pixel)
-        found.add(found.point("", name), row.t, *(geometry.raster_to_index(xy) if row.area else xy))
+    places = np.divide([(row.x, row.y) for row in rows] or [(0, 0)], pixel)
+    told = table.columns.keys() & {"extent", "max", "counter", "trackn"} or any(row.area for row in rows)
+    if not told and (np.abs(places - places.round()) > 0.1).any():
+        log.warning("%s has no column Area, so centroids would be half a pixel off; clicks are exact", source.name)
+    found, names = Collected(source), _names(rows, source.name, 0 if "trackn" in table.columns else SINGLE)
+    last = {(name, row.t): (row, xy) for name, row, xy in zip(names, rows, places, strict=False)}
+    if len(last) < len(rows):
+        log.warning("%s has several rows of a point in one frame; the last one counts", source.name)
+    for (name, t), (row, xy) in last.items():
+        found.add(found.point("", name), t, *(geometry.raster_to_index(xy) if row.area else xy))
     return found.labels()
 
 
 def calibration(source: Source, right: float, bottom: float) -> tuple[float, float]:
     """The size of a pixel for a table that names no unit: the video's own, unless the points then leave the frame."""
-    if (own := own_pixel(source.meta)) is None:
-        return 1.0, 1.0
-    (width, height), unit = own
-    fits = right / width <= source.meta.original_width and bottom / height <= source.meta.original_height
-    taken = f"{unit}, as the video is calibrated" if fits else f"pixels, since in {unit} they would leave the frame"
-    log.warning("%s names no unit; x and y are taken as %s", source.name, taken)
-    return (width, height) if fits else (1.0, 1.0)
+    sizes = [own] if (own := own_pixel(source.meta)) else printed_pixels(source.entry) if source.entry else []
+    for (width, height), unit in sizes:
+        if right / width <= source.meta.original_width and bottom / height <= source.meta.original_height:
+            log.warning("%s names no unit; x and y are taken in that of the video's file (%s)", source.name, unit)
+            return width, height
+    if own:
+        why = f"since in {own[1]} they would leave the frame"
+        log.warning("%s names no unit; x and y are taken as pixels, %s", source.name, why)
+    return 1.0, 1.0
 
 
 def _is_imagej(table: Table) -> bool:
@@ -96,20 +111,24 @@ def _rows(table: Table) -> list[Row]:
                 label[1] if len(label) > 2 else "",
                 own.get("counter", ""),
             )
-            x, y = cells.number(own["x"], line), cells.number(own["y"], line)
-            area = (
-                table.header[table.columns["x"]].upper().startswith("XM") or cells.number(own.get("area", ""), line) > 0
+            x, y, extent, least, most = (
+                cells.number(own.get(of, ""), line) for of in ("x", "y", "extent", "min", "max")
             )
-            rows.append(Row(cells.frame(own.get("t", "1"), line) - 1, x, y, area, names))
+            area = table.header[table.columns["x"]].upper().startswith("XM") or extent > 0 or most > least
+            rows.append(Row(cells.frame(own.get("t", "1"), line) - 1, x, y, area, names, label[0] * (len(label) > 1)))
     return rows
 
 
-def _names(rows: list[Row], file: str) -> list[str]:
-    """The track of each row, by the first kind of name that all rows have and that is unique in every frame."""
-    for kind, prefix in enumerate(("", "", "counter-")):
-        names = [row.names[kind] for row in rows]
-        if all(names) and max(Counter(zip(names, (row.t for row in rows), strict=True)).values(), default=1) == 1:
-            return [prefix + name for name in names]
+def _names(rows: list[Row], file: str, least: float) -> list[str]:
+    """The track of each row, by the kind of name that repeats least within frames. A few repeats are second clicks."""
+    kinds = [
+        [prefix + row.names[k] for row in rows]
+        for k, prefix in enumerate(("", "", "counter-"))
+        if all(row.names[k] for row in rows)
+    ]
+    counts = [len(set(zip(names, (row.t for row in rows), strict=True))) for names in kinds]
+    if counts and max(counts) >= len(rows) * (least if len({row.t for row in rows}) > 1 else 1):
+        return kinds[counts.index(max(counts))]
     if len({row.t for row in rows}) > 1:
         cure = "give each point a counter of its own, or add a column name"
         log.warning("%s does not show which rows are the same point, so each is tracked by itself; %s", file, cure)

@@ -1,8 +1,10 @@
-"""SLEAP's ``.slp`` files and its analysis CSV. Frames count from 0; the first pixel's centre is (0, 0)."""
+"""SLEAP's ``.slp`` files and its analysis files. Frames count from 0; the first pixel's centre is (0, 0)."""
 
 from __future__ import annotations
 
 import contextlib
+import importlib.util
+import json
 import logging
 import math
 import re
@@ -11,13 +13,17 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path, PureWindowsPath
 from typing import Any, NamedTuple
 
-from everypoint.errors import InputError, require, some
+import numpy as np
+
+from everypoint.errors import InputError, require
 from everypoint.points.labels import Cells, Collected, Labels, Source
+from everypoint.points.ownership import own_rows, own_video
 from everypoint.video.beside import SLEAP
-from everypoint.video.paths import VIDEO_SUFFIXES, bytes_of, shown
+from everypoint.video.paths import VIDEO_SUFFIXES, bytes_of, image_files, is_image_name, shown
 
 MOST_POINTS = 5_000_000  # as many as the largest table has rows; the bytes of embedded images do not count
-NAMES = {"t": ["frameidx"], "track": ["track"], "score": ["instance.score"]}
+NAMES = {"t": ["frameidx"]}
+AXES = ["track", "frame", "node", "xy"]  # of the array of an analysis file, in the order in which we read it
 
 log = logging.getLogger(__name__)
 
@@ -36,13 +42,10 @@ def read_slp(source: Source) -> Labels | None:
     if source.path.suffix.lower() != SLEAP:
         return None
     with _opened(source.path) as project:
-        video = _video_in(project.videos, source)
-        frames = [frame for frame in project.user_labeled_frames if frame.video is video and frame.user_instances]
         instances = [
-            Instance(int(frame.frame_idx), one.track.name if one.track else "", not frames, _points(one))
-            for frame in frames or project.labeled_frames
-            if frame.video is video
-            for one in (frame.user_instances if frames else frame.instances)
+            Instance(t, one.track.name if one.track else "", not frame.user_instances, _points(one))
+            for t, frame in _frames_in(project, source)
+            for one in frame.user_instances or frame.instances
         ]
         bones = [bone for skeleton in project.skeletons for bone in skeleton.edge_names]
     return _collected(source, instances).labels(bones)
@@ -64,16 +67,17 @@ def videos_named_in(path: Path) -> list[Path]:
 
 @contextlib.contextmanager
 def _opened(path: Path) -> Iterator[Any]:
-    """The project, without opening any video that it names."""
+    """The project, without opening any video that it names; of an ``.h5``, the file."""
     name = shown(path.name)
     bytes_of(path, 1)
-    sleap_io, h5py = require("sleap_io", name), require("h5py", name)
+    sleap_io, h5py = require("sleap_io", name) if path.suffix.lower() == SLEAP else None, require("h5py", name)
     try:
         with h5py.File(path, "r") as file:
-            if max(len(file.get(part, ())) for part in ("points", "pred_points", "instances", "frames")) > MOST_POINTS:
+            sizes = [len(file.get(part, ())) for part in ("points", "pred_points", "instances", "frames")]
+            if max(*sizes, getattr(file.get("tracks"), "size", 0) / 2) > MOST_POINTS:
                 why = f"it may have up to {MOST_POINTS:,} points"
                 raise InputError(f"{name} is too large", why, "delete its predictions in SLEAP")
-        yield sleap_io.load_slp(str(path.absolute()), open_videos=False, lazy=True)
+            yield sleap_io.load_slp(str(path.absolute()), open_videos=False, lazy=True) if sleap_io else file
     except (OSError, LookupError, ValueError, TypeError) as error:
         why = f"it is damaged or not a SLEAP file ({shown(error)[:120]})"
         raise InputError(f"{name} cannot be read", why, "save it in SLEAP again") from error
@@ -85,27 +89,43 @@ def _file_of(video: Any) -> PureWindowsPath:
     return PureWindowsPath(name[0]).parent if isinstance(name, list) else PureWindowsPath(name)
 
 
-def _video_in(videos: Sequence[Any], source: Source) -> Any:
-    """The only video of a project, or the one whose path ends most like that of ours."""
-    ours = [source.video.stem, *reversed(source.video.parent.parts)]
+def _own(source: Source, paths: Sequence[str]) -> str:
+    """Which of these is our video. Whoever names the labels after a video means that one."""
+    named = source.path.name.casefold().startswith(f"{source.video.stem.casefold()}.")
+    return own_video(source, paths, renamed=named)
 
-    def likeness(video: Any) -> int:
-        theirs = [_file_of(video).stem, *reversed(_file_of(video).parent.parts)]
-        return next(
-            (k for k, (a, b) in enumerate(zip(ours, theirs, strict=False)) if a != b), min(len(ours), len(theirs))
-        )
 
-    best = max(map(likeness, videos), default=0)
-    fitting = [video for video in videos if likeness(video) == best]
-    if len(fitting) != 1:
-        why = f"its videos are {shown(some([_file_of(video).as_posix() for video in fitting], 3)) or 'none'}"
-        raise InputError(f"{source.name} does not show which labels belong to {shown(source.video.name)}", why)
-    shape = fitting[0].backend_metadata.get("shape")
-    if shape and tuple(shape[1:3]) != source.meta.original_size:
-        raise InputError(
-            f"{source.name} does not fit {source.meta.name}", f"its video has {shape[2]}x{shape[1]} pixels"
-        )
-    return fitting[0]
+def _frames_in(project: Any, source: Source) -> list[tuple[int, Any]]:
+    """The frames of our video with a person's labels, or else with predictions, each with its number."""
+    files = image_files(source.entry.path) if source.entry and source.entry.kind == "images" else []
+    places, images, paths = {file.stem: t for t, file in enumerate(files)}, dict[int, list[str]](), {}
+    for video in project.videos:
+        name = (video.original_video or video).filename
+        if isinstance(name, list) or (files and is_image_name(PureWindowsPath(name).name)):
+            images[id(video)] = name if isinstance(name, list) else [name]
+        folders = [PureWindowsPath(image).parent for image in images.get(id(video), ())]
+        paths[id(video)] = [path.as_posix() for path in folders or [_file_of(video)]]
+    own = _own(source, [path for of in paths.values() for path in of])
+    videos = [video for video in project.videos if own in paths[id(video)]]
+    if sum(id(video) not in images for video in videos) > 1:
+        raise InputError(f"{source.name} cannot be used", f"several of its videos are called {shown(own)}")
+    if (shape := videos[0].backend_metadata.get("shape")) and tuple(shape[1:3]) != source.meta.original_size:
+        why = f"its video has {shape[2]}x{shape[1]} pixels"
+        raise InputError(f"{source.name} does not fit {source.meta.name}", why)
+
+    def numbered(frames: Sequence[Any]) -> Iterator[tuple[int, Any]]:
+        for frame in frames:
+            t, key = int(frame.frame_idx), id(frame.video)
+            if paths[key][t if key in images else 0] == own:
+                image = PureWindowsPath(images[key][t]) if key in images and source.entry else None
+                if image and image.stem not in places:
+                    why = f"it has labels of the image {shown(image.name)}, which is not a frame of this video"
+                    raise InputError(f"{source.name} does not fit {source.meta.name}", why)
+                yield places[image.stem] if image else t, frame
+
+    return [of for of in numbered(project.user_labeled_frames) if of[1].user_instances] or list(
+        numbered(project.labeled_frames)
+    )
 
 
 def _points(instance: Any) -> list[tuple[str, float, float, bool]]:
@@ -113,31 +133,60 @@ def _points(instance: Any) -> list[tuple[str, float, float, bool]]:
     return [(node, x, y, bool(visible)) for node, (x, y), visible in places]
 
 
+def read_h5(source: Source) -> Labels | None:
+    """Read an analysis file, which has plain arrays. Instances that a person has placed have no score."""
+    if (path := source.path).suffix.lower() != ".h5":
+        return None
+    if "analysis" not in path.name and (path.with_suffix(".csv").exists() or not importlib.util.find_spec("h5py")):
+        return None  # probably DeepLabCut's
+    with _opened(path) as file:
+        if "node_names" not in file:
+            return None
+        _own(source, [file["video_path"].asstr()[()] if "video_path" in file else ""])
+        axes = json.loads(file["tracks"].attrs.get("dims", '["track", "xy", "node", "frame"]'))
+        xy = file["tracks"][()].transpose([axes.index(axis) for axis in AXES])
+        scores = file["instance_scores"][()] if "instance_scores" in file else np.zeros(xy.shape[:2])
+        scores = scores.T if axes.index("frame") < axes.index("track") else scores
+        nodes, tracks, bones = (
+            np.char.decode(np.array(file.get(f"{name}_names", ()), bytes), "utf-8").tolist()
+            for name in ("node", "track", "edge")
+        )
+        instances = [
+            Instance(
+                t,
+                tracks[k] if tracks else "",
+                math.isfinite(scores[k, t]),
+                [(node, x, y, True) for node, (x, y) in zip(nodes, xy[k, t], strict=True)],
+            )
+            for k, t in np.argwhere(np.isfinite(xy).any(axis=(2, 3))).tolist()
+        ]
+    return _collected(source, instances).labels(map(tuple, bones))
+
+
 def read_csv(source: Source) -> Labels | None:
-    """Read a table with a row per instance. Those that a person has placed have no score."""
+    """Read a table with a row per instance, or per frame with the instances in slots ``inst0``, ``inst1`` ..."""
     table = source.sheet.find(NAMES, "t")
     if table is None:
         return None
-    columns = {cell.strip(): k for k, cell in enumerate(table.header)}
-    xs, ys = ({name[:-2]: k for name, k in columns.items() if name.lower().endswith(end)} for end in (".x", ".y"))
-    nodes = {node: (x, ys[node]) for node, x in xs.items() if node in ys}
-    if not nodes:
-        return None
-    track, score = (table.columns.get(name) for name in ("track", "score"))
+    columns, slots = (
+        {cell.strip().lower(): k for k, cell in enumerate(table.header)},
+        dict[str, list[tuple[str, int, int]]](),
+    )
+    for k, cell in enumerate(table.header):
+        if (match := re.fullmatch(r"(?i)(inst\d+\.|)(.*)\.x", cell.strip())) and (
+            y := match[0][:-1].lower() + "y"
+        ) in columns:
+            slots.setdefault(match[1].lower(), []).append((match[2], k, columns[y]))
+    instances = []
     with Cells(table) as cells:
-        instances = [
-            Instance(
-                cells.frame(row[table.columns["t"]], line),
-                "" if track is None else row[track].strip(),
-                score is not None and math.isfinite(cells.number(row[score], line)),
-                [
-                    (node, cells.number(row[x], line), cells.number(row[y], line), True)
-                    for node, (x, y) in nodes.items()
-                ],
-            )
-            for line, row in table.rows()
-        ]
-    return _collected(source, instances).labels()
+        for line, row in own_rows(source, table).rows() if slots else ():
+            t = cells.frame(row[table.columns["t"]], line)
+            for slot, nodes in slots.items():
+                track, score = columns.get(f"{slot}track"), columns.get("instance.score", columns.get(f"{slot}score"))
+                points = [(node, cells.number(row[x], line), cells.number(row[y], line), True) for node, x, y in nodes]
+                predicted = score is not None and math.isfinite(cells.number(row[score], line))
+                instances.append(Instance(t, "" if track is None else row[track].strip(), predicted, points))
+    return _collected(source, instances).labels() if slots else None
 
 
 def _collected(source: Source, instances: list[Instance]) -> Collected:

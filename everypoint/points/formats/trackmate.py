@@ -1,4 +1,4 @@
-"""TrackMate's table of spots. Frames count from 0; positions are calibrated, and the first pixel's centre is (0, 0)."""
+"""TrackMate's CSV and XML. Frames count from 0; positions are calibrated, and the first pixel's centre is (0, 0)."""
 
 from __future__ import annotations
 
@@ -6,12 +6,15 @@ import logging
 import re
 from collections import Counter
 from typing import NamedTuple
+from xml.etree import ElementTree
 
-from everypoint.errors import some
+from everypoint.errors import InputError, some
 from everypoint.points.formats.imagej import calibration
 from everypoint.points.labels import MISSING, Cells, Collected, Labels, Source
-from everypoint.points.table import Table
+from everypoint.points.ownership import own_rows
+from everypoint.points.table import MOST_MB, Table, too_large
 from everypoint.points.units import pixel_in, unit_in
+from everypoint.video.paths import bytes_of
 
 NAMES = {
     "t": ["frame"],
@@ -38,9 +41,40 @@ class Spot(NamedTuple):
 def read(source: Source) -> Labels | None:
     """Read the spots of all tracks. If there are no tracks, each spot is a point."""
     table = source.sheet.find(NAMES)
-    if table is None:
+    return None if table is None else _labels(source, *_tracks(own_rows(source, table)))
+
+
+def read_xml(source: Source) -> Labels | None:
+    """Read a saved session, without the tracks that its filters remove, or exported tracks."""
+    if source.path.suffix.lower() != ".xml":
         return None
-    tracks, units = _tracks(table)
+    if len(data := bytes_of(source.path, MOST_MB * 10**6)) == MOST_MB * 10**6:
+        raise too_large(source.name)
+    try:
+        root = ElementTree.fromstring(data)  # which fetches no external entities
+        unit = unit_in(f"({root.get('spaceUnits') or root.findall('Model')[0].attrib['spatialunits']})")
+        spots = {of.attrib["ID"]: of for of in root.iter("Spot") if of.get("VISIBILITY") != "0"}
+        tracks = {str(n): [_spot(of, "") for of in one] for n, one in enumerate(root.iter("particle"))}
+        kept = {of.get("TRACK_ID") for of in root.iterfind("Model/FilteredTracks/TrackID")}
+        for one in (one for one in root.iterfind("Model/AllTracks/Track") if one.get("TRACK_ID") in kept):
+            ids = dict.fromkeys(edge.attrib[f"SPOT_{end}_ID"] for edge in one for end in ("SOURCE", "TARGET"))
+            tracks[one.attrib["TRACK_ID"]] = [_spot(spots[n], one.get("name", "")) for n in ids if n in spots]
+        tracks = {n: of for n, of in tracks.items() if of} or {
+            "": [_spot(of, of.get("name", "")) for of in spots.values()]
+        }
+    except (ElementTree.ParseError, LookupError, ValueError) as error:
+        raise InputError(f"{source.name} cannot be read", "it is damaged or not a file of TrackMate") from error
+    return _labels(source, tracks, (unit, unit))
+
+
+def _spot(element: ElementTree.Element, label: str) -> Spot:
+    t, x, y = (
+        element.attrib[key] for key in (("FRAME", "POSITION_X", "POSITION_Y") if element.tag == "Spot" else "txy")
+    )
+    return Spot(range(10**9).index(int(t)), float(x), float(y), label)  # raises ValueError for other frames
+
+
+def _labels(source: Source, tracks: dict[str, list[Spot]], units: tuple[str, str] | None) -> Labels:
     alone = tracks.pop("", [])
     named = len({spot.label for spot in alone} - {""}) == len(alone)
     points = {spot.label if named else f"spot-{n}": [spot] for n, spot in enumerate(alone, 1)}

@@ -191,7 +191,7 @@ def test_a_persons_labels_of_this_video_count(read, tmp_path):
 
 
 def test_animals_without_tracks_are_not_joined_by_a_guess(read, tmp_path, caplog):
-    file = project(tmp_path / "a.slp", *(("v.mp4", t, "", x, False) for t, x in [(1, 3), (1, 30), (6, 31), (6, 4)]))
+    file = project(tmp_path / "a.slp", *(("clip.mp4", t, "", x, False) for t, x in [(1, 3), (1, 30), (6, 31), (6, 4)]))
     assert read(file) == {"animal-1/nose": [(1, 3.5, 5.5)], "animal-2/nose": [(1, 30.5, 5.5)]}
     assert "2 of 4 instances are left out" in caplog.text
 
