@@ -17,7 +17,7 @@ from everypoint.video.paths import VIDEO_SUFFIXES, is_image_name, shown
 from everypoint.video.tapvid import index_of, pickles_of
 from everypoint.video.tiff import is_stack
 
-_SEQUENCE = frozenset({"color", "mask", "masks", "raft_masks", "count_maps", "full_mask"})  # image folders of one video
+_SEQUENCE = frozenset({"color", "mask", "raft_masks", "count_maps", "full_mask"})  # image folders of one video
 
 log = logging.getLogger(__name__)
 
