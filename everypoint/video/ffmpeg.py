@@ -225,6 +225,7 @@ def examine(path: Path, container: str, *outputs: str, read: bool = False) -> Ch
 
 
 QUIET = ["-hide_banner", "-nostdin", "-nostats", "-loglevel", "repeat+level+info"]
+STORED_TIMES = ["-copyts", "-start_at_zero"]  # the same after any jump, but not repaired where the clock restarts
 
 
 def input_options(path: Path, container: str) -> list[str]:

@@ -11,7 +11,7 @@ from typing import cast
 import numpy as np
 
 from everypoint.errors import InputError
-from everypoint.video.ffmpeg import ALPHA_DECODERS, QUIET, Stream, input_options, processors
+from everypoint.video.ffmpeg import ALPHA_DECODERS, QUIET, STORED_TIMES, Stream, input_options, processors
 from everypoint.video.paths import shown
 from everypoint.video.pixels import check_pixels, over_black, resize_frame
 from everypoint.video.process import Child, Log, ffmpeg_path
@@ -113,7 +113,7 @@ class FrameStream:
         return [
             ffmpeg_path(), *QUIET, "-filter_threads", str(processors()), *decoder, "-fflags", "+discardcorrupt",
             *(["-reinit_filter", "0"] if fits_frames(stream) else []),  # new filters would count frames from 0 again
-            *(["-copyts", "-start_at_zero", "-noaccurate_seek", "-ss", f"{self.seek[0]:.6f}"] if self.seek else []),
+            *([*STORED_TIMES, "-noaccurate_seek", "-ss", f"{self.seek[0]:.6f}"] if self.seek else []),
             *input_options(stream.path, stream.container), "-map", f"0:{stream.number}",
             "-filter:v", ",".join(self._filters()), "-fps_mode", "passthrough", "-enc_time_base", "1:25",
             *(["-frames:v", str(self.count)] if self.count is not None else []),

@@ -3,18 +3,23 @@
 from __future__ import annotations
 
 import bisect
+import itertools
 from dataclasses import dataclass, replace
 from fractions import Fraction
 
 import numpy as np
 
 from everypoint.artifacts.video import VideoMeta
-from everypoint.video.ffmpeg import Stream, examine
+from everypoint.video.ffmpeg import STORED_TIMES, Stream, examine
 
 _KEY, _CORRUPT, _DISCARD = 1, 2, 4  # AV_PKT_FLAG_* in ffmpeg's libavcodec/packet.h
+_NO_TIME = 2**62  # ffmpeg prints the smallest number for a missing time
 _LEADING = 4  # frames that are stored after a keyframe, but may be shown before it and need the one before
 # Options that list packets without decoding them; see ffmpeg's muxer framecrc.
 _LIST = ("-c", "copy", "-copyinkf", "-copypriorss", "1", "-avoid_negative_ts", "disabled", "-f", "framecrc", "pipe:1")
+# In these containers a sequential read closes gaps in time of more than ffmpeg's dts_delta_threshold; a jump cannot.
+_REPAIRED, _GAP = ("mpeg", "mpeg-ts", "m2ts", "ogg"), 10  # seconds
+_GUESSED = ("mpeg video", "h264", "hevc", "mjpeg")  # store no times, and ffmpeg guesses other ones after a jump
 
 
 @dataclass(frozen=True)
@@ -80,12 +85,14 @@ def index_of(stream: Stream, meta: VideoMeta) -> FrameIndex | None:
 
 
 def _packets(stream: Stream) -> tuple[list[_Packet], Fraction]:
-    """The packets in the order of decoding, none if the video is damaged, and the unit of their times in seconds."""
-    if stream.cut_off:
+    """The packets in the order of decoding, and the unit of their times in seconds. Empty if jumps are unsafe."""
+    if stream.cut_off or stream.container in _GUESSED:
         return [], Fraction(0)
     packets: list[_Packet] = []
     unit = Fraction(0)
-    with examine(stream.path, stream.container, "-map", f"0:{stream.number}", *_LIST, read=True) as child:
+    with examine(
+        stream.path, stream.container, "-map", f"0:{stream.number}", *STORED_TIMES, *_LIST, read=True
+    ) as child:
         for line in child.process.stdout or ():
             if line.startswith(b"#tb 0:"):
                 unit = Fraction(line.split()[-1].decode())
@@ -94,8 +101,18 @@ def _packets(stream: Stream) -> tuple[list[_Packet], Fraction]:
                 child.moved()
         status = child.finish()
     if stream.codec == "vp8":  # its frames that are never shown have the time of the next one
-        packets = list({packet.pts: packet for packet in reversed(packets)}.values())
-    return [] if status or child.log.errors else packets, unit
+        packets = list({packet.pts: packet for packet in reversed(packets)}.values())[::-1]
+    return [] if status or child.log.errors or _is_joined(stream, packets, unit) else packets, unit
+
+
+def _is_joined(stream: Stream, packets: list[_Packet], unit: Fraction) -> bool:
+    """Whether the clock restarts or leaps, as in recordings joined end to end. A time then identifies no frame."""
+    timed = [packet for packet in packets if abs(packet.pts) < _NO_TIME and not packet.flags & _DISCARD]
+    latest = itertools.accumulate((packet.pts for packet in timed), max)
+    if any(packet.flags & _KEY and packet.pts <= before for packet, before in zip(timed[1:], latest, strict=False)):
+        return True
+    steps = (after.dts - before.dts for before, after in itertools.pairwise(packets))
+    return stream.container in _REPAIRED and max(steps, default=0) * unit > _GAP
 
 
 def _packet(line: bytes) -> _Packet:
@@ -108,7 +125,7 @@ def _packet(line: bytes) -> _Packet:
 def _ordered(packets: list[_Packet], unit: Fraction) -> FrameIndex | None:
     """The packets by time, without those that an edit list hides; None if times are missing or shared."""
     shown = sorted((packet for packet in packets if not packet.flags & _DISCARD), key=lambda packet: packet.pts)
-    known = all(abs(packet.pts) < 2**62 for packet in shown)  # ffmpeg prints the smallest number for a missing time
+    known = all(abs(packet.pts) < _NO_TIME for packet in shown)
     if not known or not shown or any(packet.flags & _CORRUPT for packet in packets):
         return None
     stamps = [_rescaled(packet.pts * unit.numerator * 10**6, unit.denominator) for packet in shown]

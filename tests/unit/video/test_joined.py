@@ -1,0 +1,76 @@
+"""Recordings joined end to end, whose time stamps restart: a jump gives the frames of a sequential read."""
+
+import numpy as np
+import pytest
+
+from everypoint.config.sections import FramesOptions
+from everypoint.video.decode import read_frames
+from everypoint.video.ffmpeg import probe
+from everypoint.video.lazy import LazyFrames
+from everypoint.video.packets import frame_index, index_of
+from tests.unit.video.clips import encode, run
+from tests.unit.video.test_reader import H264, SMALL, assert_same, entry, moving
+
+MPEG2 = ("-c:v", "mpeg2video", "-g", "10", "-bf", "2")
+# Without this flag the last packet of the first recording counts as corrupt, which alone rules out jumps.
+MARKED = (*H264, "-mpegts_flags", "initial_discontinuity")
+OPTIONS = FramesOptions(on_cut="ignore")
+slow = pytest.mark.slow
+
+
+def joined(folder, suffix, codec, start):
+    """Two recordings of 2.4 s in one file. The clock of the second starts at ``start`` seconds."""
+    first, second = np.split(moving(120), 2)
+    parts = [
+        encode(folder / f"a.{suffix}", first, *codec, fps="25"),
+        encode(folder / f"b.{suffix}", 255 - second, *codec, "-output_ts_offset", str(start), fps="25"),
+    ]
+    (folder / f"joined.{suffix}").write_bytes(b"".join(part.read_bytes() for part in parts))
+    return entry(folder / f"joined.{suffix}")
+
+
+def assert_jumps_are_right(item, numbers, options=OPTIONS):
+    frames, meta = read_frames(item, options)
+    lazy = LazyFrames(item, meta)
+    assert [t for t in numbers if (next(lazy.read([t])) != frames[t]).any()] == []
+
+
+@pytest.mark.parametrize(
+    ("suffix", "codec", "start"),
+    [
+        ("vob", MPEG2[:4], 0),
+        pytest.param("mpg", MPEG2, 0, marks=slow),
+        pytest.param("mpg", MPEG2, 2.3, marks=slow),
+        pytest.param("ts", MARKED, 0, marks=slow),
+        pytest.param("m2ts", MARKED, 0, marks=slow),
+    ],
+)
+def test_a_jump_stays_in_its_recording(tmp_path, suffix, codec, start):
+    assert_jumps_are_right(joined(tmp_path, suffix, codec, start), (15, 55, 75))
+
+
+@slow
+def test_a_recording_after_the_frames_in_use_counts_too(tmp_path):
+    assert_jumps_are_right(joined(tmp_path, "vob", MPEG2[:4], 0), (15, 55), FramesOptions(max_frames=58))
+
+
+@slow
+@pytest.mark.parametrize(("suffix", "codec", "start"), [("ts", MARKED, 0), ("ts", MARKED, 100), ("mkv", H264, 2.3)])
+def test_the_viewer_has_the_same_frames_and_times(tmp_path, suffix, codec, start):
+    assert_same(joined(tmp_path, suffix, codec, start), FramesOptions(), SMALL)
+
+
+@slow
+@pytest.mark.parametrize(("name", "codec"), [("a.m2v", MPEG2[:4]), ("a.mjpeg", ("-c:v", "mjpeg"))])
+def test_a_stream_without_a_container_is_read_from_its_start(tmp_path, name, codec):
+    assert_jumps_are_right(entry(encode(tmp_path / name, moving(100), *codec, fps="25")), (35, 55))
+
+
+@pytest.mark.parametrize(("suffix", "codec"), [("ts", H264), ("mpg", MPEG2)])
+def test_a_single_recording_keeps_its_index(tmp_path, suffix, codec):
+    """Also if its clock starts late, and its sound before its picture."""
+    video = encode(tmp_path / f"a.{suffix}", moving(), *codec, fps="25")
+    inputs = "-f", "lavfi", "-i", "sine=d=2", "-itsoffset", "0.3", "-i", str(video)
+    path = run(tmp_path / f"b.{suffix}", *inputs, "-c:v", "copy", "-output_ts_offset", "500")
+    assert index_of(probe(path), read_frames(entry(path), OPTIONS)[1])
+    assert suffix == "mpg" or frame_index(probe(path))
