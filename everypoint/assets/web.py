@@ -8,6 +8,7 @@ import http.client
 import logging
 import math
 import os
+import re
 import ssl
 import time
 import urllib.error
@@ -76,6 +77,8 @@ def _pause(error: Exception, failures: int) -> float | None:
     if error.code < HTTPStatus.INTERNAL_SERVER_ERROR and error.code not in TEMPORARY:
         return None
     pause = max(pause, _seconds(error.headers.get("Retry-After", "").strip()))
+    if limit := re.search(r";\s*r=0\s*;\s*t=(\d+)", error.headers.get("RateLimit", "")):  # none remain for t seconds
+        pause = max(pause, float(limit[1]) + 1)  # t is rounded
     return pause if pause <= LONGEST_PAUSE else None
 
 
