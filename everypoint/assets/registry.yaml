@@ -183,7 +183,19 @@ dino-vits16:
   fits: features backend vit
   sources:
     - url: https://dl.fbaipublicfiles.com/dino/dino_deitsmall16_pretrain/dino_deitsmall16_pretrain.pth
-    - url: https://huggingface.co/timm/vit_small_patch16_224.dino/resolve/7b652539718818f441c807e9e47b5e064b98c51c/model.safetensors
+    - asset: timm-dino-vits16
+
+timm-dino-vits16:
+  kind: weights
+  file: dino-vits16.safetensors
+  sha256: 8d4795b8e4e327c6d841e15a2e3e6d88c45346256a43f8cdae8c26d92c806f7a
+  bytes: 86676340
+  licence: Apache-2.0
+  licence_url: https://github.com/facebookresearch/dino/blob/main/LICENSE
+  note: DINO ViT-S/16, in the layout of timm
+  fits: features backend vit
+  sources:
+    - url: https://huggingface.co/timm/vit_small_patch16_224.dino/resolve/10e440b8a34dfd657a90f2fcaa988c6b6a2f0da4/model.safetensors
 
 dino-vits8:
   kind: weights

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import collections
+import re
 from pathlib import Path
 
 import pytest
@@ -29,6 +30,7 @@ KNOWN = {
     "raft-kitti": (21108000, "b9d170362415e1a27bd8402ee966a3ddf0d60df9b2df2c0b4949f5ced490a9e6"),
     "raft-small": (3984814, "c7d41b9cc88442bb8aa911dbb33086dac55a226394b142937ff22d5578717332"),
     "xfeat": (6247949, "0f5187fd7bedd26c7fe6acc9685444493a165a35ecc087b33c2db3627f3ea10b"),
+    "timm-dino-vits16": (86676340, "8d4795b8e4e327c6d841e15a2e3e6d88c45346256a43f8cdae8c26d92c806f7a"),
     "alltracker": (66005722, "ffd9ebcfb6d206d594b646999a150540f92c049cf9b2bf940facf7123f62aa1d"),
     "alltracker-tiny": (25236708, "43991b4fcee5bec0f828e7cc556ef3cfa379fc44874f56ccb531f59f5aaf234e"),
     "robotracker": (66004399, "d846b841b698a772bff681b7c1d5446f11ff5e9c4e0371bfa171190b1c7805b8"),
@@ -60,6 +62,16 @@ def test_hash_prefixes_are_those_of_the_file_names() -> None:
         assert item.file.endswith(f"-{item.sha256_prefix}.pth"), item.name
 
 
+def test_the_manual_names_the_weights_that_are_not_pinned() -> None:
+    manual = (ROOT / "docs" / "weights.md").read_text(encoding="utf-8")
+    weights = [item for item in load_registry(BUILT_IN).values() if item.kind == "weights"]
+    following = {item.name for item in weights if any("/resolve/main/" in str(source) for source in item.sources)}
+    unhashed = {item.name for item in weights if not (item.sha256 or item.sha256_prefix)}
+    assert following <= unhashed  # else a new upload would break the download
+    for row, names in (("none, fixed address", unhashed - following), ("none, branch `main`", following)):
+        assert set(re.findall(r"`(.+?)`", re.search(rf"\| {row} \|(.*)", manual)[1])) == names
+
+
 def test_no_name_appears_twice() -> None:
     """YAML readers keep the last of two equal keys without a word."""
     names = [line.split(":")[0] for line in BUILT_IN.read_text().splitlines() if line and line[0] not in " #"]
@@ -73,7 +85,7 @@ def test_wheels_are_named_by_package_not_by_host() -> None:
         for source in item.sources:
             if isinstance(source, UrlSource):
                 assert not source.url.endswith(".whl")
-            else:
+            elif isinstance(source, PackageSource):
                 assert item.sha256
 
 
