@@ -15,6 +15,7 @@ import numpy as np
 import pytest
 import torch
 from torch._subclasses import FakeTensorMode
+from torch.utils._pytree import tree_leaves
 
 from everypoint.artifacts.flows import decode_flow
 from everypoint.artifacts.video import VideoMeta
@@ -285,6 +286,7 @@ def test_the_training_of_pips():
         chosen = options(batch=1, iterations=1)
         trainer = PipsTrainer(copy.deepcopy(formula_network()).requires_grad_(True), chosen, device)
         stepped = trainer.step(batches(samples, 0, 1, workers=0))
+        assert all(value.is_cpu for value in tree_leaves(trainer.state()) if torch.is_tensor(value))  # loads anywhere
         return np.array([stepped.loss, *stepped.estimate.ravel()])
 
     expected, found = on_both(work)

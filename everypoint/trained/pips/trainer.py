@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import copy
 import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
@@ -133,10 +134,10 @@ class PipsTrainer:
         return {name: float(total / count) for name, total, count in zip(MEASURES, *sums, strict=True) if count}, shown
 
     def state(self) -> dict[str, Any]:
-        """The content of a checkpoint, under the published names."""
+        """The content of a checkpoint, under the published names. It is on the CPU, so it loads on any machine."""
         found = {
-            "model_state_dict": self.network.state_dict(),
-            "optimizer_state_dict": self.optimizer.state_dict(),
+            "model_state_dict": _on_cpu(self.network.state_dict()),
+            "optimizer_state_dict": _on_cpu(self.optimizer.state_dict()),
         }
         return found | ({"scheduler_state_dict": self.schedule.state_dict()} if self.schedule else {})
 
@@ -156,3 +157,12 @@ def _side_by_side(batch: Batch) -> Sample:
     """A batch as one clip with the tracks of all samples, because the metrics average over frames and tracks."""
     parts = [np.concatenate(list(part.numpy()), 1) for part in (batch.trajs, batch.visibs, batch.valids)]
     return Sample(batch.rgb[0].numpy(), *parts, True)
+
+
+def _on_cpu(state: Any) -> Any:
+    """The same nested dictionaries with their tensors on the CPU."""
+    if not isinstance(state, dict):
+        return state.cpu() if isinstance(state, Tensor) else state
+    moved = copy.copy(state)  # keeps the versions of layers that torch attaches
+    moved.update((name, _on_cpu(value)) for name, value in state.items())
+    return moved
