@@ -93,6 +93,13 @@ def inside_index(xy: Points, height: int, width: int) -> Points:
     return (x >= 0) & (x <= width - 1) & (y >= 0) & (y <= height - 1)
 
 
+def xy_like(like: Tensor, x: float, y: float) -> Tensor:
+    """The tensor [x, y] with the type and device of another. ``new_tensor`` would make the host wait for a GPU."""
+    made = like.new_full((2,), x)
+    made[1:].fill_(y)
+    return made
+
+
 def sample_index(field: Tensor, xy: Tensor, *, border: bool = False) -> Tensor:
     """Sample ``field`` [C, H, W] bilinearly at index points ``xy`` [..., 2] -> [..., C].
 
@@ -111,7 +118,7 @@ def sample_index(field: Tensor, xy: Tensor, *, border: bool = False) -> Tensor:
     field = field.to(torch.promote_types(field.dtype, xy.dtype))
 
     height, width = field.shape[-2:]
-    size = xy.new_tensor([max(width - 1, 1), max(height - 1, 1)])
+    size = xy_like(xy, max(width - 1, 1), max(height - 1, 1))
     where = (2 * xy / size - 1).reshape(1, 1, -1, 2)
     padding = "border" if border else "zeros"
     values = F.grid_sample(field[None], where.to(field.dtype), align_corners=True, padding_mode=padding)
@@ -130,7 +137,7 @@ def sample_resized(field: Tensor, xy: Tensor, frame_size: tuple[int, int]) -> Te
     [[10.0], [15.0], [20.0]]
     """
     h, w = field.shape[-2:]
-    scale = xy.new_tensor([w / frame_size[1], h / frame_size[0]])
+    scale = xy_like(xy, w / frame_size[1], h / frame_size[0])
     return sample_index(field, (xy + 0.5) * scale - 0.5, border=True)
 
 

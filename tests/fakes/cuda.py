@@ -3,15 +3,19 @@
 Inside of :func:`fake_cuda`, torch reports a GPU. Its tensors are CPU tensors that are remembered as its own. They give
 ``cuda:0`` as their device, NumPy cannot read them, and they meet tensors of the CPU only where torch allows it. Their
 values are real, so networks, optimiser steps with their backward pass, and read-outs run and can be compared with the
-CPU's. Not seen: what CUDA's own kernels do, and what happens inside of torch's functions.
+CPU's. The calls in which the host would wait for the device are counted.
+
+Not seen: what CUDA's own kernels do, and what happens inside of torch's functions.
 """
 
 from __future__ import annotations
 
 import contextlib
+from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
+import numpy as np
 import pytest
 import torch
 from torch import Tensor
@@ -35,6 +39,10 @@ BETWEEN = {Tensor.copy_, Tensor.data.__set__, Tensor.new_tensor, torch.tensor, t
 PLAIN = {torch.device, torch._has_compatible_shallow_copy_type, torch._C._nn._parse_to}  # compute nothing
 MOVES = {Tensor.to, Tensor.cuda, Tensor.cpu, Tensor.pin_memory}
 TOGETHER = {torch.stack, torch.cat, torch.concatenate}  # take no numbers of the CPU
+ANSWERS = {  # the host needs their values, or the size of their result
+    *("item", "tolist", "__bool__", "__float__", "__int__", "__index__", "equal", "allclose"),
+    *("nonzero", "masked_select", "unique", "bincount"),
+}
 
 
 class _Generator(torch.Generator):
@@ -51,6 +59,7 @@ class _FakeCuda(TorchFunctionMode):
         super().__init__()
         self._places: dict[int, tuple[StorageWeakRef, str]] = {}  # by storage, which views share
         self._backward: str | None = None  # where the loss is whose backward pass runs
+        self.waits: Counter[str] = Counter()  # by the name of the function
 
     def place(self, tensor: Tensor) -> str:
         """The device of a tensor."""
@@ -88,6 +97,8 @@ class _FakeCuda(TorchFunctionMode):
         if func in BETWEEN:
             common = places[0] if isinstance(args[0], Tensor) and func is not torch.tensor else CPU
         target = asked or (places[0] if func in MOVES else common)
+        if _waits(func, args, kwargs, places, target):
+            self.waits[func.__name__] += 1
         kwargs.pop("pin_memory", None)
         args = tuple(CPU if isinstance(value, torch.device) and value.type == CUDA else value for value in args)
         if func is Tensor.to:
@@ -140,6 +151,21 @@ class _FakeCuda(TorchFunctionMode):
             self._backward = before
 
 
+def _waits(func: Any, args: Any, kwargs: dict[str, Any], places: list[str], target: str) -> bool:
+    """Whether a call, whose tensors are on ``places`` and whose result is on ``target``, makes the host wait."""
+    if func in MOVES or func is Tensor.copy_:
+        return len({target, *places}) > 1 and not kwargs.get("non_blocking")
+    if target != CUDA:
+        return False
+    if func in (Tensor.new_tensor, torch.tensor, torch.as_tensor):
+        return not (isinstance(args[-1], Tensor) and places[-1] == CUDA)
+    if func in INDEXING:  # an index from the host is copied first, and a mask is counted
+        indices = args[1] if isinstance(args[1], tuple) else (args[1],)
+        masks = any(isinstance(index, Tensor) and index.dtype == torch.bool for index in indices)
+        return masks or CPU in places or any(isinstance(index, (list, np.ndarray)) for index in indices)
+    return getattr(func, "__name__", "") in ANSWERS
+
+
 def _asked(func: Any, args: Any, kwargs: dict[str, Any]) -> str | None:
     """The device that a call names."""
     if func is Tensor.cuda:
@@ -158,14 +184,19 @@ def _asked(func: Any, args: Any, kwargs: dict[str, Any]) -> str | None:
 class _Event:
     """Everything has happened already."""
 
+    def __init__(self, waits: Counter[str]) -> None:
+        self._waits = waits
+
     def record(self, stream=None) -> None: ...
 
-    def synchronize(self) -> None: ...
+    def synchronize(self) -> None:
+        self._waits["synchronize"] += 1
 
 
 @contextlib.contextmanager
-def fake_cuda() -> Iterator[None]:
-    """Let torch report one GPU, which this process computes on."""
+def fake_cuda() -> Iterator[Counter[str]]:
+    """Let torch report one GPU, which this process computes on. Yields the host's waits, by function."""
+    mode = _FakeCuda()
 
     def refuse(*_: Any) -> None:
         raise RuntimeError("the fake device has no graphs")
@@ -174,20 +205,21 @@ def fake_cuda() -> Iterator[None]:
         patch.setenv(devices.STAND_INS, "")  # nothing to share with other processes
         patch.setattr(torch, "Generator", _Generator)
         replaced = {"is_available": lambda: True, "device_count": lambda: 1, "current_device": lambda: 0}
-        replaced |= {name: lambda *_: None for name in ("empty_cache", "synchronize", "is_current_stream_capturing")}
+        replaced |= {name: lambda *_: None for name in ("empty_cache", "is_current_stream_capturing")}
         for name, value in {
             **replaced,
-            "Event": _Event,
+            "Event": lambda: _Event(mode.waits),
+            "synchronize": lambda *_: _Event(mode.waits).synchronize(),
             "current_stream": lambda *_: None,
             "CUDAGraph": refuse,
         }.items():
             patch.setattr(torch.cuda, name, value)
         backward = BackwardCFunction.apply
-        with _FakeCuda() as mode:
+        with mode:
 
             def watched(*given: Any) -> Any:  # torch runs backward passes that are written in Python without the mode
                 with mode:
                     return backward(*given)
 
             patch.setattr(BackwardCFunction, "apply", watched)
-            yield
+            yield mode.waits

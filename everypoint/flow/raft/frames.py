@@ -83,10 +83,11 @@ class EncodedFrames:
             self.maps.need_frames(range(len(self._frames)), progress.advance)
         return self.maps.values
 
-    def square(self, t: int, x: int, y: int, side: int) -> Tensor:
-        """The features [side, side, C] of the cells from column x and row y on, as long as the network made them."""
-        self.maps.need_frames([t])
-        return self._scaled(t, slice(y, y + side), slice(x, x + side)).half()
+    def squares(self, frames: np.ndarray, corners: np.ndarray, side: int) -> Tensor:
+        """The features [N, side, side, C] of squares, not normalised, in one upload; see :meth:`prepare_squares`."""
+        self.maps.need_frames(frames)
+        columns, rows = corners.T[:, :, None] + np.arange(side)
+        return self._scaled(frames[:, None, None], rows[:, :, None], columns[:, None]).half()
 
     def pyramid(self, t: int) -> list[Tensor]:
         """The features [h, w, C] of frame t, and the same at a half, a quarter and an eighth of their size."""
@@ -153,7 +154,7 @@ class EncodedFrames:
         self.maps.need_frames([t])
         return self._scaled(t)
 
-    def _scaled(self, *where: int | slice) -> Tensor:
+    def _scaled(self, *where: int | np.ndarray) -> Tensor:
         unit = torch.from_numpy(self.maps.values[where]).to(self.device).float()
         return unit * torch.from_numpy(self.maps.lengths[where]).to(self.device)
 

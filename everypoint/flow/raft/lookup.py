@@ -29,6 +29,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
+from everypoint.geometry import xy_like
 from everypoint.numerics.reproducible import linear
 
 TILE = 8  # side of a tile in cells at the finest level; TILE * 2^l at level l
@@ -239,7 +240,7 @@ def _sample(volume: Tensor, centres: Tensor, offsets: Tensor, border: bool) -> T
 
     Outside they are the border's, or zero; then h and w must be above 1.
     """
-    scale = 2 / centres.new_tensor([max(volume.shape[-1] - 1, 1), max(volume.shape[-2] - 1, 1)])
+    scale = 2 / xy_like(centres, max(volume.shape[-1] - 1, 1), max(volume.shape[-2] - 1, 1))
     positions = (centres * scale - 1)[:, None, None] + offsets * scale  # from -1 to 1
     outside = "border" if border else "zeros"
     parts = zip(volume.split(SAMPLED_AT_ONCE), positions.split(SAMPLED_AT_ONCE), strict=True)

@@ -77,8 +77,9 @@ class PointMatcher:
     ) -> np.ndarray:
         """:meth:`match` for one batch, points [B, 2] in index coordinates of the cells; regions begin at ``corner``."""
         network, side = self._encoded.network, self._options.cells
-        places = list(zip(i.tolist(), *corner.T.tolist(), strict=True))
-        sources = torch.stack([self._encoded.square(*place, side) for place in places]).float()
+        corners = corner.cpu().numpy()
+        places = zip(i.tolist(), *corners.T.tolist(), strict=True)
+        sources = self._encoded.squares(i, corners, side).float()
         lookup = self._lookup(sources, j, corner + (side - 1) / 2 + expected - xy)
         contexts = torch.stack([self._encoded.context_around(*place, side) for place in places]).float()
         hidden, gates = network.start(contexts.permute(0, 3, 1, 2))
