@@ -2,10 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import contextlib
+import hashlib
+import logging
+import sys
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from types import CodeType, ModuleType
 from typing import Any
 
 import numba
+import numpy as np
+from numba.core.caching import FunctionCache, IndexDataCacheFile
+from numba.extending import is_jitted
+
+logger = logging.getLogger(__name__)
 
 # Sums may be reordered for vector instructions. Infinities and NaN keep their meaning.
 OPTIONS: dict[str, Any] = {"nogil": True, "error_model": "numpy", "fastmath": {"reassoc", "contract"}}
@@ -13,12 +24,97 @@ OPTIONS: dict[str, Any] = {"nogil": True, "error_model": "numpy", "fastmath": {"
 
 def compiled(function: Callable[..., Any]) -> Callable[..., Any]:
     """Compile a function on its first call, and keep the machine code for later processes if a folder is writable."""
-    try:
-        return numba.njit(cache=True, **OPTIONS)(function)
-    except RuntimeError:  # numba has found no folder for its cache
-        return numba.njit(**OPTIONS)(function)
+    loop: Any = numba.njit(**OPTIONS)(function)
+    with contextlib.suppress(RuntimeError, OSError):  # numba has found no folder for its cache
+        loop._cache = _Cache(loop, function)
+    return loop
 
 
 def inlined(function: Callable[..., Any]) -> Callable[..., Any]:
     """A small function for compiled ones, whose loops stay vectorised when they call it."""
     return numba.njit(forceinline=True, **OPTIONS)(function)
+
+
+class _Cache(FunctionCache):
+    """numba's cache, with separate files for each signature, kind of processor and hash of the code.
+
+    numba alone notices only changes of the loop's own file. It also numbers the entries of a loop without a lock, so
+    two processes can store different machine code under one number.
+    """
+
+    def __init__(self, loop: Any, function: Callable[..., Any]) -> None:
+        super().__init__(function)
+        self._loop = loop
+
+    def load_overload(self, sig: Any, target_context: Any) -> Any:
+        try:
+            self._select(sig, target_context.codegen())
+            return super().load_overload(sig, target_context)
+        except Exception as error:  # noqa: BLE001 - a damaged file can raise anything
+            logger.info("compiling %s again, because its cache cannot be read: %r", self._loop.__name__, error)
+            return None
+
+    def save_overload(self, sig: Any, data: Any) -> None:
+        try:
+            target, name = self._select(sig, data.codegen)
+            for old in Path(self.cache_path).glob(f"{target}-*.nb[ic]"):
+                if not old.name.startswith(name):
+                    old.unlink(missing_ok=True)
+            self.flush()  # the index may be damaged
+            super().save_overload(sig, data)
+        except Exception as error:  # noqa: BLE001 - the loop works without its cache
+            logger.info("the machine code of %s cannot be cached: %r", self._loop.__name__, error)
+
+    def _select(self, sig: Any, codegen: Any) -> tuple[str, str]:
+        """Use the files of one entry. Returns the start of their names without and with the hash of the code."""
+        function = self._loop.py_func
+        kinds = [(str(kind), getattr(kind, "fields", None)) for kind in sig]  # of named tuples
+        place = function.__module__, kinds, codegen.magic_tuple(), sys.implementation.cache_tag, numba.__version__
+        target = f"{function.__name__}-{_hash(place)}"
+        name = f"{target}-{_hash(list(_parts(self._loop, set())))}"
+        self._cache_file = IndexDataCacheFile(self.cache_path, name, name)
+        return target, name
+
+
+def _hash(value: Any) -> str:
+    return hashlib.sha256(repr(value).encode()).hexdigest()[:12]
+
+
+def _parts(value: Any, seen: set[int]) -> Iterator[str]:
+    """Describe a loop with all constants and loops that it uses, as they are in memory: their files may be newer."""
+    inner: Any = ()
+    if is_jitted(value):
+        yield value.py_func.__name__
+        if id(value) not in seen:
+            seen.add(id(value))
+            function = value.py_func
+            cells = [cell.cell_contents for cell in function.__closure__ or ()]
+            inner = (
+                sorted(value.targetoptions.items()),
+                function.__code__,
+                function.__defaults__,
+                cells,
+                _used(function),
+            )
+    elif isinstance(value, CodeType):
+        inner = value.co_code, value.co_names, value.co_varnames, value.co_consts
+    elif isinstance(value, (tuple, list, set, frozenset)):
+        yield f"{len(value)} {getattr(value, '_fields', '')}"
+        inner = value if isinstance(value, (tuple, list)) else sorted(value, key=repr)
+    elif isinstance(value, np.ndarray):
+        inner = value.dtype, value.shape, value.tobytes()
+    else:
+        yield f"{getattr(value, '__name__', None) or repr(value)} {getattr(value, '_fields', '')}"
+    for part in inner:
+        yield from _parts(part, seen)
+
+
+def _used(function: Any) -> list[Any]:
+    """The global values that a function names, and the attributes that it may name of the modules among them."""
+    codes = [function.__code__]
+    for code in codes:
+        codes += [inner for inner in code.co_consts if isinstance(inner, CodeType)]
+    names = sorted({name for code in codes for name in code.co_names})
+    values = [function.__globals__[name] for name in names if name in function.__globals__]
+    modules = [vars(value) for value in values if isinstance(value, ModuleType)]
+    return values + [module[name] for module in modules for name in names if name in module]
