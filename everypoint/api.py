@@ -32,6 +32,7 @@ from everypoint.config.presets import load_preset
 from everypoint.config.sections import FramesOptions
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.errors import ConfigError, InputError
+from everypoint.host import system
 from everypoint.jobs.device import torch_device
 from everypoint.live import LiveTracks, Rank, fields_of, rated_of
 from everypoint.plan import costs
@@ -51,6 +52,7 @@ from everypoint.video.sizes import source_sizes, working, working_size
 
 __all__ = ["Clip", "Dense", "Tracks", "load_dense", "load_tracks", "open_clip", "track"]
 logger = logging.getLogger(__name__)
+system.allow_forks()  # by which multiprocessing starts its workers on Linux
 
 DRAFT = "draft"  # the preset that answers at once
 FRAMES = FramesOptions()

@@ -162,6 +162,24 @@ def give_way() -> None:
         psutil.Process().nice(psutil.BELOW_NORMAL_PRIORITY_CLASS) if sys.platform == "win32" else os.nice(NICE)
 
 
+def allow_forks() -> None:
+    """End the idle threads of OpenCV and OpenMP before each fork. Both start new ones when they need them.
+
+    A child inherits their pools without the threads, and would wait for these for ever.
+    """
+
+    def end_threads() -> None:
+        if (cv2 := sys.modules.get("cv2")) and (count := cv2.getNumThreads()) > 1:
+            cv2.setNumThreads(1)
+            cv2.setNumThreads(count)
+        if (torch := sys.modules.get("torch._C")) and sys.platform == "linux":
+            with contextlib.suppress(AttributeError, OSError):  # a build without OpenMP 5
+                ctypes.CDLL(torch.__file__).omp_pause_resource_all(1)  # omp_pause_soft, which keeps the settings
+
+    if hasattr(os, "register_at_fork"):
+        os.register_at_fork(before=end_threads)
+
+
 def confine(pid: int, memory: int) -> bool:
     """Limit a new child's address space, and forbid it to write files. Returns False where only Linux could.
 
