@@ -6,33 +6,50 @@ So a run never fails hours later for a missing file, and the nodes of a cluster 
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterator
+from operator import attrgetter
+from typing import Any
 
 from everypoint.assets.cache import cache_folder
 from everypoint.assets.fetch import first_address, is_at_hand, is_offline, locate
 from everypoint.assets.registry import Asset, registry
 from everypoint.config.base import Options
+from everypoint.config.features import Vit
 from everypoint.config.trackers import ModelPreset
 from everypoint.errors import AssetError, ends_with_a_sentence
 from everypoint.plan.plan import Plan, expanded
+from everypoint.plan.preset_jobs import jobs_of
 
-Stages = Iterable[tuple[str, str]]  # of jobs, each with its key or preset
+Stages = Collection[tuple[str, str]]  # of jobs, each with its key or preset
 logger = logging.getLogger(__name__)
 
 
 def every_stage(plan: Plan) -> list[tuple[str, str]]:
-    """All jobs of a plan that may load weights."""
-    return [(stage, key) for stage, jobs in plan.jobs.items() for key in jobs]
+    """All jobs of a plan that may load weights, without those of former recipes, whose models are finished."""
+    return [(job.stage, job.key) for name, preset in plan.presets.items() for job in jobs_of(name, preset)]
 
 
 def weights_of(plan: Plan, stages: Stages) -> list[str]:
     """The names of the assets and files that these jobs load."""
+    return sorted({name for name, method in _used(plan, stages) if not _is_timm(name, method)})
+
+
+def _of_timm(plan: Plan, stages: Stages) -> list[tuple[str, str]]:
+    """The options ``weights: timm`` or ``timm@REVISION`` of these jobs, each with its model."""
+    return sorted({(name, method.model) for name, method in _used(plan, stages) if _is_timm(name, method)})
+
+
+def _is_timm(name: str, method: Any) -> bool:
+    return isinstance(method, Vit) and name.partition("@")[0] == "timm"
+
+
+def _used(plan: Plan, stages: Stages) -> Iterator[tuple[str, Any]]:
+    """The names of all weights that these jobs load, each with the options that name it."""
     stages = list(stages)
     if ("shots", "") in stages:  # the jobs that follow are not known yet
-        stages = every_stage(plan)
-    parts = (part for stage, key in stages for part in _parts(plan, stage, key))
-    names = {name for part in parts for _, name in part.weights_used()}
-    return sorted(name for name in names if name and name.partition("@")[0] != "timm")  # a job resolves those itself
+        stages += every_stage(plan)
+    for part in (part for stage, key in stages for part in _parts(plan, stage, key)):
+        yield from ((name, attrgetter(of)(part) if of else part) for of, name in part.weights_used() if name)
 
 
 def _parts(plan: Plan, stage: str, key: str) -> Iterator[Options]:
@@ -63,6 +80,8 @@ def downloads(plan: Plan, stages: Stages) -> Iterator[str]:
                 locate(name, folder)  # downloads nothing in these cases, and explains what is missing
         except AssetError as error:
             yield f"WARNING: {error}"
+    for name, model in _of_timm(plan, stages):
+        yield f"to download unless the Hub's cache has it: {name} for {model}"
 
 
 @ends_with_a_sentence()
@@ -74,6 +93,10 @@ def fetch_weights(plan: Plan, stages: Stages) -> None:
         if item and item.sources and not (is_offline() or item.needs_acceptance or is_at_hand(item, folder)):
             logger.warning("First use: a download of %s.", _described(item))
         locate(name, folder)
+    for name, model in _of_timm(plan, stages):
+        from everypoint.features.vit_weights import weight_file  # imports torch
+
+        weight_file(name, model)
 
 
 def _described(item: Asset) -> str:

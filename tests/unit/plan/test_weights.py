@@ -6,7 +6,7 @@ import yaml
 from everypoint.assets.registry import BUILT_IN, load_registry
 from everypoint.config.presets import load_preset
 from everypoint.plan.make import make_plan
-from everypoint.plan.weights import downloads, every_stage, weights_of
+from everypoint.plan.weights import downloads, every_stage, fetch_weights, weights_of
 from tests.shared import ROOT
 from tests.workflow.conftest import add_scene
 
@@ -45,3 +45,20 @@ def test_a_dry_run_warns_of_what_a_run_could_not_get(plan_of):
     assert "--accept-licence" in licence
     assert file == "WARNING: the file my/file.pth does not exist."
     assert "get_reference_model.sh" in by_hand
+
+
+def test_shots_need_the_weights_of_whole_videos(plan_of):
+    assert weights_of(plan_of("motion-model", frames={"on_cut": "split"}), [("shots", "")]) == ["resnet18"]
+
+
+def test_timms_weights_are_listed_and_fetched_before_the_jobs(plan_of, monkeypatch):
+    fetched = []
+    monkeypatch.setattr("everypoint.features.vit_weights.weight_file", lambda *given: fetched.append(given))
+    monkeypatch.setattr("everypoint.plan.weights.locate", lambda *_: None)
+    plan = plan_of("best", overrides={"best": {"looks": {"weights": "timm@0a1b2c"}}})
+    assert "to download unless the Hub's cache has it: timm@0a1b2c for dinov2-vits14" in downloads(
+        plan, every_stage(plan)
+    )
+    assert not fetched
+    fetch_weights(plan, every_stage(plan))
+    assert fetched == [("timm@0a1b2c", "dinov2-vits14")]
