@@ -3,20 +3,25 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import os
 import time
 
 from filelock import lock_descriptor
 
+from everypoint.errors import ResourceError
 from everypoint.host import system
 
 POLL = 0.05  # s between two tries
+# How file systems without locks answer; 524 is ENOTSUPP, which some drivers of Linux pass on.
+UNSUPPORTED = {errno.ENOSYS, errno.ENOLCK, errno.ENOTSUP, errno.EOPNOTSUPP, errno.EINVAL, 524}
 
 
 def take(path: str | os.PathLike[str]) -> int | None:
     """The open, locked file; None while another process holds it. It is free again when it is closed.
 
-    On a file system without locks everybody gets one. A holder may :func:`remove` its file.
+    On a file system without locks everybody gets one; :mod:`everypoint.artifacts.heartbeat` notices a second holder.
+    Any other failure to lock raises :class:`ResourceError`. A holder may :func:`remove` its file.
     """
     while True:
         file = system.patiently(os.open, path, os.O_RDWR | os.O_CREAT, 0o666)
@@ -24,8 +29,11 @@ def take(path: str | os.PathLike[str]) -> int | None:
             if not lock_descriptor(file, blocking=False):
                 os.close(file)
                 return None
-        except OSError:  # such a file system
-            return file
+        except OSError as error:
+            if error.errno in UNSUPPORTED:
+                return file
+            os.close(file)
+            raise ResourceError(f"{path} cannot be locked", str(error), "check its file system") from error
         with contextlib.suppress(FileNotFoundError):
             if os.path.samestat(os.stat(path), os.fstat(file)):
                 return file

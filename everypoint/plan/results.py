@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import atexit
+import contextlib
 import os
 from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 from everypoint.artifacts import atomic
+from everypoint.artifacts.heartbeat import beating
 from everypoint.artifacts.locks import take
 from everypoint.errors import InputError, ResourceError, ends_with_a_sentence
 from everypoint.plan.plan import Plan
@@ -66,19 +69,25 @@ def hold_lock(
     """
     path = Path(path)
     path.parent.mkdir(parents=True, exist_ok=True)
-    _held.append(_locked(path, folder or Path.cwd(), cure))
+    with contextlib.ExitStack() as held:
+        _held.append(_locked(path, folder or Path.cwd(), cure, held))
+        atexit.register(held.pop_all().close)
 
 
 def check_free(folder: Path) -> None:
     """Raise :class:`ResourceError` if another run is using the folder of results."""
     if (folder / LOCK).exists():
-        os.close(_locked(folder / LOCK, folder, f"wait for it, or {OTHER}"))
+        with contextlib.ExitStack() as held:
+            _locked(folder / LOCK, folder, f"wait for it, or {OTHER}", held)
 
 
-def _locked(path: Path, folder: Path, cure: str) -> int:
+def _locked(path: Path, folder: Path, cure: str, held: contextlib.ExitStack) -> int:
     file = take(path)
     if file is None:
         raise ResourceError(f"another run is using {folder}", cure=cure)
+    held.callback(os.close, file)
+    if rival := held.enter_context(beating(path)):
+        raise ResourceError(f"another run is using {folder}", rival, cure)
     return file
 
 

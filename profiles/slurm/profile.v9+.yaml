@@ -35,7 +35,7 @@ rerun-incomplete: true # what a killed run left behind is made again
 slurm-requeue: true # after a preemption or the death of a node SLURM starts the job again, under its old number
 latency-wait: 60 # s for files to show up on a network file system
 # The Snakefile locks a file instead (.snakemake/everypoint/run.lock) for as long as the driver lives, on whatever machine:
-# after a crash there is nothing to unlock. On a file system without flock nothing stops a second driver.
+# after a crash there is nothing to unlock. Where flock does not reach other nodes, a heartbeat stops a second driver.
 nolock: true
 
 # --- as in profiles/default
