@@ -312,8 +312,7 @@ class Cadex(_OnPlanes):
     motion_nearer: Annotated[float, Field(ge=0, lt=1)] = Pixels.model_fields["motion_nearer"]
     median_depth: Added[PositiveFloat | None] = Field(
         None,
-        description="Scale the prior to this median. Depth losses are in its unit, and in far scenes they drown the "
-        "flow's in a short run. Null (published): metres.",
+        description="Scale the prior to this median. Depth losses are in its unit. Null (published): metres.",
     )
     time_grids: Added[Literal["published", "frames"]] = Field(
         "published", description="The finest time grid has 13 nodes per 20 frames as published, or one per frame."
