@@ -31,6 +31,7 @@ from everypoint.motion.training.warm_start import nearer_by_motion
 
 DEPTH_CLIP = 10.0  # largest norm of the depth maps' gradient
 LONG_CUT = 2.0  # from step 2,000 on, long-range matches off by more than this many medians do not count
+SLACK = 1e-7  # px, as published; float32 rounds it away above 2 px, and only then is the largest residual dropped
 CADEX_STEPS = 22_000
 LONG_DEPTH, LONG_DEPTH_PRIOR, LONG_DEPTH_SLOPE = 100, 10, 100  # relative to the weight of all long-range terms
 
@@ -88,34 +89,36 @@ class CadexTrainer(Trainer):
         torch.nn.utils.clip_grad_norm_(self.model.depth.parameters(), DEPTH_CLIP)
 
     def _dense_terms(self, batch: Batch, weights: Mapping[str, float | Tensor], parts: Parts) -> dict[str, Tensor]:
-        least = self.model.options.losses.least_depth
-        ends = self._ends(batch, parts)
-        counts = ends.moved.z.abs() >= least if least else None
-        terms = {"flow": omnimotion_losses.flow(ends.moved.xy, batch.xy_j, batch.omega, self.model.frame_size, counts)}
+        ends, size = self._ends(batch, parts), self.model.frame_size
+        matched = ends.moved.xy, batch.xy_j, batch.omega
+        inside = inside_index(ends.moved.xy, *size) & (ends.moved.z.abs() >= self.model.options.losses.least_depth)
+        terms = {"flow": omnimotion_losses.flow(*matched, size, inside, SLACK)}
         if "flow_difference" in weights:
             shape = self.sampler.options.pairs, self.sampler.options.points
-            by_pair = (values.unflatten(0, shape) for values in (ends.moved.xy, batch.xy_j, batch.omega))
-            terms["flow_difference"] = omnimotion_losses.flow_difference(*by_pair)
-        return terms | self._depth_terms(ends, ~batch.occluded, weights, "")
+            xy, target, omega, counts = (values.unflatten(0, shape) for values in (*matched, inside))
+            terms["flow_difference"] = omnimotion_losses.flow_difference(xy, target, omega, counts, SLACK)
+        return terms | self._depth_terms(ends, weights, "", ~batch.occluded, ~batch.occluded, inside)
 
     def _long_terms(
         self, batch: Batch, weights: Mapping[str, float | Tensor], parts: Parts, *, cut: bool
     ) -> dict[str, Tensor]:
         ends = self._ends(batch, parts)
-        kept = torch.ones_like(batch.occluded)
+        kept = every = torch.ones_like(batch.occluded)
         if cut:
             kept = losses.within_medians(ends.moved.xy, batch.xy_j, LONG_CUT)
         terms = {"long_range": losses.match_distance(ends.moved.xy, batch.xy_j, kept)}
-        return terms | self._depth_terms(ends, kept, weights, "long_")
+        return terms | self._depth_terms(ends, weights, "long_", kept, every, every)
 
-    def _depth_terms(self, ends: _Ends, seen: Tensor, weights: Mapping, prefix: str) -> dict[str, Tensor]:
+    def _depth_terms(
+        self, ends: _Ends, weights: Mapping, prefix: str, on_map: Tensor, on_prior: Tensor, inside: Tensor
+    ) -> dict[str, Tensor]:
+        """Masks bool [N] select the points that are held to the depth map and to the prior, and the full slopes."""
         terms = {}
         if f"{prefix}depth" in weights:
-            terms["depth"] = losses.depth_agreement(ends.moved.z, ends.depth_j, seen)
+            terms["depth"] = losses.depth_agreement(ends.moved.z, ends.depth_j, on_map)
         if f"{prefix}depth_prior" in weights:
-            terms["depth_prior"] = losses.depth_agreement(ends.moved.z, ends.prior_j, seen)
+            terms["depth_prior"] = losses.depth_agreement(ends.moved.z, ends.prior_j, on_prior)
         if f"{prefix}depth_slope" in weights:
-            inside = inside_index(ends.moved.xy, *self.model.frame_size)
             in_i, in_j = (losses.depth_slopes(ends.slopes[k], ends.prior_slopes[k], inside) for k in (0, 1))
             terms["depth_slope"] = in_i + in_j
         return {prefix + name: term for name, term in terms.items()}

@@ -24,7 +24,12 @@ ACCELERATION_SHARE = 0.25  # of the points of each pair, the first ones
 
 
 def flow(
-    predicted: Tensor, target: Tensor, omega: Tensor, size: tuple[int, int], counts: Tensor | None = None
+    predicted: Tensor,
+    target: Tensor,
+    omega: Tensor,
+    size: tuple[int, int],
+    counts: Tensor | None = None,
+    slack: float = 0.0,
 ) -> Tensor:
     """Distance of predictions to their matches in px, times omega, over the predictions that lie in the image.
 
@@ -34,10 +39,11 @@ def flow(
         omega: [...], weights; the mean is over points and is not divided by their sum.
         size: (H, W).
         counts: bool [...], which points count; None: all.
+        slack: is added to the largest residual before the comparison that drops it.
     """
     residual = (predicted - target).abs().mean(-1)
     inside = inside_index(predicted, *size)
-    return _trimmed_mean(residual, inside if counts is None else inside & counts, omega)
+    return _trimmed_mean(residual, inside if counts is None else inside & counts, omega, slack)
 
 
 def colour(rendered: Tensor, truth: Tensor, inside: Tensor) -> Tensor:
@@ -52,13 +58,20 @@ def colour_difference(rendered: Tensor, truth: Tensor, inside: Tensor) -> Tensor
     return _trimmed_mean(residual, inside[:, 1:] & inside[:, :-1])
 
 
-def flow_difference(predicted: Tensor, target: Tensor, omega: Tensor) -> Tensor:
+def flow_difference(
+    predicted: Tensor, target: Tensor, omega: Tensor, counts: Tensor | None = None, slack: float = 0.0
+) -> Tensor:
     """Consecutive differences of predictions against those of their matches [B, P, 2], px.
 
-    Weighted by the product of both omegas [B, P] and divided by the sum of these products. No residual is dropped.
+    Only the points that ``counts`` bool [B, P] selects take part, so the two around a gap are consecutive; None: all.
+    Weighted by the product of both omegas [B, P] and divided by the sum of these products. The largest residual is
+    dropped; see :func:`flow` for ``slack``.
     """
-    residual = (predicted.diff(dim=1) - target.diff(dim=1)).abs().mean(-1)
-    weight = omega[:, 1:] * omega[:, :-1]
+    counts = torch.ones_like(omega, dtype=torch.bool) if counts is None else counts
+    order = (~counts).int().argsort(dim=1, stable=True)  # moves the others to the end, so that shapes stay fixed
+    off, omega = (predicted - target).gather(1, order[..., None].expand_as(predicted)), omega.gather(1, order)
+    residual = off.diff(dim=1).abs().mean(-1)
+    weight = omega[:, 1:] * omega[:, :-1] * _below_largest(residual, counts.gather(1, order)[:, 1:], slack)
     return (weight * residual).sum() / weight.sum().clamp(min=torch.finfo(weight.dtype).tiny)
 
 
@@ -133,9 +146,13 @@ def depth_prior(depth: Tensor, prior: Tensor) -> Tensor:
 # ------------------------------------------------------------------------------------------------ parts
 
 
-def _trimmed_mean(residual: Tensor, counts: Tensor, weight: Tensor | None = None) -> Tensor:
+def _below_largest(residual: Tensor, counts: Tensor, slack: float) -> Tensor:
+    """Which residuals count and are strictly below the largest of these plus ``slack``."""
+    return counts & (residual < torch.where(counts, residual, 0).max() + slack)
+
+
+def _trimmed_mean(residual: Tensor, counts: Tensor, weight: Tensor | None = None, slack: float = 0.0) -> Tensor:
     """Mean of (weighted) residuals that count and are strictly below the largest of these; 0 where none is left."""
-    largest = torch.where(counts, residual, 0).max()
-    kept = counts & (residual < largest)
+    kept = _below_largest(residual, counts, slack)
     total = residual * kept if weight is None else weight * residual * kept
     return total.sum() / kept.sum().clamp(min=1)

@@ -138,7 +138,8 @@ class FieldTrainer(RayTrainer):
         traced = self.model.trace(batch.xy_i, batch.i, batch.j, parts, given.places, near)
         terms = {"flow": losses.flow(traced.xy, batch.xy_j, batch.omega, self.model.frame_size)}
         if "flow_difference" in weights:
-            by_pair = (values.unflatten(0, shape) for values in (traced.xy, batch.xy_j, batch.omega))
+            inside = inside_index(traced.xy, *self.model.frame_size)
+            by_pair = (values.unflatten(0, shape) for values in (traced.xy, batch.xy_j, batch.omega, inside))
             terms["flow_difference"] = losses.flow_difference(*by_pair)
         if "colour" in weights:
             terms["colour"] = self._colour(batch, traced, shape)

@@ -23,6 +23,8 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
+from tests.unit.motion.omnimotion.published_step import masked_differences
+
 FAR = 1e4
 
 
@@ -173,7 +175,7 @@ class PublishedStep:
         predicted, z = self.model.carried(given)
         terms = {
             "flow": self.flow(predicted, z, given),
-            "flow_difference": min(max(at / 500_000, 0), 0.1) * self.flow_difference(predicted, given),
+            "flow_difference": min(max(at / 500_000, 0), 0.1) * self.flow_difference(predicted, z, given),
         }
         weights = {"depth": 100.0, "depth_prior": 1.0, "depth_slope": 1.0}
         if not self.match:
@@ -187,37 +189,36 @@ class PublishedStep:
         height, width = self.model.size
         return (p[..., 0] >= 0) & (p[..., 0] <= width - 1) & (p[..., 1] >= 0) & (p[..., 1] <= height - 1)
 
+    def counts(self, predicted: Tensor, z: Tensor) -> Tensor:
+        return self.inside(predicted) & (z.abs() >= (1e-2 if self.match else 0))
+
     def flow(self, predicted: Tensor, z: Tensor, given: Given) -> Tensor:
-        counts = self.inside(predicted)
-        if self.match:
-            counts &= z.abs() >= 1e-2
+        counts = self.counts(predicted, z)
         residual = (predicted - given.p2).abs().mean(-1)[counts]
-        kept = residual < residual.max()
+        kept = residual < residual.max() + 1e-7
         return (given.omega[counts] * residual)[kept].mean()
 
-    def flow_difference(self, predicted: Tensor, given: Given) -> Tensor:
-        pairs = [(predicted, given.p2)] if self.across_pairs else list(zip(predicted, given.p2, strict=True))
-        omegas = [given.omega] if self.across_pairs else list(given.omega)
-        total = weights = 0.0
-        for (first, true), omega in zip(pairs, omegas, strict=True):
-            first, true, omega = first.reshape(-1, 2), true.reshape(-1, 2), omega.reshape(-1)
-            weight = omega[1:] * omega[:-1]
-            residual = ((first[1:] - first[:-1]) - (true[1:] - true[:-1])).abs().mean(-1)
-            total, weights = total + (weight * residual).sum(), weights + weight.sum()
-        return total / weights
+    def flow_difference(self, predicted: Tensor, z: Tensor, given: Given) -> Tensor:
+        return masked_differences(predicted, given, self.counts(predicted, z), self.across_pairs, 1e-7)
 
     def depth_terms(
-        self, predicted: Tensor, z: Tensor, given: Given, counts: Tensor, weights: Mapping[str, float]
+        self,
+        predicted: Tensor,
+        z: Tensor,
+        given: Given,
+        counts: Tensor,
+        weights: Mapping[str, float],
+        long: bool = False,
     ) -> dict[str, Tensor]:
         model = self.model
         now = model.look_up(model.depth[:, None], given.j, given.p2)[..., 0]
         before = model.look_up(model.prior[:, None], given.j, given.p2)[..., 0]
         terms = {
             "depth": weights["depth"] * (z - now).abs()[counts].mean(),
-            "depth_prior": weights["depth_prior"] * (z - before).abs()[counts].mean(),
+            "depth_prior": weights["depth_prior"] * (z - before).abs()[counts | long].mean(),
         }
         if "depth_slope" in weights:
-            weight = torch.where(self.inside(predicted), 1.0, 0.1)
+            weight = torch.where(self.counts(predicted, z) | long, 1.0, 0.1)
             total = 0.0
             for frame, p in ((given.i, given.p1), (given.j, given.p2)):
                 found = model.look_up(model.slopes(model.depth), frame, p)
@@ -234,5 +235,5 @@ class PublishedStep:
         if at >= 2000:
             kept = (off < 2 * off.detach().median()).all(-1)
         weights = {"depth": share * 100, "depth_prior": share * 0.1 * 100, "depth_slope": share * 100}
-        terms = {"range": share * off[kept].mean(), **self.depth_terms(predicted, z, long, kept, weights)}
+        terms = {"range": share * off[kept].mean(), **self.depth_terms(predicted, z, long, kept, weights, long=True)}
         return {f"long_{name}": term for name, term in terms.items()}

@@ -110,15 +110,16 @@ def test_terms_are_the_losses_at_their_weights(step):
             counts = cadex_losses.within_medians(there.xy, drawn.xy_j, 2.0)
             assert 0 < counts.sum() < len(counts)
         if not prefix:
-            expected["flow"] = ray_losses.flow(there.xy, drawn.xy_j, drawn.omega, SIZE)
+            expected["flow"] = ray_losses.flow(there.xy, drawn.xy_j, drawn.omega, SIZE, slack=1e-7)
             pairs = [values.reshape(PAIRS, POINTS, -1) for values in (there.xy, drawn.xy_j, drawn.omega)]
             if step:
-                expected["flow_difference"] = ray_losses.flow_difference(pairs[0], pairs[1], pairs[2][..., 0])
+                masks = pairs[2][..., 0], inside_index(pairs[0], *SIZE)
+                expected["flow_difference"] = ray_losses.flow_difference(*pairs[:2], *masks, slack=1e-7)
         else:
             expected["long_range"] = cadex_losses.match_distance(there.xy, drawn.xy_j, counts)
         expected[f"{prefix}depth"] = (there.z - now[:, 0]).abs()[counts].mean()
-        expected[f"{prefix}depth_prior"] = (there.z - before[:, 0]).abs()[counts].mean()
-        inside = inside_index(there.xy, *SIZE)
+        expected[f"{prefix}depth_prior"] = (there.z - before[:, 0]).abs()[counts | bool(prefix)].mean()
+        inside = inside_index(there.xy, *SIZE) | bool(prefix)
         slope = 0.0
         for xy, frame in ((drawn.xy_i, drawn.i), (drawn.xy_j, drawn.j)):
             mine, other = look_up(maps, xy, frame), look_up(prior, xy, frame)

@@ -178,6 +178,15 @@ class PublishedModel(nn.Module):
         return torch.cat([p[:, :, None].expand(*depths.shape, 2), depths[..., None]], -1), depths
 
 
+def masked_differences(predicted: Tensor, given, mask: Tensor, across_pairs: bool, slack: float = 0.0) -> Tensor:
+    """The flow difference of both papers: of the points that are left after indexing with ``mask``."""
+    first, true, omega, pair = predicted[mask], given.p2[mask], given.omega[mask], mask.nonzero()[:, 0]
+    compared = (pair[1:] == pair[:-1]) | across_pairs
+    residual = ((first[1:] - first[:-1]) - (true[1:] - true[:-1])).abs().mean(-1)[compared]
+    weight, kept = (omega[1:] * omega[:-1])[compared], residual < residual.max() + slack
+    return (weight * residual)[kept].sum() / weight[kept].sum()
+
+
 class PublishedStep:
     """The losses of a step. ``across_pairs``: consecutive differences run over the flattened batch, as published."""
 
@@ -235,10 +244,7 @@ class PublishedStep:
         return ((seen - given.colour)[inside] ** 2).mean() + residual[residual < residual.max()].mean()
 
     def flow_difference(self, predicted: Tensor, given: Given) -> Tensor:
-        first, second = self.consecutive(predicted)
-        first_true, second_true = self.consecutive(given.p2)
-        weight = torch.stack(self.consecutive(given.omega)).prod(0)
-        return (weight * ((first - second) - (first_true - second_true)).abs().mean(-1)).sum() / weight.sum()
+        return masked_differences(predicted, given, self.inside(predicted), self.across_pairs)
 
     def distortion(self, w: Tensor, depths: Tensor) -> Tensor:
         edges = torch.cat([depths, depths[..., -1:]], -1)

@@ -5,6 +5,8 @@ The loops work on scalars with autograd, so that a gradient is the loop's own de
 
 from __future__ import annotations
 
+import itertools
+
 import pytest
 import torch
 
@@ -65,14 +67,14 @@ def colour_difference_loop(rendered, truth, inside):
     return trimmed(terms)
 
 
-def flow_difference_loop(predicted, target, omega):
-    total, weights = 0.0, 0.0
+def flow_difference_loop(predicted, target, omega, counts=None):
+    terms = []
     for b in range(B):
-        for p in range(P - 1):
-            weight = omega[b, p] * omega[b, p + 1]
-            total += weight * l1(predicted[b, p + 1] - predicted[b, p], target[b, p + 1] - target[b, p])
-            weights += weight
-    return total / weights
+        for p, q in itertools.pairwise(p for p in range(P) if counts is None or counts[b, p]):
+            residual = l1(predicted[b, q] - predicted[b, p], target[b, q] - target[b, p])
+            terms.append((residual, omega[b, p] * omega[b, q]))
+    kept = sorted(terms)[:-1]
+    return sum(residual * weight for residual, weight in kept) / sum(weight for _, weight in kept)
 
 
 def depth_range_loop(z):
@@ -148,6 +150,11 @@ CASES = {
         (COLOURS, TRUE_COLOURS, chosen(B, P, share=0.8)),
     ),
     "flow_difference": (losses.flow_difference, flow_difference_loop, (POINTS, NEAR_POINTS, OMEGA)),
+    "flow_difference_of_some": (
+        losses.flow_difference,
+        flow_difference_loop,
+        (POINTS, NEAR_POINTS, OMEGA, chosen(B, P, share=0.7)),
+    ),
     "depth_range": (
         lambda z: losses.depth_range(z, 0.25, 1.5),
         depth_range_loop,
