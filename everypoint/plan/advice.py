@@ -22,8 +22,15 @@ def needs_a_gpu(name: str, preset: ModelPreset, hours: float, videos: int = 1) -
     return f"{name} needs a GPU: on a CPU its optimisation takes about {time}. {preset.faster} takes minutes."
 
 
+def unproven(name: str, preset: ModelPreset) -> str:
+    """The sentence for CaDeX++ on pairwise matches; empty for other presets."""
+    if preset.model.kind != "cadex" or preset.long_tracks:
+        return ""
+    return f"{name} has not been seen to work here: in short runs it missed the moving subject. cadex-fast works."
+
+
 def advice(needs: Needs, outdated: Container[str] = ()) -> Iterator[str]:
-    """Sentences about optimisations that take hours without a GPU, and about models that keep their recipe.
+    """Sentences about optimisations that take hours or may fail, and about models that keep their recipe.
 
     ``outdated`` are results that are there and will be made again.
     """
@@ -37,6 +44,8 @@ def advice(needs: Needs, outdated: Container[str] = ()) -> Iterator[str]:
         seconds = [needs.seconds("optimize", model) for model in coming if not needs.on_gpu("optimize", model)]
         if preset.faster and max(seconds, default=0) > LONG:
             yield needs_a_gpu(name, preset, sum(seconds) / 3600, len(seconds))
+        if coming and (sentence := unproven(name, preset)):
+            yield sentence
         if kept := [video for video in videos if plan.keeps_former(video, name)]:
             which = kept[0] if len(kept) == 1 else f"{len(kept)} videos"
             yield (

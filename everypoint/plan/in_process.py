@@ -31,7 +31,7 @@ from everypoint.jobs.job import arguments_from
 from everypoint.motion.files import load_model
 from everypoint.motion.model import VideoModel
 from everypoint.plan import costs
-from everypoint.plan.advice import LONG, needs_a_gpu
+from everypoint.plan.advice import LONG, needs_a_gpu, unproven
 from everypoint.plan.plan import stage_module
 from everypoint.plan.preset_jobs import Job, jobs_of, key_of
 from everypoint.tracking.base import TrackInputs
@@ -60,6 +60,8 @@ def fit(
     seconds = costs.optimize(Size(*frames.shape[:3]), preset).seconds
     if preset.faster and place.type == "cpu" and seconds > LONG:
         logger.warning("%s", needs_a_gpu(name, preset, seconds / 3600))
+    if sentence := unproven(name, preset):
+        logger.warning("%s", sentence)
     work = Path(tempfile.mkdtemp(prefix="everypoint-")) if folder is None else folder
     threads = torch.get_num_threads(), cv2.getNumThreads()  # which stages set for their process
     with contextlib.ExitStack() as cleaning:

@@ -70,6 +70,12 @@ def test_hours_without_a_gpu_are_announced():
     assert not list(advice(needs_of("omnimotion", device="cuda")))
 
 
+def test_cadex_as_published_warns_once_for_all_videos():
+    (sentence,) = advice(needs_of("cadex", "cadex-fast", device="cuda"))
+    assert sentence.startswith("cadex has not been seen to work here")
+    assert not list(advice(needs_of("cadex", device="cuda", cadex={"long_tracks": {}})))
+
+
 def test_a_finished_model_keeps_its_recipe_until_its_folder_is_deleted(caplog):
     for video, content in (("a", {}), ("b", {"long_tracks": {}})):
         Path(f"results/{video}/optimize/motion-model").mkdir(parents=True)
