@@ -22,6 +22,7 @@ from everypoint.tracking import clip
 from everypoint.video import names, paths
 from everypoint.video.encode import write_mp4
 from tests.shared import ROOT
+from tests.unit.motion.inputs.long_tracks.made import small
 
 MODULES = (api, clip, results, stored_tracks, geometry, progress, flows, pairs, queries, charts, presets, truth)
 MODULES += (names, paths)
@@ -80,9 +81,12 @@ def test_the_cells_of_the_notebook_run(tmp_path, monkeypatch):
     picture = np.full((272, 640, 3), 128, np.uint8)
     write_mp4("bikes.mp4", itertools.repeat(picture, 187 + 32), 25.0, crf=40)
     monkeypatch.setattr(fetch, "fetch", lambda name: f"{name}.mp4")
+    few = {"options": small("motion-model", 2, long_tracks={"per_frame": 10}), "max_side": 64}
+    monkeypatch.setattr(everypoint, "fit", lambda *given, fit=everypoint.fit, **named: fit(*given, **named | few))
     names = {}
     for cell in NOTEBOOK["cells"]:
         if cell["cell_type"] == "code":
             exec("".join(cell["source"]), names)
     assert names["tracks"].xy.shape == (32, 2, 2)
+    assert names["points"].depth.shape == names["points"].visible.shape
     assert {path.name for path in tmp_path.iterdir()} == {"bikes.mp4", "overlay.mp4", "tracks.npz", "tracks.csv"}
