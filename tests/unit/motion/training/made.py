@@ -136,7 +136,7 @@ def square_matches(monkeypatch) -> Matches:
 def trainer(preset: ModelPreset | None = None, seed: int = 0, device: str = "cpu") -> PlanesTrainer:
     """Ready for step 0 on the same matches every time; the camera's motion is computed once."""
     matches, start = _started()
-    with mock.patch.object(run, "camera_motion", return_value=start):
+    with mock.patch("everypoint.motion.planes.training.camera_motion", return_value=start):
         return run.prepare(matches, preset or tiny_preset(), device, seed)
 
 

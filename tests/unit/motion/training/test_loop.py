@@ -154,7 +154,7 @@ def test_a_run_beyond_its_time_ends_and_does_not_go_on_when_resumed(tmp_path):
 
 @pytest.mark.slow
 def test_without_held_out_matches_the_rows_are_still_json(tmp_path, monkeypatch):
-    monkeypatch.setattr("everypoint.motion.fit.HOLDOUT", 0.0)
+    monkeypatch.setattr("everypoint.motion.training.setup.HOLDOUT", 0.0)
     run(tmp_path)
     assert [row["error"] for row in jsonl(tmp_path)] == [None] * 3
 
