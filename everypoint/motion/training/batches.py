@@ -6,6 +6,7 @@ are therefore never drawn, and equal states give equal draws.
 
 from __future__ import annotations
 
+import functools
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -13,6 +14,7 @@ import torch
 from torch import Tensor
 
 from everypoint.artifacts.matches import OCCLUDED, Matches
+from everypoint.motion.training.camera import camera_affines
 
 _GOLDEN = 2654435761  # Knuth's multiplier; it spreads the held-out rows evenly
 
@@ -52,6 +54,12 @@ class Sampler:
         self._trainable = ~held_out(len(matches), run.holdout)
         self.held_out = self._tensor(np.flatnonzero(~self._trainable))
         self.all_rows = self._tensor(np.flatnonzero(self._trainable))  # grouped by pair, as the table
+        self._table = matches
+
+    @functools.cached_property
+    def camera(self) -> np.ndarray:
+        """Affine maps [T, 3, 3] from index points of every frame into one plane."""
+        return camera_affines(self._table)
 
     def _tensor(self, array: np.ndarray) -> Tensor:
         return torch.from_numpy(array).to(self.device)

@@ -6,6 +6,7 @@ import time
 from typing import Any
 
 from everypoint.artifacts.checkpoint import Checkpoints
+from everypoint.artifacts.fit_log import missed_motion
 from everypoint.host.progress import Progress
 from everypoint.motion.training.pictures import Pictures
 from everypoint.motion.training.trainer import Trainer
@@ -23,8 +24,15 @@ class Fitting(Loop):
         super().__init__(trainer, checkpoints)
         self._pictures = pictures
 
+    def train(self) -> None:
+        """Also warn if the model has missed what moves."""
+        super().train()
+        if sentence := missed_motion(self.rows):
+            logger.warning("%s", sentence)
+
     def start(self, done: int, state: dict[str, Any]) -> None:
         self._sums = {name: value.to(self.trainer.device) for name, value in state.get("sums", {}).items()}
+        self._phase, self._phase_start = state.get("phase", ("", 1))
         self._board = self.board("", done) if self.options.tensorboard else None
         self._progress = self.opened.enter_context(
             Progress(self.options.steps, "training", unit="steps", skipped=done, logger=logger)
@@ -33,12 +41,16 @@ class Fitting(Loop):
 
     def state(self) -> dict[str, Any]:
         self.require_finite(all(map(math.isfinite, self._sums.values())), self._progress.done)
-        return {"sums": self._sums}
+        return {"sums": self._sums, "phase": (self._phase, self._phase_start)}
 
     def step(self, step: int) -> bool:
         if self.rows and (self._is_up(self.rows[-1]["seconds"]) or self._is_stuck()):  # rows survive a resume
             return False
-        for name, value in self.trainer.step(step - 1).items():  # added on the device, without waiting for it
+        terms, phase = self.trainer.step(step - 1), repr(self.trainer.last_phase)
+        if self._phase not in ("", phase):  # the loss is another one now, and a row does not average two
+            self._sums, self._phase_start = {}, step
+        self._phase = phase
+        for name, value in terms.items():  # added on the device, without waiting for it
             self._sums[name] = self._sums.get(name, 0) + value
         seconds = time.monotonic() - self._started
         if step == self.options.steps or step % self.options.log_every == 0 or self._is_up(seconds):
@@ -58,13 +70,14 @@ class Fitting(Loop):
         return not min(errors[-patience:]) < min(errors[:-patience])
 
     def _row(self, step: int, seconds: float) -> None:
-        """Note the means since the last row. Here the host waits for the device."""
-        count, trainer = (step - 1) % self.options.log_every + 1, self.trainer
+        """Note the means since the last row, within the present phase. Here the host waits for the device."""
+        count, trainer = min((step - 1) % self.options.log_every, step - self._phase_start) + 1, self.trainer
         row, self._sums = {name: float(value) / count for name, value in self._sums.items()}, {}
         self.require_finite(math.isfinite(row["loss"]), step)
-        row |= {"seconds": round(seconds, 3), "error": trainer.held_out_error(), "learning_rate": trainer.rates[0]}
-        self.rows.append({"step": step, **row})
-        logger.info("step %d: median error %.2f px", step, row["error"])
+        row |= {"seconds": round(seconds, 3), "learning_rate": trainer.rates[0]} | trainer.held_out_errors()
+        self.rows.append({"step": step, "phase_start": self._phase_start, **row})
+        apart = "; moving points {error_moving:.2f}, still ones {error_still:.2f}" if "motion" in row else ""
+        logger.info("step %d: median error %.2f px%s", step, row["error"], apart.format(**row))
         if self._board is not None:
             for name, number in row.items():
                 self._board.add_scalar(name, number, step)

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import functools
+
 import numpy as np
 import torch
 from torch import Tensor
 
 from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.motion.inputs.long_tracks.camera import camera_of
 from everypoint.motion.training.batches import Batch, SamplingRun, between, held_out, random_numbers
 
 GROWING = 1 / 3  # share of the steps in which the largest gap grows from 2 frames to the whole track
@@ -29,6 +32,12 @@ class TrackSampler:
         self.rows, self.held_out = (self._tensor(np.flatnonzero(usable & part)) for part in (~apart, apart))
         last = tracks.span - 1 - tracks.visible[:, ::-1].argmax(1)
         self._ends = self._tensor(np.stack([tracks.visible.argmax(1), last]))
+        self._tracks = tracks
+
+    @functools.cached_property
+    def camera(self) -> np.ndarray:
+        """Affine maps [T, 3, 3] from index points of every frame into one plane."""
+        return camera_of(self._tracks)
 
     def _tensor(self, array: np.ndarray) -> Tensor:
         return torch.from_numpy(np.ascontiguousarray(array)).to(self.device)

@@ -12,6 +12,7 @@ from everypoint.config.optimize import OptimizeOptions
 from everypoint.motion.training import schedules
 from everypoint.motion.training.adam import Adam
 from everypoint.motion.training.cuda_graph import captured_step
+from everypoint.motion.training.moving import errors_by_motion
 
 
 class StepSettings(NamedTuple):
@@ -59,6 +60,7 @@ class Trainer:
         self._base_rates, parameters = zip(*groups, strict=True)
         self.optimizer = Adam(parameters, betas)
         self.rates: Sequence[float] = self._base_rates  # of the last step
+        self.last_phase: Any = None
         self.captured = captured_step(self._from_tensors, options.capture, self.device)  # None: steps run directly
 
     # ------------------------------------------------------------------------------------------------ the step
@@ -67,7 +69,7 @@ class Trainer:
         """Run one optimiser step; returns detached scalars, still on the device: ``loss`` and its terms."""
         self.before(step)
         plan, given = self.plan(step), self.draw(step)
-        self.rates = plan.rates
+        self.rates, self.last_phase = plan.rates, plan.phase
         found = None
         if self.captured is not None:
             found = self.captured(plan.phase, given, [*plan.rates, *plan.weights.values()])
@@ -151,13 +153,20 @@ class Trainer:
 
     # --------------------------------------------------------------------------------------------- held-out error
 
-    @torch.no_grad()
     def held_out_error(self) -> float:
         """Median error in px over a fixed sample of the held-out matches; NaN if there are none."""
-        rows = self.sampler.held_out
+        return self.held_out_errors()["error"]
+
+    @torch.no_grad()
+    def held_out_errors(self) -> dict[str, float]:
+        """That median as ``error``, and the same apart for moving and still matches; see :func:`errors_by_motion`."""
+        sampler, rows = self.sampler, self.sampler.held_out
         if not len(rows):
-            return float("nan")
-        return float(self._errors(rows[:: max(1, len(rows) // self.held_out_matches)]).median())
+            return {"error": float("nan")}
+        rows = rows[:: max(1, len(rows) // self.held_out_matches)]
+        error = self._errors(rows)
+        apart = errors_by_motion(sampler.gather(rows), error, sampler.camera, self.model.frame_size)
+        return {"error": float(error.median())} | apart
 
     @torch.no_grad()
     def _errors(self, rows: Tensor) -> Tensor:

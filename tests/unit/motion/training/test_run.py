@@ -186,7 +186,7 @@ def test_a_training_has_its_precision_and_no_longer(inputs, tmp_path, monkeypatc
     """As on CUDA, where it is made; steps and held-out errors alike."""
     seen, plain = [], run.products_in
     monkeypatch.setattr(run, "products_in", lambda precision, _: plain(precision, "cuda"))
-    for name in ("step", "held_out_error"):
+    for name in ("step", "held_out_errors"):
         done = getattr(PlanesTrainer, name)
         note = lambda *given, done=done: (seen.append(torch.backends.cuda.matmul.fp32_precision), done(*given))[1]  # noqa: E731
         monkeypatch.setattr(PlanesTrainer, name, note)
