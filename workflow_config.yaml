@@ -62,8 +62,8 @@ overlay:
   max_points: 1024
   # Length of the trails in frames. 0: none.
   trail: 12
-  # Leave the motion of the camera out of the trails.
-  stabilise: false
+  # Leave the motion of the camera out of the trails. Null: only in trails.mp4.
+  stabilise: null
   # Longer side of the overlay videos, in pixels.
   max_side: 960
 

@@ -61,7 +61,9 @@ class OverlayOptions(Options):
     enabled: bool = Field(True, description="Draw the tracks on the videos.")
     max_points: PositiveInt = Field(1024, description="Draw at most this many tracks, chosen evenly.")
     trail: Annotated[int, Field(ge=0)] = Field(12, description="Length of the trails in frames. 0: none.")
-    stabilise: bool = Field(False, description="Leave the motion of the camera out of the trails.")
+    stabilise: bool | None = Field(
+        None, description="Leave the motion of the camera out of the trails. Null: only in trails.mp4."
+    )
     max_side: PositiveInt = Field(960, description="Longer side of the overlay videos, in pixels.")
 
 

@@ -21,7 +21,7 @@ from everypoint.artifacts.stored_tracks import DOUBTFUL, Tracks
 from everypoint.config.sections import OverlayOptions
 from everypoint.errors import InputError
 from everypoint.measure.units import shown_size
-from everypoint.report.camera import camera_path
+from everypoint.report.camera import Background
 from everypoint.report.colours import choose_points, track_colours
 from everypoint.report.stamps import RIM, draw_discs, draw_rings
 
@@ -70,7 +70,8 @@ def draw_overlay(
 ) -> None:
     """Write an H.264 video of ``frames`` uint8 [T, H, W, 3] RGB with ``tracks`` drawn over them.
 
-    With ``trails``, the frames are dimmed, and long trails show the motion of the points without that of the camera.
+    With ``trails``, the frames are dimmed, and long trails show the motion of the points. Unless
+    ``options.stabilise`` is set, only these leave out the motion of the camera.
     Raises :class:`InputError` if tracks and frames do not match.
     """
     from everypoint.video.encode import write_mp4
@@ -90,13 +91,18 @@ def overlay_frames(
             "track this video again",
         )
     scene = _Scene(frames, tracks, options)
-    camera = camera_path(scene.xy, scene.visible) if trails or options.stabilise else np.zeros((len(frames), 2))
     length = min(len(frames), HISTORY) if trails else options.trail
     canvas = _TrailCanvas(scene.size, length)
+    stabilised = length and (trails if options.stabilise is None else options.stabilise)
+    background = Background(scene.xy, scene.size) if stabilised else None
+    camera = background.path if background else np.zeros((len(frames), 2))
     for t, frame in enumerate(frames):
         if t % FRAMES_HELD == 0:
             release(frames)
-        picture = _dim(scene.resized(frame)) if trails else scene.resized(frame)
+        picture = scene.resized(frame)
+        if background:
+            background.see(t, picture)
+        picture = _dim(picture) if trails else picture
         if length:
             scene.extend(canvas, t, camera)
             picture = canvas.over(picture, camera[t])

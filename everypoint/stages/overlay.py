@@ -10,7 +10,7 @@ from everypoint.config.sections import OverlayOptions
 from everypoint.stages.frames import frames_for
 from everypoint.video.discover import Entry
 
-VERSION = 1
+VERSION = 2
 
 
 def run(

@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import cv2
 import numpy as np
 
 from everypoint.artifacts import atomic
@@ -70,3 +71,11 @@ def player_files(folder: Path, frames: int = 6, size: tuple[int, int] = (48, 64)
     save_tracks(folder / "tracks.npz", replace(tracks, query_ids=np.array([f"{n}{ids}" for n in range(3)])))
     atomic.save_npy(folder / "frames.npy", np.random.default_rng(0).integers(0, 256, (frames, *size, 3), np.uint8))
     return folder / "frames.npy", folder / "tracks.npz"
+
+
+def panned(frames: int, size: tuple[int, int], step) -> np.ndarray:
+    """Grey frames uint8 [T, H, W, 3] of a texture that moves by ``step`` (x, y) px per frame."""
+    noise = cv2.GaussianBlur(np.random.default_rng(0).normal(size=size), (0, 0), 3)
+    texture = np.clip(128 + 400 * noise, 0, 255).astype(np.uint8)[..., None].repeat(3, -1)
+    shifts = (np.column_stack([np.eye(2), np.multiply(step, t)]) for t in range(frames))
+    return np.stack([cv2.warpAffine(texture, shift, size[::-1], borderMode=cv2.BORDER_WRAP) for shift in shifts])

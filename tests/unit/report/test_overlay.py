@@ -12,8 +12,7 @@ from everypoint.artifacts.points import Role
 from everypoint.config.sections import OverlayOptions
 from everypoint.errors import InputError
 from everypoint.report import overlay
-from everypoint.report.camera import camera_path
-from tests.unit.report.made import tracks_of
+from tests.unit.report.made import panned, tracks_of
 
 PLAIN = OverlayOptions(trail=0)
 
@@ -143,24 +142,18 @@ def test_a_trail_follows_the_track_and_fades() -> None:
     assert line[-6] > line[35] > line[5] > 0
 
 
-def test_trails_are_free_of_the_cameras_motion() -> None:
-    """Background and camera move by (5.3, 2.6) a frame, one object stands still in the picture."""
-    frames, camera = 10, np.array([5.3, 2.6])
-    grid = np.stack(np.meshgrid(np.arange(5, 100, 12.0), np.arange(5, 70, 12.0)), -1).reshape(1, -1, 2)
-    background = grid + camera * np.arange(frames)[:, None, None]
-    thing = np.tile([120.5, 80.5], (frames, 1, 1)).reshape(frames, 1, 2)
-    tracks = tracks_of(np.concatenate([background, thing], axis=1), (100, 160))
-    options = OverlayOptions(max_side=160)
-    scene = overlay._Scene(_grey(frames, 100, 160), tracks, options)
-    assert np.allclose(camera_path(scene.xy, scene.visible), camera * np.arange(frames)[:, None], atol=1e-5)
-    *_, last = overlay.overlay_frames(_grey(frames, 100, 160), tracks, options, trails=True)
-    bright = last.max(axis=-1) > 30
-    at = np.array([120, 80])
-    back = at + np.round(camera * 5).astype(int)  # the trail of the object leads along the camera's motion
-    assert bright[back[1] - 2 : back[1] + 3, back[0] - 2 : back[0] + 3].any()
-    # a background point leaves no trail behind it
-    x, y = np.round(background[-1, 14] - 0.5 - camera * 4).astype(int)
-    assert not bright[y - 1 : y + 2, x - 1 : x + 2].any()
+@pytest.mark.parametrize(
+    ("trails", "stabilise", "stabilised"),
+    [(True, None, True), (True, False, False), (False, None, False), (False, True, True)],
+)
+def test_trails_are_free_of_the_cameras_motion(trails, stabilise, stabilised) -> None:
+    """The camera follows the only point, so its trail leads along the motion of the background."""
+    frames, camera, at = 10, np.array([5.3, 2.6]), np.array([60, 40])
+    tracks = tracks_of(np.tile(at + 0.5, (frames, 1, 1)), (100, 160))
+    options = OverlayOptions(max_side=160, stabilise=stabilise)
+    *_, last = overlay.overlay_frames(panned(frames, (100, 160), camera), tracks, options, trails=trails)
+    x, y = at + np.round(camera * 5).astype(int)
+    assert (np.ptp(last[y - 2 : y + 3, x - 2 : x + 3], axis=-1).max() > 20) == stabilised  # the frames are grey
 
 
 @pytest.mark.parametrize("trails", [False, True])
