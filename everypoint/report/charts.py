@@ -6,6 +6,7 @@ pattern, so that series differ without colour. All text is escaped here.
 
 from __future__ import annotations
 
+import bisect
 import itertools
 import math
 from collections.abc import Sequence
@@ -38,8 +39,12 @@ def line_chart(
     *,
     y_range: tuple[float, float] | None = None,
     log_y: bool = False,
+    phases: Sequence[float] = (),
 ) -> Markup:
-    """Draw a line chart; empty without finite values. With ``log_y``, values up to 0 leave gaps."""
+    """Draw a line chart; empty without finite values. With ``log_y``, values up to 0 leave gaps.
+
+    ``phases`` are the ascending x at which the second and all later phases begin. Lines break there.
+    """
     lines = [_clean(line, log_y) for line in series]
     lines = [line for line in lines if any(value is not None for value in line.y)]
     if not lines:
@@ -48,8 +53,8 @@ def line_chart(
     xs = [x for line in lines for x in line.x]
     low, high = y_range or (min(values) if log_y else min(0.0, *values), max(values))
     frame = _Frame((min(xs), max(xs)), (low, high), log_y)
-    body = Markup("").join(_line(frame, line) for line in lines)
-    marks = frame.x_axis(x_label) + frame.y_axis(y_label)
+    body = Markup("").join(_line(frame, line, phases) for line in lines)
+    marks = frame.x_axis(x_label) + frame.y_axis(y_label) + _phases(frame, phases)
     return _svg(title, marks + body, lines)
 
 
@@ -122,10 +127,24 @@ class _Frame:
         return Markup("").join(parts) + title.format(y=_n(middle), text=label)
 
 
-def _line(frame: _Frame, line: Series) -> Markup:
+def _phases(frame: _Frame, starts: Sequence[float]) -> Markup:
+    """A vertical line where each phase begins, and the numbers of the phases above the plot."""
+    if not starts:
+        return Markup("")
+    edges = [frame.x(x) for x in (frame.x_low, *starts, frame.x_high)]
+    line = Markup('<path class="phase" d="M{} {}V{}"/>')
+    name = Markup('<text x="{}" y="{}" text-anchor="middle">{}</text>')
+    parts = [line.format(_n(x), TOP, HEIGHT - BOTTOM) for x in edges[1:-1]]
+    for k, (left, right) in enumerate(itertools.pairwise(edges), 1):
+        parts.append(name.format(_n((left + right) / 2), TOP - 4, f"phase {k}" if right - left > 45 else k))
+    return Markup("").join(parts)
+
+
+def _line(frame: _Frame, line: Series, phases: Sequence[float]) -> Markup:
     """Draw a line with gaps. A single point between gaps becomes a dot."""
     paths, dots = [], []
-    for known, run in itertools.groupby(zip(line.x, line.y, strict=True), key=lambda point: point[1] is not None):
+    values = zip(line.x, line.y, strict=True)
+    for (known, _), run in itertools.groupby(values, lambda of: (of[1] is not None, bisect.bisect(phases, of[0]))):
         points = [(_n(frame.x(x)), _n(frame.y(y))) for x, y in run] if known else []
         if len(points) > 1:
             paths.append("M" + "L".join(f"{x} {y}" for x, y in points))

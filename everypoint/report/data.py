@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from everypoint.artifacts.fit_log import missed_motion
 from everypoint.artifacts.video import VideoMeta
 from everypoint.video.discover import Entry
 
@@ -106,11 +107,13 @@ class VideoReport:
 
     @property
     def all_warnings(self) -> list[str]:
-        """The warnings about the video file and its stages, without duplicates, plus one about shot cuts."""
+        """The warnings about the video file and its stages, without duplicates, then about cuts and fits."""
         found, cuts = (self.meta.warnings, self.meta.cuts) if self.meta else ([], [])
         warnings = [*found, *self.warnings]
         if cuts and not any("cut" in text.lower() for text in warnings):
             warnings.append(f"shot cut at frame {', '.join(map(str, cuts))}: ignore tracks that cross it")
+        fits = {preset: missed_motion(result.train_rows) for preset, result in self.results.items()}
+        warnings += [f"{preset}: {sentence}" for preset, sentence in fits.items() if sentence]
         return list(dict.fromkeys(warnings))
 
 

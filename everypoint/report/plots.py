@@ -55,14 +55,33 @@ def kept_by_gap(filters: Mapping[str, Mapping[str, Any]], slots: Slots) -> Marku
 
 
 def loss_curve(training: Mapping[str, Sequence[Mapping[str, Any]]], slots: Slots) -> Markup:
-    """The training loss per preset, on a logarithmic axis if it spans more than a factor of 5."""
-    series = [
-        Series(preset, [row["step"] for row in rows], [row["loss"] for row in rows], slots[preset])
-        for preset, rows in training.items()
-    ]
-    losses = [loss for line in series for loss in line.y]
-    log_y = bool(losses) and max(losses) > 5 * min(losses) > 0
-    return line_chart("Training loss", series, "step", "loss", log_y=log_y)
+    """The training loss and the held-out errors of each preset. Phases are marked, because their losses differ."""
+    figures = Markup("")
+    for preset, rows in training.items():
+        slot, starts = slots[preset], sorted({row.get("phase_start", 1) for row in rows})[1:]
+        label = "step; each phase has its own loss" if starts else "step"
+        figures += _by_step(f"Training loss of {preset}", rows, {preset: "loss"}, slot, (label, "loss"), starts)
+        errors = {"all points": "error"}
+        if any("error_moving" in row for row in rows):
+            errors = {"moving points": "error_moving", "still points": "error_still"}
+        figures += _by_step(f"Held-out error of {preset}", rows, errors, slot, ("step", "median, px"), starts)
+    return figures
+
+
+def _by_step(
+    title: str,
+    rows: Sequence[Mapping[str, Any]],
+    keys: Mapping[str, str],
+    slot: int,
+    labels: tuple[str, str],
+    phases: Sequence[int],
+) -> Markup:
+    """One line per name and key of the rows, on a logarithmic axis if they span more than a factor of 5."""
+    steps = [row["step"] for row in rows]
+    series = [Series(name, steps, [row.get(keys[name]) for row in rows], slot + k) for k, name in enumerate(keys)]
+    values = [value for line in series for value in line.y if value is not None]
+    log_y = bool(values) and max(values) > 5 * min(values) > 0
+    return line_chart(title, series, *labels, log_y=log_y, phases=phases)
 
 
 def _percent(shares: Sequence[float | None]) -> list[float | None]:

@@ -32,10 +32,16 @@ MAIN = (
     Metric(
         "average_jaccard", "AJ", "%", "average Jaccard: position and visibility together, mean of 5 thresholds", 100
     ),
-    Metric("average_pts_within_thresh", "δ avg", "%", "visible points within 1, 2, 4, 8, 16 px, mean", 100),
+    Metric(
+        "average_pts_within_thresh",
+        "δ avg (TAP-Vid)",
+        "%",
+        "visible points within 1, 2, 4, 8, 16 px, mean; all queries",
+        100,
+    ),
     Metric("occlusion_accuracy", "OA", "%", "frames whose visibility is predicted correctly", 100),
     Metric("temporal_coherence", "TC", "px", "temporal coherence: error of the acceleration", 1, 2, -1),
-    Metric("d_avg", "d avg", "%", "PIPs++: valid points within 1, 2, 4, 8, 16 px, mean; queries of frame 0"),
+    Metric("d_avg", "d avg (PIPs++)", "%", "the same as δ avg, but only for the queries of frame 0"),
     Metric("survival_16", "Survival", "%", "PIPs++: share of frames before the error first exceeds 16 px"),
     Metric("median_l2", "Median L2", "px", "PIPs++: median error of a track, mean over tracks", 1, 2, -1),
     Metric("queries", "Queries", "", "query points scored", 1, 0, 0),

@@ -144,7 +144,9 @@ def facts(videos: Sequence[VideoReport], presets: Sequence[str], means: Means) -
         if known:
             best = max(known, key=known.__getitem__)
             queries = {"strided": "queries every few frames", "first": "queries where points appear"}.get(mode, mode)
-            remark = f"{'highest: ' * (len(known) > 1)}preset “{best}”, {queries}"
+            scored = group[best].videos
+            where = f"on “{scored[0]}”" if len(scored) == 1 else f"mean of {len(scored)} videos with ground truth"
+            remark = f"{where}; {'highest: ' * (len(known) > 1)}preset “{best}”, {queries}"
             tiles.append((f"{100 * known[best]:.1f} %", "accuracy (average Jaccard)", remark))
     seconds = sum(stage.seconds for video in videos for stage in video.stages)
     if seconds:

@@ -114,3 +114,13 @@ def test_loss_curve() -> None:
     chart = plots.loss_curve({"chain": (), "best": rows}, SLOTS)
     assert len(_points(chart)) == 50
     assert plots.loss_curve({"best": ()}, SLOTS) == ""
+
+
+def test_a_loss_curve_breaks_between_its_phases_and_errors_are_apart() -> None:
+    starts = [1, 1, 25, 25, 48]
+    rows = [{"step": 10 * k, "loss": k, "phase_start": start} for k, start in enumerate(starts, 1)]
+    chart = plots.loss_curve({"best": rows}, SLOTS)
+    assert chart.count('class="phase"') == 2
+    assert ">phase 2<" in chart
+    assert re.search(r'class="line" d="(.*?)"', chart)[1].count("M") == 2  # and one dot
+    assert "moving points" in plots.loss_curve({"best": [rows[0] | {"error_moving": 3, "error_still": 1}]}, SLOTS)
