@@ -1,4 +1,4 @@
-"""The motion models in a video's results. They answer clicks under their names, and show their pseudo-depth."""
+"""The motion models in a video's results. They answer clicks and Dense, and show their pseudo-depth."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 import cv2
 import numpy as np
 
+from everypoint.artifacts.stored_dense import Dense
 from everypoint.errors import InputError
 from everypoint.live import Rank, rated_of
 from everypoint.points.queries_csv import Place, arrays_of
@@ -32,7 +33,7 @@ def models_of(video: Video) -> dict[str, Path]:
 
 
 class Answering:
-    """One model, which is loaded when it is first needed. Its methods wait for each other."""
+    """One model, which is loaded when it is first needed. Clicks and depth maps wait for each other."""
 
     def __init__(self, video: Video, frames: Frames, path: Path) -> None:
         self._video, self._frames, self._path = video, frames, path
@@ -68,6 +69,18 @@ class Answering:
                 for n, key in enumerate(new):
                     found[key].write(0, rows.columns(slice(n, n + 1)), Rank.FINAL)
             return [found[key].rows for key in keys]
+
+    def dense(self, frame: int) -> Dense:
+        """The tracks of every pixel of a frame, by the model alone. Clicks do not wait for them."""
+        from everypoint.fitted import Model
+        from everypoint.tracking.clip import DENSE
+
+        if len(self._frames) > DENSE:
+            why = f"it has {len(self._frames)} frames, and every pixel can be shown in {DENSE}"
+            raise InputError(f"{self._video.name} is too long", why, "use model.dense in Python")
+        with self._lock:
+            model = Model(self._clip)
+        return model.dense(frame)
 
     def depth_png(self, t: int) -> bytes:
         """The pseudo-depth of a frame as colours."""

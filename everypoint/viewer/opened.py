@@ -73,9 +73,8 @@ class Opened:
         self._reading = self._opening.submit(open_frames, video)
         self._first = self._opening.submit(lambda: self.frames[0])
         self._lock = threading.Lock()
-        self._colouring = threading.Lock()
         self._answering: dict[str, Answering] = {}
-        self._colours: dict[int, Colours] = {}  # of the two frames whose pixels were asked for last
+        self._colours: dict[str, tuple[threading.Lock, dict[int, Colours]]] = {}  # by model, of its last two frames
 
     @property
     def frames(self) -> Frames:
@@ -270,12 +269,18 @@ class Opened:
             raise InputError(f"frame {source_frame} has no mask", cure="choose another frame")
         return grid_queries(self.meta, GRID, frame, mask)[0][:, 1:]
 
-    def colours(self, frame: int) -> Colours:
-        """Where every pixel of a frame goes, as colours. Two frames are kept: one is looked at, one may be exported."""
-        with self._colouring:
-            found = self._colours.pop(frame, None) or Colours(self._dense(frame))
-            self._colours = dict([*self._colours.items()][-1:]) | {frame: found}
-            return found
+    def colours(self, frame: int, model: str = "") -> Colours:
+        """Where every pixel of a frame goes, as colours: by the model of a preset, or else by the exact tracker.
+
+        Two frames of each are kept: one is looked at, one may be exported.
+        """
+        dense = self.model(model).dense if model else self._dense
+        lock, kept = self._colours.setdefault(model, (threading.Lock(), {}))
+        with lock:
+            kept[frame] = kept.pop(frame, None) or Colours(dense(frame))
+            for old in list(kept)[:-2]:
+                del kept[old]
+            return kept[frame]
 
     def _dense(self, frame: int) -> Dense:
         """The dense tracks of a frame. They are kept in a file, and read if they fit the present frames."""

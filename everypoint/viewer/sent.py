@@ -118,10 +118,13 @@ def news_data(video: Opened, asked: SentFollow) -> dict[str, Any]:
     """What is new of the points that the page asks for, as soon as there is anything."""
     frames = range(min(asked.first, video.meta.frames), min(asked.last + 1, video.meta.frames))
     fresh = [point for point in asked.points if point.model and not point.have]  # a model answers once, for all frames
-    answers = {fresh[n].id: rows for n, rows in video.by_models([point.marked() for point in fresh]).items()}
+    answered = video.by_models([point.marked() for point in fresh])
+    answers = {(fresh[n].id, fresh[n].model): rows for n, rows in answered.items()}  # a point may ask several
     points = [Asked(point.marked().places, point.have) for point in asked.points if not point.model]
     followed = iter(video.followed.news(points, min(asked.t, video.meta.frames - 1), frames, 0 if fresh else WAIT))
-    found = [_of_model(answers.get(point.id)) if point.model else next(followed) for point in asked.points]
+    found = [
+        _of_model(answers.get((point.id, point.model))) if point.model else next(followed) for point in asked.points
+    ]
     new = [(point, news) for point, news in zip(asked.points, found, strict=True) if news.pieces or news.final]
     queries = np.array([(of.t, of.x, of.y) for point, _ in new for of in point.places[:1]], np.float32).reshape(-1, 3)
     return {
@@ -134,6 +137,7 @@ def news_data(video: Opened, asked: SentFollow) -> dict[str, Any]:
                 "truth": truth,
                 "pieces": [_piece_data(piece, video.meta.original_size) for piece in news.pieces],
             }
+            | ({"model": point.model} if point.model else {})
             for (point, news), truth in zip(new, video.annotated(queries), strict=True)
         ],
         "left": video.followed.left,

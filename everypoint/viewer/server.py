@@ -206,15 +206,15 @@ class Pages:
         return _download(*made)
 
     def _colours(self, request: Request) -> Colours:
-        video, frame = self._asked(request)
-        return video.colours(frame)
+        video, frame, model = self._asked(request)
+        return video.colours(frame, model)
 
-    def _asked(self, request: Request) -> tuple[Opened, int]:
-        """The video and the frame in the address."""
+    def _asked(self, request: Request) -> tuple[Opened, int, str]:
+        """The video, the frame and the model in the address; the last may be empty."""
         video, frame = self._video(request), request.path_params["frame"]
         if frame >= video.meta.frames:
             raise HTTPException(404)
-        return video, frame
+        return video, frame, request.query_params.get("model", "")
 
     def points(self, request: Request) -> Response:
         """The points saved beside the video, the ids that are taken, and those of points that presets have tracked."""

@@ -56,12 +56,12 @@ def taken(video: Opened, sent: SentExport) -> tuple[str, BinaryIO] | str:
         return _opened(out)
 
 
-def stmaps(video: Opened, frame: int) -> tuple[str, BinaryIO]:
+def stmaps(video: Opened, frame: int, model: str = "") -> tuple[str, BinaryIO]:
     """The name and the open zip file of STMaps, made from the dense tracks of a frame."""
     from everypoint.exports.stmap import save_stmaps
 
     require("OpenEXR", "an STMap")  # before every pixel is tracked
-    dense = video.colours(frame).dense
+    dense = video.colours(frame, model).dense
     with tempfile.TemporaryDirectory() as folder:
         out = Path(folder) / f"{video.video.name}-stmap-{video.meta.start + frame * video.meta.stride}"
         save_stmaps(out, dense)

@@ -10,6 +10,8 @@ const [LABELS, OF_A_SURFACE] = ["deeplabcut-labels", /corner-pin|transform|stabi
 
 const $ = (id) => document.getElementById(id);
 
+const query = (model) => (model ? `?model=${encodeURIComponent(model)}` : "");
+
 export class Actions {
   constructor(app, choice) {
     Object.assign(this, { app, choice });
@@ -71,8 +73,7 @@ export class Actions {
 
   add(points) {
     const { app } = this;
-    const model = app.about.models.includes(app.under) && { model: app.under }; // it answers what is clicked under its name
-    app.marked = new Set(app.points.add(points.map((point) => ({ ...point, ...model }))));
+    app.marked = new Set(app.points.add(points));
     app.update();
   }
 
@@ -171,25 +172,33 @@ export class Actions {
   // Colour every pixel of this frame, and show where these pixels are in the others.
   dense = async () => {
     const { app } = this;
-    const address = this.coloured ? null : app.address(`/dense/${app.t}`);
-    this.colour(address);
-    if (!address) return;
-    try {
-      await this.wait(`Tracking every pixel of frame ${app.number()} …`, get(address));
-    } catch (error) {
-      if (this.coloured === address) this.colour(null);
-      throw error;
-    }
-    if (this.coloured !== address) return; // something else was asked for meanwhile
-    app.dense = new Frames(app.frames.count, (t) => `${address}/${t}.png`, app.draw);
-    app.draw();
+    this.colour(this.coloured ? null : { address: app.address(`/dense/${app.t}`), number: app.number(), asked: new Set() });
+    await this.fill();
   };
 
-  // From now on the colours of this address are wanted, or none.
-  colour(address) {
-    this.coloured = address;
-    this.app.dense = null;
-    $("dense").setAttribute("aria-pressed", String(address !== null));
+  // Get the colours that panels lack, each from its own method.
+  fill = async () => {
+    const { app, coloured } = this;
+    for (const model of coloured ? app.owns.keys() : []) {
+      if (coloured.asked.has(model)) continue;
+      coloured.asked.add(model);
+      try {
+        await this.wait(`Tracking every pixel of frame ${coloured.number}${model && ` with ${model}`} …`, get(coloured.address + query(model)));
+      } catch (error) {
+        if (this.coloured === coloured) this.colour(null);
+        throw error;
+      }
+      if (this.coloured !== coloured) return; // something else was asked for meanwhile
+      app.dense.set(model, new Frames(app.frames.count, (t) => `${coloured.address}/${t}.png${query(model)}`, app.draw));
+      app.draw();
+    }
+  };
+
+  // From now on the colours of this frame are wanted, or none.
+  colour(wanted) {
+    this.coloured = wanted;
+    this.app.dense.clear();
+    $("dense").setAttribute("aria-pressed", String(wanted !== null));
     this.app.draw();
   }
 
@@ -223,7 +232,7 @@ export class Actions {
   };
 
   python = async () => {
-    const text = await (await post(this.app.address("/python"), tracked(this.app.points.list))).text();
+    const text = await (await post(this.app.address("/python"), tracked(this.app.points.list, this.app.points.model))).text();
     const dialog = $("python-dialog");
     dialog.querySelector("pre").textContent = text;
     if (await this.ask(dialog) === "copy") {
@@ -245,11 +254,11 @@ export class Actions {
   // Offer the tracks that the chosen format can hold.
   offer = () => {
     const { app } = this;
-    const own = app.points.list.length ? [new Option(`my points (${app.points.list.length})`, "")] : [];
+    const own = app.points.list.length ? [new Option(`my points (${app.points.list.length})${app.by()}`, "")] : [];
     const kind = $("format").value;
     const groups = [...new Set(app.points.list.map(({ group }) => group).filter(Boolean))].map((group) => Object.assign(new Option(`the group ${group}`, ""), { group }));
     $("project").disabled = $("project").parentElement.hidden = kind !== LABELS;
-    const tracks = kind === "stmap" ? [new Option(`every pixel of frame ${app.number()}`)]
+    const tracks = kind === "stmap" ? [new Option(`every pixel of frame ${app.number()}${app.by()}`)]
       : app.study.plane && OF_A_SURFACE.test(kind) ? [new Option("the surface", "")]
       : [...own, ...groups, ...app.about.presets.map(({ name }) => new Option(`all tracks of ${name}`, name))];
     $("which").replaceChildren(...tracks);
@@ -268,7 +277,7 @@ export class Actions {
     const kind = $("format").value;
     const sent = { ...app.study.sent(OF_A_SURFACE.test(kind) ? undefined : []), group: $("which").selectedOptions[0].group, project: $("project").value.trim() };
     const response = kind === "stmap"
-      ? this.wait(`Making STMaps of frame ${app.number()} …`, post(app.address(`/dense/${app.t}/stmaps`)))
+      ? this.wait(`Making STMaps of frame ${app.number()} …`, post(app.address(`/dense/${app.t}/stmaps${query(app.points.model)}`)))
       : this.wait("Exporting tracks …", post(app.address("/export"), { kind, preset: $("which").value || null, ...sent }));
     const { headers } = await response;
     if (kind === LABELS) {

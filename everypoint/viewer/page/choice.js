@@ -58,8 +58,7 @@ export class Choice {
     $("alone").hidden = unknown || !visible;
     if (unknown) return app.t < app.first || app.t > app.last ? "  not tracked outside the in and out points" : "  not tracked here yet";
     $("hide").textContent = !visible ? "Visible here" : app.t < Math.min(...app.placed(found)) ? "Occluded up to here" : "Occluded from here on";
-    const model = app.points.own.find(({ id }) => id === found.id)?.model;
-    return `  ${x.toFixed(1)}, ${y.toFixed(1)}  ${visible ? "visible" : "occluded"}${doubted(found.tracks, found.n, app.t) ? ", low confidence" : ""}${model ? `, by ${model}` : ""}`;
+    return `  ${x.toFixed(1)}, ${y.toFixed(1)}  ${visible ? "visible" : "occluded"}${doubted(found.tracks, found.n, app.t) ? ", low confidence" : ""}${found.tracks === app.own ? app.by() : ""}`;
   }
 
   // What to do next, as soon as there is a picture.

@@ -36,17 +36,23 @@ const app = {
   follower: null, // asks for their tracks
   left: null, // seconds until these are final
   stuck: null, // why they will never be
-  own: null, // these tracks
-  waiting: [], // points without any
+  owns: new Map(), // model of a panel -> these tracks
+  own: null, // those of the panel that was clicked last
+  waiting: [], // points without a track there
   replaced: new Set(), // ids of presets' tracks that are not shown
   marked: new Set(), // ids of the chosen tracks
   preset: null, // the one whose track was chosen last
-  under: null, // the preset in whose panel new points are placed
+  under: null, // the preset whose panel was clicked last
   depth: false, // whether panels of models show their pseudo-depth
-  colours: null, // dense motion of this frame, as an image
-  dense: null,
+  dense: new Map(), // model -> the images of its dense motion
 
   address: (rest) => `videos/${app.video}${rest}`,
+
+  // The motion model that answers in the panel of a preset; "" where the exact tracker does.
+  modelOf: (preset) => (app.about.models.includes(preset) ? preset : ""),
+
+  // Who answers in the panel that was clicked last, as the end of a text; empty if there is no choice.
+  by: () => (app.about.models.length ? `, by ${app.points.model || "quick"}` : ""),
 
   // ------------------------------------------------------------------------------------------------- frames
 
@@ -68,7 +74,7 @@ const app = {
     }, STEP);
     app.frames.at(app.t); // is asked for before those that follow
     app.frames.prefetch(app.t, app.playing ? AHEAD : NEAR, app.first, app.last);
-    app.dense?.prefetch(app.t, NEAR, app.first, app.last);
+    for (const panel of app.panels) panel.colours?.prefetch(app.t, NEAR, app.first, app.last);
     app.follower.turn(REST);
     videos.keep();
     app.draw();
@@ -82,7 +88,7 @@ const app = {
     let due = performance.now();
     const next = (now) => {
       const t = after(app.t, app.first, app.last);
-      const arrived = app.frames.at(t) && (!app.dense || app.dense.at(t)) && app.panels.every((panel) => !panel.depths || panel.depths.at(t));
+      const arrived = app.frames.at(t) && app.panels.every(({ colours, depths }) => [colours, depths].every((layer) => !layer || layer.at(t)));
       if (now >= due && arrived) { // otherwise wait for it; no frame is skipped
         app.show(t);
         due = Math.max(due + 1000 / app.about.fps, now - 100);
@@ -110,7 +116,6 @@ const app = {
     if (app.drawing || !app.frames) return;
     app.drawing = requestAnimationFrame(() => {
       app.drawing = 0;
-      app.colours = app.dense ? app.dense.at(app.t) : null;
       for (const panel of app.panels) panel.draw();
       if (app.news) {
         timeline.paint();
@@ -129,7 +134,9 @@ const app = {
   // Call this when the choice has changed.
   update() {
     const { points } = app;
-    app.own = points.tracks;
+    points.model = app.modelOf(app.under);
+    app.owns = new Map([points.model, ...app.panels.map(({ model }) => model)].map((model) => [model, points.tracks(model)]));
+    app.own = app.owns.get(points.model);
     app.replaced = points.replaced;
     for (const tracks of app.results.values()) {
       const chosen = new Map(points.list.filter(({ colour }) => colour.startsWith("#")).map(({ id, colour }) => [id, colour]));
@@ -154,7 +161,7 @@ const app = {
 
   // Call this when more is known of their tracks.
   heard() {
-    app.own.truth = app.own.paths.map((path) => path.truth);
+    for (const own of app.owns.values()) own.truth = own.paths.map((path) => path.truth);
     app.waiting = app.points.own.filter((point) => !app.points.path(point).have);
     app.news = true;
     app.study.refresh();
@@ -169,9 +176,12 @@ const app = {
   },
 
   // The track of an id: that of the user, or of the preset in which it was chosen, or of the first that has it.
-  find(id) {
+  find: (id) => app.findIn(app.own, id),
+
+  // The same with the user's tracks of one panel.
+  findIn(own, id) {
     const presets = app.replaced.has(id) ? [] : app.shown.toSorted((a, b) => (b === app.preset) - (a === app.preset));
-    const tracks = [app.own, ...presets.map((preset) => app.results.get(preset))].find((some) => some?.ids.includes(id));
+    const tracks = [own, ...presets.map((preset) => app.results.get(preset))].find((some) => some?.ids.includes(id));
     return tracks ? { tracks, n: tracks.ids.indexOf(id), id } : null;
   },
 
@@ -207,7 +217,7 @@ const videos = new Videos(app, () => {
   app.asked?.done(null);
   actions.colour(null);
 });
-Object.assign(app, { choose: actions.choose, click: actions.click, grid: actions.grid, drag: actions.drag, showPresets: (names) => videos.showPresets(names) });
+Object.assign(app, { choose: actions.choose, click: actions.click, grid: actions.grid, drag: actions.drag, fill: actions.fill, showPresets: (names) => videos.showPresets(names) });
 
 actions.listen(tools.buttons);
 videos.list().catch(app.failed);

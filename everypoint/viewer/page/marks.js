@@ -16,7 +16,7 @@ const halving = (corners, times) => {
   return [[on[0], on[2]], [on[1], on[3]], ...corners.flatMap((corner, k) => halving([corner, on[k], middle, on[(k + 3) % 4]], times - 1))];
 };
 
-export const drawMarks = (context, app, view, radius) => {
+export const drawMarks = (context, app, view, radius, own) => {
   const { study, t } = app;
   const onto = ([x, y]) => [x * view.scale + view.x, y * view.scale + view.y];
   const line = (places, colour, width = 2, dash = []) => {
@@ -34,7 +34,7 @@ export const drawMarks = (context, app, view, radius) => {
     for (const draw of ["strokeText", "fillText"]) context[draw](text, x + 9, y - 8);
   };
   const place = (id) => {
-    const found = app.find(id);
+    const found = app.findIn(own, id);
     const xy = found && placeOf(found.tracks, found.n, t);
     return xy?.[2] ? xy : null;
   };

@@ -43,7 +43,7 @@ export class Camera {
 export class Panel {
   // app has the state that is drawn, and is told what the user does; see main.js.
   constructor(app, preset) {
-    Object.assign(this, { app, preset });
+    Object.assign(this, { app, preset, model: app.modelOf(preset) });
     this.element = document.createElement("figure");
     this.canvas = document.createElement("canvas");
     this.caption = document.createElement("figcaption");
@@ -65,6 +65,16 @@ export class Panel {
   }
 
   // ---------------------------------------------------------------------------------------------- pointers
+
+  // The user's points as this panel's method tracks them.
+  get own() {
+    return this.app.owns.get(this.model);
+  }
+
+  // The pictures of its dense motion, if they are shown.
+  get colours() {
+    return this.app.dense.get(this.model);
+  }
 
   // The pictures of this preset's pseudo-depth, if it has a model and they are shown.
   get depths() {
@@ -102,7 +112,7 @@ export class Panel {
     if (app.asked) return null;
     const handle = app.study.handles(app.t).find(({ xy }) => Math.hypot(xy[0] - x, xy[1] - y) < reach);
     if (handle) return handle;
-    for (const [tracks, without] of [[app.own, undefined], [app.results.get(this.preset), app.replaced]]) {
+    for (const [tracks, without] of [[this.own, undefined], [app.results.get(this.preset), app.replaced]]) {
       const n = tracks ? nearest(tracks, app.t, x, y, reach, without) : -1;
       if (n >= 0) return { tracks, n, id: tracks.ids[n], xy: placeOf(tracks, n, app.t) };
     }
@@ -166,7 +176,7 @@ export class Panel {
     const { press, app } = this;
     this.cancel(event);
     if (!press || press.button !== 0) return;
-    app.under = this.preset;
+    if (app.under !== this.preset) Object.assign(app, { under: this.preset }).update();
     const [from, to] = [this.pixel(press.from), this.pixel(press.to)];
     if (press.found?.move && press.kind === "point") {
       if (press.moved) press.found.move(this.dragged(press));
@@ -209,23 +219,23 @@ export class Panel {
     const picture = app.picture((placing && this.press.slow) || app.camera.zoom > 1 || view.scale * dots >= FINE);
     const frame = [view.x, view.y, app.camera.width * view.scale, app.camera.height * view.scale];
     if (picture) context.drawImage(picture, ...frame);
-    for (const [layer, strength] of [[this.depths?.at(app.t), 0.8], [app.colours, 0.62]]) {
+    for (const [layer, strength] of [[this.depths?.at(app.t), 0.8], [this.colours?.at(app.t), 0.62]]) {
       context.globalAlpha = strength;
       if (layer) context.drawImage(layer, ...frame);
     }
     context.globalAlpha = 1;
-    const shown = onScreen(app, view);
+    const shown = onScreen(app, view, this.own);
     const own = radiusOf(shown, app.own.count < MANY ? 5.5 : Math.min(Math.max(frame[2] / 110, 2.5), 5.5));
-    drawMarks(context, app, view, own);
+    drawMarks(context, app, view, own, this.own);
     const results = app.results.get(this.preset);
     const radius = (tracks) => Math.min(Math.max(0.16 * Math.sqrt(frame[2] * frame[3] / Math.max(tracks.count, 1)), 2.2), 5);
     const look = { trail: app.study.plane?.look === "still" ? 0 : app.trail, chosen: app.marked };
     if (results) drawTracks(context, results, app.t, view, { ...look, radius: radius(results), without: app.replaced });
-    drawTracks(context, app.own, app.t, view, { ...look, others: 1, radius: own });
+    drawTracks(context, this.own, app.t, view, { ...look, others: 1, radius: own });
     drawNames(context, shown, own);
-    for (const tracks of [results, app.own]) if (tracks) this.drawTruth(context, view, tracks);
+    for (const tracks of [results, this.own]) if (tracks) this.drawTruth(context, view, tracks);
     if (this.press?.moved) this.drawPress(context, view);
-    for (const point of app.waiting) this.drawWaiting(context, view, point);
+    for (const point of app.points.own) if (!app.points.path(point, this.model).have) this.drawWaiting(context, view, point);
     if (placing && picture) drawMagnifier(context, picture, app.camera, view, this.dragged(this.press));
   }
 

@@ -1,6 +1,7 @@
 // The points of the user, with undo. A point has an id that stays, a name, a colour and places { t, x, y, visible }: its
 // query, then the corrections. Points never change; an edit makes a new list, so undo shows an old one. `made` points are
-// those that the workflow has tracked as they are: their tracks are those of the presets.
+// those that the workflow has tracked as they are: their tracks are those of the presets. The others have one track per
+// motion model, and one of the exact tracker, whose model is "".
 
 import { Track } from "./track.js";
 
@@ -17,8 +18,8 @@ export const named = (points) => {
   });
 };
 
-// The same with the motion models that track them, which files do not contain.
-export const tracked = (points) => named(points).map((point, k) => ({ ...point, ...points[k].model && { model: points[k].model } }));
+// The same with the motion model that is to track them, which files do not contain.
+export const tracked = (points, model) => named(points).map((point) => ({ ...point, ...model && { model } }));
 
 // The name of a point in its group.
 export const partOf = ({ name, group }) => (group && name.startsWith(`${group}/`) ? name.slice(group.length + 1) : name);
@@ -46,7 +47,8 @@ export class Points {
     this.taken = new Set(); // ids that new points must not have
     this.past = [];
     this.future = [];
-    this.paths = new WeakMap(); // point -> its track
+    this.paths = new WeakMap(); // point -> model -> its track
+    this.model = ""; // of the panel that was clicked last: its tracks are listed, measured and exported
   }
 
   // Start with the points of the file, the ids that it uses, the ids of the made ones, and what was kept of the page.
@@ -57,9 +59,8 @@ export class Points {
     this.list = open ? before : [];
     for (const { id, places, ...role } of points.filter((point) => !open || !known.has(point.id))) {
       const colour = before.find(({ name, colour }) => name === id && !colour.startsWith("#"))?.colour ?? this.colour(this.list);
-      const model = before.find(({ name }) => name === id)?.model;
       const unique = this.list.some((point) => point.id === id) ? `${id} in the file` : id;
-      this.list = [...this.list, { id: unique, name: id, colour, places, ...role, ...model && { model } }];
+      this.list = [...this.list, { id: unique, name: id, colour, places, ...role }];
     }
     const asMade = new Set(points.filter(({ id }) => made.includes(id)).map(({ id, places }) => plain({ id, places })));
     this.list = this.list.map((point) => ({ ...point, made: asMade.has(plain({ id: point.id, places: point.places })) }));
@@ -104,7 +105,7 @@ export class Points {
       const id = `point-${number}`;
       this.taken.add(id);
       const added = { colour: this.colour(list), name: id, ...point, id };
-      this.paths.set(added, new Track(this.frames, point.places, path));
+      this.pathsOf(added).set(this.model, new Track(this.frames, point.places, path));
       list = [...list, added];
     }
     const added = list.slice(this.list.length);
@@ -144,7 +145,7 @@ export class Points {
       const k = point.places.findIndex((other) => other.t === t);
       const places = k < 0 ? [...point.places, place] : point.places.toSpliced(k, 1, ...(place ? [place] : []));
       const corrected = { ...point, made: false, places };
-      this.paths.set(corrected, new Track(this.frames, places, path));
+      this.pathsOf(corrected).set(this.model, new Track(this.frames, places, path));
       return corrected;
     });
   }
@@ -167,7 +168,7 @@ export class Points {
       if (!ids.has(point.id)) return point;
       const changed = { ...point, ...how(point) };
       this.taken.add(changed.name);
-      this.paths.set(changed, this.path(point));
+      this.paths.set(changed, this.pathsOf(point));
       return changed;
     }));
   }
@@ -196,10 +197,16 @@ export class Points {
     return [...named(this.list), ...this.saved.filter(({ id }) => !present.has(id)).map(({ id }) => ({ id, places: [] }))];
   }
 
-  // The track of a point.
-  path(point) {
-    if (!this.paths.has(point)) this.paths.set(point, new Track(this.frames, point.places));
+  pathsOf(point) {
+    if (!this.paths.has(point)) this.paths.set(point, new Map());
     return this.paths.get(point);
+  }
+
+  // The track of a point by a model.
+  path(point, model = this.model) {
+    const paths = this.pathsOf(point);
+    if (!paths.has(model)) paths.set(model, new Track(this.frames, point.places));
+    return paths.get(model);
   }
 
   // The points that the page tracks itself.
@@ -213,10 +220,10 @@ export class Points {
     return new Set([...this.list.map((point) => point.replaces ?? point.id), ...this.made].filter((id) => !kept.has(id)));
   }
 
-  // All tracks as one object, as readTracks gives them. Their paths change when more is known.
-  get tracks() {
+  // All tracks of a model as one object, as readTracks gives them. Their paths change when more is known.
+  tracks(model) {
     const { own } = this;
-    const paths = own.map((point) => this.path(point));
+    const paths = own.map((point) => this.path(point, model));
     return {
       ids: own.map((point) => point.id),
       colours: own.map((point) => point.colour),

@@ -62,7 +62,7 @@ export class Study {
   sent(further = [...this.shown, this.plane].flatMap((item) => item?.ids ?? [])) {
     const { app, points: { list } } = this;
     const ids = [...new Set([...list.map(({ id }) => id), ...further.filter(app.find)])];
-    const own = tracked(list);
+    const own = tracked(list, this.points.model);
     const points = ids.map((id, k) => {
       const preset = [...app.results].find(([, tracks]) => tracks === app.find(id)?.tracks)?.[0];
       return { id, places: [], ...own[k], ...preset && { source: [preset, id] } };

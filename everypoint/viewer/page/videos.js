@@ -92,7 +92,7 @@ export class Videos {
     Object.assign(app, {
       video: number, about, t, first: between[0], last: between[1], camera: new Camera(about.size),
       frames: images("frames", "jpg"), exact: images(about.shrunk ? "originals" : "frames", "png", EXACT),
-      shown: [], results: new Map(), truth: truth && readTracks(truth), marked: new Set(), points, study, left: null, stuck: null,
+      shown: [], panels: [], under: null, results: new Map(), truth: truth && readTracks(truth), marked: new Set(), points, study, left: null, stuck: null,
       follower: new Follower((signal) => this.ask(signal), (answer) => this.hear(answer), app.failed),
     });
     points.beside = about.presets.length > 0;
@@ -147,12 +147,13 @@ export class Videos {
   async ask(signal) {
     const { app } = this;
     const { t, first, last, points } = app;
-    const asked = points.own.map((point) => ({ point, path: points.path(point) }));
+    const asked = [...app.owns.keys()].flatMap((model) => points.own.map((point) => ({ point, model, path: points.path(point, model) })));
     if (!asked.length) return null;
-    const sent = asked.map(({ point, path }) => ({ id: point.id, places: point.places, model: point.model, have: path.have }));
+    const sent = asked.map(({ point, model, path }) => ({ id: point.id, places: point.places, ...model && { model }, have: path.have }));
     const answer = await (await post(app.address("/follow"), { t, first, last, points: sent }, { signal })).json();
-    const paths = new Map(asked.map(({ point, path }) => [point.id, path]));
-    for (const news of signal.aborted ? [] : answer.points) paths.get(news.id).add(news, app.about.size);
+    const key = ({ id, model = "" }) => JSON.stringify([id, model]);
+    const paths = new Map(asked.map(({ path }, k) => [key(sent[k]), path]));
+    for (const news of signal.aborted ? [] : answer.points) paths.get(key(news)).add(news, app.about.size);
     return answer;
   }
 
@@ -215,14 +216,18 @@ export class Videos {
     const { app } = this;
     const presets = app.about.presets.map(({ name }) => name).filter((name) => names.includes(name));
     app.shown = presets;
-    app.under = presets[0] ?? null;
+    if (!presets.includes(app.under)) app.under = presets[0] ?? null;
     for (const button of $("presets").children) button.setAttribute("aria-pressed", String(presets.includes(button.value)));
     app.panels = (presets.length ? presets : [null]).map((preset) => new Panel(app, preset));
-    for (const panel of app.panels) panel.caption.textContent = presets.length > 1 ? panel.preset : "";
+    for (const { caption, preset, model } of app.panels) {
+      const borrowed = preset && !model && preset !== "quick";
+      caption.textContent = borrowed ? `${preset}; clicks and Dense by quick` : presets.length > 1 ? preset : "";
+    }
     $("panels").replaceChildren(...app.panels.map((panel) => panel.element));
     this.arrange();
     app.points.beside = presets.length > 0;
     app.edited(); // the page tracks other points
+    app.fill().catch(app.failed);
     const number = app.video;
     for (const preset of presets.filter((name) => !app.results.has(name))) {
       const tracks = readTracks(await get(app.address(`/results/${encodeURIComponent(preset)}`)));

@@ -53,6 +53,23 @@ def test_the_server_answers_each_point_by_its_own_tracker(results):
     assert client.get("0/results/cadex-fast/depth/12.png").status_code == 404
 
 
+def test_one_point_and_dense_get_the_answer_of_each_method(results):
+    client = TestClient(make_server(find_videos(results), "t", open_video=made.open_here), "http://localhost/t/videos/")
+    shutil.copytree(results / "clip/optimize/cadex-fast", results / "clip/optimize/other")
+    point = {"id": "a", "places": [{"t": 0, "x": 10, "y": 20, "visible": True}]}
+    asked = [point | {"model": "cadex-fast"}, point | {"model": "other", "have": 1}]
+    news = client.post("0/follow", json={"t": 0, "points": asked}).json()["points"]
+    assert [(of["model"], len(of["pieces"])) for of in news] == [("cadex-fast", 1), ("other", 0)]
+
+    def coloured(query):
+        return cv2.imdecode(np.frombuffer(client.get(f"0/dense/0/8.png{query}").content, np.uint8), -1)[..., 3] > 0
+
+    down, right = coloured("?model=cadex-fast"), coloured("")
+    assert (down[1, 20], down[18, 2]) == (False, True)
+    assert (right[18, 2], right[18, 20]) == (False, True)
+    assert "has no model of quick" in client.get("0/dense/0?model=quick").json()["error"]
+
+
 @pytest.mark.slow
 def test_the_page(window, results):
     with page_of(window[0].context.browser, results) as page:
@@ -65,3 +82,10 @@ def test_the_page(window, results):
         page.keyboard.press("End")
         expect_place(page, "point-1", 50.5, 19.5)
         expect(page.locator("#chosen p")).to_contain_text("by cadex-fast")
+        with page.expect_response("**/dense/11/11.png?model=cadex-fast"):
+            page.keyboard.press("d")
+        with page.expect_response("**/dense/11/11.png"):
+            page.locator("#presets button", has_text="quick").click()
+        page.locator("#presets button", has_text="cadex-fast").click()
+        expect_place(page, "point-1", 50.5 + 11 * made.STEP, 8.5)
+        expect(page.locator("#chosen p")).to_contain_text("by quick")
