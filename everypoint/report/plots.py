@@ -11,6 +11,7 @@ from everypoint.evaluate.tapvid import THRESHOLDS
 from everypoint.report.charts import Series, bar_chart, line_chart
 
 Slots = Mapping[str, int]  # preset -> colour
+APART = 6  # colour of moving points, with that of still ones after it; few reports have so many presets
 
 
 def over_time(metrics: Mapping[str, Mapping[str, Any]], mode: str, slots: Slots) -> Markup:
@@ -64,6 +65,7 @@ def loss_curve(training: Mapping[str, Sequence[Mapping[str, Any]]], slots: Slots
         errors = {"all points": "error"}
         if any("error_moving" in row for row in rows):
             errors = {"moving points": "error_moving", "still points": "error_still"}
+            slot = APART
         figures += _by_step(f"Held-out error of {preset}", rows, errors, slot, ("step", "median, px"), starts)
     return figures
 
