@@ -247,7 +247,7 @@ def test_motion_models(name, tmp_path, caplog, quick_camera):
     def work(device: Any) -> np.ndarray:
         made = trainer_of(name, device)
         steps = [made.step(step)["loss"] for step in (0, 1, made.options.steps - 1)]
-        made.settle()
+        made.write_depth_maps()
         frames = images() if load_preset(name).long_tracks else FRAMES
         assert Pictures(frames, 0.02).make(made.model)  # for TensorBoard
         save_model(tmp_path / "model.pt", made.model)
