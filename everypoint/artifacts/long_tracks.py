@@ -24,6 +24,7 @@ class LongTracks:
         visible: bool [N, L].
         first: int64 [N], the frame in which each window begins.
         appearance: int8 [T, h, w, C], see :mod:`everypoint.features.compact`. C is 0 without features.
+        taught: int8 [T, h, w, C], features that these tracks have taught; None without features, and in older files.
     """
 
     xy: np.ndarray
@@ -31,6 +32,7 @@ class LongTracks:
     first: np.ndarray
     appearance: np.ndarray
     size: tuple[int, int]
+    taught: np.ndarray | None = None
 
     @property
     def frames(self) -> int:
@@ -58,7 +60,7 @@ def joined(parts: Sequence[LongTracks]) -> LongTracks:
 
 def save_long_tracks(path: str | os.PathLike[str], tracks: LongTracks) -> None:
     """Write the tracks."""
-    arrays: dict[str, Any] = {name: np.asarray(value) for name, value in vars(tracks).items()}
+    arrays: dict[str, Any] = {name: np.asarray(value) for name, value in vars(tracks).items() if value is not None}
     atomic.save_npz(path, schema_version=np.array(SCHEMA_VERSION), **arrays)
 
 
@@ -80,6 +82,9 @@ def checked(tracks: LongTracks, frames: int) -> LongTracks:
     kinds = [(array.dtype, array.ndim) for array in arrays]
     if kinds != [(np.float32, 3), (np.bool_, 2), (np.int64, 1), (np.int8, 4)] or not all(tracks.appearance.shape[:3]):
         raise ValueError("its arrays are of other types")
+    taught = tracks.appearance if tracks.taught is None else tracks.taught
+    if (taught.dtype, taught.ndim, taught.shape[:3]) != (np.int8, 4, tracks.appearance.shape[:3]):
+        raise ValueError("its features do not fit each other")
     shape = len(tracks.first), tracks.span
     if (tracks.xy.shape, tracks.visible.shape, tracks.frames) != ((*shape, 2), shape, frames):
         raise ValueError("its arrays do not fit each other")

@@ -30,16 +30,20 @@ BLOCKS = {
     "layer2.0.": {"conv1": (128, 64, 3, 2), "conv2": (128, 128, 3, 1), "downsample.0": (128, 64, 1, 2)},
     "layer2.1.": {"conv1": (128, 128, 3, 1), "conv2": (128, 128, 3, 1)},
 }
+THIRD = {
+    "layer3.0.": {"conv1": (256, 128, 3, 2), "conv2": (256, 256, 3, 1), "downsample.0": (256, 128, 1, 2)},
+    "layer3.1.": {"conv1": (256, 256, 3, 1), "conv2": (256, 256, 3, 1)},
+}
 NORMS = {"conv1": "bn1", "conv2": "bn2", "downsample.0": "downsample.1"}  # which follows which convolution
 OF_NORM = ("weight", "bias", "running_mean", "running_var")
 
 
 class Trunk(nn.Module):
-    """ResNet-18 up to ``layer2``, for inference. Raises :class:`AssetError` for the weights of another network."""
+    """ResNet-18 up to ``layer2``, or ``deep`` up to ``layer3``. Raises :class:`AssetError` for other weights."""
 
-    def __init__(self, state: dict[str, Tensor], name: str) -> None:
+    def __init__(self, state: dict[str, Tensor], name: str, *, deep: bool = False) -> None:
         super().__init__()
-        groups, shapes = {"": STEM} | BLOCKS, dict[str, tuple[int, ...]]()
+        groups, shapes = {"": STEM} | BLOCKS | (THIRD if deep else {}), dict[str, tuple[int, ...]]()
         for block, layers in groups.items():
             for layer, (outputs, inputs, side, _) in layers.items():
                 shapes[f"{block}{layer}.weight"] = outputs, inputs, side, side
@@ -51,13 +55,14 @@ class Trunk(nn.Module):
         )
         replace_pointwise(self)
 
-    def forward(self, x: Tensor) -> Tensor:
-        """Map images [B, 3, H, W] to [B, 128, H / 8, W / 8]."""
+    def forward(self, x: Tensor) -> list[Tensor]:
+        """The outputs of its stages for images [B, 3, H, W]: 64 channels at 1/4, 128 at 1/8, and 256 at 1/16."""
         groups: list[Any] = list(self.groups)
-        x = F.max_pool2d(groups[0][0](x), 3, 2, 1).relu_()
+        x, outputs = F.max_pool2d(groups[0][0](x), 3, 2, 1).relu_(), []
         for first, second, *shortcut in groups[1:]:
             x = second(first(x).relu_()).add_(shortcut[0](x) if shortcut else x).relu_()
-        return x
+            outputs.append(x)
+        return outputs[1::2]
 
 
 def _folded(
@@ -74,10 +79,12 @@ def _folded(
 class ResNetFeatures(FeatureBackend):
     """The output of ``layer2``."""
 
+    deep = False
+
     @functools.cached_property
     def trunk(self) -> nn.Module:
         """The network on its device, created on first use."""
-        trunk = Trunk(load_tensors(self.weights), str(self.weights))
+        trunk = Trunk(load_tensors(self.weights), str(self.weights), deep=self.deep)
         return trunk.to(self._device).to(memory_format=torch.channels_last)  # type: ignore[call-overload]
 
     def maps(self, frames: np.ndarray, h: int, w: int) -> Iterator[np.ndarray]:
@@ -85,10 +92,26 @@ class ResNetFeatures(FeatureBackend):
 
         def encode(t: int) -> np.ndarray:
             image = torch.from_numpy(_image(frames[t], h, w)).to(self._device).permute(2, 0, 1)
-            return F.normalize(trunk(image[None])[0].permute(1, 2, 0), dim=-1).half().cpu().numpy()
+            return self._cells(*trunk(image[None])).half().cpu().numpy()
 
         trunk = self.trunk
         return side_by_side(encode, range(len(frames)), self._device)
+
+    def _cells(self, *stages: Tensor) -> Tensor:
+        return F.normalize(stages[1][0].permute(1, 2, 0), dim=-1)
+
+
+class ThreeStages(ResNetFeatures):
+    """``layer1`` to ``layer3`` in the cells of ``layer2``: 448 channels, of length 1 per stage."""
+
+    deep = True
+
+    def _cells(self, *stages: Tensor) -> Tensor:
+        (fine, middle, coarse), (h, w) = stages, stages[1].shape[2:]
+        fine = F.avg_pool2d(fine, 3, 2, 1, count_include_pad=False)
+        coarse = F.interpolate(coarse, [2 * side - 1 for side in coarse.shape[2:]], mode="bilinear", align_corners=True)
+        coarse = F.pad(coarse, (0, 1, 0, 1), mode="replicate")[..., :h, :w]  # its cell k lies on the finer cell 2 k
+        return torch.cat([F.normalize(of[0].permute(1, 2, 0), dim=-1) for of in (fine, middle, coarse)], -1)
 
 
 def _image(frame: np.ndarray, h: int, w: int) -> np.ndarray:

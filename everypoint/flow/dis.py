@@ -32,6 +32,8 @@ SMALLEST_SIDE = 32  # below this the coarsest level of the search holds no patch
 GREYS_HELD = 100  # frames: more than the longest gap of a usual plan, both ways
 SMOOTHNESS_NEAR = 10.0  # OpenCV's alpha for neighbouring frames; its default is 20
 LEAN = 4, 12, 3  # px between patches, steps of each, and rounds of smoothing; medium has 3, 25 and 5
+FAST_PAN = 0.09  # of the longer side; a search from rest misses a larger common motion
+PAN_SIDE, LEAST_PEAK = 128, 0.15  # px of the images whose phase correlation finds it, and the peak that counts
 POLISH = 6, 8, 1  # the same where `lean` polishes the flow between neighbouring frames at full resolution
 
 
@@ -69,6 +71,7 @@ class _Grid:
             if full:
                 self.search.setCoarsestScale(0)
         self._greys = greys.setdefault(self.size, {})
+        self._again = functools.partial(_Grid, quality, sides, greys, full=full, near=near)
 
     def grey(self, frames: np.ndarray, index: int) -> np.ndarray:
         """The luma of a frame of [T, H, W, 3], uint8 [h, w]."""
@@ -82,7 +85,19 @@ class _Grid:
 
     def flow(self, frames: np.ndarray, source: int, target: int, start: np.ndarray | None = None) -> np.ndarray:
         """The flow float32 [h, w, 2] in cells of this grid."""
-        return self.search.calc(self.grey(frames, source), self.grey(frames, target), start)
+        first, second, search = self.grey(frames, source), self.grey(frames, target), self.search
+        if start is None and (pan := _fast_pan(first, second)) is not None:
+            start, search = np.tile(pan, (*self.size, 1)), self._again().search  # a search remembers its start
+        return search.calc(first, second, start)
+
+
+def _fast_pan(first: np.ndarray, second: np.ndarray) -> np.ndarray | None:
+    """The shift float32 [2] in px that two grey images have in common, if it is too large for a search from rest."""
+    small = [max(8, round(side * min(1, PAN_SIDE / max(first.shape)))) for side in first.shape[::-1]]
+    images = [cv2.resize(of, small, interpolation=cv2.INTER_AREA).astype(np.float32) for of in (first, second)]
+    shift, peak = cv2.phaseCorrelate(*(of - of.mean() for of in images), cv2.createHanningWindow(small, cv2.CV_32F))
+    pan = (np.divide(first.shape[::-1], small) * shift).astype(np.float32)
+    return pan if peak > LEAST_PEAK and np.linalg.norm(pan) > FAST_PAN * max(first.shape) else None
 
 
 class DisSession:

@@ -18,7 +18,7 @@ from everypoint.errors import ArtifactError
 from everypoint.motion.model import VideoModel
 
 SCHEMA_VERSION = 1  # of the file
-ARRAYS = ("xy", "visible", "first", "appearance")  # of long tracks
+ARRAYS = ("xy", "visible", "first", "appearance", "taught")  # of long tracks; the last may be absent
 
 
 def save_model(path: str | os.PathLike[str], model: VideoModel) -> None:
@@ -33,7 +33,9 @@ def save_model(path: str | os.PathLike[str], model: VideoModel) -> None:
     if model.video is not None:
         content |= {"video": dataclasses.asdict(model.video) | {"source": "", "warnings": []}, "preset": model.preset}
     if model.long_tracks is not None:
-        content["long_tracks"] = {name: torch.from_numpy(getattr(model.long_tracks, name)) for name in ARRAYS}
+        arrays = {name: getattr(model.long_tracks, name) for name in ARRAYS}
+        content["long_tracks"] = {name: torch.from_numpy(of) for name, of in arrays.items() if of is not None}
+        content["calibrated"] = model.calibrated
     atomic.write_with(path, lambda file: torch.save(content, file))
 
 
@@ -53,7 +55,8 @@ def load_model(path: str | os.PathLike[str], device: torch.device | str = "cpu")
         if "video" in content:
             model.video, model.preset = VideoMeta(**content["video"]), str(content["preset"])
         if "long_tracks" in content:
-            arrays = {name: content["long_tracks"][name].numpy() for name in ARRAYS}
+            arrays = {name: of.numpy() for name, of in content["long_tracks"].items() if name in ARRAYS}
+            model.calibrated = bool(content.get("calibrated"))
             model.keep(checked(LongTracks(**arrays, size=model.frame_size), model.frames))
     except FileNotFoundError as error:
         raise ArtifactError(f"{path} is missing", cure="run the workflow again") from error

@@ -55,7 +55,7 @@ def optimize(
             "seed": seed,
             "version": CHECKPOINTS,
         }
-        | ({"losses": preset.long_tracks.losses.depends()} if preset.long_tracks else {})
+        | ({"losses": preset.long_tracks.losses.depends(), "start": "paths per depth"} if preset.long_tracks else {})
     )
     images = load_frames(frames_folder)
     checkpoints = Checkpoints(out_folder / "checkpoints", fingerprint)

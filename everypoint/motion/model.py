@@ -38,6 +38,7 @@ class VideoModel(nn.Module):
     has_rays = False  # whether a pixel costs a whole ray
     frames_at_once = 2**16  # of a read-out, at most
     long_tracks: LongTracks | None = None  # from which it has learned, if any
+    calibrated = False  # whether :mod:`everypoint.motion.confidence` rates its tracks; older files keep their rule
     video: VideoMeta | None = None  # that it was fitted to; unknown in older files
     preset = ""  # the name that it was fitted under; unknown in older files
     point_bytes: int  # of one hidden layer for one point, which determines how many a read-out handles at once
@@ -55,6 +56,10 @@ class VideoModel(nn.Module):
     def set_camera(self, homographies: np.ndarray) -> None:
         """Take out the camera's motion: affine maps [T, 3, 3] of index points into any common plane."""
         self.steady.set(homographies, self.frame_size)
+
+    def set_paths(self, paths: np.ndarray) -> None:
+        """Take out the motion [T, K, 2] that is left at K depths over :attr:`depth_range`, after :meth:`set_camera`."""
+        self.steady.paths, self.steady.span = torch.from_numpy(paths), torch.tensor(self.depth_range).double()
 
     def start_without_prior(self) -> None:
         """Prepare for training on long tracks, whose depths span :attr:`depth_range` and have no unit."""
@@ -102,13 +107,20 @@ class VideoModel(nn.Module):
 
 
 class CameraCompensation(nn.Module):
-    """One affine map per frame, into a common plane of the size of a frame. Until they are set, points stay."""
+    """One affine map per frame, into a common plane of the size of a frame. Until they are set, points stay.
+
+    In that plane, each depth can also have a path of its own. A subject that the camera follows then rests there, as
+    the background does.
+    """
 
     maps: Tensor | None  # [2, T, 6]: into the plane and back, the first two rows of each matrix
+    paths: Tensor | None  # [T, K, 2]: shifts in the plane at K depths, evenly spaced over ``span``
+    span: Tensor | None  # [2]
 
     def __init__(self) -> None:
         super().__init__()
-        self.register_buffer("maps", None)
+        for name in ("maps", "paths", "span"):
+            self.register_buffer(name, None)
 
     def set(self, camera: np.ndarray, size: tuple[int, int]) -> None:
         """Use maps [T, 3, 3] of index points into any plane, scaled so that all frames (H, W) together fill one."""
@@ -119,14 +131,28 @@ class CameraCompensation(nn.Module):
         into = np.vstack([np.column_stack([np.diag(scale), -scale * spread.min(0)]), [0, 0, 1]]) @ camera
         self.maps = torch.from_numpy(np.stack([into, np.linalg.inv(into)])[:, :, :2].reshape(2, -1, 6))
 
-    def forward(self, xy: Tensor, frame: Tensor, back: bool = False) -> Tensor:
-        """Index points [N, 2] of frames [N] in the plane, or the other way."""
+    def forward(self, xy: Tensor, frame: Tensor, back: bool = False, z: Tensor | None = None) -> Tensor:
+        """Index points [N, 2] of frames [N] in the plane, or the other way. Paths count where depths [N] are given."""
         if self.maps is None:
             return xy
-        (a, b, c, d, e, f), (x, y) = self.maps[int(back)].index_select(0, frame).unbind(1), xy.double().unbind(1)
-        return torch.stack([a * x + b * y + c, d * x + e * y + f], 1).to(xy.dtype)
+        shift = None if z is None else self.shift(z, frame)
+        x, y = (xy.double() + shift if back and shift is not None else xy.double()).unbind(1)
+        a, b, c, d, e, f = self.maps[int(back)].index_select(0, frame).unbind(1)
+        mapped = torch.stack([a * x + b * y + c, d * x + e * y + f], 1)
+        return (mapped if back or shift is None else mapped - shift).to(xy.dtype)
+
+    def shift(self, z: Tensor, frame: Tensor) -> Tensor | None:
+        """How far [..., 2] the points at depths [...] have moved in the plane by frames [...]; None without paths."""
+        if self.paths is None or self.span is None:
+            return None
+        count, (near, far) = self.paths.shape[1], self.span.unbind()
+        place = ((z.double() - near) * ((count - 1) / (far - near))).nan_to_num().clamp(0, count - 1)
+        low = place.detach().long().clamp(max=count - 2)
+        before, after = (self.paths.flatten(0, 1)[frame * count + low + k] for k in (0, 1))
+        return before.lerp(after, (place - low)[..., None])
 
     def _load_from_state_dict(self, state_dict: dict[str, Any], prefix: str, *args: Any, **options: Any) -> None:
-        if self.maps is None and f"{prefix}maps" in state_dict:
-            self.maps = torch.empty_like(state_dict[f"{prefix}maps"])
+        for name, value in list(self._buffers.items()):
+            if value is None and prefix + name in state_dict:
+                setattr(self, name, torch.empty_like(state_dict[prefix + name]))
         super()._load_from_state_dict(state_dict, prefix, *args, **options)

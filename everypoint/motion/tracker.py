@@ -7,11 +7,13 @@ import torch
 
 from everypoint.config.trackers import ModelPreset
 from everypoint.errors import ArtifactError
+from everypoint.motion.confidence import Judge
 from everypoint.motion.files import load_model
 from everypoint.motion.model import VideoModel
 from everypoint.motion.readout import model_tracks
+from everypoint.motion.refine import Refinement
 from everypoint.numerics.reproducible import products_in
-from everypoint.tracking.base import Follow, TrackArrays, TrackInputs, needed
+from everypoint.tracking.base import Follow, Rated, TrackArrays, TrackInputs, needed
 from everypoint.tracking.quick_and_best import Walk
 
 
@@ -26,16 +28,15 @@ def open_tracker(preset: ModelPreset, inputs: TrackInputs, device: torch.device 
             f"it has {model.frames} frames of {model.frame_size}, the video {video[0]} of {video[1:]}",
             "delete it and run again",
         )
-    device, refine = next(model.parameters()).device, None
-    if preset.refine and model.long_tracks is not None:
-        from everypoint.motion.refine import Refinement  # slow import
+    device, tracks, refine = next(model.parameters()).device, model.long_tracks, None
+    judge = Judge(model, tracks) if tracks is not None and model.calibrated else None
+    if preset.refine:
+        refine = Walk(preset, inputs).track if tracks is None else Refinement(model, tracks, inputs, judge).track
 
-        refine = Refinement(model, model.long_tracks, inputs).track
-    elif preset.refine:
-        refine = Walk(preset, inputs).track
-
-    def follow(queries: np.ndarray) -> TrackArrays:
+    def follow(queries: np.ndarray) -> TrackArrays | Rated:
         with products_in(preset.optimize.matmul, device):
+            if judge and not refine and len(queries):
+                return judge.track(queries)
             proposed = model_tracks(model, queries)
         return refine(queries, proposed) if refine else proposed
 

@@ -151,15 +151,22 @@ def long_tracks(size: Size, preset: ModelPreset) -> Cost:
     for name, source in preset.track_sources.items():
         seconds += source.seconds_per_megapixel * size.frames * size.megapixels
         memory += TRAINED_MB * (name != "tracks")
+    if preset.features is not None:  # the taught features
+        seconds += 0.8 * size.frames * size.megapixels
+        memory = max(memory, 14 * min(size.frames, 64) * size.megapixels)
     disk = _long_tracks_bytes(size, preset)
     chaining = 1.2e-5 * preset.long_tracks.per_frame * size.frames * span
     return Cost(seconds, TORCH_MB + 300 + memory + 3 * disk / 1e6, single=chaining, disk=disk)
 
 
 def _long_tracks_bytes(size: Size, preset: ModelPreset) -> float:
-    """Of the tracks and their compact features."""
+    """Of the tracks and their compact and taught features."""
     options = preset.long_tracks
-    return size.frames * (options.per_frame * (9 * min(size.frames, options.span) + 8) + size.pixels / 2) + NOTES
+    return (
+        size.frames
+        * (options.per_frame * (9 * min(size.frames, options.span) + 8) + size.pixels / (1 if preset.features else 2))
+        + NOTES
+    )
 
 
 # -------------------------------------------------------------------------------------------------- optimisation

@@ -14,6 +14,7 @@ from typing import Any
 from everypoint.artifacts.folder import fingerprint_of
 from everypoint.config.base import Method
 from everypoint.config.depth import DepthFiles
+from everypoint.config.features import ResNet
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.video.discover import Entry
 
@@ -137,7 +138,8 @@ def _long_tracks(preset: ModelPreset) -> Job:
         "sparse": sources and sources | {"appearance_threshold": preset.sparse.appearance_threshold},
     }
     key = key_of(preset.flow.kind if preset.flow else next(iter(sources)), method_key(preset.features), options)
-    runtime = {"sparse": {name: source.runtime() for name, source in preset.track_sources.items()}}
+    runtime: dict[str, Any] = {"sparse": {name: source.runtime() for name, source in preset.track_sources.items()}}
+    runtime |= {"resnet": preset.features.weights} if isinstance(preset.features, ResNet) else {}  # the key covers them
     flow, features = _method("flow", preset.stored_flows.get("flow")), _method("features", preset.feature_maps)
     return Job("long_tracks", key, preset, options, runtime, _given(flow=flow, features=features), _track_file(preset))
 

@@ -14,7 +14,7 @@ from everypoint.assets.cache import cache_folder
 from everypoint.assets.fetch import first_address, is_at_hand, is_offline, locate
 from everypoint.assets.registry import Asset, registry
 from everypoint.config.base import Options
-from everypoint.config.features import Vit
+from everypoint.config.features import ResNet, Vit
 from everypoint.config.trackers import ModelPreset
 from everypoint.errors import AssetError, ends_with_a_sentence
 from everypoint.plan.plan import Plan, expanded
@@ -61,7 +61,9 @@ def _parts(plan: Plan, stage: str, key: str) -> Iterator[Options]:
         if job.source != "mutual":  # which reads stored features
             yield job.of.sparse.sources[job.source]
     elif stage == "long_tracks":
-        yield from plan.jobs[stage][key].of.track_sources.values()
+        preset = plan.jobs[stage][key].of
+        yield from preset.track_sources.values()
+        yield from [preset.features] if isinstance(preset.features, ResNet) else []  # for its deeper stages
     elif stage == "tracks" and not isinstance(plan.presets[key], ModelPreset):
         yield plan.presets[key]
 

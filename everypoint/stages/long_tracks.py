@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -11,11 +12,12 @@ import numpy as np
 from everypoint.artifacts.flows import FlowStore
 from everypoint.artifacts.long_tracks import LongTracks, joined, save_long_tracks
 from everypoint.artifacts.video import load_frames, load_meta
+from everypoint.config.features import ResNet
 from everypoint.config.long_tracks import LongTrackOptions, too_long
 from everypoint.config.trackers import ModelPreset
 from everypoint.jobs.device import prepare
 
-VERSION = 1
+VERSION = 2
 
 
 def run(
@@ -35,20 +37,25 @@ def run(
 
     ``options`` are the sections ``long_tracks``, ``flow`` and ``sparse`` of a preset. ``flow`` lists the shards of
     stored flows, and ``file`` is the user's file of tracks. With a ``refusal`` the video is too long, for this reason.
+    ``options["resnet"]`` names the weights of the features if they are ResNet's, whose deeper stages are taught too.
     """
-    folder, preset = Path(frames).parent, ModelPreset.model_validate({**options, "refine": False})
+    sections = {name: of for name, of in options.items() if name != "resnet"}
+    folder, preset = Path(frames).parent, ModelPreset.model_validate(sections | {"refine": False})
     meta, chosen = load_meta(folder), preset.long_tracks or LongTrackOptions()
     if refusal := refusal or preset.refusal(meta.frames):
         raise too_long(meta.name, refusal)
 
     from everypoint.features.compact import compact
+    from everypoint.features.resnet import ThreeStages
     from everypoint.features.stored import load_features
     from everypoint.motion.inputs.long_tracks.chained import chained_tracks
     from everypoint.motion.inputs.long_tracks.given import given_tracks
+    from everypoint.motion.inputs.long_tracks.taught import taught_features
     from everypoint.motion.inputs.sources.base import SparseVideo
 
     images, place = load_frames(folder), prepare(device if preset.track_sources else "cpu", threads)
-    appearance = compact(load_features(features)) if features else np.zeros((meta.frames, 1, 1, 0), np.int8)
+    maps = load_features(features) if features else None
+    appearance = compact(maps) if maps is not None else np.zeros((meta.frames, 1, 1, 0), np.int8)
     shape = 0, min(chosen.span, meta.frames)
     none = LongTracks(np.zeros((*shape, 2), np.float32), np.zeros(shape, bool), np.zeros(0, int), appearance, meta.size)
     parts = [none]
@@ -58,4 +65,10 @@ def run(
     for source in preset.track_sources.values():
         found = source.open(preset.sparse.per_pair, place).tracks(SparseVideo(images, meta, place=file), seed)
         parts += [given_tracks(xy, visible, none, preset.sparse.appearance_threshold) for xy, visible in found]
-    save_long_tracks(output, joined(parts))
+    tracks = joined(parts)
+    if weights := options.get("resnet"):
+        deep = ThreeStages(ResNet(weights=weights), place)
+        tracks = replace(tracks, taught=taught_features(tracks, lambda times: deep.features(images[times])))
+    elif maps is not None:
+        tracks = replace(tracks, taught=taught_features(tracks, maps.__getitem__))
+    save_long_tracks(output, tracks)

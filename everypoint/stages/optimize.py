@@ -9,7 +9,7 @@ from typing import Any
 from everypoint.config.trackers import parse_preset
 from everypoint.jobs.device import prepare
 
-VERSION = 2
+VERSION = 3
 
 
 def run(

@@ -17,7 +17,7 @@ Weights = dict[str, dict[str, float]]
 
 @functools.cache
 def weights_of(kind: str) -> Weights:
-    """The weights for ``draft``, or for one kind of appearance features."""
+    """The weights for ``draft``, for one kind of appearance features, or for motion models."""
     return json.loads(WEIGHTS.read_text(encoding="utf-8"))[kind]
 
 

@@ -82,14 +82,15 @@ class CadexModel(VideoModel):
 
     def carry(self, xy: Tensor, depth: Tensor, i: Tensor, j: Tensor, parts: Parts) -> Transported:
         """Carry index points [N, 2] with depths [N] from frames i [N] to frames j [N]."""
-        return self._in_frames(self.bijection.carry(self.lift(self.steady(xy, i), depth), i, j, parts), j, xy)
+        return self._in_frames(self.bijection.carry(self.lift(self.steady(xy, i, z=depth), depth), i, j, parts), j, xy)
 
     def _in_frames(self, points: Tensor, frame: Tensor, like: Tensor) -> Transported:
         xy, z = self.project(points, like)
-        return Transported(self.steady(xy, frame, back=True), z)
+        return Transported(self.steady(xy, frame, back=True, z=z), z)
 
     def anchor(self, xy: Tensor, frame: Tensor, parts: Parts) -> Anchor:
-        points = self.bijection.canonical(self.lift(self.steady(xy, frame), self.depth(xy, frame)), frame, parts)
+        depth = self.depth(xy, frame)
+        points = self.bijection.canonical(self.lift(self.steady(xy, frame, z=depth), depth), frame, parts)
         return Anchor(points[:, None], torch.ones_like(xy[:, :1]))
 
     def place(self, anchor: Anchor, frame: Tensor, parts: Parts) -> Transported:

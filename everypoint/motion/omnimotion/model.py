@@ -6,18 +6,20 @@ Source: Wang et al., Tracking Everything Everywhere All at Once, ICCV 2023, sect
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import torch
+import torch.nn.functional as F
 from torch import Tensor, nn
 
 from everypoint.config.models import FieldOptions, RayField
-from everypoint.geometry import denormalise
+from everypoint.geometry import denormalise, normalise
 from everypoint.motion.layers.linear import by_rays
 from everypoint.motion.model import Anchor, Transported, VideoModel
 from everypoint.motion.omnimotion import rays
 from everypoint.motion.omnimotion.bijection import FrameParts, NvpBijection
 from everypoint.motion.omnimotion.networks import GaborNet, Periodic
+from everypoint.motion.omnimotion.opacity import OpacityGrid
 from everypoint.motion.omnimotion.rays import alpha_of, contract
 
 EPSILON = 1.1  # opacity hides a point only if it lies this many spacings of samples in front of it
@@ -63,11 +65,16 @@ class BoxModel(VideoModel):
 
     def along_rays(self, xy: Tensor, depths: Tensor, frame: Tensor) -> Tensor:
         """Local points [R, K, 3] at depths [R or 1, K] of index points [R, 2] of frames [R]."""
-        return rays.along_rays(self.steady(xy, frame), depths, self.frame_size)
+        local = rays.along_rays(self.steady(xy, frame), depths, self.frame_size)
+        if (shift := self.steady.shift(local[..., 2], frame[:, None])) is None:
+            return local
+        moved = local[..., :2] - (normalise(shift, self.frame_size) + 1).to(local.dtype)
+        return torch.cat([moved, local[..., 2:]], -1)
 
     def project(self, local: Tensor, frame: Tensor) -> Transported:
         """Index points and depths of local points [R, 3] of frames [R]."""
-        return Transported(self.steady(denormalise(local[:, :2], self.frame_size), frame, back=True), local[:, 2])
+        xy, z = denormalise(local[:, :2], self.frame_size), local[:, 2]
+        return Transported(self.steady(xy, frame, back=True, z=z), z)
 
     def carry(self, xy: Tensor, depth: Tensor, i: Tensor, j: Tensor, parts: FrameParts) -> Transported:
         canonical = self.bijection.canonical(self.along_rays(xy, depth[:, None], i), i, parts)
@@ -186,6 +193,26 @@ class OmniMotionModel(RayModel):
         self.point_bytes = 4 * self.samples * max(options.nvp.hidden, options.field.hidden)
         self.field = CanonicalField(options.field, generator)
 
+    def start_without_prior(self) -> None:
+        super().start_without_prior()
+        self.field.opacity = OpacityGrid()
+
+    def depth(self, xy: Tensor, frame: Tensor) -> Tensor:
+        """With a grid of opacities: the weighted mean of the heaviest sample and its two neighbours."""
+        if self.field.opacity is None:
+            return super().depth(xy, frame)
+        depths, _, canonical = self.samples_of(xy, frame, self.frame_parameters(), None)
+        weights = rays.weights_of(self.field.opacity(canonical.to(xy.dtype))) + 1e-9
+        around = F.avg_pool1d(weights[:, None], 3, 1, 1)[:, 0] + weights / 8
+        near = (torch.arange(self.samples, device=xy.device) - around.argmax(-1, keepdim=True)).abs() <= 1
+        return (weights * near * depths).sum(-1) / (weights * near).sum(-1)
+
+    def anchor(self, xy: Tensor, frame: Tensor, parts: FrameParts) -> Anchor:
+        if self.field.opacity is None or not self.heaviest:
+            return super().anchor(xy, frame, parts)
+        local = self.along_rays(xy, self.depth(xy, frame)[:, None], frame)
+        return Anchor(self.bijection.canonical(local, frame, parts), torch.ones_like(xy[:, :1]))
+
 
 MODEL = OmniMotionModel
 
@@ -215,12 +242,17 @@ class CanonicalField(nn.Module):
         self.encode = Periodic(10, scale_pi=False, damped=options.damp_waves) if encoded else None
         width = self.encode.width(3) if encoded else 3
         self.net = GaborNet(width, options.hidden, options.layers, 4, GABOR_ALPHA, generator, encoded=encoded)
+        self.opacity: OpacityGrid | None = None  # replaces the network's in a model that learns from long tracks
 
     def forward(self, points: Tensor) -> Sampled:
         """Colour and opacity at canonical points [..., 3]."""
-        points = contract(points)
-        raw = by_rays(self._network, points.reshape(-1, 1, 3)).reshape(*points.shape[:-1], 4)
-        return Sampled(raw[..., :3].sigmoid(), alpha_of(raw[..., 3]))
+        raw = by_rays(self._network, contract(points).reshape(-1, 1, 3)).reshape(*points.shape[:-1], 4)
+        return Sampled(raw[..., :3].sigmoid(), alpha_of(raw[..., 3]) if self.opacity is None else self.opacity(points))
+
+    def _load_from_state_dict(self, state_dict: dict[str, Any], prefix: str, *args: Any) -> None:
+        if self.opacity is None and f"{prefix}opacity.box" in state_dict:
+            self.opacity = OpacityGrid()
+        super()._load_from_state_dict(state_dict, prefix, *args)
 
     def _network(self, points: Tensor) -> Tensor:
         return self.net(points if self.encode is None else self.encode(points))

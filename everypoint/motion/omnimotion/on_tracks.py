@@ -15,6 +15,7 @@ from torch import Tensor
 from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.config.long_tracks import TrackLosses
 from everypoint.config.optimize import OptimizeOptions
+from everypoint.geometry import inside_index
 from everypoint.motion.omnimotion import losses as omnimotion_losses
 from everypoint.motion.omnimotion import rays
 from everypoint.motion.omnimotion.model import OmniMotionModel
@@ -31,6 +32,7 @@ SHARES = 0.6, 0.35  # of the steps in the first two phases
 POINTS_PER_RAY = 8  # points on the surface that a step draws per ray of the model's sampler
 THICKNESS = 1.0  # spacings of the samples before and behind the surface that learn to move with it
 ON_SURFACE = 10.0  # weight of the cross-entropy between a ray's weights and the surface
+SCATTER = 0.015  # of the longer side, by which rays of the second phase lie beside the tracks
 LAST_RATE = 0.03  # of the learning rates, in the last phase
 
 
@@ -71,6 +73,18 @@ class FieldTrackTrainer(TrackTrainer):
         rate = schedules.cosine(step - first, end - first) * (LAST_RATE if phase == 2 else 1)
         return StepSettings(self._scaled(rate), {}, (phase == 1, phase == 2))
 
+    @torch.no_grad()
+    def before(self, step: int) -> None:
+        """Before the second phase, lay the grid of opacities around the surface."""
+        if step == self._begins[1] and self.model.field.opacity is not None:
+            batch = self.sampler.draw(step + 2**33, 8192)
+            local = self.model.along_rays(batch.xy_i, self._surface_of(batch)[:, None], batch.i)
+            points = self.model.bijection.canonical(local, batch.i, self.model.frame_parameters())
+            self.model.field.opacity.enclose(points[:, 0])
+
+    def _surface_of(self, batch: Batch) -> Tensor:
+        return self.middle + self.unit * self.surface.at(self.surface.corners(batch.xy_i, batch.i))
+
     def draw(self, step: int) -> Given:
         """The batches of a step, with the positions of the samples."""
         count, samples = self.sampler.count // POINTS_PER_RAY, self.model.samples
@@ -89,6 +103,8 @@ class FieldTrackTrainer(TrackTrainer):
         return (terms | self._ray_terms(given.rays, given.places, parts) if together else terms), None
 
     def _field_terms(self, batch: Batch, places: Tensor) -> dict[str, Tensor]:
+        beside = (2 * places[:, :2] - 1) * (SCATTER * max(self.model.frame_size))  # tracks alone leave gaps
+        batch = batch._replace(xy_i=batch.xy_i + beside)
         with torch.no_grad():
             depths, _, canonical = self.model.samples_of(batch.xy_i, batch.i, self.model.frame_parameters(), places)
         colours, alpha = self.model.field(canonical.float())
@@ -97,7 +113,7 @@ class FieldTrackTrainer(TrackTrainer):
 
     def _rendering_terms(self, batch: Batch, weights: Tensor, depths: Tensor, colour: Tensor) -> dict[str, Tensor]:
         """The colour, and how far the weights [R, K] are from the two samples around the surface."""
-        surface = self.middle + self.unit * self.surface.at(self.surface.corners(batch.xy_i, batch.i))
+        surface = self._surface_of(batch)
         target = (1 - (depths - surface[:, None]).abs() / (2 * self.unit / (self.model.samples - 1))).relu()
         target = target / target.sum(1, keepdim=True).clamp(min=1e-6)
         shown = (
@@ -117,7 +133,9 @@ class FieldTrackTrainer(TrackTrainer):
         terms = {
             "ray_flow": weights.flow * self.robust(traced.xy, batch),
             "flow_difference": weights.flow_difference
-            * omnimotion_losses.flow_difference(traced.xy[None], batch.xy_j[None], batch.omega[None]),
+            * omnimotion_losses.flow_difference(
+                traced.xy[None], batch.xy_j[None], batch.omega[None], inside_index(traced.xy, *model.frame_size)[None]
+            ),
             "depth_range": weights.depth_range
             * omnimotion_losses.depth_range(traced.mapped[..., 2], model.near, model.far),
             "distortion": weights.distortion * omnimotion_losses.distortion(traced.masked, traced.depths),

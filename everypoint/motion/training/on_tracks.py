@@ -13,7 +13,7 @@ from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.config.long_tracks import TrackLosses
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.geometry import inside_index
-from everypoint.motion.inputs.long_tracks.camera import camera_of
+from everypoint.motion.inputs.long_tracks.camera import camera_of, depth_paths
 from everypoint.motion.inputs.long_tracks.first_depth import depth_maps, track_depths
 from everypoint.motion.layers.grids import normalise_depth
 from everypoint.motion.model import VideoModel
@@ -148,7 +148,10 @@ def started(tracks: LongTracks, setup: Setup) -> tuple[Any, Surface, TrackLosses
         losses = losses.model_copy(update={"prior": 0.0})
     model.set_camera(camera)
     model.keep(tracks)
+    model.calibrated = True
     model.start_without_prior()
+    if model.steady.maps is not None:  # else the model has no such compensation
+        model.set_paths(depth_paths(tracks, first.numpy(), model.steady.maps[0].view(-1, 2, 3).numpy()))
     options = preset.optimize.model_copy(update={"steps": preset.work(tracks.frames)[0]})
     return model.to(setup.device), Surface(first, tracks.size, torch.device(setup.device)), losses, options
 

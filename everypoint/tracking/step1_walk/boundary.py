@@ -109,11 +109,7 @@ def _competing(
 
 def patches(images: np.ndarray, t: int | np.ndarray, xy: np.ndarray) -> np.ndarray:
     """Patches uint8 [N, P, 3] of images [T, H, W, 3] around index points [N, 2] of frames t, one or int [N]."""
-    from everypoint.numerics.lookups import (
-        per_point,  # the viewer's page must not wait for numba
-        readable,  # the viewer's page must not wait for numba
-        squares_at,  # the viewer's page must not wait for numba
-    )
+    from everypoint.numerics.lookups import per_point, readable, squares_at  # the viewer's page must not wait for numba
 
     (t, xy), found = per_point(t, xy), np.empty((len(xy), len(_OFFSETS), 3), np.uint8)
     if isinstance(images, np.ndarray) and images.flags.c_contiguous:

@@ -1,4 +1,4 @@
-"""The camera's motion, from long tracks."""
+"""The camera's motion, and that of each depth against it, from long tracks."""
 
 from __future__ import annotations
 
@@ -11,6 +11,8 @@ CELLS = 27  # along the longer side; one track per cell votes, because most trac
 LEAST_TRACKS = 6
 AGREEMENT = 1.5  # px
 LARGEST_ZOOM = 4.0  # against the middle frame; beyond it, the couplings do the rest
+DEPTHS = 9  # that have a path of their own, from -1 to 1
+ROUNDS = 6  # of Weiszfeld's iteration
 
 
 def camera_of(tracks: LongTracks) -> np.ndarray:
@@ -33,3 +35,25 @@ def _similarity(here: np.ndarray, there: np.ndarray, size: tuple[int, int]) -> n
     if len(voters) >= LEAST_TRACKS:
         found = cv2.estimateAffinePartial2D(here[voters], there[voters], ransacReprojThreshold=AGREEMENT)[0]
     return np.eye(3) if found is None or not np.isfinite(found).all() else np.vstack([found, [0, 0, 1]])
+
+
+def depth_paths(tracks: LongTracks, depths: np.ndarray, into: np.ndarray) -> np.ndarray:
+    """How far the tracks at each of ``DEPTHS`` depths have moved since the middle frame, float64 [T, DEPTHS, 2].
+
+    ``depths`` are maps [T, h, w] in -1..1. Motion is measured after the affine maps ``into`` [T, 2, 3]. Each step is
+    the geometric median of the tracks' steps, weighted by how near their depths are.
+    """
+    steps, knots = np.zeros((tracks.frames, DEPTHS, 2)), np.linspace(-1, 1, DEPTHS)[:, None]
+    for t in range(1, tracks.frames):
+        _, before, here = tracks.shown(t - 1, t)
+        if len(here) < LEAST_TRACKS:
+            continue
+        cells = np.array(depths.shape[:0:-1])
+        column, row = ((here + 0.5) * cells / tracks.size[::-1]).astype(int).clip(0, cells - 1).T
+        moved = here @ into[t, :, :2].T + into[t, :, 2] - before @ into[t - 1, :, :2].T - into[t - 1, :, 2]
+        weight = near = (1 + ((depths[t, row, column] - knots) * DEPTHS / 2) ** 2) ** -3.0
+        for _ in range(ROUNDS):
+            steps[t] = weight @ moved / weight.sum(1, keepdims=True)
+            weight = near / (np.linalg.norm(moved - steps[t, :, None], axis=-1) + 0.05)
+    paths = steps.cumsum(0)
+    return paths - paths[tracks.frames // 2]

@@ -1,0 +1,152 @@
+"""Visibility, confidence and expected error of the tracks of any model that has learned from long tracks.
+
+Each is a regression on the same predictors, which come from the model's depth, a round trip through it, the appearance
+features, and the long tracks nearby. ``benchmarks/model_calibration.py`` fits their weights.
+"""
+
+from __future__ import annotations
+
+import numpy as np
+import torch
+from scipy.special import expit
+
+from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.features.compact import as_features
+from everypoint.geometry import inside_index, length
+from everypoint.motion.inputs.long_tracks.consensus import consensus
+from everypoint.motion.model import VideoModel
+from everypoint.motion.readout import points_at_once
+from everypoint.tracking.base import Rated, beside, rows_of
+from everypoint.tracking.step1_walk.appearance import Looks
+from everypoint.tracking.weights import Signs, weighted, weights_of
+
+SIDE = 854  # in frames with a longer side than this, all lengths in px grow in proportion
+AROUND = np.array([(r * np.cos(a), r * np.sin(a)) for r in (8, 20) for a in np.arange(8) * np.pi / 4])
+QUANTILES = (0.0, 0.25, 0.75, 1.0)  # of the depths around a query, which are tried besides its own
+OWN = 0.06  # mean likeness by which another depth must beat a query's own
+RING = 16 * np.array([(1, 0), (0, 1), (-1, 0), (0, -1)])  # places from which a point should stand out
+NEIGHBOURS = 16  # long tracks that vote
+SHOWN = 0.2  # confidence from which a point is visible; it is then more often slightly off than occluded
+AT_ONCE = 2**17  # positions whose predictors are in memory
+SAMPLED = 2000  # long tracks that tell the video's usual cosine
+
+
+class Judge:
+    """Follows points through a model, and collects the evidence for and against them."""
+
+    def __init__(self, model: VideoModel, tracks: LongTracks) -> None:
+        self._model, self._tracks, self._px = model, tracks, max(1.0, max(tracks.size) / SIDE)
+        self._device = next(model.parameters()).device
+        features = as_features(tracks.appearance if tracks.taught is None else tracks.taught)
+        self.looks = None if features is None else Looks(features, tracks.size)
+        self._usual = 1.0 if self.looks is None else _usual_cosine(self.looks, tracks)
+
+    def track(self, queries: np.ndarray) -> Rated:
+        """The model's own tracks of queries [N, 3] (t, x, y index), at least one."""
+        found = []
+        for rows in rows_of(np.ones(len(queries), bool), max(1, AT_ONCE // self._tracks.frames)):
+            xy, z = self.follow(queries[rows])
+            found.append(self.rated(queries[rows], xy, self.signs(queries[rows], xy, z)))
+        return beside(found)
+
+    def likeness(self, own: np.ndarray, xy: np.ndarray) -> np.ndarray:
+        """How much places [T, N, 2] look like features [N, C]: about 0 for strangers, and 1 as along a usual track."""
+        found = [np.einsum("nc,nc->n", self.looks.at(t, at), own) for t, at in enumerate(xy)] if self.looks else []
+        return np.array(found) / self._usual
+
+    @torch.no_grad()
+    def follow(self, queries: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        """The positions [T, N, 2] and depths [T, N] of queries [N, 3] (t, x, y index).
+
+        Depth maps are blurred at edges. So a query also tries the depths around it, and takes the one whose track looks
+        most like it.
+        """
+        count, frames = len(queries), np.arange(self._tracks.frames)[:, None]
+        own, xy = queries[:, 0].astype(int), queries[:, 1:]
+        depths = self._depth(xy, own)[None]
+        if self.looks is not None:
+            around = self._depth(xy + self._px * AROUND[:, None], own)
+            depths = np.concatenate([depths, np.quantile(around, QUANTILES, axis=0)])
+        places, z = self._carry(xy, depths, own, frames[..., None])  # [T, K, N, ...]
+        best = np.zeros(count, int)
+        if self.looks is not None:
+            looks = np.tile(self.looks.at(own, xy), (len(depths), 1))
+            alike = self.likeness(looks, places.reshape(len(frames), -1, 2)).reshape(z.shape).clip(0, None)
+            score = (alike**2 * inside_index(places, *self._tracks.size)).mean(0)
+            best = (score + OWN * (np.arange(len(depths)) == 0)[:, None]).argmax(0)
+        return places[:, best, np.arange(count)], z[:, best, np.arange(count)]
+
+    @torch.no_grad()
+    def signs(self, queries: np.ndarray, xy: np.ndarray, z: np.ndarray) -> Signs:
+        """The predictors [T, N] of queries [N, 3] at positions [T, N, 2] and depths [T, N]."""
+        own, frames = queries[:, 0].astype(int), np.arange(len(xy))[:, None]
+        near, far = self._model.depth_range
+        surface = self._depth(xy, frames)
+        back, behind = self._carry(xy, surface, frames, own)[0], (z - surface) / (far - near)
+        votes = consensus(self._tracks, queries, np.zeros(len(queries), np.int64), len(xy), NEIGHBOURS)
+        inside = inside_index(xy, *self._tracks.size)
+        apart = np.log1p(np.nan_to_num(length(votes.xy.swapaxes(0, 1) - xy)) / self._px)
+        trip = np.log1p(length(back - queries[:, 1:]) / self._px)
+        signs = {
+            "always": np.ones(z.shape),
+            "time": np.log1p(np.abs(frames - own)),
+            "behind the surface": behind.clip(0, 0.2),
+            "round trip": trip,
+            "neighbours visible": votes.support.T,
+            "apart from neighbours": apart,
+            "apart in all frames": np.broadcast_to(_mean(apart, votes.support.T), z.shape),
+        }
+        if self.looks is None:
+            return signs
+        query = self.looks.at(own, queries[:, 1:])
+        like = self.likeness(query, xy)
+        ring = np.max([self.likeness(query, xy + self._px * offset) for offset in RING], axis=0)
+        return signs | {
+            "like the query": like,
+            "like it in all frames": np.broadcast_to(_mean(like, inside), z.shape),
+            "stands out": like - ring,
+        }
+
+    def rated(self, queries: np.ndarray, xy: np.ndarray, signs: Signs, kind: str = "model") -> Rated:
+        """Tracks [T, N, 2] with what their predictors give. Nothing is visible outside the frame or across a cut."""
+        weights = weights_of(kind if self.looks else f"{kind} without features")
+        own, video = queries[:, 0].astype(int), self._model.video
+        shot = np.searchsorted(video.cuts if video else [], np.arange(len(xy)), "right")
+        possible = inside_index(xy, *self._tracks.size) & (shot[:, None] == shot[own])
+        confidence = (possible * expit(weighted(signs, weights["right"]))).astype(np.float32)
+        error = (self._px * np.exp(weighted(signs, weights["error"]))).astype(np.float32)
+        found = Rated(xy.astype(np.float32), confidence > SHOWN, confidence, error)
+        for values, given in zip(found, (queries[:, 1:], True, 1, 0), strict=True):
+            values[own, np.arange(len(own))] = given
+        return found
+
+    def _depth(self, xy: np.ndarray, frame: np.ndarray) -> np.ndarray:
+        """The depths [...] at index points [..., 2] of frames, which broadcast."""
+        passes = self._passes(xy, frame)
+        return torch.cat([self._model.depth(*given) for given in passes]).cpu().numpy().reshape(xy.shape[:-1])
+
+    def _carry(self, xy: np.ndarray, z: np.ndarray, i: np.ndarray, j: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        """Points [..., 2] with depths, carried from frames i to frames j; all broadcast."""
+        shape, parts = np.broadcast_shapes(xy.shape[:-1], z.shape, i.shape, j.shape), self._model.frame_parameters()
+        passes = self._passes(np.broadcast_to(xy, (*shape, 2)), z.astype(np.float32), i, j)
+        places, depths = zip(*(self._model.carry(*given, parts) for given in passes), strict=True)
+        return torch.cat(places).cpu().numpy().reshape(*shape, 2), torch.cat(depths).cpu().numpy().reshape(shape)
+
+    def _passes(self, xy: np.ndarray, *others: np.ndarray) -> list[tuple[torch.Tensor, ...]]:
+        """Points and their other values on the device, in as many pieces as its memory requires."""
+        flat = [xy.astype(np.float32).reshape(-1, 2), *(np.broadcast_to(of, xy.shape[:-1]).ravel() for of in others)]
+        limit = points_at_once(self._model, self._device)
+        return list(zip(*(torch.tensor(of, device=self._device).split(limit) for of in flat), strict=True))
+
+
+def _mean(values: np.ndarray, weights: np.ndarray) -> np.ndarray:
+    return (values * weights).sum(0) / (weights.sum(0) + 1e-3)
+
+
+def _usual_cosine(looks: Looks, tracks: LongTracks) -> float:
+    """The median cosine of the two visible ends of long tracks. It differs between videos and kinds of features."""
+    rows = np.flatnonzero(tracks.visible.sum(1) > 1)
+    rows = rows[:: max(1, len(rows) // SAMPLED)]
+    ends = tracks.visible[rows].argmax(1), tracks.span - 1 - tracks.visible[rows, ::-1].argmax(1)
+    first, last = (looks.at(tracks.first[rows] + end, tracks.xy[rows, end]) for end in ends)
+    return max(float(np.median((first * last).sum(1))), 0.1) if len(rows) else 1.0
