@@ -13,7 +13,7 @@ from scipy.special import expit
 from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.features.compact import as_features
 from everypoint.geometry import inside_index, length
-from everypoint.motion.inputs.long_tracks.consensus import consensus
+from everypoint.motion.inputs.long_tracks.consensus import Consensus, consensus
 from everypoint.motion.model import VideoModel
 from everypoint.motion.readout import points_at_once
 from everypoint.tracking.base import Rated, beside, rows_of
@@ -23,7 +23,8 @@ from everypoint.tracking.weights import Signs, weighted, weights_of
 SIDE = 854  # in frames with a longer side than this, all lengths in px grow in proportion
 AROUND = np.array([(r * np.cos(a), r * np.sin(a)) for r in (8, 20) for a in np.arange(8) * np.pi / 4])
 QUANTILES = (0.0, 0.25, 0.75, 1.0)  # of the depths around a query, which are tried besides its own
-OWN = 0.06  # mean likeness by which another depth must beat a query's own
+AGREE = 4.0  # px between a track and its neighbours' consensus at which they half agree
+OWN = 0.04  # mean agreement by which another depth must beat a query's own
 RING = 16 * np.array([(1, 0), (0, 1), (-1, 0), (0, -1)])  # places from which a point should stand out
 NEIGHBOURS = 16  # long tracks that vote
 SHOWN = 0.2  # confidence from which a point is visible; it is then more often slightly off than occluded
@@ -38,52 +39,45 @@ class Judge:
         self._model, self._tracks, self._px = model, tracks, max(1.0, max(tracks.size) / SIDE)
         self._device = next(model.parameters()).device
         features = as_features(tracks.appearance if tracks.taught is None else tracks.taught)
-        self.looks = None if features is None else Looks(features, tracks.size)
-        self._usual = 1.0 if self.looks is None else _usual_cosine(self.looks, tracks)
+        self._looks = None if features is None else Looks(features, tracks.size)
+        self._usual = 1.0 if self._looks is None else _usual_cosine(self._looks, tracks)
 
     def track(self, queries: np.ndarray) -> Rated:
         """The model's own tracks of queries [N, 3] (t, x, y index), at least one."""
         found = []
         for rows in rows_of(np.ones(len(queries), bool), max(1, AT_ONCE // self._tracks.frames)):
-            xy, z = self.follow(queries[rows])
-            found.append(self.rated(queries[rows], xy, self.signs(queries[rows], xy, z)))
+            votes = self.votes(some := queries[rows])
+            xy, z = self._follow(some, votes)
+            found.append(self.rated(some, xy, self.signs(some, xy, z, votes)))
         return beside(found)
 
-    def likeness(self, own: np.ndarray, xy: np.ndarray) -> np.ndarray:
-        """How much places [T, N, 2] look like features [N, C]: about 0 for strangers, and 1 as along a usual track."""
-        found = [np.einsum("nc,nc->n", self.looks.at(t, at), own) for t, at in enumerate(xy)] if self.looks else []
-        return np.array(found) / self._usual
+    def votes(self, queries: np.ndarray) -> Consensus:
+        """Where the long tracks around queries [N, 3] go."""
+        return consensus(self._tracks, queries, np.zeros(len(queries), np.int64), self._tracks.frames, NEIGHBOURS)
 
     @torch.no_grad()
-    def follow(self, queries: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-        """The positions [T, N, 2] and depths [T, N] of queries [N, 3] (t, x, y index).
+    def _follow(self, queries: np.ndarray, votes: Consensus) -> tuple[np.ndarray, np.ndarray]:
+        """The positions [T, N, 2] and depths [T, N] of queries.
 
-        Depth maps are blurred at edges. So a query also tries the depths around it, and takes the one whose track looks
-        most like it.
+        Depth maps are blurred at edges. So a query also tries the depths around it, and takes the one whose track
+        agrees best with its neighbours.
         """
-        count, frames = len(queries), np.arange(self._tracks.frames)[:, None]
-        own, xy = queries[:, 0].astype(int), queries[:, 1:]
-        depths = self._depth(xy, own)[None]
-        if self.looks is not None:
-            around = self._depth(xy + self._px * AROUND[:, None], own)
-            depths = np.concatenate([depths, np.quantile(around, QUANTILES, axis=0)])
-        places, z = self._carry(xy, depths, own, frames[..., None])  # [T, K, N, ...]
-        best = np.zeros(count, int)
-        if self.looks is not None:
-            looks = np.tile(self.looks.at(own, xy), (len(depths), 1))
-            alike = self.likeness(looks, places.reshape(len(frames), -1, 2)).reshape(z.shape).clip(0, None)
-            score = (alike**2 * inside_index(places, *self._tracks.size)).mean(0)
-            best = (score + OWN * (np.arange(len(depths)) == 0)[:, None]).argmax(0)
-        return places[:, best, np.arange(count)], z[:, best, np.arange(count)]
+        own, xy, columns = queries[:, 0].astype(int), queries[:, 1:], np.arange(len(queries))
+        around = np.quantile(self._depth(xy + self._px * AROUND[:, None], own), QUANTILES, axis=0)
+        depths = np.concatenate([self._depth(xy, own)[None], around])
+        places, z = self._carry(xy, depths, own, np.arange(self._tracks.frames)[:, None, None])  # [T, K, N, ...]
+        apart = np.nan_to_num(length(votes.xy.swapaxes(0, 1)[:, None] - places)) / (AGREE * self._px)
+        score = (votes.support.T[:, None] / (1 + apart**2)).mean(0)
+        best = (score + OWN * (np.arange(len(depths)) == 0)[:, None]).argmax(0)
+        return places[:, best, columns], z[:, best, columns]
 
     @torch.no_grad()
-    def signs(self, queries: np.ndarray, xy: np.ndarray, z: np.ndarray) -> Signs:
+    def signs(self, queries: np.ndarray, xy: np.ndarray, z: np.ndarray, votes: Consensus) -> Signs:
         """The predictors [T, N] of queries [N, 3] at positions [T, N, 2] and depths [T, N]."""
         own, frames = queries[:, 0].astype(int), np.arange(len(xy))[:, None]
         near, far = self._model.depth_range
         surface = self._depth(xy, frames)
         back, behind = self._carry(xy, surface, frames, own)[0], (z - surface) / (far - near)
-        votes = consensus(self._tracks, queries, np.zeros(len(queries), np.int64), len(xy), NEIGHBOURS)
         inside = inside_index(xy, *self._tracks.size)
         apart = np.log1p(np.nan_to_num(length(votes.xy.swapaxes(0, 1) - xy)) / self._px)
         trip = np.log1p(length(back - queries[:, 1:]) / self._px)
@@ -96,20 +90,22 @@ class Judge:
             "apart from neighbours": apart,
             "apart in all frames": np.broadcast_to(_mean(apart, votes.support.T), z.shape),
         }
-        if self.looks is None:
+        if self._looks is None:
             return signs
-        query = self.looks.at(own, queries[:, 1:])
-        like = self.likeness(query, xy)
-        ring = np.max([self.likeness(query, xy + self._px * offset) for offset in RING], axis=0)
+        query = self._looks.at(own, queries[:, 1:])
+        like, *ring = (  # about 0 for strangers, and 1 as along a usual track
+            np.array([np.einsum("nc,nc->n", self._looks.at(t, at), query) for t, at in enumerate(places)]) / self._usual
+            for places in (xy, *(xy + self._px * offset for offset in RING))
+        )
         return signs | {
             "like the query": like,
             "like it in all frames": np.broadcast_to(_mean(like, inside), z.shape),
-            "stands out": like - ring,
+            "stands out": like - np.max(ring, axis=0),
         }
 
     def rated(self, queries: np.ndarray, xy: np.ndarray, signs: Signs, kind: str = "model") -> Rated:
         """Tracks [T, N, 2] with what their predictors give. Nothing is visible outside the frame or across a cut."""
-        weights = weights_of(kind if self.looks else f"{kind} without features")
+        weights = weights_of(kind if self._looks else f"{kind} without features")
         own, video = queries[:, 0].astype(int), self._model.video
         shot = np.searchsorted(video.cuts if video else [], np.arange(len(xy)), "right")
         possible = inside_index(xy, *self._tracks.size) & (shot[:, None] == shot[own])

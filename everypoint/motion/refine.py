@@ -53,7 +53,7 @@ class Refinement:
         placed = near & (held.misfit < GOOD) & (held.deviation < PLACED)
         xy = np.where(placed[..., None], held.warp[..., 2], averaged(held, found.tracks))
         if self._judge is not None:
-            signs = self._judge.signs(queries, xy, model_depths(self._model, queries))
+            signs = self._judge.signs(queries, xy, model_depths(self._model, queries), self._judge.votes(queries))
             signs |= {"seen": found.visible, "held": placed, "misfit": np.log(0.02 + held.on_track)}
             return refined(
                 self._judge.rated(queries, xy, signs, "refined model"), queries, held.warp[..., :2], self._inputs

@@ -8,6 +8,7 @@ import torch.nn.functional as F
 
 from everypoint.config.features import ResNet
 from everypoint.errors import AssetError
+from everypoint.features.resnet import ThreeStages, _image
 
 
 def random_resnet(folder, name="resnet18"):
@@ -36,3 +37,16 @@ def test_features_are_those_of_timm_half_a_cell_on(tmp_path):
 def test_another_network_is_refused(tmp_path):
     with pytest.raises(AssetError, match="ResNet-18"):
         ResNet(weights=random_resnet(tmp_path, "resnet10t")[1]).open().features(np.zeros((1, 16, 16, 3), np.uint8))
+
+
+def test_three_stages_are_those_of_timm_in_the_cells_of_the_second(tmp_path):
+    network, path = random_resnet(tmp_path)
+    frame = np.random.default_rng(0).integers(0, 255, (64, 96, 3), np.uint8)
+    with torch.no_grad():
+        image = torch.from_numpy(_image(frame, 8, 12)).permute(2, 0, 1)[None]
+        fine, middle, coarse = (
+            of[0] for of in network.forward_intermediates(image, [1, 2, 3], intermediates_only=True)
+        )
+    found = np.split(ThreeStages(ResNet(weights=path)).features(frame[None])[0, 2, 4], [64, 192])
+    for ours, theirs in zip(found, (fine[:, 3:6, 7:10].mean((1, 2)), middle[:, 2, 4], coarse[:, 1, 2])):
+        np.testing.assert_allclose(ours, F.normalize(theirs, dim=0), atol=1e-3)  # float16

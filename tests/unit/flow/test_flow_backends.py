@@ -6,6 +6,7 @@ import subprocess
 import sys
 from unittest.mock import Mock
 
+import cv2
 import numpy as np
 import pytest
 import torch
@@ -331,3 +332,12 @@ def test_description_names_all_that_the_flows_depend_on():
     for change in ({key: value} for key, value in {**changes, "volume_gib": 1.0}.items()):
         assert base.model_copy(update=change).open().describe() != described
     assert Raft.model_fields.keys() - {"kind", "weights", "gaps"} == USED
+
+
+@pytest.mark.parametrize("quality", ["lean", "medium", "ultrafast"])
+def test_dis_follows_a_pan_of_a_sixth_of_the_frame_and_forgets_it_afterwards(quality):
+    wall = cv2.GaussianBlur(np.random.default_rng(0).integers(0, 256, (128, 400, 3), np.uint8), (0, 0), 1.5)
+    frames = np.stack([wall[:, left : left + 256] for left in (0, 44, 45)])
+    session = Dis(quality=quality).open().open(frames)
+    np.testing.assert_allclose(np.median(session.flows(0, [1])[0, :, 60:], (0, 1)), [-44, 0], atol=0.3)
+    np.testing.assert_equal(session.flows(1, [2]), Dis(quality=quality).open().open(frames).flows(1, [2]))

@@ -22,9 +22,6 @@ from tests.unit.motion.inputs.long_tracks.made import FRAMES, KINDS, SIZE
 from tests.unit.motion.training.made import same_state
 
 QUERIES = np.float32([[0, 27, 31], [9, 63, 30], [0, 56, 28], [4, 60, 5], [6, 10, 58]])  # the third gets occluded
-SMALL_FIELD = pytest.mark.xfail(  # not strict: after 1,300 steps, the outcome depends on how the processor rounds
-    reason="the field misses the occlusion, and in some runs loses the square", raises=AssertionError, strict=False
-)
 
 
 @pytest.mark.parametrize(
@@ -34,7 +31,7 @@ SMALL_FIELD = pytest.mark.xfail(  # not strict: after 1,300 steps, the outcome d
         pytest.param("cadex-fast", 300, 1.0, marks=pytest.mark.slow),
         pytest.param("planes", 300, 1.0, marks=pytest.mark.slow),
         pytest.param("omnimotion-depth", 400, 1.5, marks=pytest.mark.slow),
-        pytest.param("omnimotion-fast", 1300, 1.5, marks=[pytest.mark.slow, SMALL_FIELD]),
+        pytest.param("omnimotion-fast", 700, 1.5, marks=pytest.mark.slow),
     ],
 )
 def test_a_square_is_learned_with_what_it_occludes(name, steps, error):
