@@ -6,11 +6,13 @@ import dataclasses
 
 import numpy as np
 
+from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.artifacts.matches import CYCLE, LONG_RANGE, OCCLUDED, Matches, MatchRows
+from everypoint.geometry import raster_to_index
 from everypoint.motion.inputs.match.rows import table_of
 from everypoint.scenes.presets import preset as scene_preset
 from everypoint.scenes.render import render
-from everypoint.scenes.truth import flow
+from everypoint.scenes.truth import annotations, flow
 
 
 def problem(frames: int, size: tuple[int, int], per_pair: int = 512) -> tuple[np.ndarray, Matches]:
@@ -28,6 +30,13 @@ def problem(frames: int, size: tuple[int, int], per_pair: int = 512) -> tuple[np
             i_, j_ = (np.full(int(known.sum()), frame, np.int32) for frame in (i, j))
             parts.append(MatchRows(i_, j_, here[known], there[known], np.ones(len(i_), np.float32), flags))
     return render(scene), table_of(MatchRows.join(parts), size, frames, per_pair, 0)
+
+
+def long_tracks(frames: int, size: tuple[int, int], per_frame: int = 250) -> LongTracks:
+    """Exact long tracks of the same scene."""
+    points, occluded = annotations(scene_preset("parallax", size, frames), frames * per_frame)
+    xy = np.nan_to_num(raster_to_index(points * size[::-1])).astype(np.float32)
+    return LongTracks(xy, ~occluded, np.zeros(len(xy), np.int64), np.zeros((frames, 1, 1, 0), np.int8), size)
 
 
 def with_long_range(matches: Matches, gap: int = 10) -> Matches:

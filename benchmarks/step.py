@@ -3,8 +3,8 @@
     python benchmarks/step.py
     python benchmarks/step.py --device cuda --options "{}" "{capture: never}" "{matmul: tf32}"
 
-Each text of ``--options`` changes the preset's ``optimize`` section. The batch is the preset's own; the matches are
-the exact ones of a rendered scene. Times are medians, taken after the first steps, in which a CUDA graph is recorded.
+Each text of ``--options`` changes the preset's ``optimize`` section. The batch is the preset's own; matches and long
+tracks are exact ones of a rendered scene. Times are medians, taken after the first steps, which record a CUDA graph.
 "all steps" is the time that the preset's whole schedule takes at this pace.
 """
 
@@ -17,7 +17,7 @@ import time
 
 import torch
 import yaml
-from problem import problem, with_long_range
+from problem import long_tracks, problem, with_long_range
 from runs import markdown, provenance
 
 from everypoint.artifacts.matches import Matches
@@ -26,6 +26,7 @@ from everypoint.motion.fit import prepare
 from everypoint.numerics.reproducible import products_in
 
 PRESETS = ("planes", "omnimotion", "omnimotion-lite", "omnimotion-depth", "cadex", "cadex-nomatch")
+PRESETS += ("motion-model", "cadex-fast", "omnimotion-fast")
 WARM_UP = 5  # steps that are not timed: three run as they are, then the graph is recorded and replayed
 
 
@@ -42,7 +43,8 @@ def measure(
         matches = with_long_range(matches)
     seconds = []
     with products_in(preset.optimize.matmul, device):
-        trainer = prepare(matches, preset, device, 0, images)
+        data = long_tracks(matches.frames, matches.size) if preset.long_tracks else matches
+        trainer = prepare(data, preset, device, 0, images)
         for step in range(start, start + WARM_UP + repeats):
             started = time.perf_counter()
             trainer.step(step)

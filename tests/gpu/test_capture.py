@@ -18,11 +18,11 @@ import torch
 from everypoint.motion.training.cuda_graph import WARM_UP, CapturedStep
 from everypoint.motion.training.trainer import Trainer
 from everypoint.numerics.reproducible import products_in
-from tests.unit.motion.training.test_no_sync import VARIANTS, trainer_of
+from tests.unit.motion.training.test_no_sync import FROM_TRACKS, VARIANTS, trainer_of
 
 pytestmark = [pytest.mark.gpu, pytest.mark.skipif(not torch.cuda.is_available(), reason="there is no CUDA device")]
 
-PRESETS = ("planes", *VARIANTS, "cadex", "cadex-nomatch")
+PRESETS = ("planes", *VARIANTS, "cadex", "cadex-nomatch", *FROM_TRACKS)
 STEPS = 50
 SLOW = {  # what rounding differs by grows with the rates
     "steps": STEPS, "learning_rate": 1e-4, "depth_learning_rate": 1e-4, "code_learning_rate": 1e-4,

@@ -84,6 +84,7 @@ class CapturedStep:
         self._work, self._device, self._make, self._required = work, device, graph, required
         self._able, self.recorded, self.replayed = True, 0, 0  # whether graphs work here; phases; steps
         self._graph: CudaGraph | None = None
+        self._warming = False
         self.forget()
 
     def __call__(self, phase: Hashable, given: Any, numbers: Sequence[float]) -> dict[str, Tensor] | None:
@@ -94,13 +95,16 @@ class CapturedStep:
             given: (nested) named tuples of tensors. Other shapes start a new phase.
             numbers: everything else that the step depends on.
 
-        Raises :class:`ResourceError` if graphs do not work here and ``required`` is set.
+        Raises :class:`ResourceError` if graphs do not work here and ``required`` is set. Running out of memory during
+        the warm-up is no failure of graphs, so that error passes.
         """
         if not self._able:
             return None
         try:
             return self._run(phase, given, numbers)
         except RuntimeError as error:  # includes CUDA's errors and exhausted memory; a bug in the step comes back there
+            if self._warming and isinstance(error, torch.OutOfMemoryError):
+                raise
             reason = str(error).strip().split("\n")[0]
             if self._required:
                 raise ResourceError(
@@ -113,6 +117,7 @@ class CapturedStep:
 
     def _run(self, phase: Hashable, given: Any, numbers: Sequence[float]) -> dict[str, Tensor]:
         key = phase, tuple(tensor.shape for tensor in leaves(given))
+        self._warming = key != self._key or self._warm < WARM_UP
         if key != self._key:
             self._begin(key, given, len(numbers))
         self._fill(given, numbers)

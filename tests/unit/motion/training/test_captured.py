@@ -203,6 +203,15 @@ def test_other_shapes_are_another_phase():
     assert calls[-2:] == ["release", "warm"]
 
 
+def test_memory_that_runs_out_in_the_warm_up_is_no_failure_of_graphs():
+    def hungry(*_: object) -> dict[str, torch.Tensor]:
+        raise torch.OutOfMemoryError("CUDA out of memory")
+
+    for required in (False, True):
+        with pytest.raises(torch.OutOfMemoryError):
+            CapturedStep(hungry, torch.device("cpu"), lambda _: Recorder(), required=required)("a", None, [1.0])
+
+
 def refusing(calls: list[str], where: str) -> Callable[[torch.device], Counting]:
     """Makes recorders that fail as CUDA would, when they are made or in one of their methods."""
 
