@@ -277,7 +277,8 @@ def open_clip(
         return Clip(images, meta, chosen, preset, device, source, model, reuse=reuse)
     from everypoint.plan import in_process  # which the other presets never load
 
-    stored = in_process.fit(images, meta, chosen, preset, device, None, 0)
+    entry = only_entry(Path(video)) if isinstance(video, (str, os.PathLike)) else None
+    stored = in_process.fit(images, meta, entry, chosen, preset, device, None, 0)
     return Clip(images, meta, chosen, preset, device, source, stored=stored)
 
 
@@ -316,7 +317,8 @@ def read_video(
         size = source_sizes([source], None)[source.name] if isinstance(preset, ModelPreset) else None
         if size and (refusal := preset.refusal(working(size, options).frames)):  # before it fills the memory
             raise too_long(source.name, refusal)
-        read: Any = open_video if reads_windows(preset) else read_frames
+        in_windows = size and preset.in_windows(working(size, options).frames)
+        read: Any = open_video if in_windows or reads_windows(preset) else read_frames
         images, meta = read(source, options)
     else:
         if not 0 < fps < math.inf:

@@ -20,15 +20,16 @@ from everypoint.config.legacy import successor
 from everypoint.config.presets import load_preset
 from everypoint.config.trackers import ModelPreset
 from everypoint.errors import ConfigError, InputError
-from everypoint.geometry import queries_to_index
+from everypoint.geometry import queries_to_index, raster_to_index, scale_raster
 from everypoint.jobs.device import torch_device
 from everypoint.motion import files
 from everypoint.motion.layers.grids import cell_centres
 from everypoint.motion.model import VideoModel
 from everypoint.motion.readout import depth_map, model_depths, model_tracks
+from everypoint.motion.windows import WindowedModel, model_at
 from everypoint.plan import in_process
 from everypoint.results import Dense, Tracks
-from everypoint.tracking.base import TrackInputs
+from everypoint.tracking.base import TrackInputs, track
 from everypoint.tracking.dense import CELL
 from everypoint.video.decode import STILL_FPS
 from everypoint.video.discover import only_entry
@@ -42,13 +43,14 @@ class Model:
     """The motion model of one video. It answers for any point in any frame, also where the point is occluded.
 
     Positions are raster pixels of the original frames. Depths are pseudo-depths: they order the surfaces of this
-    video, larger is farther, and they have no unit. :func:`fit` and :func:`load_model` make a model.
+    video, larger is farther, and they have no unit. In a long video, each temporal window has its own scale of depths.
+    :func:`fit` and :func:`load_model` make a model.
     """
 
     def __init__(self, clip: Clip, *, has_frames: bool = True) -> None:
         self._clip, self._has_frames, self.meta = clip, has_frames, clip.meta
-        self.network: VideoModel = clip.model
-        alone = clip.preset.model_copy(update={"refine": False})
+        self.network: VideoModel | WindowedModel = clip.model
+        alone = _without_frames(clip.preset)
         inputs = TrackInputs(clip.frames, model=self.network)
         self._alone = Clip(clip.frames, clip.meta, alone, clip.name, "cpu", stored=inputs)
 
@@ -73,21 +75,31 @@ class Model:
         """
         clip = self._clip if refine else self._alone
         found = clip.track(points, ids, corrections, grid=grid, mask=mask, query_frame=query_frame)
-        depth = model_depths(self.network, queries_to_index(found.queries, self.meta.original_size, self.meta.size))
+        sizes = self.meta.original_size, self.meta.size
+        queries = queries_to_index(found.queries, *sizes)
+        if isinstance(self.network, WindowedModel):
+            depth = self.network.depths(queries, raster_to_index(scale_raster(found.xy, *sizes)), found.visible)
+        else:
+            depth = model_depths(self.network, queries)
         return replace(found, depth=depth, frames=found.frames if self._has_frames else None)
 
     def dense(self, frame: int) -> Dense:
         """Track every pixel of a frame through the video, by the model alone."""
         cells = self._cells(frame, CELL)
         own = cell_centres(cells, self.meta.size).reshape(-1, 2).numpy()
-        found = model_tracks(self.network, np.insert(own, 0, frame, axis=1))
+        queries = np.insert(own, 0, frame, axis=1)
+        if isinstance(self.network, WindowedModel):
+            found = track(self._alone.preset, queries, TrackInputs(self._alone.frames, model=self.network))
+        else:
+            found = model_tracks(self.network, queries)
         places = self._alone.to_original(found.tracks).reshape(-1, *cells, 2)
         made = describe(self.meta, self._alone.name, self._alone.preset, 0)
         return Dense.of(frame, self.meta.original_size, places - places[frame], found.visible.reshape(-1, *cells), made)
 
     def depth(self, frame: int) -> np.ndarray:
         """The pseudo-depth float32 [H, W] of every pixel of an original frame."""
-        cells = torch.from_numpy(depth_map(self.network, frame, self._cells(frame, 1)))[None, None]
+        size = self._cells(frame, 1)
+        cells = torch.from_numpy(depth_map(*model_at(self.network, frame), size))[None, None]
         return torch.nn.functional.interpolate(cells, self.meta.original_size, mode="bilinear")[0, 0].numpy()
 
     def save(self, path: str | os.PathLike[str]) -> None:
@@ -98,8 +110,13 @@ class Model:
         """Rows and columns of cells of ``side`` px, or larger ones for rays. The frame must exist."""
         if not isinstance(frame, (int, np.integer)) or not 0 <= frame < self.meta.frames:
             raise InputError(f"{self.meta.name} has no frame {frame}", f"it has {self.meta.frames} frames")
-        side = RAY_CELL if self.network.has_rays else side
+        side = RAY_CELL if model_at(self.network, frame)[0].has_rays else side
         return max(1, self.meta.height // side), max(1, self.meta.width // side)
+
+
+def _without_frames(preset: Any) -> ModelPreset:
+    """The options by which the model alone answers."""
+    return preset.model_copy(update={"refine": False, "windows": preset.windows.model_copy(update={"align": False})})
 
 
 def fit(
@@ -152,5 +169,5 @@ def load_model(path: str | os.PathLike[str], video: Video | None = None, device:
     network = files.load_model(path, torch_device(checked_device(device)))
     meta, (name, preset) = in_process.video_of(network, Path(path)), in_process.preset_of(network)
     blank = np.broadcast_to(np.zeros((), np.uint8), (meta.frames, *meta.size, 3))
-    alone = preset.model_copy(update={"refine": False})
+    alone = _without_frames(preset)
     return Model(Clip(blank, meta, alone, name, device, stored=TrackInputs(blank, model=network)), has_frames=False)

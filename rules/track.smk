@@ -1,11 +1,29 @@
 # From correspondences to tracks, one preset at a time.
 
 
+use rule torch_stage as window with:
+    """Fit the motion model of one temporal window of a long video, or of several short shots."""
+    input:
+        unpack(lambda wildcards: plan.windows(wildcards.video)),
+    output:
+        temp(directory("<results>/{video}/window/{preset}/{shard}")),
+    pathvars:
+        job="window.{preset}.{shard}",
+    threads: 1
+    resources:
+        **needs.of("window"),
+    params:
+        entry=plan.entry,
+        job=plan.window_job,
+        options=plan.of("optimize").options,
+        seed=plan.config.seed,
+        version=VERSIONS["window"],
+
+
 use rule torch_stage as optimize with:
-    """Fit the motion model of one video."""
+    """Fit the motion model of one video, or join those of its temporal windows."""
     input:
         unpack(plan.of("optimize").inputs),
-        **plan.frames("{video}"),
     output:
         model="<results>/{video}/optimize/{preset}/model.pt",
         training="<results>/{video}/optimize/{preset}/train.jsonl",

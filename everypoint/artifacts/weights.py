@@ -8,6 +8,7 @@ import zipfile
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
+from everypoint.artifacts.window_models import has_windows
 from everypoint.errors import AssetError, some
 
 if TYPE_CHECKING:
@@ -51,7 +52,7 @@ def torch_index(path: str | os.PathLike[str]) -> bytes:
 
 def is_model_file(path: str | os.PathLike[str]) -> bool:
     """Whether a file looks like one of everypoint's motion models, without loading it."""
-    return b"schema_version" in torch_index(path)
+    return b"schema_version" in torch_index(path) or has_windows(path)
 
 
 def _is_safetensors(path: str | os.PathLike[str]) -> bool:

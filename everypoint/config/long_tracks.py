@@ -9,12 +9,13 @@ from everypoint.config.models import Weight
 from everypoint.config.walk import WalkOptions
 from everypoint.errors import InputError
 
-MOST_FRAMES = 600  # of a video
+MOST_FRAMES = 600  # of one model
 
 
 def too_long(video: str, refusal: str) -> InputError:
     """The error for a video that a preset refuses, for the reason that ``ModelPreset.refusal`` gives."""
-    return InputError(f"{video} is too long", refusal, "choose fewer with start, stride and max_frames")
+    cure = f"choose fewer with --max-frames {MOST_FRAMES}, --start and --stride, or with the same options of frames"
+    return InputError(f"{video} is too long", refusal, cure)
 
 
 class TrackLosses(Options):

@@ -10,7 +10,7 @@ from pydantic import Field, PositiveFloat, model_validator
 
 from everypoint.config.alltracker import AllTrackerOptions
 from everypoint.config.base import Added, Options, Runtime
-from everypoint.config.depth import Depth, DepthMethod
+from everypoint.config.depth import Depth, DepthFiles, DepthMethod
 from everypoint.config.draft import DraftOptions
 from everypoint.config.features import FeatureMethod, Features, RaftEncoder, ResNet
 from everypoint.config.flow import Dis, Flow, FlowMethod, Raft, gaps_within
@@ -21,6 +21,7 @@ from everypoint.config.optimize import OptimizeOptions
 from everypoint.config.pips import PipsOptions
 from everypoint.config.published import PublishedOptions
 from everypoint.config.walk import PointOptions, ReadoutOptions, WalkOptions
+from everypoint.config.windows import FAST, PUBLISHED, WindowOptions
 
 PIXELS = 2**18  # of the frames in which points are followed by flows, at least
 LARGEST = 3.0  # factor by which their sides grow; more adds nothing but blur
@@ -169,6 +170,7 @@ class ModelPreset(Preset):
     sparse: SparseOptions = SparseOptions()
     model: MotionModel = Field(Planes(), description="The motion model of each video.")
     optimize: OptimizeOptions = OptimizeOptions()
+    windows: Added[WindowOptions] = WindowOptions()
     refine: bool = Field(
         True,
         description="Refine the model's tracks by the flows; with long tracks, by these and by template alignment. "
@@ -194,10 +196,29 @@ class ModelPreset(Preset):
         """The sources of long tracks besides the flows."""
         return {name: of for name, of in self.sparse.sources.items() if self.long_tracks and of.whole_tracks}
 
+    @property
+    def window_frames(self) -> int:
+        """Frames of one temporal window, at most."""
+        return self.windows.frames or (FAST if self.long_tracks else PUBLISHED)
+
+    @property
+    def needs_whole_video(self) -> bool:
+        """Whether it has no temporal windows: the user's files and the flows that refine tracks cover all frames."""
+        files = self.sparse.tracks or isinstance(self.depth, DepthFiles)
+        return bool(files or (self.refine and not self.long_tracks))
+
+    def in_windows(self, frames: int) -> bool:
+        """Whether a video of so many frames is fitted in temporal windows."""
+        most, above = MOST_FRAMES if self.long_tracks else math.inf, self.windows.above
+        if above is None:
+            above = self.windows.frames or (MOST_FRAMES if self.long_tracks else PUBLISHED)
+        return frames > min(above, most) and not self.needs_whole_video
+
     def refusal(self, frames: int) -> str:
         """Why a video of so many frames gets no model; empty if it gets one."""
-        too_long = self.long_tracks and frames > MOST_FRAMES
-        return f"it has {frames} frames, and a model of long tracks covers {MOST_FRAMES}" if too_long else ""
+        too_long = self.long_tracks and frames > MOST_FRAMES and self.needs_whole_video
+        why = f"it has {frames} frames, and a model that reads your files of tracks or depth covers {MOST_FRAMES}"
+        return why if too_long else ""
 
     def work(self, frames: int) -> tuple[int, int]:
         """Steps and matches per step for a video of so many frames."""
@@ -218,6 +239,8 @@ class ModelPreset(Preset):
     @model_validator(mode="after")
     def _has_what_it_needs(self) -> ModelPreset:
         if self.long_tracks:
+            if self.window_frames > MOST_FRAMES:
+                raise ValueError(f"a model of long tracks covers {MOST_FRAMES} frames: lower windows.frames")
             if self.flow is None and not self.track_sources:
                 raise ValueError("it has neither a flow nor a source of tracks in sparse, so there is nothing to learn")
             if self.model.has_rays and (self.optimize.early_stop or self.optimize.max_seconds):

@@ -88,6 +88,8 @@ def arguments_of(snakemake: Any, stage: Callable[..., None], runtime: Mapping[st
     """
     values = {"inputs": list(snakemake.input), "output": snakemake.output[0], "threads": snakemake.threads}
     values["device"] = snakemake.config["runtime"]["device"]
+    if values["device"] == "auto" and getattr(getattr(snakemake, "resources", None), "gpu", None) == 0:
+        values["device"] = "cpu"  # else it would wait for a GPU that it has not reserved
     for named in (snakemake.wildcards, snakemake.output, snakemake.input, snakemake.params):
         values |= dict(named.items())
     return arguments_from(values, stage, runtime)

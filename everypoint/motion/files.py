@@ -4,25 +4,32 @@ from __future__ import annotations
 
 import dataclasses
 import os
+import shutil
 import zipfile
-from typing import Any
+from typing import Any, BinaryIO
 
 import torch
 
 from everypoint.artifacts import atomic
 from everypoint.artifacts.long_tracks import LongTracks, checked
 from everypoint.artifacts.video import VideoMeta
+from everypoint.artifacts.window_models import has_windows
 from everypoint.config.base import method_from
 from everypoint.config.models import ModelMethod
 from everypoint.errors import ArtifactError
 from everypoint.motion.model import VideoModel
+from everypoint.motion.windows import WindowedModel
 
 SCHEMA_VERSION = 1  # of the file
 ARRAYS = ("xy", "visible", "first", "appearance", "taught")  # of long tracks; the last may be absent
 
 
-def save_model(path: str | os.PathLike[str], model: VideoModel) -> None:
+def save_model(path: str | os.PathLike[str], model: VideoModel | WindowedModel) -> None:
     """Write a model with everything needed to rebuild it."""
+    if isinstance(model, WindowedModel):
+        with atomic.atomic_path(path) as temporary:
+            shutil.copyfile(model.path, temporary)
+        return
     content: dict[str, Any] = {
         "schema_version": SCHEMA_VERSION,
         "frames": model.frames,
@@ -41,12 +48,21 @@ def save_model(path: str | os.PathLike[str], model: VideoModel) -> None:
 
 def load_model(path: str | os.PathLike[str], device: torch.device | str = "cpu") -> Any:
     """Read a model; raises :class:`ArtifactError` if the file is missing, damaged, or not a model."""
+    if has_windows(path):
+        return WindowedModel(path, lambda window: _load(window, path, device))
+    return _load(path, path, device)
+
+
+def _load(file: str | os.PathLike[str] | BinaryIO, path: str | os.PathLike[str], device: torch.device | str) -> Any:
+    """Read a single model, which is all or part of the file ``path``."""
     try:
-        with zipfile.ZipFile(path) as archive:  # torch does not verify its checksums
+        with zipfile.ZipFile(file) as archive:  # torch does not verify its checksums
             damaged = archive.testzip()
         if damaged:
             raise ValueError(f"the checksum of {damaged} differs")
-        content = torch.load(path, map_location="cpu", weights_only=True)
+        if not isinstance(file, (str, os.PathLike)):
+            file.seek(0)
+        content = torch.load(file, map_location="cpu", weights_only=True)
         if content["schema_version"] != SCHEMA_VERSION:
             raise ValueError(f"its schema version is {content['schema_version']}, not {SCHEMA_VERSION}")
         options = method_from(ModelMethod, content["options"])

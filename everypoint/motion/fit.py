@@ -12,9 +12,9 @@ from everypoint.artifacts.checkpoint import Checkpoints
 from everypoint.artifacts.folder import fingerprint_of, sha256_of
 from everypoint.artifacts.long_tracks import LongTracks, load_long_tracks
 from everypoint.artifacts.matches import Matches, load_matches
-from everypoint.artifacts.video import load_frames, load_meta
+from everypoint.artifacts.video import VideoMeta, load_frames, load_meta
 from everypoint.config.trackers import ModelPreset
-from everypoint.errors import InputError
+from everypoint.errors import ArtifactError, InputError
 from everypoint.motion.files import save_model
 from everypoint.motion.inputs.depth.prior import load_depth
 from everypoint.motion.training.loop import Fitting
@@ -44,7 +44,7 @@ def optimize(
     Raises :class:`InputError` if the video has too few matches, :class:`TrainingError` if the loss diverges.
     """
     meta = load_meta(frames_folder)
-    matches = _tracks(matches_path, meta.name) if preset.long_tracks else _matches(matches_path, meta.name)
+    matches = _tracks(matches_path, meta) if preset.long_tracks else _matches(matches_path, meta.name)
     fingerprint = fingerprint_of(
         {
             "matches": sha256_of(matches_path),
@@ -79,11 +79,15 @@ def _matches(path: Path, video: str) -> Matches:
     return matches
 
 
-def _tracks(path: Path, video: str) -> LongTracks:
+def _tracks(path: Path, video: VideoMeta) -> LongTracks:
     tracks = load_long_tracks(path)
+    if (tracks.frames, tracks.size) != (video.frames, video.size):
+        own = f"{tracks.frames} frames of {tracks.size[1]}x{tracks.size[0]}"
+        why = f"they cover {own}, and {video.name} has {video.frames} of {video.width}x{video.height}"
+        raise ArtifactError(f"{path} contains the long tracks of another video", why, "delete it and run again")
     if not (tracks.visible.sum(1) > 1).any():
         why = "no point is visible in two of its frames, so a model has nothing to learn"
-        raise InputError(f"video {video} has no long track", why, "check that its frames show the same scene")
+        raise InputError(f"video {video.name} has no long track", why, "check that its frames show the same scene")
     return tracks
 
 

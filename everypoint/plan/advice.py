@@ -5,12 +5,19 @@ from __future__ import annotations
 import logging
 import os
 from collections.abc import Container, Iterator
+from pathlib import Path
 
+from everypoint.artifacts.result import Result, record_path
 from everypoint.config.legacy import FORMER
+from everypoint.config.long_tracks import MOST_FRAMES
 from everypoint.config.trackers import ModelPreset
+from everypoint.errors import some
 from everypoint.plan import legacy
 from everypoint.plan.needs import Needs
 from everypoint.plan.plan import Plan
+from everypoint.plan.videos import UNKNOWN
+from everypoint.report.collect import shard_logs
+from everypoint.video.sizes import MAX_FRAMES, chosen_frames
 
 LONG = 3600.0  # s of one optimisation from which people are warned
 logger = logging.getLogger(__name__)
@@ -19,7 +26,7 @@ logger = logging.getLogger(__name__)
 def needs_a_gpu(name: str, preset: ModelPreset, hours: float, videos: int = 1) -> str:
     """The sentence for a preset that takes so many hours of one core."""
     time = f"{hours:.{0 if hours >= 10 else 1}f} hours" + (f" for {videos} videos" if videos > 1 else "")
-    return f"{name} needs a GPU: on a CPU its optimisation takes about {time}. {preset.faster} takes minutes."
+    return f"{name} needs a GPU: on a CPU its optimisation takes about {time}. {preset.faster} takes minutes per clip."
 
 
 def unproven(name: str, preset: ModelPreset) -> str:
@@ -30,7 +37,7 @@ def unproven(name: str, preset: ModelPreset) -> str:
 
 
 def advice(needs: Needs, outdated: Container[str] = ()) -> Iterator[str]:
-    """Sentences about optimisations that take hours or may fail, and about models that keep their recipe.
+    """Sentences about optimisations that take hours or may fail, windows, and models that keep their recipe.
 
     ``outdated`` are results that are there and will be made again.
     """
@@ -41,11 +48,22 @@ def advice(needs: Needs, outdated: Container[str] = ()) -> Iterator[str]:
             continue
         models = [plan.videos.path(video, "optimize", name, file="model.pt") for video in videos]
         coming = [model for model in models if model in outdated or not os.path.exists(model)]
-        seconds = [needs.seconds("optimize", model) for model in coming if not needs.on_gpu("optimize", model)]
+        seconds = [on_cpu for model in coming if (on_cpu := _on_cpu(needs, model))]
         if preset.faster and max(seconds, default=0) > LONG:
             yield needs_a_gpu(name, preset, sum(seconds) / 3600, len(seconds))
         if coming and (sentence := unproven(name, preset)):
             yield sentence
+        if long := [model.video for model in coming if plan.window_jobs(model.video, name)]:
+            jobs = sum(plan.window_jobs(video, name) for video in long)
+            yield (
+                f"{name} fits {some(long, 2)} in overlapping windows of up to {preset.window_frames} frames ({jobs} "
+                "jobs), so its cost grows linearly with the frames."
+            )
+        if whole := [video for video in videos if _stays_whole(plan, video, name)]:
+            yield (
+                f"{name} of {some(whole, 2)} keeps its single model. For temporal windows, delete the folder "
+                f"optimize/{name} in a video's results."
+            )
         if kept := [video for video in videos if plan.keeps_former(video, name)]:
             which = kept[0] if len(kept) == 1 else f"{len(kept)} videos"
             yield (
@@ -54,15 +72,55 @@ def advice(needs: Needs, outdated: Container[str] = ()) -> Iterator[str]:
             )
 
 
+def _on_cpu(needs: Needs, model: Result) -> float:
+    """Seconds that a model takes if it is fitted without a GPU; else 0."""
+    windows = needs.plan.window_jobs(model.video, model.preset)
+    stage = "window" if windows else "optimize"
+    return 0.0 if needs.on_gpu(stage, model) else max(1, windows) * needs.seconds(stage, model)
+
+
+def _stays_whole(plan: Plan, video: str, name: str) -> bool:
+    return plan.is_long(video, name) and not plan.window_jobs(video, name)
+
+
+def refusals(plan: Plan) -> Iterator[str]:
+    """Sentences about the videos that jobs will refuse, as far as their headers tell; one per reason."""
+    videos = plan.videos
+    sizes = {name: size for name in videos.entries if (size := videos.source_size(name)) is not UNKNOWN}
+    used = {name: len(chosen_frames(size.frames, videos.frames_of(name))) for name, size in sizes.items()}
+    if few := [name for name, count in used.items() if count < 2]:
+        yield f"Fewer than 2 frames of {some(few, 2)} are in use. Check --start, --stride and --max-frames."
+    if many := [name for name, count in used.items() if count > MAX_FRAMES]:
+        yield f"More than {MAX_FRAMES} frames of {some(many, 2)} are in use. Add --max-frames {MAX_FRAMES} or --stride."
+    for name in plan.presets:
+        if long := [video for video in _videos(plan) if plan.refused(video, name)]:
+            yield (
+                f"{name} reads your files of tracks or depth, so it covers {MOST_FRAMES} frames, too few for "
+                f"{some(long, 2)}. Add --max-frames {MOST_FRAMES}; --start and --stride choose which."
+            )
+
+
 def advise(needs: Needs, outdated: Container[str]) -> None:
     """Log the :func:`advice` of a run that starts, and mark the models that keep their recipe."""
     plan = needs.plan
-    for sentence in advice(needs, outdated):
+    for sentence in (*advice(needs, outdated), *refusals(plan)):
         logger.warning("%s", sentence)
     for name in plan.former:
         for video in _videos(plan):
             if plan.keeps_former(video, name):
                 legacy.mark(plan.model_folder(video, name))
+    for name, about in plan.report_presets().items():
+        for video in _videos(plan):
+            if plan.is_long(video, name):
+                legacy.mark_whole(plan.model_folder(video, name), whole=_stays_whole(plan, video, name))
+            if plan.videos.path(video, "optimize", name, file="model.pt") in outdated:
+                _forget_failures(Path(plan.videos.path(video, "logs")), about["logs"])
+
+
+def _forget_failures(logs: Path, jobs: list[str]) -> None:
+    """Remove old failures of a model that is fitted now. With or without windows, other jobs may make it this time."""
+    for job in shard_logs(logs, jobs):
+        record_path(logs / f"{job}.log").unlink(missing_ok=True)
 
 
 def _videos(plan: Plan) -> list[str]:

@@ -16,6 +16,7 @@ from everypoint.plan.files import workflow_folder
 DEMO_CLIP = "bikes"
 DEMO_SCENE = "occluder"
 DEFAULTS = "workflow_config.yaml"
+FRAMES = ("start", "stride", "max_frames")  # keys of the section frames that have an argument
 
 
 def register(subparsers: argparse._SubParsersAction) -> None:
@@ -57,6 +58,9 @@ def _add_keys(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--results", metavar="FOLDER", help="where results go (default: as configured)")
     parser.add_argument("--config", type=Path, metavar="FILE", help="a configuration to start from")
     parser.add_argument("--device", choices=["auto", "cpu", "cuda"], help="where networks and optimisers run")
+    parser.add_argument("--start", type=int, metavar="N", help="the first frame to use, counted from 0")
+    parser.add_argument("--stride", type=int, metavar="N", help="use every Nth frame")
+    parser.add_argument("--max-frames", type=int, metavar="N", help="use at most N frames of each video")
 
 
 def _register_estimate(subparsers: argparse._SubParsersAction) -> None:
@@ -140,7 +144,7 @@ def run_keys(keys: dict[str, Any], *, cores: int | None = None, dry_run: bool = 
             print("First the frames:", flush=True)
             if code := snakemake(file, cores=cores, extra=("--until", *DECODING), verbose=verbose, lenient=True):
                 return code
-        extra = ("--dry-run",) if dry_run else ()
+        extra = ("--dry-run", *(() if verbose else ("--quiet", "rules", "host", "reason"))) if dry_run else ()
         return snakemake(file, cores=cores, extra=extra, verbose=verbose or dry_run)
 
 
@@ -163,7 +167,10 @@ def keys_of(arguments: argparse.Namespace) -> dict[str, Any]:
     given = {key: value for key, value in asked.items() if value is not None}
     if "dataset" in given:
         given.setdefault("videos", None)  # not those of the configuration as well
-    return with_successors(_base(arguments.config) | given)  # here, so that the workflow does not warn again
+    base = _base(arguments.config)
+    if frames := {key: value for key in FRAMES if (value := getattr(arguments, key, None)) is not None}:
+        given["frames"] = base.get("frames", {}) | frames
+    return with_successors(base | given)  # here, so that the workflow does not warn again
 
 
 def _base(config: Path | None) -> dict[str, Any]:

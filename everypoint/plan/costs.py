@@ -30,6 +30,7 @@ from everypoint.config.cost import (
 from everypoint.config.flow import Dis, count_pairs
 from everypoint.config.matches import SparseOptions
 from everypoint.config.trackers import DraftPreset, ModelPreset, Preset, WalkPreset
+from everypoint.config.windows import windows_of
 
 TIME_SLACK, MEMORY_SLACK = 3.0, 1.5
 LEAST_MINUTES, LEAST_MB = 10, 500
@@ -41,9 +42,11 @@ GPU_SPEED = {  # cores of the reference machine that one GPU replaces; not measu
     "matches": 15.0,
     "long_tracks": 30.0,
     "optimize": 60.0,
+    "window": 60.0,
     "pseudo_depth": 60.0,
     "tracks": 8.0,
 }
+GPU_PAYS = 600.0  # core seconds from which a job of a fast preset waits for a GPU
 TRAINED, TRAINED_MB = 60.0, 2500  # core seconds per frame of a megapixel, and memory of a trained tracker
 MOST_SHARDS = 1024
 SWEEPS = 6  # of a walk and its refinement over all flows; flows that were dropped are computed again
@@ -184,6 +187,21 @@ def optimize(size: Size, preset: ModelPreset) -> Cost:
     seconds = min(chosen.steps * (0.004 + step.seconds), chosen.max_seconds or math.inf)
     memory = TORCH_MB + step.megabytes + 3 * table_bytes(size, preset) / 1e6
     return Cost(seconds, memory, disk=preset.model.disk(size) + 300 * chosen.steps / chosen.log_every)
+
+
+def windows(size: Size, preset: ModelPreset) -> tuple[Size, int]:
+    """The size of a video's temporal windows and their number, if it has no cuts. A short video is one."""
+    found = windows_of(size.frames, preset.window_frames) if preset.in_windows(size.frames) else [range(size.frames)]
+    return size._replace(frames=max(map(len, found))), len(found)
+
+
+def tracks_in_windows(size: Size, preset: ModelPreset, points: int) -> Cost:
+    """Tracking through the models of all windows, with the search for lost points between them."""
+    window, count = windows(size, preset)
+    one = tracks(window, preset, points)
+    search = preset.features.cost(window).seconds / 4 if preset.features else 0.0
+    memory = one.megabytes + 400 + 2 * optimize(window, preset).disk / 1e6 + 60e-6 * size.frames * points
+    return Cost(count * (one.seconds + search), memory, disk=tracks(size, preset, points).disk)
 
 
 def pseudo_depth(size: Size, preset: ModelPreset) -> Cost:

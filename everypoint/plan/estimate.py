@@ -17,12 +17,12 @@ from everypoint.artifacts.result import Result
 from everypoint.config.flow import count_pairs
 from everypoint.jobs.shards import shard_of
 from everypoint.plan import costs
-from everypoint.plan.advice import advice
+from everypoint.plan.advice import advice, refusals
 from everypoint.plan.needs import Needs
 from everypoint.plan.plan import Plan
 from everypoint.plan.videos import UNKNOWN
 
-SHOWN = 20  # videos that are listed
+SHOWN = 10  # videos that are listed
 LOGS = 700  # bytes of the log and the benchmark of one job
 logger = logging.getLogger(__name__)
 
@@ -42,6 +42,7 @@ class Job(NamedTuple):
     stage: str
     work: Work
     done: bool
+    scratch: float = 0.0  # bytes that it needs only while it runs
 
 
 def total(jobs: Iterable[Job]) -> Work:
@@ -58,11 +59,14 @@ def jobs_of(needs: Needs, video: str, outdated: Container[str] = ()) -> list[Job
     ``outdated`` are results that are there and will be made again.
     """
     plan = needs.plan
-    wanted, found = plan.products(plan.videos.parts(video)), {}
+    products = plan.products(plan.videos.parts(video))
+    wanted, found = [of for of in products if not (of.key in plan.presets and plan.refused(of.video, of.key))], {}
     while wanted:
         result = wanted.pop()
         if result.job not in found:
-            found[result.job] = _job(needs, result, done=os.path.exists(result) and result not in outdated)
+            joined = plan.videos.path(result.video, "optimize", result.key, file="model.pt")
+            kept = [result, joined] if result.stage == "window" else [result]
+            found[result.job] = _job(needs, result, done=any(os.path.exists(of) and of not in outdated for of in kept))
             wanted += plan.inputs(result)
     return list(found.values())
 
@@ -77,10 +81,12 @@ def _job(needs: Needs, result: Result, *, done: bool) -> Job:
         pairs = costs.live_pairs(size, plan.presets[result.preset])
     if stage == "long_tracks" and not (preset := plan.job(stage, result).of).stored_flows and preset.flow:
         pairs = count_pairs(size.frames, preset.flow.gaps)
-    temporary = stage == "features" and result.shard
+    if stage == "window" and (preset := plan.preset(result.video, result.preset)).flow:
+        pairs = count_pairs(costs.windows(size, preset)[0].frames, preset.flow.gaps)
+    temporary = stage in ("features", "window") and result.shard
     disk = LOGS + (0.0 if temporary else cost.disk)
     work = Work(pairs, disk, gpu_seconds=seconds) if on_gpu else Work(pairs, disk, core_seconds=seconds)
-    return Job(stage, work, done)
+    return Job(stage, work, done, cost.disk if stage == "window" else 0.0)
 
 
 # ------------------------------------------------------------------------------------------------------- in words
@@ -103,16 +109,24 @@ def estimate(plan: Plan, outdated: Container[str] = (), *, cluster: bool = False
     drawn = [job.work.bytes for job in every if job.stage == "overlay"]
     page = costs.report(sum(drawn), 2 * len(drawn))
     whole, rest = total(every), total(job for job in every if not job.done)
-    to_come, free = rest.bytes + page, _free(plan.results)
+    scratch = max((job.scratch for job in every if not job.done), default=0.0)
+    to_come, free = rest.bytes + page + scratch, _free(plan.results)
     lines = _table(plan, jobs, whole)
     if whole.gpu_seconds:
         lines.append("GPU hours are a guess that has not been measured on any GPU: time one video first")
     lines.append(f"on disk: {_by_stage(every)}; report {amount(page)}")
+    if scratch:
+        lines.append(f"each window that is being fitted needs up to {amount(scratch)} more")
     if rest != whole:
         lines.append(f"still to come: {hours(rest)}, {amount(rest.bytes)}")
     lines.append(f"free in {plan.results}: {amount(free)}")
-    lines += advice(needs, outdated)
-    if to_come > free:
+    lines += [*advice(needs, outdated), *(f"REFUSED: {sentence}" for sentence in refusals(plan))]
+    if scratch > free:
+        lines.append(
+            f"WARNING: one window needs {amount(scratch)} and {amount(free)} are free in {plan.results}: lower the "
+            "preset's windows.frames or frames.max_side, or choose another results folder"
+        )
+    elif to_come > free:
         lines.append(
             f"WARNING: {amount(to_come)} are to be written and {amount(free)} are free in {plan.results}: free space, "
             "choose another results folder, or run fewer videos at a time and delete their flow/ and features/ between"

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
+import itertools
+import pickletools
 from pathlib import Path
 
 from everypoint.artifacts import atomic
@@ -9,6 +12,27 @@ from everypoint.artifacts.weights import torch_index
 
 MARK = "former-recipe.txt"  # it outlasts the model, which Snakemake deletes before a new fit
 NOTE = "This model keeps the recipe that it was fitted with. Delete this folder to fit the current one.\n"
+WHOLE = "whole-video.txt"
+WHOLE_NOTE = "This model covers the whole video at once. Delete this folder to fit it in temporal windows.\n"
+
+
+def whole_frames(folder: Path) -> float:
+    """The frames of the single model in a folder of the stage optimize; 0 without one, infinite if it is marked."""
+    if (folder / WHOLE).exists():
+        return float("inf")
+    with contextlib.suppress(ValueError):  # the file's operations are listed, never carried out
+        operations = itertools.islice(pickletools.genops(torch_index(folder / "model.pt")), 100)
+        values = (value for operation, value, _ in operations if value is not None and "PUT" not in operation.name)
+        return next((int(value) for key, value in itertools.pairwise(values) if key == "frames"), 0)
+    return 0
+
+
+def mark_whole(folder: Path, *, whole: bool) -> None:
+    """Note whether this folder keeps a single model of a long video."""
+    if not whole:
+        (folder / WHOLE).unlink(missing_ok=True)
+    elif not (folder / WHOLE).exists():
+        atomic.write_text(folder / WHOLE, WHOLE_NOTE)
 
 
 def has_former_model(folder: Path) -> bool:

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from everypoint.config.cost import START, Cost
+from everypoint.config.cost import START, Cost, Size
+from everypoint.config.features import ResNet
+from everypoint.config.trackers import ModelPreset
 from everypoint.jobs import devices
 from everypoint.jobs.shards import shard_of
 from everypoint.plan import costs
 from everypoint.plan.plan import Plan
-from everypoint.stages.queries import grid_shape
+from everypoint.plan.points import count_points
+from everypoint.plan.preset_jobs import Job
 
 Ask = Callable[..., int]  # of wildcards, and of Snakemake's attempt and threads where named
 
@@ -35,12 +37,29 @@ class Needs:
             return False
         if plan.config.device == "auto" and self._here() and not devices.likely():
             return False
+        if stage == "optimize" and plan.window_jobs(wildcards.video, wildcards.preset):  # it only joins them
+            return False
+        if plan.config.device == "auto" and not self._pays(stage, wildcards):
+            return False
         if stage in plan.methods:
             joins = stage == "features" and not getattr(wildcards, "shard", "") and plan.feature_parts(wildcards)
             return plan.methods[stage][wildcards.key].needs_device and not joins
-        if stage == "long_tracks":  # only trained trackers gain from one
-            return bool(plan.job(stage, wildcards).of.track_sources.keys() - {"tracks"})
+        if stage == "long_tracks":
+            return _gains(plan.job(stage, wildcards))
         return stage != "tracks" or plan.presets[wildcards.preset].needs_device
+
+    def _pays(self, stage: str, wildcards: Any) -> bool:
+        """Whether a GPU is worth its queue. For the short jobs of the fast presets it is not, except for a training."""
+        if stage == "features":
+            fast = isinstance(self.plan.methods[stage][wildcards.key], ResNet)
+        elif stage in ("window", "tracks", "pseudo_depth"):
+            preset = self.plan.preset(wildcards.video, wildcards.preset)
+            fast = isinstance(preset, ModelPreset) and preset.long_tracks is not None
+            if fast and stage == "tracks" and preset.refine:  # the refinement runs on the CPU anyway
+                return False
+        else:
+            return True
+        return not fast or self.cost(stage, wildcards).seconds > costs.GPU_PAYS
 
     def _cores(self, stage: str, wildcards: Any, threads: int) -> float:
         return costs.GPU_SPEED[stage] if self.on_gpu(stage, wildcards) else max(1, threads)
@@ -68,25 +87,51 @@ class Needs:
         """What one job of a stage costs."""
         plan, video = self.plan, wildcards.video
         size = plan.videos.size(video)
-        points = math.prod(grid_shape((size.height, size.width), plan.videos.queries_of(video).grid))
         if stage in ("frames", "shots", "scan", "extract"):
             cost = costs.frames(size, plan.videos.source_size(video))
             return cost if plan.stores_frames(video) else cost._replace(disk=cost.disk - 3 * size.frames * size.pixels)
         if stage in plan.methods:
             return self._of_method(stage, wildcards, plan.methods[stage][wildcards.key].cost(size))
-        if stage == "sparse":
-            job = plan.job(stage, wildcards)
-            return costs.sparse(size, job.of.sparse, job.source)
-        if stage in ("matches", "long_tracks"):
-            return getattr(costs, stage)(size, plan.job(stage, wildcards).of)
-        if stage in ("optimize", "pseudo_depth"):
-            return getattr(costs, stage)(size, plan.preset(video, wildcards.preset))
+        if stage in ("window", "optimize", "pseudo_depth") and plan.window_jobs(video, wildcards.preset):
+            return self._of_windows(stage, wildcards)
+        if stage in ("sparse", "matches", "long_tracks", "optimize"):
+            return _cost_of(plan.job(stage, wildcards), size)
+        if stage == "pseudo_depth":
+            return costs.pseudo_depth(size, plan.preset(video, wildcards.preset))
+        points = count_points(plan.videos, video)
         if stage == "tracks":
-            return costs.tracks(size, plan.preset(video, wildcards.preset), points)
+            tracks: Any = costs.tracks_in_windows if plan.window_jobs(video, wildcards.preset) else costs.tracks
+            return tracks(size, plan.preset(video, wildcards.preset), points)
         if stage == "overlay":
             return costs.overlay(size, plan.config.overlay.max_side, points)
         per_point = {"queries": 60.0, "export": size.frames * costs.IN_EXPORT + 300.0, "measure": size.frames * 180.0}
         return costs.small(size, points * per_point.get(stage, 0.0) + costs.NOTES)
+
+    def _of_windows(self, stage: str, wildcards: Any) -> Cost:
+        """Of the jobs that fit, join and draw the models of temporal windows.
+
+        The disk space of a window is what it needs while it runs. Afterwards only the joined model is left.
+        """
+        job = self.plan.window_job(wildcards)
+        size, count = costs.windows(self.plan.videos.size(wildcards.video), job.of)
+        if stage == "optimize":
+            disk = count * _cost_of(job, size).disk
+            return Cost(disk / 50e6, costs.PLAIN_MB, START, disk=disk)
+        if stage == "pseudo_depth":
+            one = costs.pseudo_depth(size, job.of)
+            return Cost(count * one.seconds, one.megabytes + 2 * count * one.disk / 1e6, disk=count * one.disk)
+        parts = [
+            (_cost_of(one, size), _gains(one)) for one in {(of.stage, of.key): of for of in job.with_inputs()}.values()
+        ]
+        parts.append(
+            (costs.frames(size, self.plan.videos.source_size(wildcards.video)._replace(frames=size.frames)), False)
+        )
+        return Cost(
+            seconds=sum(cost.seconds for cost, gains in parts if gains),
+            single=sum(cost.single + (0.0 if gains else cost.seconds) for cost, gains in parts),
+            megabytes=max(cost.megabytes for cost, _ in parts),
+            disk=sum(cost.disk for cost, _ in parts),
+        )
 
     def _of_method(self, stage: str, wildcards: Any, cost: Cost) -> Cost:
         """The part of a shard, or of the job that joins feature maps."""
@@ -96,3 +141,17 @@ class Needs:
         if stage == "features" and self.plan.feature_parts(wildcards):
             return cost._replace(seconds=0.0, start=START)
         return cost
+
+
+def _cost_of(job: Job, size: Size) -> Cost:
+    """What a job up to the model costs, with all its shards."""
+    if job.stage in ("flow", "features", "depth"):
+        return job.of.cost(size)
+    if job.stage == "sparse":
+        return costs.sparse(size, job.of.sparse, job.source)
+    return getattr(costs, job.stage)(size, job.of)
+
+
+def _gains(job: Job) -> bool:
+    """Whether a job up to the model gains from a GPU. Of long tracks only those of trained trackers do."""
+    return bool(job.of.track_sources.keys() - {"tracks"}) if job.stage == "long_tracks" else job.of.needs_device

@@ -20,11 +20,11 @@ from everypoint.video.discover import Entry
 
 STAGES = (
     *("shots", "frames", "scan", "extract", "queries", *OF_PRESETS),
-    *("pseudo_depth", "overlay", "export", "measure", "evaluate", "report"),
+    *("window", "pseudo_depth", "overlay", "export", "measure", "evaluate", "report"),
 )
 LOGS = {  # of the stages with more than one rule or job, by key
     "flow": ("flow.{}.*",),
-    "optimize": ("optimize.{}", "pseudo_depth.{}"),
+    "optimize": ("window.{}.*", "optimize.{}", "pseudo_depth.{}"),
     "features": ("features_part.{}.*", "features.{}"),
 }
 
@@ -51,7 +51,8 @@ class Plan(Rules):
                 files.append(path("evaluate", name, file="metrics.json"))
             if name in self.jobs["optimize"]:
                 data: Any = self.job("optimize", path("optimize", name)).inputs["matches"]
-                files += [path("matches", data.key, file="filter.json")] if data.stage == "matches" else []
+                if data.stage == "matches" and not self.window_jobs(video, name):
+                    files.append(path("matches", data.key, file="filter.json"))
                 files.append(path("optimize", name, file="train.jsonl"))
                 files += [path("pseudo_depth", name, file="pseudo_depth.npy")] if self.config.overlay.enabled else []
         return files

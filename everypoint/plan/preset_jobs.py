@@ -76,9 +76,16 @@ def jobs_of(name: str, preset: Preset) -> list[Job]:
     inputs: dict[str, Any] = {of: _method("flow", flow) for of, flow in preset.stored_flows.items()}
     inputs["features"] = _method("features", preset.feature_maps)
     if isinstance(preset, ModelPreset):
-        inputs = {"model": _optimize(name, preset)} | ({} if preset.long_tracks or not preset.refine else inputs)
+        inputs = {"model": optimize_job(name, preset)} | ({} if preset.long_tracks or not preset.refine else inputs)
     tracks = Job("tracks", name, preset, preset.depends(), preset.runtime(), _given(**inputs))
     return list({(job.stage, job.key): job for job in tracks.with_inputs()}.values())
+
+
+def window_options(job: Job) -> dict[str, Any]:
+    """All that the temporal windows of a job of the stage optimize depend on."""
+    inputs = sorted({one.key for one in job.with_inputs() if one is not job})
+    features = job.of.features and job.of.features.depends()
+    return {"frames": job.of.window_frames, "model": job.options, "inputs": inputs, "features": features}
 
 
 def key_of(name: str, *values: Any) -> str:
@@ -144,7 +151,8 @@ def _long_tracks(preset: ModelPreset) -> Job:
     return Job("long_tracks", key, preset, options, runtime, _given(flow=flow, features=features), _track_file(preset))
 
 
-def _optimize(name: str, preset: ModelPreset) -> Job:
+def optimize_job(name: str, preset: ModelPreset) -> Job:
+    """The job that fits the model of a preset."""
     options = {"tracker": preset.tracker, "model": preset.model.depends(), "optimize": preset.optimize.depends()}
     options |= {"long_tracks": {"losses": preset.long_tracks.losses.depends()}} if preset.long_tracks else {}
     data = _long_tracks(preset) if preset.long_tracks else _matches(preset)

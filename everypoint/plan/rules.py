@@ -13,11 +13,11 @@ from typing import Any, cast
 
 from everypoint.artifacts.result import Result
 from everypoint.config.base import Method
-from everypoint.config.trackers import DraftPreset, Preset, WalkPreset
+from everypoint.config.trackers import DraftPreset, ModelPreset, Preset, WalkPreset
 from everypoint.config.user import Config
 from everypoint.plan import costs
-from everypoint.plan.legacy import has_former_model
-from everypoint.plan.preset_jobs import Job, jobs_of
+from everypoint.plan.legacy import has_former_model, whole_frames
+from everypoint.plan.preset_jobs import Job, jobs_of, window_options
 from everypoint.plan.videos import Videos
 from everypoint.points.units import names_a_length
 from everypoint.video.discover import Entry
@@ -38,6 +38,7 @@ class Rules:
     presets: Mapping[str, Preset]
     former: Mapping[str, Preset] = field(default_factory=dict)  # recipes that finished models keep, by preset
     _kept: dict[tuple[str, str], bool] = field(default_factory=dict, init=False, compare=False)
+    _windows: dict[tuple[str, str], int] = field(default_factory=dict, init=False, compare=False)
 
     def preset(self, video: str, name: str) -> Preset:
         """The options of a preset for one video."""
@@ -48,6 +49,25 @@ class Rules:
         if (video, name) not in self._kept:
             self._kept[video, name] = name in self.former and has_former_model(self.model_folder(video, name))
         return self._kept[video, name]
+
+    def is_long(self, video: str, name: str) -> bool:
+        """Whether a video is so long that a preset fits it in temporal windows."""
+        preset = self.preset(video, name)
+        return isinstance(preset, ModelPreset) and preset.in_windows(self.videos.size(video).frames)
+
+    def window_jobs(self, video: str, name: str) -> int:
+        """How many jobs fit the temporal windows of a video; 0 without windows. Within one plan it stays the same.
+
+        A finished model of a long video stays whole, unless the user has chosen other windows than the default ones.
+        """
+        if (video, name) not in self._windows:
+            preset, count = cast(ModelPreset, self.preset(video, name)), 0
+            if self.is_long(video, name):
+                chosen = preset.long_tracks or (preset.windows.frames, preset.windows.above) != (None, None)
+                if chosen or whole_frames(self.model_folder(video, name)) <= preset.window_frames:
+                    count = costs.windows(self.videos.size(video), preset)[1]
+            self._windows[video, name] = count
+        return self._windows[video, name]
 
     def model_folder(self, video: str, name: str) -> Path:
         """Where the model of a video and preset is."""
@@ -71,7 +91,8 @@ class Rules:
 
     def stores_frames(self, video: str) -> bool:
         """Whether the run writes ``frames.npy`` of a video."""
-        return not self.videos.is_streamed(video) or not all(map(reads_windows, self.presets.values()))
+        streams = (reads_windows(preset) or self.window_jobs(video, name) for name, preset in self.presets.items())
+        return not self.videos.is_streamed(video) or not all(streams)
 
     def inputs(self, result: Result) -> list[Result]:
         """What the job of a result reads besides the frames, which every run makes."""
@@ -170,12 +191,23 @@ class Rules:
             paths = self.job(stage, wildcards).user_paths(*self._source(wildcards))
             return self.videos.content(*paths) if paths else ""
 
+        def options(wildcards: Any) -> dict[str, Any]:
+            job = self.job(stage, wildcards)
+            return window_options(job) if stage == "optimize" and self._joins(wildcards) else job.options
+
         return SimpleNamespace(
             inputs=lambda wildcards: self.inputs_of(stage, wildcards),
-            options=lambda wildcards: self.job(stage, wildcards).options,
+            options=options,
             file=lambda wildcards: self.job(stage, wildcards).user_file(*self._source(wildcards)),
             content=content,
         )
+
+    def _joins(self, wildcards: Any) -> int:
+        return self.window_jobs(wildcards.video, wildcards.preset)
+
+    def window_job(self, wildcards: Any) -> Job:
+        """What rule window runs on its frames. Snakemake does not record it, but the options of rule optimize."""
+        return self.job("optimize", wildcards)
 
     def _source(self, wildcards: Any) -> tuple[str, Entry]:
         entry = self.videos.entry(wildcards.video)
@@ -184,16 +216,21 @@ class Rules:
     def inputs_of(self, stage: str, wildcards: Any) -> dict[str, Any]:
         """The inputs of a job that depend on its preset or on the length of its video."""
         video, job = wildcards.video, self.job(stage, wildcards)
+        if stage == "optimize" and (count := self._joins(wildcards)):
+            windows = [self.videos.path(video, "window", job.key, f"{n}of{count}") for n in range(1, count + 1)]
+            return {"windows": windows, "meta": self.frames(video)["meta"]}
         inputs = {name: self._results(video, given) for name, given in job.inputs.items()}
         if stage == "features":
             return self.feature_parts(wildcards)
         if stage == "long_tracks" and self.refusal(wildcards):  # refused at once
             return {}
+        if stage == "optimize":
+            return inputs | self.frames(video)
         if stage != "tracks":
             return inputs
         if job.of.tracker == "imported" and os.path.exists(model := self.imported(video)):  # else its job explains
             inputs["model"] = model
-        return (self.windows(video) if reads_windows(job.of) else self.frames(video)) | inputs
+        return (self.windows(video) if reads_windows(job.of) or self._joins(wildcards) else self.frames(video)) | inputs
 
     def _results(self, video: str, job: Job | list[Job]) -> Any:
         """The path of a job's result, or the paths of several jobs or shards."""
@@ -225,6 +262,11 @@ class Rules:
     def refusal(self, wildcards: Any) -> str:
         """Why a video gets no long tracks; empty if it gets some."""
         return self.job("long_tracks", wildcards).of.refusal(self.videos.size(wildcards.video).frames)
+
+    def refused(self, video: str, name: str) -> str:
+        """Why a preset refuses a video; empty if it does not."""
+        preset = self.preset(video, name)
+        return preset.refusal(self.videos.size(video).frames) if isinstance(preset, ModelPreset) else ""
 
     def imported(self, video: str) -> Result:
         """The model that ``everypoint import`` writes. No rule makes it."""

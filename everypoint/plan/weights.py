@@ -60,6 +60,9 @@ def _parts(plan: Plan, stage: str, key: str) -> Iterator[Options]:
         job = plan.jobs[stage][key]
         if job.source != "mutual":  # which reads stored features
             yield job.of.sparse.sources[job.source]
+    elif stage == "window":
+        for job in plan.jobs["optimize"][key].with_inputs():
+            yield from _parts(plan, job.stage, job.key)
     elif stage == "long_tracks":
         preset = plan.jobs[stage][key].of
         yield from preset.track_sources.values()

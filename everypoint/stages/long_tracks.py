@@ -13,8 +13,9 @@ from everypoint.artifacts.flows import FlowStore
 from everypoint.artifacts.long_tracks import LongTracks, joined, save_long_tracks
 from everypoint.artifacts.video import load_frames, load_meta
 from everypoint.config.features import ResNet
-from everypoint.config.long_tracks import LongTrackOptions, too_long
+from everypoint.config.long_tracks import MOST_FRAMES, LongTrackOptions, too_long
 from everypoint.config.trackers import ModelPreset
+from everypoint.errors import InputError
 from everypoint.jobs.device import prepare
 
 VERSION = 2
@@ -44,6 +45,9 @@ def run(
     meta, chosen = load_meta(folder), preset.long_tracks or LongTrackOptions()
     if refusal := refusal or preset.refusal(meta.frames):
         raise too_long(meta.name, refusal)
+    if meta.frames > MOST_FRAMES:  # the plan has relied on the header
+        why = f"it has {meta.frames} frames, more than its header states"
+        raise InputError(f"{meta.name} is too long for one model", why, "set the preset's windows.above to 0")
 
     from everypoint.features.compact import compact
     from everypoint.features.resnet import ThreeStages

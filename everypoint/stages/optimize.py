@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import json
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from everypoint.artifacts import atomic
+from everypoint.artifacts.video import VideoMeta, load_meta
+from everypoint.artifacts.window_models import save_windows
 from everypoint.config.trackers import parse_preset
 from everypoint.jobs.device import prepare
 
@@ -14,23 +18,41 @@ VERSION = 3
 
 def run(
     *,
-    matches: str,
-    frames: str,
     options: Mapping[str, Any],
     seed: int,
     output: str,
     device: str,
+    matches: str = "",
+    frames: str = "",
     depth: str | None = None,
     preset: str = "",
+    windows: Sequence[str] = (),
+    meta: str = "",
 ) -> None:
     """Write ``model.pt``, ``train.jsonl`` and TensorBoard events into the folder of ``output``.
 
     A try that was killed goes on from its last checkpoint. ``matches`` may be a file of long tracks, and ``depth`` is
-    the prior that a model starts from.
+    the prior that a model starts from. With ``windows``, the folders of the stage window, their models are joined.
     """
+    if windows:
+        models = [model for folder in windows for model in sorted(Path(folder).glob("*.pt"))]
+        join(models, load_meta(Path(meta).parent), options["features"], Path(output))
+        return
+
     from everypoint.motion.fit import optimize
 
     place = prepare(device, threads=1)  # torch adds up gradients in an order that depends on the number of threads
     prior = Path(depth) if depth else None
     chosen = parse_preset(options)
     optimize(Path(matches), Path(frames).parent, chosen, Path(output).parent, place, seed, prior, preset)
+
+
+def join(models: Sequence[Path], video: VideoMeta, features: dict[str, Any] | None, output: Path) -> None:
+    """Write the models of all temporal windows as one file, and their training logs as one whose steps run on."""
+    rows: list[dict[str, Any]] = []
+    for model in models:
+        before, lines = rows[-1]["step"] if rows else 0, model.with_suffix(".jsonl").read_bytes().splitlines()
+        for row in map(json.loads, lines):
+            rows.append(row | {key: before + row.get(key, 1) for key in ("step", "phase_start")})
+    atomic.write_text(output.with_name("train.jsonl"), "".join(f"{json.dumps(row)}\n" for row in rows))
+    save_windows(output, models, video, features)

@@ -13,7 +13,7 @@ VERSION = 1
 def run(*, model: str, output: str, device: str, threads: int) -> None:
     """Write ``pseudo_depth.npy``, uint8 [T, h, w], whose cells tile the frame; 255 is nearest."""
     from everypoint.motion.files import load_model
-    from everypoint.motion.readout import Nearness
+    from everypoint.motion.windows import nearness_of
 
     loaded = load_model(model, prepare(device, threads))
-    atomic.save_npy(output, np.stack(list(map(Nearness(loaded), range(loaded.frames)))))
+    atomic.save_npy(output, np.stack(list(map(nearness_of(loaded), range(loaded.frames)))))

@@ -12,6 +12,7 @@ from typing import Any
 from everypoint.artifacts.points import load_queries, load_roles
 from everypoint.artifacts.stored_tracks import save_tracks, save_tracks_csv
 from everypoint.artifacts.video import load_meta
+from everypoint.artifacts.window_models import has_windows
 from everypoint.config.trackers import parse_preset
 from everypoint.jobs.device import prepare
 from everypoint.stages.frames import frames_for
@@ -55,12 +56,17 @@ def run(
     if video.assumed_rate is None:  # an earlier release has described it, and that stays for the sake of its models
         video = replace(completed(video, entry), picture=picture_of(images, video.original_size))
     place = prepare(device, threads, network=chosen.needs_device)
+    fitted: Any = Path(model) if model else None
+    if model and has_windows(model):  # so that the tracker sees that it needs few frames at a time
+        from everypoint.motion.files import load_model
+
+        fitted = load_model(model, place)
     stored = TrackInputs(
         frames=images,
         flows=FlowStore([Path(item) for item in flow]) if flow else None,
         rival=FlowStore([Path(item) for item in rival]) if rival else None,
         features=load_features(features) if features else None,
-        model=Path(model) if model else None,
+        model=fitted,
         originals=originals_of(original, video),
     )
     if video.cuts:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 import numpy as np
 
 from everypoint.config.trackers import ChainPreset
@@ -11,11 +13,26 @@ from everypoint.tracking.base import Flows, Follow, TrackArrays, TrackInputs, em
 
 def open_tracker(preset: ChainPreset, inputs: TrackInputs, device: object = "cpu") -> Follow:
     """See :func:`everypoint.tracking.base.open_tracker`."""
-    flows, frames = needed(inputs.flows, "flows"), len(inputs.frames)
-    return lambda queries: chain_tracks(flows, queries, frames, preset.cycle_threshold)
+    return Chain(needed(inputs.flows, "flows"), len(inputs.frames), preset.cycle_threshold)
 
 
-def chain_tracks(store: Flows, queries: np.ndarray, frames: int, cycle_threshold: float) -> TrackArrays:
+class Chain(NamedTuple):
+    """The tracker of a video of so many ``frames``."""
+
+    flows: Flows
+    frames: int
+    cycle_threshold: float
+
+    def __call__(self, queries: np.ndarray) -> TrackArrays:
+        return self.within(queries, range(self.frames))
+
+    def within(self, queries: np.ndarray, frames: range) -> TrackArrays:
+        """The tracks of queries [N, 3] in some frames around them."""
+        shifted = queries - np.float32([frames.start, 0, 0])
+        return chain_tracks(self.flows, shifted, len(frames), self.cycle_threshold, frames.start)
+
+
+def chain_tracks(store: Flows, queries: np.ndarray, frames: int, cycle_threshold: float, first: int = 0) -> TrackArrays:
     """Chain adjacent flows; occluded for good once the forward-backward error or the border is exceeded.
 
     Args:
@@ -23,6 +40,7 @@ def chain_tracks(store: Flows, queries: np.ndarray, frames: int, cycle_threshold
         queries: float [N, 3], (t, x, y) in index coordinates of the working frame.
         frames: number of frames T.
         cycle_threshold: largest forward-backward error in pixels of the working frame.
+        first: the number that frame 0 has in ``store``.
     """
     out = empty_tracks(frames, queries)
     start = queries[:, 0].astype(int)
@@ -34,7 +52,7 @@ def chain_tracks(store: Flows, queries: np.ndarray, frames: int, cycle_threshold
             active = np.flatnonzero((start - t) * direction <= 0)
             if not len(active):
                 continue
-            there, error = step(store, t, t + direction, position[active])
+            there, error = step(store, first + t, first + t + direction, position[active])
             position[active] = there
             visible[active] &= (error <= cycle_threshold) & inside_index(there, *store.size)
             out.tracks[t + direction, active] = there

@@ -106,7 +106,7 @@ class ClipTracker:
         found = self._follow(asked)
         if len(corrections.column):
             windows = self.preparation.streams or (self.grows and len(self._parts.parts) > 1)
-            within = self._follow_within if windows else None
+            within = self._follow_within if windows else getattr(self._follow, "within", None)
             found = correct(found, asked, corrected, self._follow, self.preparation.images, within)
         positions, visible, confidence, error = found = self.in_original(Rated.of(found))
         pin(found, with_queries(queries, corrections), range(len(self.frames)))

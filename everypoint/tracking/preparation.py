@@ -48,6 +48,7 @@ class Preparation:
         self.images: Any = inputs.frames if size == inputs.frames.shape[1:3] else EnlargedFrames(inputs.frames, size)
         self._walk = preset if isinstance(preset, WalkPreset) else WalkPreset()  # which has no networks
         self.streams = isinstance(preset, DraftOptions)  # whether it reads one frame at a time
+        self._lazy = self.streams or hasattr(inputs.model, "windows")  # whether frames stay in their source
         self.grows = isinstance(preset, WalkPreset) and preset.live_flow is not None  # whether it tracks in windows
         self.focuses = bool(self.grows and self._walk.focus and (self._walk.features or self._walk.points))  # regions
         self.kept_flows: KeptFlows | None = None  # where flows are kept for the next time
@@ -98,7 +99,7 @@ class Preparation:
 
     @functools.cached_property
     def _all(self) -> TrackInputs:
-        return self._window(self.images if self.streams else self.images[:], 0)
+        return self._window(self.images if self._lazy else self.images[:], 0)
 
     def _window(self, frames: np.ndarray, first: int) -> TrackInputs:
         """What earlier stages have stored, with successive frames from ``first`` on."""
@@ -114,7 +115,7 @@ class Preparation:
 
     def _prepared(self, inputs: TrackInputs, first: int | None = None) -> TrackInputs:
         """The inputs with flows and features. Whole frames from ``first`` on share and keep their flows."""
-        frames = inputs.frames if self.streams else inputs.frames[:]
+        frames = inputs.frames if self._lazy else inputs.frames[:]
         inputs = self._encoded(replace(inputs, frames=frames, at_once=self.at_once and first is not None))
         if (live := self._live_flows(inputs)) is not None:
             with progress.within(0.0, self._flows):

@@ -54,9 +54,9 @@ class Answering:
 
     @functools.cached_property
     def _nearness(self) -> Callable[[int], np.ndarray]:
-        from everypoint.motion.readout import Nearness
+        from everypoint.motion.windows import nearness_of
 
-        return Nearness(self._clip.model)
+        return nearness_of(self._clip.model)
 
     def rows(self, points: Sequence[Sequence[Place]]) -> list[Rated]:
         """The track [T, 1] of each point through all its places."""

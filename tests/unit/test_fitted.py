@@ -184,8 +184,8 @@ def test_what_cannot_be_fitted_gets_one_sentence(tmp_path):
         fit(options={"flow": None, "sparse": {"tracks": {"file": str(tmp_path / "none.npz")}}})
     with pytest.raises(TrainingError, match="diverged"):
         fit(FRAMES[:3], options={"optimize": {"learning_rate": 1e38}})
-    with pytest.raises(InputError, match="601 frames, and a model of long tracks covers 600"):
-        fit(np.zeros((601, 16, 16, 3), np.uint8))
+    with pytest.raises(InputError, match="601 frames, and a model that reads your files of tracks or depth covers 600"):
+        fit(np.zeros((601, 16, 16, 3), np.uint8), options={"sparse": {"tracks": {}}})
     with pytest.raises(ConfigError, match="quick has no model"):
         everypoint.fit(FRAMES, "quick")
     with pytest.raises(EverypointError, match="frame"):
@@ -193,7 +193,7 @@ def test_what_cannot_be_fitted_gets_one_sentence(tmp_path):
 
 
 def test_a_published_preset_warns_before_it_starts(monkeypatch, caplog):
-    monkeypatch.setattr(in_process._Stages, "run", lambda *_: sys.exit())
+    monkeypatch.setattr(in_process, "_whole", lambda *_: sys.exit())
     with caplog.at_level(logging.WARNING), pytest.raises(KeyboardInterrupt):
         everypoint.fit(FRAMES, "omnimotion", "cpu")
     assert "omnimotion needs a GPU: on a CPU its optimisation takes about 73 hours. omnimotion-fast" in caplog.text

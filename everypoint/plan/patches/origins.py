@@ -25,7 +25,7 @@ from everypoint.errors import ArtifactError
 from everypoint.video.cache import recall
 
 DECODING = ("shots", "frames", "scan", "extract")
-EXPENSIVE = ("flow", "features_part", "features", "depth", "sparse", "matches", "long_tracks", "optimize")
+EXPENSIVE = ("flow", "features_part", "features", "depth", "sparse", "matches", "long_tracks", "window", "optimize")
 STAGE_OF = {"scan": "frames", "extract": "frames", "features_part": "features"}  # rules that do a part of a stage
 FRAMES = "frames/frames.npy"
 

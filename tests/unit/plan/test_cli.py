@@ -52,6 +52,12 @@ def test_a_data_set_replaces_the_videos(started):
     assert keys == {"videos": None, "dataset": "tapvid-davis", "methods": ["alltracker", "best"]}
 
 
+def test_arguments_choose_frames_and_leave_the_other_keys_of_frames(started):
+    Path("my.yaml").write_text("frames: {max_side: 100, stride: 5}")
+    found = chosen("--config", "my.yaml", "--start", "0", "--stride", "2", "--max-frames", "600")
+    assert found["frames"] == {"max_side": 100, "start": 0, "stride": 2, "max_frames": 600}
+
+
 def test_a_dry_run_uses_the_same_keys_and_writes_nothing(started):
     """Nor over the configuration of the run before."""
     assert main(["run", "videos", "-n"]) == 0
@@ -62,7 +68,7 @@ def test_a_dry_run_uses_the_same_keys_and_writes_nothing(started):
     (file, keys, options), _, (_, _, three) = started
     assert not file.exists()
     assert keys == {"videos": "videos"}
-    dry = {"cores": None, "extra": ("--dry-run",), "verbose": True}
+    dry = {"cores": None, "extra": ("--dry-run", "--quiet", "rules", "host", "reason"), "verbose": True}
     assert (options, three) == (dry, dry | {"cores": 3})
 
 

@@ -90,8 +90,8 @@ def test_a_long_list_is_cut(tmp_path, monkeypatch):
     for number in range(23):
         add(tmp_path / "videos", f"v{number:02d}", frames=2)
     lines = estimate.estimate(make_plan(HERE | {"methods": ["chain"]}, "x")).lines
-    assert sum(line.startswith("v") for line in lines) == 1 + 20
-    assert "... and 3 more" in lines
+    assert sum(line.startswith("v") for line in lines) == 1 + 10
+    assert "... and 13 more" in lines
     (whole,) = (line for line in lines if line.startswith("all 23 videos"))
     assert whole.split()[3] == "46"  # frames of all of them
 

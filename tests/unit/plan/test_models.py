@@ -10,12 +10,16 @@ import numpy as np
 import pytest
 import torch
 
+from everypoint.artifacts import atomic
+from everypoint.config.cost import Size
 from everypoint.config.presets import load_preset
 from everypoint.errors import ConfigError
 from everypoint.plan.advice import advice, advise
-from everypoint.plan.estimate import jobs_of
+from everypoint.plan.estimate import estimate, jobs_of, total
 from everypoint.plan.make import make_plan
 from everypoint.plan.needs import Needs
+from everypoint.plan.videos import Videos
+from everypoint.plan.weights import weights_of
 
 
 @pytest.fixture(autouse=True)
@@ -58,9 +62,72 @@ def test_a_published_preset_takes_long_tracks_in_place_of_its_matches():
     ]
 
 
-def test_a_video_that_is_too_long_waits_for_nothing():
-    add_video("long", 601)
-    assert stages(needs_of("motion-model"), "long") == ["long_tracks", "optimize"]
+@pytest.fixture
+def lengths(monkeypatch):
+    """The frames of 854x480 that the headers of the videos state."""
+    found = {"a": 3, "b": 3}
+    monkeypatch.setattr(Videos, "source_size", lambda _, name: Size(found[name], 480, 854))
+    return found
+
+
+def test_a_long_video_has_one_job_per_window_and_no_stored_frames(lengths):
+    lengths |= {"a": 600, "b": 601}
+    needs = needs_of("motion-model")
+    assert stages(needs, "a") == ["features", "long_tracks", "optimize"]
+    assert stages(needs, "b") == ["optimize"] + 8 * ["window"]
+    assert [needs.plan.stores_frames(video) for video in "ab"] == [True, False]
+    assert weights_of(needs.plan, [("window", "motion-model")]) == ["resnet18"]
+    assert "window" not in stages(needs_of("planes"), "b")
+
+
+def test_the_cost_of_a_published_preset_grows_linearly(lengths):
+    lengths |= {"a": 250, "b": 1800}
+    needs = needs_of("omnimotion", device="cuda")
+    short, long = (total(jobs_of(needs, video)).pairs for video in "ab")
+    assert 6 * short < long < 12 * short
+    (sentence,) = advice(needs)
+    assert sentence.startswith("omnimotion fits b in overlapping windows of up to 250 frames (9 jobs)")
+
+
+def test_a_finished_model_of_a_long_video_stays_whole(lengths):
+    """That of b was fitted to fewer frames, with max_frames."""
+    lengths |= {"a": 300, "b": 300}
+    for video, frames in (("a", 300), ("b", 100)):
+        Path(f"results/{video}/optimize/cadex").mkdir(parents=True)
+        torch.save({"schema_version": 1, "frames": frames}, f"results/{video}/optimize/cadex/model.pt")
+    advise(needs_of("cadex"), ())
+    Path("results/a/optimize/cadex/model.pt").unlink()
+    assert [needs_of("cadex").plan.window_jobs(video, "cadex") for video in "ab"] == [0, 2]
+    assert needs_of("cadex", cadex={"windows": {"frames": 250}}).plan.window_jobs("a", "cadex") == 2
+
+
+def test_what_will_be_refused_is_told_first_and_costs_nothing(lengths):
+    lengths |= {"a": 1, "b": 601}
+    needs = needs_of("motion-model", **{"motion-model": {"sparse": {"tracks": {}}}})
+    few, long = (line for line in estimate(needs.plan).lines if line.startswith("REFUSED"))
+    assert "Fewer than 2 frames of a" in few
+    assert "too few for b. Add --max-frames 600" in long
+    assert stages(needs, "b") == []
+
+
+@pytest.mark.parametrize("name", ["motion-model", "cadex-fast", "omnimotion-fast"])
+def test_a_fast_preset_reserves_a_gpu_only_for_its_training(lengths, name):
+    lengths["a"] = 96
+    assert [job.stage for job in jobs_of(needs_of(name, device="auto"), "a") if job.work.gpu_seconds] == ["optimize"]
+
+
+def test_jobs_are_sized_by_the_points_that_they_track(lengths):
+    lengths["a"] = 500
+
+    def seconds():
+        needs = needs_of("quick")
+        return needs.seconds("tracks", needs.plan.videos.path("a", "tracks", "quick"))
+
+    grid = seconds()
+    Path("videos/a.queries.csv").write_text("t,x,y\n" + 20_000 * "0,1,1\n")
+    assert seconds() > 3 * grid
+    atomic.save_npz("results/a/queries/queries.npz", queries=np.zeros((5, 3)))
+    assert seconds() < grid
 
 
 def test_hours_without_a_gpu_are_announced():

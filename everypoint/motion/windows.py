@@ -1,0 +1,76 @@
+"""The motion model of a long video: one model per temporal window, of which few are in memory at a time."""
+
+from __future__ import annotations
+
+import bisect
+import functools
+import itertools
+import os
+from collections.abc import Callable
+from pathlib import Path
+from typing import BinaryIO
+
+import numpy as np
+
+from everypoint.artifacts.window_models import load_index, read_window
+from everypoint.errors import ArtifactError
+from everypoint.motion.model import VideoModel
+from everypoint.motion.readout import Nearness, model_depths
+
+LOADED = 2  # windows that stay in memory
+
+
+class WindowedModel:
+    """The models in an archive of :mod:`everypoint.artifacts.window_models`, which ``load`` reads when needed.
+
+    Each window has a canonical space and a scale of depths of its own. It answers for its frames up to the middle of
+    those that it shares with a neighbour.
+    """
+
+    def __init__(self, path: str | os.PathLike[str], load: Callable[[BinaryIO], VideoModel]) -> None:
+        self.path, self._load, self._index = Path(path).absolute(), load, load_index(path)
+        self.video, self.features, self.windows = self._index[:3]
+        self.frames, self.frame_size = self.video.frames, self.video.size
+        self.seams = [(after.start + before.stop) // 2 for before, after in itertools.pairwise(self.windows)]
+        self.window = functools.lru_cache(LOADED)(self._window)
+
+    def _window(self, number: int) -> VideoModel:
+        model = self._load(read_window(self.path, self._index, number))
+        if (model.frames, model.frame_size) != (len(self.windows[number]), self.frame_size):
+            raise ArtifactError(f"{self.path} is damaged", "a window has other frames", "delete it and run again")
+        return model
+
+    def at(self, frame: int) -> tuple[VideoModel, int]:
+        """The model that answers for a frame, and the frame's number in its window."""
+        number = bisect.bisect_right(self.seams, frame)
+        return self.window(number), frame - self.windows[number].start
+
+    def depths(self, queries: np.ndarray, tracks: np.ndarray, visible: np.ndarray) -> np.ndarray:
+        """The depths float32 [T, N] along tracks [T, N, 2] of queries [N, 3]; NaN in windows that never show them."""
+        found = np.full(visible.shape, np.nan, np.float32)
+        for number, (first, end) in enumerate(itertools.pairwise([0, *self.seams, self.frames])):
+            window = self.windows[number]
+            seen = visible[window.start : window.stop]
+            if not len(rows := np.flatnonzero(seen.any(0))):
+                continue
+            away = np.abs(np.array(window)[:, None] - queries[rows, 0])
+            t = np.where(seen[:, rows], away, np.inf).argmin(0)
+            depths = model_depths(self.window(number), np.column_stack([t, tracks[window.start + t, rows]]))
+            found[first:end, rows] = depths[first - window.start : end - window.start]
+        return found
+
+
+def model_at(model: VideoModel | WindowedModel, frame: int) -> tuple[VideoModel, int]:
+    """The single model that answers for a frame, and the frame's number in it."""
+    return model.at(frame) if isinstance(model, WindowedModel) else (model, frame)
+
+
+def nearness_of(model: VideoModel | WindowedModel) -> Callable[[int], np.ndarray]:
+    """The function that gives the pseudo-depth picture of a frame; see :class:`Nearness`."""
+    pictures = functools.lru_cache(1)(Nearness)
+
+    def picture(frame: int) -> np.ndarray:
+        single, t = model_at(model, frame)
+        return pictures(single)(t)
+
+    return picture

@@ -1,0 +1,171 @@
+"""Models in temporal windows, on a square that slides over a background."""
+
+from __future__ import annotations
+
+import itertools
+import zipfile
+from types import SimpleNamespace
+
+import numpy as np
+import pytest
+
+import everypoint
+from everypoint.artifacts.long_tracks import save_long_tracks
+from everypoint.artifacts.points import Corrections
+from everypoint.config.presets import load_preset
+from everypoint.config.windows import share_of, windows_of
+from everypoint.errors import ArtifactError
+from everypoint.motion import across_windows
+from everypoint.motion.training.on_tracks import TrackTrainer
+from everypoint.tracking.base import TrackArrays, TrackInputs
+from tests.unit.motion.inputs.long_tracks import made
+
+COUNT = 20
+LAYERS = made.BACKGROUND, (14, 18, 26, 26, 2.0, 0.0)
+FRAMES = made.images(LAYERS, COUNT)
+INDEX = np.float32([[0, 27, 31], [10, 47, 28], [19, 60, 55], [7, 70, 8]])
+POINTS = INDEX + np.float32([0, 0.5, 0.5])
+
+
+@pytest.mark.parametrize("length", [8, 13, 96])
+def test_windows_cover_every_shot_and_each_is_fitted_once(length):
+    for frames, cuts in itertools.product(range(2, 300, 7), ([], [1, 40, 41, 90])):
+        windows = windows_of(frames, length, cuts)
+        assert sorted({t for window in windows for t in window}) == list(range(frames))
+        assert all(2 <= len(window) <= length for window in windows)
+        for before, after in itertools.pairwise(windows):
+            assert before.stop - after.start == (
+                0 if after.start in cuts and before.stop in cuts else max(2, length // 6)
+            )
+        assert not (cuts and frames > 50 and any(39 in window and 40 in window for window in windows))
+        for jobs in (1, 3, len(windows), 50):
+            shares = [share_of(windows, job, jobs) for job in range(jobs)]
+            assert [window for share in shares for window in share] == windows
+            assert cuts or jobs != len(windows) or {len(share) for share in shares} == {1}
+
+
+# ------------------------------------------------------------------------------- the seams, with mock models
+
+
+def tracker(monkeypatch, windows, drift=0.0, align=True):
+    """Each window's model follows the background, with a drift in px per frame. ``opened`` lists the windows."""
+    opened = []
+
+    def open_tracker(preset, inputs, device):
+        opened.append(inputs.model)
+
+        def follow(queries):
+            steps = np.arange(len(inputs.frames))[:, None, None] - queries[:, :1]
+            xy = np.float32(queries[:, 1:] + steps * np.add(made.BACKGROUND[4:], [drift, 0]))
+            return TrackArrays(xy, np.ones(xy.shape[:2], bool), np.ones(xy.shape[:2], np.float32))
+
+        return follow
+
+    monkeypatch.setattr(across_windows, "open_tracker", open_tracker)
+    seams = [(after.start + before.stop) // 2 for before, after in itertools.pairwise(windows)]
+    model = SimpleNamespace(windows=windows, seams=seams, frame_size=made.SIZE, window=lambda number: number)
+    preset = load_preset("cadex-fast", {"cadex-fast": {"features": None, "windows": {"align": align}}})
+    images = made.images([made.BACKGROUND], windows[-1].stop)
+    return across_windows.AcrossWindows(model, preset, TrackInputs(images), "cpu"), opened
+
+
+def test_a_drift_is_undone_at_every_seam_without_a_jump(monkeypatch):
+    windows, queries = [range(first, first + 18) for first in (0, 10, 20, 30)], np.float32([[0, 70, 15], [47, 20, 45]])
+    true = made.truth(queries, [made.BACKGROUND], 48)[0].swapaxes(0, 1)
+    off = {align: tracker(monkeypatch, windows, 0.12, align)[0](queries).tracks - true for align in (False, True)}
+    assert np.abs(off[False]).max() > 5.5  # 47 frames of drift
+    assert np.abs(off[True]).max() < 2.0  # the 14 frames up to a seam
+    assert np.abs(np.diff(off[True], axis=0)).max() < 0.5  # the correction of 1.7 px takes four frames
+
+
+def test_no_track_crosses_a_cut(monkeypatch):
+    follow, _ = tracker(monkeypatch, [range(20), range(20, 24), range(24, 30)])
+    found = follow(np.float32([[19, 50, 20], [20, 50, 20]]))
+    assert [np.flatnonzero(seen).tolist() for seen in found.visible.T] == [list(range(20)), list(range(20, 24))]
+    assert (found.tracks[20:, 0] == [50, 20]).all()
+    assert (found.tracks[:20, 1] == [50, 20]).all()
+
+
+def test_a_label_opens_only_the_windows_up_to_its_neighbours(monkeypatch):
+    follow, opened = tracker(monkeypatch, windows_of(40, 12))
+    queries = np.float32([[14, 50, 20]])
+    found = follow.within(queries, range(12, 24))
+    assert opened == [1, 2]
+    assert np.array_equal(found.tracks, follow(queries).tracks[12:24])
+
+
+# ------------------------------------------------------------------------------------------------ real models
+
+
+def fit(steps, **more):
+    options = made.small("motion-model", steps, windows={"frames": 9}, flow={"quality": "medium"})
+    return everypoint.fit(FRAMES, device="cpu", options=options, on_cut="ignore", **more)
+
+
+@pytest.fixture(scope="module")
+def model():
+    return fit(100)
+
+
+def test_tracks_depths_and_dense_tracks_are_the_true_ones_in_all_windows(model):
+    assert len(model.network.windows) == 3
+    xy, visible, _ = made.truth(INDEX, LAYERS, COUNT)
+    assert visible.all()
+    found = model.track(POINTS)
+    assert found.visible.all()
+    np.testing.assert_allclose(found.xy - 0.5, xy.swapaxes(0, 1), atol=0.7)  # below a pixel, where a drift is undone
+    assert (found.depth[:, 0] < found.depth[:, 3]).all()
+    assert model.depth(19)[55, 60] == pytest.approx(found.depth[19, 2], abs=1e-3)
+    alone = model.track([(10, 47, 29)], refine=False)  # the middle of a cell
+    np.testing.assert_allclose(model.dense(10).track(alone.queries[:, 1:])[0], alone.xy, atol=0.05)
+
+
+def test_a_correction_repairs_the_track_around_it(model):
+    right = made.truth(INDEX, LAYERS, COUNT)[0][0] + 0.5
+    places = np.float32([[t, *right[t]] for t in range(2, COUNT, 2)])
+    corrections = Corrections(np.zeros(len(places), int), places, np.ones(len(places), bool))
+    np.testing.assert_allclose(model.track([(0, 80, 8)], None, corrections).xy[2:, 0], right[2:], atol=0.7)
+
+
+def test_one_file_answers_for_the_whole_video(model, tmp_path):
+    model.save(path := tmp_path / "model.pt")
+    alone = everypoint.load_model(path)
+    assert np.array_equal(alone.track(POINTS).xy, model.track(POINTS, refine=False).xy)
+    assert np.array_equal(everypoint.track(FRAMES, POINTS, checkpoint=path).xy, model.track(POINTS).xy)
+    with zipfile.ZipFile(model.network.path) as whole, zipfile.ZipFile(path, "w") as damaged:
+        for name in np.delete(whole.namelist(), 2):
+            damaged.writestr(name, whole.read(name))
+    with pytest.raises(ArtifactError, match="do not cover the video"):
+        everypoint.load_model(path)
+    path.unlink()
+    with pytest.raises(ArtifactError, match="moved or deleted"):
+        alone.track(POINTS)
+
+
+@pytest.mark.slow
+def test_an_interrupted_fit_keeps_its_finished_windows(tmp_path, monkeypatch):
+    step, taken = TrackTrainer.step, []
+
+    def interrupted(self, number):
+        taken.append(number)
+        if len(taken) == 4:
+            raise KeyboardInterrupt
+        return step(self, number)
+
+    monkeypatch.setattr(TrackTrainer, "step", interrupted)
+    with pytest.raises(KeyboardInterrupt):
+        fit(3, folder=tmp_path)
+    fit(3, folder=tmp_path)
+    assert taken == [0, 1, 2, 0, 0, 1, 2, 0, 1, 2]
+    assert not list(tmp_path.rglob("*.npy"))
+
+
+def test_long_tracks_of_another_video_are_refused_before_the_training(tmp_path, monkeypatch):
+    options = made.small("motion-model", 1)
+    everypoint.fit(FRAMES[:4], device="cpu", options=options, folder=tmp_path)
+    (path,) = tmp_path.rglob("long_tracks.npz")
+    save_long_tracks(path, made.exact_tracks(count=9))
+    next(tmp_path.rglob("model.pt")).unlink()
+    monkeypatch.setattr(TrackTrainer, "step", None)
+    with pytest.raises(ArtifactError, match=r"another video: they cover 10 frames of 96x64, and \S+ has 4 of 96x64"):
+        everypoint.fit(FRAMES[:4], device="cpu", options=options, folder=tmp_path)
