@@ -10,4 +10,5 @@ motion-model         ours                              lattice      training.on_
 planes               ours                              planes       planes.training
 
 ``model`` is the interface of all, ``fit`` trains one, ``readout`` and ``tracker`` query it, and ``files`` stores it.
+A long video has one model per temporal window: see ``windows`` and ``across_windows``.
 """
