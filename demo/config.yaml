@@ -1,15 +1,13 @@
-# What `make demo` runs: a real clip and a rendered scene with exact ground truth, by three presets, on two CPU cores.
+# What `make demo` runs: a real clip by three presets with their full schedules, and a rendered scene with exact ground truth.
 videos: demo/videos
 results: demo/results
 methods: [quick, omnimotion-fast, cadex-fast]
-overrides: # these clips have less than half of the 32 frames that the schedules are made for
-  omnimotion-fast: {optimize: {steps: 450}}
-  cadex-fast: {optimize: {steps: 250}}
 per_video:
-  bikes: # part of a shot; its last frame shows all that a walker hides before
-    frames: {start: 189, stride: 2, max_frames: 14}
-    queries: {query_frame: 13}
+  bikes: # a walker passes behind a bollard and in front of a bicycle; the points start on all three
+    frames: {start: 187, max_frames: 32}
+    queries: {query_frame: 1}
+  occluder: {methods: [quick]}
 queries:
-  grid: 28
+  grid: 36
 report:
   title: everypoint demo

@@ -25,7 +25,7 @@ from everypoint.jobs.device import torch_device
 from everypoint.motion import files
 from everypoint.motion.layers.grids import cell_centres
 from everypoint.motion.model import VideoModel
-from everypoint.motion.readout import depth_map, model_depths, model_tracks
+from everypoint.motion.readout import depth_map, model_depths
 from everypoint.motion.windows import WindowedModel, model_at
 from everypoint.plan import in_process
 from everypoint.results import Dense, Tracks
@@ -88,10 +88,7 @@ class Model:
         cells = self._cells(frame, CELL)
         own = cell_centres(cells, self.meta.size).reshape(-1, 2).numpy()
         queries = np.insert(own, 0, frame, axis=1)
-        if isinstance(self.network, WindowedModel):
-            found = track(self._alone.preset, queries, TrackInputs(self._alone.frames, model=self.network))
-        else:
-            found = model_tracks(self.network, queries)
+        found = track(self._alone.preset, queries, TrackInputs(self._alone.frames, model=self.network))
         places = self._alone.to_original(found.tracks).reshape(-1, *cells, 2)
         made = describe(self.meta, self._alone.name, self._alone.preset, 0)
         return Dense.of(frame, self.meta.original_size, places - places[frame], found.visible.reshape(-1, *cells), made)

@@ -22,6 +22,7 @@ from everypoint.config.sections import (
 class VideoOptions(Options):
     """Options that differ for one video."""
 
+    methods: Distinct[str] | None = Field(None, description="Those of `methods` that track this video. Null: all.")
     frames: dict[str, Any] = Field({}, description="Changed options of frames.")
     queries: dict[str, Any] = Field({}, description="Changed options of queries.")
     measure: dict[str, Any] = Field({}, description="Changed options of measure.")

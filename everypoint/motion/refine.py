@@ -33,7 +33,7 @@ EXACT_SHARE = 0.8  # ... and this share of those that the consensus has
 
 
 class Refinement:
-    """Refines tracks in the frames of ``inputs``. A ``judge`` rates the result; models of earlier releases have none."""
+    """Refines tracks in the frames of ``inputs``. A ``judge`` rates the result; older models have none."""
 
     def __init__(self, model: VideoModel, tracks: LongTracks, inputs: TrackInputs, judge: Judge | None = None) -> None:
         self._model, self._tracks, self._inputs, self._judge = model, tracks, inputs, judge

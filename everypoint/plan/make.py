@@ -51,6 +51,8 @@ def _parent(videos: Videos, name: str) -> str | None:
 
 def _check_own_options(videos: Videos, name: str, source: str) -> None:
     """Refuse options for a video that is not there, and those that would move the ends of a shot."""
+    if others := set(videos.config.per_video[name].methods or ()) - set(videos.config.methods):
+        raise ConfigError(f"{source}: per_video.{name}.methods has {min(others)!r}", cure="add it to methods too")
     if name in videos.entries:
         return
     parent = _parent(videos, name)

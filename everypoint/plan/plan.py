@@ -40,7 +40,7 @@ class Plan(Rules):
         """Every file of one video or shot that the report shows."""
         path = functools.partial(self.videos.path, video)
         files = [path("frames", file="video.json")]
-        for name in self.presets:
+        for name in self.videos.methods_of(video):
             files += [path("tracks", name, file=file) for file in ("tracks.npz", "tracks.csv")]
             if self.config.overlay.enabled:
                 files += [path("overlay", name, file=file) for file in ("overlay.mp4", "trails.mp4")]

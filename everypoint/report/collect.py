@@ -52,6 +52,7 @@ def _video(folder: Path, made: Sequence[Result], presets: Mapping[str, Any], sou
     results = {
         preset: _preset(logs, parts["logs"], [of for of in made if of.key in ("", preset, parts["matches"])], damaged)
         for preset, parts in presets.items()
+        if any(of.key == preset for of in made)
     }
     meta = _read(folder / "frames" / "video.json", damaged, lambda path: load_meta(path.parent))
     for warning in damaged:

@@ -261,3 +261,13 @@ def test_planning_imports_nothing_heavy():
     )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert done.stdout.strip() == "[]"
+
+
+def test_a_video_can_have_fewer_methods(videos):
+    plan = plan_of(methods=["chain", "draft"], per_video={"a": {"methods": ["draft"]}})
+    assert [{of.key for of in plan.made(video) if of.stage == "tracks"} for video in "ab"] == [
+        {"draft"},
+        {"chain", "draft"},
+    ]
+    with pytest.raises(ConfigError, match="per_video.a.methods has 'best'"):
+        plan_of(methods=["chain"], per_video={"a": {"methods": ["best"]}})
