@@ -1,0 +1,92 @@
+"""The common rule of visibility, the taught features, and the paths that keep a followed subject."""
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+import torch
+
+from everypoint.artifacts.long_tracks import load_long_tracks, save_long_tracks
+from everypoint.artifacts.video import VideoMeta
+from everypoint.config.presets import load_preset
+from everypoint.geometry import inside_index
+from everypoint.motion.files import load_model, save_model
+from everypoint.motion.inputs.long_tracks import taught
+from everypoint.motion.readout import model_tracks
+from everypoint.motion.tracker import open_tracker
+from everypoint.tracking.base import TrackInputs
+from tests.unit.motion.inputs.long_tracks import made
+from tests.unit.motion.inputs.long_tracks.made import FRAMES, SIZE
+
+QUERIES = np.float32([[0, 27, 31], [0, 56, 28], [0, 3, 50], [6, 80, 8]])  # on the square; behind it; leaves; free
+
+
+@pytest.fixture(scope="module")
+def model():
+    return made.trained("motion-model", 250)
+
+
+def tracked(model, refine=False):
+    preset = load_preset("motion-model", {"all": {"refine": refine}})
+    return open_tracker(preset, TrackInputs(made.images(), model=model), "cpu")(QUERIES)
+
+
+@pytest.mark.parametrize("refine", [False, True])
+def test_occluded_points_are_hidden_and_errors_are_filled(model, refine):
+    found, (xy, visible, _) = tracked(model, refine), made.truth(QUERIES)
+    assert (found.visible == visible.T).mean() > 0.9 > visible.mean()
+    assert not found.visible[6, 1]
+    assert not found.confidence[~inside_index(found.tracks, *SIZE)].any()
+    assert np.abs(found.tracks - xy.swapaxes(0, 1))[found.confidence > 0.9].max() < 1
+    assert ((found.error >= 0) & (found.error < 8))[visible.T].all()
+
+
+@pytest.mark.parametrize("refine", [False, True])
+def test_nothing_is_visible_across_a_cut(model, refine, monkeypatch):
+    monkeypatch.setattr(model, "video", VideoMeta("a", "", "", 24, FRAMES, *SIZE, *SIZE, cuts=[4]))
+    found = tracked(model, refine)
+    assert found.visible[:, 0].tolist() == [True] * 4 + [False] * 6
+    assert found.visible[:, 3].tolist() == [False] * 4 + [True] * 6
+    assert not found.confidence[4:, 0].any()
+
+
+def test_a_file_keeps_the_rule_that_its_model_was_fitted_with(model, tmp_path):
+    save_model(path := tmp_path / "model.pt", model)
+    np.testing.assert_equal(tracked(load_model(path)), tracked(model))
+    content = torch.load(path, weights_only=True)
+    del content["calibrated"]  # as in the files of earlier releases
+    torch.save(content, path)
+    np.testing.assert_equal(tracked(load_model(path)), model_tracks(model, QUERIES))
+
+
+@pytest.mark.parametrize("at_once", [32, 4])
+def test_taught_features_ignore_what_changes_along_tracks(at_once, monkeypatch, tmp_path):
+    monkeypatch.setattr(taught, "FRAMES", at_once)
+    tracks, random = made.exact_tracks(), np.random.default_rng(0)
+    flicker = 3 * random.normal(size=(*tracks.appearance.shape[:3], 4))  # far stronger than what tells the layers apart
+    maps = np.float16(
+        np.concatenate([tracks.appearance / 127, flicker], -1) @ np.linalg.qr(random.normal(size=(8, 8)))[0]
+    )
+    found = taught.taught_features(tracks, maps.__getitem__, channels=1)[..., 0]
+    square = tracks.appearance[..., 1] > 0
+    assert ((found == found[0, 15, 13]) == square).mean((1, 2)).min() > 0.98
+    save_long_tracks(tmp_path / "a.npz", replace(tracks, taught=found[..., None]))
+    np.testing.assert_equal(load_long_tracks(tmp_path / "a.npz").taught[..., 0], found)
+
+
+def test_too_few_tracks_teach_nothing():
+    tracks = made.exact_tracks()
+    assert (
+        taught.taught_features(replace(tracks, visible=tracks.visible & False), tracks.appearance.__getitem__) is None
+    )
+
+
+@pytest.mark.parametrize("name", ["cadex-fast", "omnimotion-fast", "omnimotion-depth"])
+@torch.no_grad()
+def test_a_subject_that_the_camera_follows_is_kept_from_the_first_step(name):
+    layers = (*made.BACKGROUND[:4], -6.0, 0.0), (35, 18, 26, 26, 0.0, 0.0)  # the background moves by 54 px
+    run = made.trainer(name, tracks=made.exact_tracks(layers))
+    xy, first, last = torch.tensor([[48.0, 31], [85, 55]]), torch.tensor([0, 0]), torch.tensor([9, 9])
+    depth = run.middle + run.unit * run.surface.at(run.surface.corners(xy, first))
+    there = run.model.carry(xy, depth, first, last, run.model.frame_parameters())
+    np.testing.assert_allclose(there.xy, [[48, 31], [31, 55]], atol=3)  # networks start almost at rest
