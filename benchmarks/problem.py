@@ -12,7 +12,7 @@ from everypoint.geometry import raster_to_index
 from everypoint.motion.inputs.match.rows import table_of
 from everypoint.scenes.presets import preset as scene_preset
 from everypoint.scenes.render import render
-from everypoint.scenes.truth import annotations, flow
+from everypoint.scenes.truth import flow, ground_truth
 
 
 def problem(frames: int, size: tuple[int, int], per_pair: int = 512) -> tuple[np.ndarray, Matches]:
@@ -34,9 +34,11 @@ def problem(frames: int, size: tuple[int, int], per_pair: int = 512) -> tuple[np
 
 def long_tracks(frames: int, size: tuple[int, int], per_frame: int = 250) -> LongTracks:
     """Exact long tracks of the same scene."""
-    points, occluded = annotations(scene_preset("parallax", size, frames), frames * per_frame)
-    xy = np.nan_to_num(raster_to_index(points * size[::-1])).astype(np.float32)
-    return LongTracks(xy, ~occluded, np.zeros(len(xy), np.int64), np.zeros((frames, 1, 1, 0), np.int8), size)
+    points = np.random.default_rng(0).uniform(0, size[::-1], (frames * per_frame, 2))
+    queries = np.column_stack([np.arange(frames).repeat(per_frame), points])
+    tracks, visible = ground_truth(scene_preset("parallax", size, frames), queries)
+    xy = np.nan_to_num(raster_to_index(tracks.swapaxes(0, 1))).astype(np.float32, order="C")
+    return LongTracks(xy, visible.T.copy(), np.zeros(len(xy), np.int64), np.zeros((frames, 1, 1, 0), np.int8), size)
 
 
 def with_long_range(matches: Matches, gap: int = 10) -> Matches:

@@ -60,7 +60,7 @@ class AcrossWindows(InParts):
         before, seen = out.tracks[at], out.visible[at]
         super().extend(out, queries, number, home, direction)
         if not shared:
-            frames = np.ix_(self.parts[number], rows)
+            frames = np.ix_(np.array(self.parts[number]), rows)
             out.confidence[frames] = np.minimum(out.confidence[frames], FOUND_AGAIN)
         step = before - out.tracks[at]
         same = (length(step) < FADED) & (seen == out.visible[at])

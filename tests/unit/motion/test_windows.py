@@ -169,3 +169,13 @@ def test_long_tracks_of_another_video_are_refused_before_the_training(tmp_path, 
     monkeypatch.setattr(TrackTrainer, "step", None)
     with pytest.raises(ArtifactError, match=r"another video: they cover 10 frames of 96x64, and \S+ has 4 of 96x64"):
         everypoint.fit(FRAMES[:4], device="cpu", options=options, folder=tmp_path)
+
+
+@pytest.mark.slow
+def test_a_model_that_learns_from_matches_has_windows_too(monkeypatch):
+    monkeypatch.setattr("everypoint.motion.training.camera.ADJUSTMENT_STEPS", 20)
+    changes = {"long_tracks": None, "refine": False, "matches": {"per_pair": 128}, "windows": {"frames": 8}}
+    model = everypoint.fit(FRAMES[:12], "planes", "cpu", options=made.small("planes", 10, **changes))
+    assert len(model.network.windows) == 2
+    true = made.truth(INDEX[3:], LAYERS, 12)[0][0] + 0.5
+    np.testing.assert_allclose(model.track(POINTS[3:]).xy[:, 0], true, atol=2.0)  # the point moves by 12 px

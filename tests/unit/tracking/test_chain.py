@@ -7,7 +7,7 @@ import pytest
 
 from everypoint.artifacts.flows import FlowShardWriter, FlowStore
 from everypoint.errors import ArtifactError
-from everypoint.tracking.chain import chain_tracks, step
+from everypoint.tracking.chain import Chain, chain_tracks, step
 from tests.unit.tracking.worlds import (
     FRAMES,
     constant_store,
@@ -186,3 +186,15 @@ def test_the_result_is_of_plain_types(store):
     assert (found.tracks.dtype, found.visible.dtype, found.confidence.dtype) == (np.float32, bool, np.float32)
     assert found.confidence.min() >= 0
     assert found.confidence.max() <= 1
+
+
+def test_some_frames_of_a_track_are_those_of_the_whole_one():
+    class Growing:
+        size = (50, 50)
+
+        def sample(self, i, j, xy):
+            return np.full_like(xy, (j * j - i * i) / 10)
+
+    chain, queries = Chain(Growing(), 10, 3.0), np.float32([[5, 20, 20]])
+    for part, whole in zip(chain.within(queries, range(3, 8)), chain(queries), strict=True):
+        assert np.array_equal(part, whole[3:8])
