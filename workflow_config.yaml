@@ -115,5 +115,5 @@ jobs:
 
 # Changed options of presets, by preset or for all: {best: {points: {iterations: 6}}}.
 overrides: {}
-# Changed options of frames, queries and measure for single videos: {clip: {frames: {start: 10}}}.
+# Changed methods, frames, queries and measure for single videos: {clip: {frames: {start: 10}}}.
 per_video: {}

@@ -68,5 +68,5 @@ class Config(Options):
     )
     per_video: dict[str, VideoOptions] = Field(
         {},
-        description="Changed options of frames, queries and measure for single videos: {clip: {frames: {start: 10}}}.",
+        description="Changed methods, frames, queries and measure for single videos: {clip: {frames: {start: 10}}}.",
     )

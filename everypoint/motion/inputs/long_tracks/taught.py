@@ -26,7 +26,7 @@ Maps = Callable[[np.ndarray], np.ndarray]  # frame numbers [n] -> their features
 def taught_features(tracks: LongTracks, maps_of: Maps, channels: int = CHANNELS) -> np.ndarray | None:
     """Features int8 [T, h, w, channels] of length ``LENGTH``; None if too few tracks are visible twice."""
     teaching = np.unique(np.linspace(0, tracks.frames - 1, FRAMES).round().astype(int))
-    maps = torch.from_numpy(np.array(maps_of(teaching)))
+    maps = torch.from_numpy(np.asarray(maps_of(teaching)))
     rows, ends = _pairs(tracks, teaching)
     if len(rows) < 2 * maps.shape[3]:
         return None
@@ -36,7 +36,7 @@ def taught_features(tracks: LongTracks, maps_of: Maps, channels: int = CHANNELS)
         a, b = (_at(maps, k, tracks.xy[rows, teaching[k] - tracks.first[rows]], tracks.size) for k in ends)
         mean, basis = a.mean(0), _directions(a, b)[:, -channels:]
     for frames in [teaching, *(others[k : k + FRAMES] for k in range(0, len(others), FRAMES))]:
-        maps = maps if frames is teaching else torch.from_numpy(np.array(maps_of(frames)))
+        maps = maps if frames is teaching else torch.from_numpy(np.asarray(maps_of(frames)))
         with one_thread(maps):
             for t, cells in zip(frames, maps, strict=True):
                 found[t] = (LENGTH * F.normalize((cells.float() - mean) @ basis, dim=-1)).round().numpy()
