@@ -10,7 +10,11 @@ MISSED = 0.5  # error of moving points as a share of their own motion; a model o
 
 def missed_motion(rows: Sequence[Mapping[str, Any]]) -> str:
     """A sentence if the finished model does not follow what moves against the camera; otherwise empty."""
-    last = rows[-1] if rows else {}
+    ends = {row.get("window"): row for row in rows}  # a long video has one fit per temporal window
+    return next(filter(None, map(_missed, ends.values())), "")
+
+
+def _missed(last: Mapping[str, Any]) -> str:
     moving, still, motion = (last.get(name) for name in ("error_moving", "error_still", "motion"))
     if moving is None or still is None or motion is None or moving <= MISSED * motion:
         return ""

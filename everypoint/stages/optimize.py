@@ -53,6 +53,7 @@ def join(models: Sequence[Path], video: VideoMeta, features: dict[str, Any] | No
     for model in models:
         before, lines = rows[-1]["step"] if rows else 0, model.with_suffix(".jsonl").read_bytes().splitlines()
         for row in map(json.loads, lines):
-            rows.append(row | {key: before + row.get(key, 1) for key in ("step", "phase_start")})
+            steps = {key: before + row.get(key, 1) for key in ("step", "phase_start")}
+            rows.append(row | steps | {"window": model.stem})
     atomic.write_text(output.with_name("train.jsonl"), "".join(f"{json.dumps(row)}\n" for row in rows))
     save_windows(output, models, video, features)

@@ -23,3 +23,4 @@ def test_a_fit_that_has_missed_what_moves_is_a_warning():
     assert sentence.startswith("cadex: the fit has missed what moves")
     assert not warnings(error_moving=1.0, error_still=0.7, motion=9.0)
     assert not warnings(error=8.0)  # nothing moves, or an earlier release has written the rows
+    assert warnings(error_moving=1.0, error_still=0.7, motion=9.0, window="next")  # the window before has missed it
