@@ -14,8 +14,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, TypeVar
 
 import numpy as np
-import torch
-from torch import Tensor
 
 if TYPE_CHECKING:  # importing torch takes seconds, and jobs that only scale coordinates do not need it
     import torch
@@ -177,6 +175,8 @@ def length(vectors: np.ndarray) -> np.ndarray:
 
 def normalise(xy: Tensor, size: tuple[int, int]) -> Tensor:
     """Index points [..., 2] of a frame of ``size`` (H, W) in the local space: corner pixels' centres at -1 and 1."""
+    import torch
+
     height, width = size
     x, y = xy.unbind(-1)  # scalars, so that nothing is copied to the device
     return torch.stack([2 * x / max(width - 1, 1) - 1, 2 * y / max(height - 1, 1) - 1], -1)
@@ -184,6 +184,8 @@ def normalise(xy: Tensor, size: tuple[int, int]) -> Tensor:
 
 def denormalise(xy: Tensor, size: tuple[int, int]) -> Tensor:
     """Inverse of :func:`normalise`."""
+    import torch
+
     height, width = size
     x, y = xy.unbind(-1)
     return torch.stack([(x + 1) * (max(width - 1, 1) / 2), (y + 1) * (max(height - 1, 1) / 2)], -1)

@@ -125,7 +125,7 @@ class Judge:
         """Points [..., 2] with depths, carried from frames i to frames j; all broadcast."""
         shape, parts = np.broadcast_shapes(xy.shape[:-1], z.shape, i.shape, j.shape), self._model.frame_parameters()
         passes = self._passes(np.broadcast_to(xy, (*shape, 2)), z.astype(np.float32), i, j)
-        places, depths = zip(*(self._model.carry(*given, parts) for given in passes), strict=True)
+        places, depths = zip(*(self._model.carry(at, of, a, b, parts) for at, of, a, b in passes), strict=True)
         return torch.cat(places).cpu().numpy().reshape(*shape, 2), torch.cat(depths).cpu().numpy().reshape(shape)
 
     def _passes(self, xy: np.ndarray, *others: np.ndarray) -> list[tuple[torch.Tensor, ...]]:

@@ -14,6 +14,7 @@ slurm-partition-config: partitions.yaml # beside this file: the names of your pa
 #   matches: *gpu
 #   long_tracks: *gpu
 #   optimize: *gpu
+#   window: *gpu
 #   pseudo_depth: *gpu
 #   tracks: *gpu
 #   train: *gpu

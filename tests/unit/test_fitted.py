@@ -90,7 +90,8 @@ def test_a_model_remembers_which_frames_it_has_and_their_size(tmp_path):
 @pytest.mark.parametrize("name", ["cadex-fast", "omnimotion-fast", "planes"])
 def test_track_fits_any_preset_and_leaves_nothing_behind(name, tmp_path, monkeypatch):
     """``planes`` learns from matches here, and its flows refine it."""
-    options = small(name) | ({"long_tracks": None, "rival": None} if name == "planes" else {})
+    steps = 100 if name == "omnimotion-fast" else 20  # an untrained field puts all points into the nearest layer
+    options = small(name, steps) | ({"long_tracks": None, "rival": None} if name == "planes" else {})
     monkeypatch.setattr(api, "load_preset", lambda name, source: load_preset(name, {name: options}))
     monkeypatch.setattr("everypoint.motion.training.camera.ADJUSTMENT_STEPS", 20)
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))

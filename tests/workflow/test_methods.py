@@ -97,7 +97,7 @@ def test_the_command_run_without_a_configuration_runs_quick(workspace):
     environment = {key: value for key, value in os.environ.items() if key not in hidden}
     environment |= {"PYTHONPATH": str(ROOT), "PATH": f"{folder.folder}{os.pathsep}{os.environ['PATH']}"}
     done = subprocess.run(
-        [sys.executable, "-m", "everypoint", "run", "videos", "-n"], cwd=folder.folder, env=environment,
+        [sys.executable, "-m", "everypoint", "run", "videos", "-nv"], cwd=folder.folder, env=environment,
         capture_output=True, text=True, check=False,
     )  # fmt: skip
     assert done.returncode == 0, done.stderr

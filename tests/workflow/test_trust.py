@@ -147,7 +147,7 @@ def test_nothing_in_the_working_directory_is_executed(workspace):
     profile = folder.folder / "profiles" / "default" / "config.yaml"
     profile.parent.mkdir(parents=True)
     profile.write_text(f"default-resources: [\"x=open({str(ran)!r}, 'w').write('profile')\"]\n")
-    done = everypoint(folder, "run", "videos", "--methods", "chain", "-n")
+    done = everypoint(folder, "run", "videos", "--methods", "chain", "-n", "--verbose")
     assert done.returncode == 0, done.stderr
     assert "rule tracks:" in done.stdout + done.stderr
     assert not ran.exists(), ran.read_text()

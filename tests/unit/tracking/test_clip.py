@@ -90,7 +90,9 @@ def test_a_model_is_read_out_with_the_arithmetic_of_its_training(tmp_path, monke
     """As on CUDA, where the choice matters; by the options that the plan gives to this stage."""
     seen, plain = [], reproducible.products_in
     monkeypatch.setattr(model_tracker, "products_in", lambda precision, _: plain(precision, "cuda"))
-    model = SimpleNamespace(frames=3, frame_size=(20, 30), parameters=torch.nn.Linear(1, 1).parameters)
+    model = SimpleNamespace(
+        frames=3, frame_size=(20, 30), long_tracks=None, parameters=torch.nn.Linear(1, 1).parameters
+    )
     monkeypatch.setattr(model_tracker, "load_model", lambda *_: model)
 
     def proposal(_, queries):

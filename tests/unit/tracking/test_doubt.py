@@ -75,5 +75,6 @@ def test_smooth_motion_is_no_hop_however_fast_and_neither_is_a_return_from_hidin
 
 def test_both_presets_weigh_the_same_signs():
     """Other tests run only ``quick``; weights of ``best`` that were not fitted again would go unnoticed."""
-    kinds = [weights for kind, weights in json.loads(WEIGHTS.read_text()).items() if kind != "draft"]
+    stored = json.loads(WEIGHTS.read_text())
+    kinds = [weights for kind, weights in stored.items() if kind != "draft" and "model" not in kind]
     assert len({(what, *of) for weights in kinds for what, of in weights.items()}) == 4

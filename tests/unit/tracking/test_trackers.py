@@ -15,7 +15,7 @@ from everypoint.config.walk import CompanionOptions, ReadoutOptions, WalkOptions
 from everypoint.errors import ArtifactError
 from everypoint.flow.raft.frames import EncodedFrames
 from everypoint.motion.files import save_model
-from everypoint.motion.planes.model import MotionModel
+from everypoint.motion.planes.model import PlanesModel
 from everypoint.motion.tracker import model_tracks
 from everypoint.scenes.render import render
 from everypoint.tracking.base import TrackInputs, track
@@ -38,9 +38,9 @@ QUERIES = np.array([[0, 10.0, 8.0], [2, 20.5, 12.25], [4, 3.0, 20.0]], np.float3
 SMALL = Planes(blocks=2, plane_resolutions=(4, 8), plane_channels=4, time_channels=4, depth_scale=0.25)
 
 
-def still_model() -> MotionModel:
+def still_model() -> PlanesModel:
     """A model in which nothing moves: identity couplings, a still camera, flat depth."""
-    made = MotionModel(FRAMES, SIZE, SMALL, 0)
+    made = PlanesModel(FRAMES, SIZE, SMALL, 0)
     with torch.no_grad():
         for conditioner in made.bijection.conditioners:
             conditioner.last.weight.zero_()
@@ -142,7 +142,7 @@ def test_a_model_file_that_is_not_there(tmp_path):
 
 @pytest.mark.parametrize("frames, size", [(FRAMES + 1, SIZE), (FRAMES, (24, 30))])
 def test_the_model_of_another_video_is_refused(tmp_path, frames, size):
-    save_model(tmp_path / "model.pt", MotionModel(frames, size, SMALL, 0))
+    save_model(tmp_path / "model.pt", PlanesModel(frames, size, SMALL, 0))
     with pytest.raises(ArtifactError, match="another video"):
         run(ModelPreset(refine=False), model=tmp_path / "model.pt")
 
@@ -181,7 +181,7 @@ def test_a_query_on_the_border_is_seen_in_its_own_frame():
 
 
 def test_parts_of_the_queries_give_the_same_as_all_at_once(monkeypatch):
-    made = MotionModel(FRAMES, SIZE, SMALL, 3)
+    made = PlanesModel(FRAMES, SIZE, SMALL, 3)
     queries = np.column_stack([np.arange(23) % FRAMES, np.linspace(0, 31, 23), np.linspace(0, 23, 23)]).astype("f4")
     whole = model_tracks(made, queries)
     monkeypatch.setattr("everypoint.motion.readout.points_at_once", lambda *_: 7)

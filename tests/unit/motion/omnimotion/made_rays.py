@@ -83,13 +83,13 @@ class Slabs(nn.Module):
 
     def __init__(self, opacity: float = 1.0) -> None:
         super().__init__()
-        self.opacity = opacity
+        self.alpha, self.opacity = opacity, None  # no grid of opacities
 
     def forward(self, at: Tensor) -> Sampled:
         x, _, z = at.unbind(-1)
         box, wall = (x.abs() < 0.25) & (z > 0.4) & (z < 0.6), z > 1.4
         colour = torch.stack([box.to(at.dtype), wall.to(at.dtype), torch.zeros_like(x)], -1)
-        return Sampled(colour, self.opacity * (box | wall).to(at.dtype))
+        return Sampled(colour, self.alpha * (box | wall).to(at.dtype))
 
 
 def parallax(slopes: list[float], opacity: float = 1.0) -> OmniMotionModel:
