@@ -1,0 +1,78 @@
+"""Twelve whole clips of 49 to 99 frames: do points get from the first frame to the last one, and back?
+
+    python benchmarks/whole_clips.py chain quick motion-model [--clips NAME ...]
+
+A cell is the share of the points, annotated in both frames, that end within 8 px of a 256x256 frame: forwards, then
+backwards. Models and scores are kept in benchmarks/out/whole; delete it after a change to the tracking.
+"""
+
+from __future__ import annotations
+
+import argparse
+
+import numpy as np
+from long_clips import FULL, NEAR
+from runs import ROOT, SHARED, markdown, provenance
+
+import everypoint
+from everypoint.artifacts import atomic
+from everypoint.config.presets import load_preset
+from everypoint.config.trackers import ModelPreset
+from everypoint.evaluate.tapvid import SCORED_SIZE
+from everypoint.geometry import length, scale_raster
+
+WORK, MORE = ROOT / "benchmarks" / "out" / "whole", SHARED / "data" / "davis480_more_full"
+TUNING = ("bmx-trees", "camel", "car-roundabout", "dog", "goat", "horsejump-high", "libby", "soapbox")
+HELD_OUT = ("dance-twirl", "gold-fish", "india", "kite-surf")
+
+
+def tracker_of(name: str, preset: str) -> everypoint.Model | everypoint.Clip:
+    """A clip's model, which is fitted once, or the clip itself for a preset without a model."""
+    video = (MORE if name in HELD_OUT else FULL) / name / "color"
+    if not isinstance(load_preset(preset), ModelPreset):
+        return everypoint.open_clip(video, preset, "cpu", on_cut="ignore")
+    if not (path := WORK / f"{name}.{preset}.pt").exists():
+        everypoint.fit(video, preset, "cpu", folder=WORK / name, on_cut="ignore").save(path)
+    return everypoint.load_model(path, video, "cpu")
+
+
+def true_ends(name: str) -> np.ndarray:
+    """Raster points [2, N, 2] in the first and in the last frame."""
+    if name in HELD_OUT:
+        ends = atomic.load_npz(MORE / f"{name}.ends.npz")
+        return np.stack([ends["first"], ends["last"]])
+    truth = atomic.load_npz(FULL / f"{name}.truth.npz")
+    both = (truth["known_position"] & truth["known_occlusion"] & ~truth["occluded"])[:, [0, -1]].all(1)
+    return truth["points"][both][:, [0, -1]].swapaxes(0, 1) * truth["size"]
+
+
+def arrived(name: str, preset: str) -> np.ndarray:
+    """Whether each point ends where it should, bool [2, N]: forwards and backwards."""
+    if not (path := WORK / f"{name}.{preset}.npz").exists():
+        ends = true_ends(name)
+        tracker, off = tracker_of(name, preset), np.zeros(ends.shape)
+        if count := ends.shape[1]:
+            frames = np.repeat([0, tracker.meta.frames - 1], count)
+            xy = tracker.track(np.column_stack([frames, ends.reshape(-1, 2)])).xy
+            off = np.stack([xy[-1, :count], xy[0, count:]]) - ends[::-1]
+        atomic.save_npz(path, off=length(scale_raster(off, tracker.meta.original_size, SCORED_SIZE)))
+    return atomic.load_npz(path)["off"] <= NEAR
+
+
+def cell(near: np.ndarray) -> str:
+    """The two shares in %."""
+    return "{:.0f}, {:.0f}".format(*100 * near.mean(1)) if near.size else ""
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("presets", nargs="+", metavar="PRESET")
+    parser.add_argument("--clips", nargs="+", default=TUNING + HELD_OUT, choices=TUNING + HELD_OUT)
+    given = parser.parse_args()
+    WORK.mkdir(parents=True, exist_ok=True)
+    found = {name: [arrived(name, preset) for preset in given.presets] for name in given.clips}
+    for title, names in (("tuning clips", TUNING), ("held-out clips", HELD_OUT)):
+        if some := [found[name] for name in names if name in found]:
+            found[title] = [np.hstack(of) for of in zip(*some, strict=True)]
+    rows = [[name, str(row[0].shape[1]), *map(cell, row)] for name, row in found.items()]
+    print(provenance(), markdown(["clip", "points", *given.presets], rows), sep="\n\n")
