@@ -29,7 +29,7 @@ def measure(preset: str, start: int, count: int) -> list[str]:
         videos.mkdir(parents=True)
         shutil.copy(FOOTAGE / "flies.mp4", videos)
         rows = [f"{start + t},{xy[t, n, 0]},{xy[t, n, 1]},{names[n]}\n" for n, t in enumerate(known.argmax(0))]
-        atomic.write_text(videos / "flies.queries.csv", "source_frame,x,y,id\n" + "".join(rows))
+        atomic.write_text(videos / "flies.queries.csv", "t,x,y,id\n" + "".join(rows))
     config = {"videos": str(videos), "methods": [preset], "frames": {"start": start, "max_frames": count}}
     before = os.times()
     run = run_workflow(work, config, 1)
