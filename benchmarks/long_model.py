@@ -1,6 +1,6 @@
 """A motion model of all 1,500 frames of the flies, by one run of the workflow, beside one of 96 frames.
 
-    python benchmarks/long_model.py [PRESET]
+    python benchmarks/long_model.py [--preset NAME] [--max-side 854] [--frames 96 1500]
 
 Time is that of all processes, on one core. The shares are those of benchmarks/flies.py. Finished jobs are kept, so
 delete benchmarks/out/long_model to measure the time again.
@@ -8,9 +8,9 @@ delete benchmarks/out/long_model to measure the time again.
 
 from __future__ import annotations
 
+import argparse
 import os
 import shutil
-import sys
 
 import numpy as np
 from flies import FOOTAGE, GROUPS, NEAR, WALKING
@@ -20,9 +20,10 @@ from everypoint.artifacts import atomic
 from everypoint.artifacts.stored_tracks import load_tracks
 
 
-def measure(preset: str, start: int, count: int) -> list[str]:
+def measure(preset: str, max_side: int, count: int) -> list[str]:
     """One row: the body parts, each from its first position in these frames."""
-    work, truth = ROOT / "benchmarks" / "out" / "long_model" / str(count), np.load(FOOTAGE / "flies.truth.npz")
+    work = ROOT / "benchmarks" / "out" / "long_model" / f"{count}-{max_side}"
+    truth, start = np.load(FOOTAGE / "flies.truth.npz"), min(1100, 1500 - count)  # short videos show them walking
     xy, names, videos = truth["xy"][start : start + count], truth["names"].tolist(), work / "videos"
     known = np.isfinite(xy[..., 0])
     if not videos.exists():
@@ -30,7 +31,8 @@ def measure(preset: str, start: int, count: int) -> list[str]:
         shutil.copy(FOOTAGE / "flies.mp4", videos)
         rows = [f"{start + t},{xy[t, n, 0]},{xy[t, n, 1]},{names[n]}\n" for n, t in enumerate(known.argmax(0))]
         atomic.write_text(videos / "flies.queries.csv", "t,x,y,id\n" + "".join(rows))
-    config = {"videos": str(videos), "methods": [preset], "frames": {"start": start, "max_frames": count}}
+    frames = {"start": start, "max_frames": count, "max_side": max_side}
+    config = {"videos": str(videos), "methods": [preset], "frames": frames}
     before = os.times()
     run = run_workflow(work, config, 1)
     seconds = sum(os.times()[2:4]) - sum(before[2:4])
@@ -43,6 +45,11 @@ def measure(preset: str, start: int, count: int) -> list[str]:
 
 
 if __name__ == "__main__":
-    rows = [measure((sys.argv[1:] or ["motion-model"])[0], *frames) for frames in ((1100, 96), (0, 1500))]
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--preset", default="motion-model")
+    parser.add_argument("--max-side", type=int, default=854)
+    parser.add_argument("--frames", type=int, nargs="+", default=[96, 1500])
+    given = parser.parse_args()
+    rows = [measure(given.preset, given.max_side, count) for count in given.frames]
     header = ["frames", *GROUPS, "seconds per frame", "memory MB", "disk MB"]
     print(provenance(), markdown(header, rows), sep="\n\n")

@@ -9,6 +9,7 @@ from typing import Any
 
 import numpy as np
 
+from everypoint.artifacts import atomic
 from everypoint.artifacts.flows import FlowStore
 from everypoint.artifacts.long_tracks import LongTracks, joined, save_long_tracks
 from everypoint.artifacts.video import load_frames, load_meta
@@ -52,14 +53,16 @@ def run(
     from everypoint.features.compact import compact
     from everypoint.features.resnet import ThreeStages
     from everypoint.features.stored import load_features
+    from everypoint.features.taught import taught_features
     from everypoint.motion.inputs.long_tracks.chained import chained_tracks
     from everypoint.motion.inputs.long_tracks.given import given_tracks
-    from everypoint.motion.inputs.long_tracks.taught import taught_features
     from everypoint.motion.inputs.sources.base import SparseVideo
 
     images, place = load_frames(folder), prepare(device if preset.track_sources else "cpu", threads)
     maps = load_features(features) if features else None
     appearance = compact(maps) if maps is not None else np.zeros((meta.frames, 1, 1, 0), np.int8)
+    if maps is not None:
+        atomic.release(maps)
     shape = 0, min(chosen.span, meta.frames)
     none = LongTracks(np.zeros((*shape, 2), np.float32), np.zeros(shape, bool), np.zeros(0, int), appearance, meta.size)
     parts = [none]

@@ -6,7 +6,8 @@ are kept. A point then looks like itself after a turn or a change of light, and 
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import itertools
+from collections.abc import Callable, Iterator
 
 import numpy as np
 import torch
@@ -16,7 +17,8 @@ from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.features.compact import CHANNELS, LENGTH
 from everypoint.numerics.reproducible import one_thread
 
-FRAMES = 32  # whose features are in memory at a time
+FRAMES = 32  # that teach; their features are in memory together
+AT_ONCE = 4  # frames that are encoded at a time
 PAIRS = 20_000  # of points on one track, from which the directions are estimated
 RIDGE = 0.02  # of the mean variance along tracks, added to that of every direction
 
@@ -26,21 +28,24 @@ Maps = Callable[[np.ndarray], np.ndarray]  # frame numbers [n] -> their features
 def taught_features(tracks: LongTracks, maps_of: Maps, channels: int = CHANNELS) -> np.ndarray | None:
     """Features int8 [T, h, w, channels] of length ``LENGTH``; None if too few tracks are visible twice."""
     teaching = np.unique(np.linspace(0, tracks.frames - 1, FRAMES).round().astype(int))
-    maps = torch.from_numpy(np.asarray(maps_of(teaching)))
+    maps = [*_encoded(maps_of, teaching)]
     rows, ends = _pairs(tracks, teaching)
-    if len(rows) < 2 * maps.shape[3]:
+    if len(rows) < 2 * maps[0].shape[2]:
         return None
-    found = np.zeros((tracks.frames, *maps.shape[1:3], min(channels, maps.shape[3])), np.int8)
+    found = np.zeros((tracks.frames, *maps[0].shape[:2], min(channels, maps[0].shape[2])), np.int8)
     others = np.setdiff1d(np.arange(tracks.frames), teaching)
-    with one_thread(maps):  # the last bits depend on their number
+    with one_thread(maps[0]):  # the last bits depend on their number
         a, b = (_at(maps, k, tracks.xy[rows, teaching[k] - tracks.first[rows]], tracks.size) for k in ends)
         mean, basis = a.mean(0), _directions(a, b)[:, -channels:]
-    for frames in [teaching, *(others[k : k + FRAMES] for k in range(0, len(others), FRAMES))]:
-        maps = maps if frames is teaching else torch.from_numpy(np.asarray(maps_of(frames)))
-        with one_thread(maps):
-            for t, cells in zip(frames, maps, strict=True):
-                found[t] = (LENGTH * F.normalize((cells.float() - mean) @ basis, dim=-1)).round().numpy()
+    for t, cells in zip([*teaching, *others], itertools.chain(maps, _encoded(maps_of, others)), strict=True):
+        with one_thread(cells):
+            found[t] = (LENGTH * F.normalize((cells.float() - mean) @ basis, dim=-1)).round().numpy()
     return found
+
+
+def _encoded(maps_of: Maps, frames: np.ndarray) -> Iterator[torch.Tensor]:
+    for first in range(0, len(frames), AT_ONCE):
+        yield from torch.from_numpy(np.asarray(maps_of(frames[first : first + AT_ONCE])))
 
 
 def _pairs(tracks: LongTracks, frames: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
@@ -54,10 +59,10 @@ def _pairs(tracks: LongTracks, frames: np.ndarray) -> tuple[np.ndarray, np.ndarr
     return rows[drawn], np.stack([places[drawn], places[other]])
 
 
-def _at(maps: torch.Tensor, frame: np.ndarray, xy: np.ndarray, size: tuple[int, int]) -> torch.Tensor:
+def _at(maps: list[torch.Tensor], frame: np.ndarray, xy: np.ndarray, size: tuple[int, int]) -> torch.Tensor:
     """Bilinear features float32 [P, C] at index points [P, 2] of the maps ``frame`` [P]."""
     grid = torch.from_numpy((2 * (xy + 0.5) / size[::-1] - 1).astype(np.float32))
-    found = torch.empty(len(xy), maps.shape[3])
+    found = torch.empty(len(xy), maps[0].shape[2])
     for k, cells in enumerate(maps):
         own, image = torch.from_numpy(frame == k), cells.permute(2, 0, 1)[None].float()
         found[own] = F.grid_sample(image, grid[own][None, None], padding_mode="border", align_corners=False)[0, :, 0].T
