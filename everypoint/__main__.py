@@ -30,6 +30,7 @@ MODULES = (  # in the order of the help page
     "viewer.cli",
     "assets.cli",
     "evaluate.cli",
+    "commands.propagate",
     "commands.export",
     "commands.importing",
     "trained.cli",

@@ -13,12 +13,12 @@ import os
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Never
+from typing import TYPE_CHECKING, Any, Never
 
 import numpy as np
 from numpy.typing import ArrayLike
 
-from everypoint.arguments import Points, asked_points, checked_device, checked_frames
+from everypoint.arguments import Points, asked_points, asked_refill, checked_device, checked_frames
 from everypoint.artifacts import stored_tracks
 from everypoint.artifacts.memory import free_memory
 from everypoint.artifacts.points import Corrections
@@ -43,12 +43,17 @@ from everypoint.tracking.clip import ClipTracker
 from everypoint.tracking.corrections import with_queries
 from everypoint.tracking.growing import GrowingPoints
 from everypoint.tracking.parts import parts_of
+from everypoint.tracking.refill import refilled
 from everypoint.video.decode import STILL_FPS, read_array, read_frames
 from everypoint.video.discover import Entry, only_entry
 from everypoint.video.ffmpeg import processors
 from everypoint.video.lazy import LazyFrames, open_video
 from everypoint.video.originals import originals_of
 from everypoint.video.sizes import source_sizes, working, working_size
+
+if TYPE_CHECKING:
+    from everypoint.propagate.annotations import Picture
+    from everypoint.propagate.result import Propagated
 
 __all__ = ["Clip", "Dense", "Tracks", "load_dense", "load_tracks", "open_clip", "track"]
 logger = logging.getLogger(__name__)
@@ -108,6 +113,7 @@ class Clip(ClipTracker):
         grid: int | None = None,
         mask: str | os.PathLike[str] | ArrayLike | None = None,
         query_frame: int = 0,
+        refill: bool | int = False,
     ) -> Tracks:
         """Follow points through all frames, both ways in time.
 
@@ -119,6 +125,8 @@ class Clip(ClipTracker):
             grid: instead of points, a regular grid with this many along the longer side. Default: 32.
             mask: keeps the points of the grid that lie on its nonzero pixels: [h, w] of any size, or an image file.
             query_frame: the frame of the grid and the mask.
+            refill: start new points wherever a part of a frame has no visible one, up to 5,000 or this many. A mask
+                limits them; it can then be one per frame, as an array [T, h, w] or a folder.
 
         Raises :class:`InputError` for points outside the video.
 
@@ -128,8 +136,29 @@ class Clip(ClipTracker):
         >>> clip.track(grid=4).xy.shape
         (8, 12, 2)
         """
+        if refill and points is not None:
+            raise InputError("only a grid can refill", cure="leave out the points, or refill")
+        where, mask = asked_refill(self.meta, self._source, grid, mask, query_frame, refill) if refill else (None, mask)
         asked, roles = asked_points(self.meta, self._source, points, ids, corrections, grid, mask, query_frame)
-        return self._with_frames(super().track(*asked)).with_roles(roles)
+        found = super().track(*asked)
+        return self._with_frames(refilled(found, where, super().track) if where else found).with_roles(roles)
+
+    def propagate(self, image: Picture | Mapping[int, Picture], frame: int = 0, *, mask: bool = False) -> Propagated:
+        """Carry a mask or paint from one frame to all others; see docs/propagate.md.
+
+        Args:
+            image: a file or an array of the video's size, or several by frame. With transparent pixels it is paint,
+                uint8 [H, W, 4]. Otherwise it is a mask, int [H, W], with one value or colour per object.
+            frame: that one image belongs to, counted from 0 among those in use.
+            mask: take an image with transparency as a mask.
+
+        Raises :class:`InputError` for an image that does not fit, and for presets without dense tracks or a model.
+        """
+        from everypoint.propagate.annotations import read_annotations
+        from everypoint.propagate.result import propagate
+
+        given = read_annotations(image if isinstance(image, Mapping) else {frame: image}, self.meta, mask=mask)
+        return propagate(self, self.model, given)
 
     def follow(
         self,
@@ -202,6 +231,7 @@ def track(
     grid: int | None = None,
     mask: str | os.PathLike[str] | ArrayLike | None = None,
     query_frame: int = 0,
+    refill: bool | int = False,
     preset: str = "quick",
     device: str = "auto",
     fps: float = STILL_FPS,
@@ -228,7 +258,7 @@ def track(
     used |= {"on_cut": on_cut, "cut_threshold": cut_threshold}
     used |= {"fps": fps, "checkpoint": checkpoint, "published": published}
     clip = open_clip(video, preset, device, reuse=False, **used, **options)
-    return clip._ended(clip.track(points, ids, grid=grid, mask=mask, query_frame=query_frame))
+    return clip._ended(clip.track(points, ids, grid=grid, mask=mask, query_frame=query_frame, refill=refill))
 
 
 def open_clip(

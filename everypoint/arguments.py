@@ -4,20 +4,21 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 from numpy.typing import ArrayLike
 
-from everypoint.artifacts.points import NO_CORRECTIONS, Corrections, Role
+from everypoint.artifacts.points import NO_CORRECTIONS, Corrections, Refill, Role
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.load import checked
 from everypoint.config.sections import QueryOptions
 from everypoint.errors import ConfigError, InputError, nearest
 from everypoint.points.queries_csv import queries_of
 from everypoint.points.reading import read_labels
-from everypoint.stages.queries import grid_queries
+from everypoint.stages.queries import grid_queries, masks_of, refill_of
 from everypoint.video.discover import Entry
 from everypoint.video.images import read_image
 
@@ -59,6 +60,24 @@ def asked_points(
     if corrections is not None:
         _check_corrections(corrections, len(queries), meta)
     return (queries, ids, corrections or NO_CORRECTIONS), {}
+
+
+def asked_refill(
+    meta: VideoMeta, source: object, grid: int | None, mask: Any, query_frame: int, refill: bool | int
+) -> tuple[Refill, np.ndarray | None]:
+    """Where the grid of ``Clip.track`` refills, and the mask of its query frame."""
+    given = {"grid": grid, "query_frame": query_frame, "max_points": None if refill is True else refill}
+    options = checked(QueryOptions, {key: value for key, value in given.items() if value is not None}, "track")
+    if isinstance(mask, (str, os.PathLike)) and os.path.isdir(mask):
+        entry = source if isinstance(source, Entry) else Entry(meta.name, "video", Path(mask))
+        mask_of = masks_of(replace(entry, mask=Path(mask)), meta)
+    elif np.ndim(mask) == 3 and np.shape(mask)[2] > 4:
+        if len(mask) != meta.frames:
+            raise InputError(f"there are {len(mask)} masks for {meta.frames} frames", cure="pass one per frame in use")
+        mask_of = np.asarray(mask).__getitem__
+    else:
+        mask_of = ([None if mask is None else _foreground(mask)] * meta.frames).__getitem__
+    return refill_of(meta, options, mask_of), mask_of(min(query_frame, meta.frames - 1))
 
 
 def checked_device(device: str) -> str:

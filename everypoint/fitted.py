@@ -20,14 +20,15 @@ from everypoint.config.legacy import successor
 from everypoint.config.presets import load_preset
 from everypoint.config.trackers import ModelPreset
 from everypoint.errors import ConfigError, InputError
-from everypoint.geometry import queries_to_index, raster_to_index, scale_raster
 from everypoint.jobs.device import torch_device
 from everypoint.motion import files
 from everypoint.motion.layers.grids import cell_centres
 from everypoint.motion.model import VideoModel
-from everypoint.motion.readout import depth_map, model_depths
-from everypoint.motion.windows import WindowedModel, model_at
+from everypoint.motion.readout import depth_map
+from everypoint.motion.windows import WindowedModel, model_at, with_depth
 from everypoint.plan import in_process
+from everypoint.propagate.annotations import Picture
+from everypoint.propagate.result import Propagated
 from everypoint.results import Dense, Tracks
 from everypoint.tracking.base import TrackInputs, track
 from everypoint.tracking.dense import CELL
@@ -67,6 +68,7 @@ class Model:
         grid: int | None = None,
         mask: str | os.PathLike[str] | ArrayLike | None = None,
         query_frame: int = 0,
+        refill: bool | int = False,
         refine: bool = True,
     ) -> Tracks:
         """Follow points through all frames, as :meth:`everypoint.Clip.track` does. ``tracks.depth`` [T, N] is set too.
@@ -74,14 +76,14 @@ class Model:
         Presets that refine their tracks need the video for it. Without ``refine`` the model alone answers, much faster.
         """
         clip = self._clip if refine else self._alone
-        found = clip.track(points, ids, corrections, grid=grid, mask=mask, query_frame=query_frame)
-        sizes = self.meta.original_size, self.meta.size
-        queries = queries_to_index(found.queries, *sizes)
-        if isinstance(self.network, WindowedModel):
-            depth = self.network.depths(queries, raster_to_index(scale_raster(found.xy, *sizes)), found.visible)
-        else:
-            depth = model_depths(self.network, queries)
-        return replace(found, depth=depth, frames=found.frames if self._has_frames else None)
+        found = clip.track(points, ids, corrections, grid=grid, mask=mask, query_frame=query_frame, refill=refill)
+        return replace(with_depth(found, self.network), frames=found.frames if self._has_frames else None)
+
+    def propagate(self, image: Picture | Mapping[int, Picture], frame: int = 0, *, mask: bool = False) -> Propagated:
+        """Carry a mask or paint through all frames, as :meth:`everypoint.Clip.propagate` does."""
+        if not self._has_frames:
+            raise InputError("the model cannot propagate without its video", cure="pass the video to load_model")
+        return self._clip.propagate(image, frame, mask=mask)
 
     def dense(self, frame: int) -> Dense:
         """Track every pixel of a frame through the video, by the model alone."""

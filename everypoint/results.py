@@ -43,7 +43,7 @@ class Tracks(stored_tracks.Tracks):
             original frames; NaN where it is occluded, and with presets that do not know it.
         frames: uint8 [T, H, W, 3] at working size, to draw on; None for tracks that were loaded from a file.
         final: bool [T], the frames for which ``Clip.follow`` will bring no better tracks; None where all are final.
-        depth: float32 [T, N], the pseudo-depth that ``Model.track`` gives; otherwise None. Files do not contain it.
+        depth: float32 [T, N], a motion model's pseudo-depth: larger is farther, without a unit. Otherwise None.
     """
 
     def calibrate(

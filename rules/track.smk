@@ -77,3 +77,21 @@ use rule torch_stage as pseudo_depth with:
         **needs.of("pseudo_depth"),
     params:
         version=VERSIONS["pseudo_depth"],
+
+
+use rule torch_stage as propagate with:
+    """Carry the mask or paint beside a video through all its frames."""
+    input:
+        unpack(plan.of("tracks").inputs),
+    output:
+        directory("<results>/{video}/propagate/{preset}"),
+    pathvars:
+        job="propagate.{preset}",
+    threads: 2
+    resources:
+        **needs.of("propagate"),
+    params:
+        entry=plan.entry,
+        options=plan.of("tracks").options,
+        beside=plan.propagate_content,
+        version=VERSIONS["propagate"],

@@ -70,13 +70,17 @@ class FolderWriter:
         """Whether a file was finished by this process or by an earlier one."""
         return name in self.items
 
-    def add(self, name: str, write: Callable[[Path], None], note: Any = None) -> None:
-        """Write one file through ``write(path)`` and record it as finished, with an optional JSON-like ``note``."""
+    def add(self, name: str, write: Callable[[Path], None], note: Any = None, *, resumable: bool = True) -> None:
+        """Write one file through ``write(path)`` and record it as finished, with an optional JSON-like ``note``.
+
+        The record takes longer with every file, so thousands of cheap ones should not be ``resumable``.
+        """
         path = self.work / name
         write(path)
         self.items[name] = {"bytes": path.stat().st_size, "sha256": sha256_of(path)}
         self.items[name] |= {"note": note} if note is not None else {}
-        atomic.write_json(self._journal, {"fingerprint": self.fingerprint, "items": self.items})
+        if resumable:
+            atomic.write_json(self._journal, {"fingerprint": self.fingerprint, "items": self.items})
 
     def publish(self) -> Path:
         """Write the manifest and rename the work folder to its final name."""

@@ -28,6 +28,15 @@ class Role(NamedTuple):
     colour: str = ""  # such as #ff8800
 
 
+class Refill(NamedTuple):
+    """Where a grid may get new points."""
+
+    nodes: np.ndarray  # float32 [G, 2], raster points of the original frames
+    spacing: float  # px between them
+    allowed: np.ndarray  # bool [T, G]
+    limit: int  # of all points
+
+
 NO_CORRECTIONS = Corrections(np.zeros(0, int), np.zeros((0, 3), np.float32), np.zeros(0, bool))
 
 
@@ -38,6 +47,7 @@ def save_queries(
     sets: np.ndarray,
     corrections: Corrections,
     roles: Mapping[str, Role] | None = None,
+    refill: Refill | None = None,
 ) -> None:
     """Write ``queries.npz``. Equal queries give equal bytes.
 
@@ -48,9 +58,11 @@ def save_queries(
         sets: str [N], where each query comes from.
         corrections: of their tracks.
         roles: by id.
+        refill: if the queries are a grid that refills.
     """
     extra = dict(zip(("corrected", "corrections", "corrections_visible"), corrections, strict=True))
     extra = (extra if len(corrections.column) else {}) | ({"roles": np.array(json.dumps(roles))} if roles else {})
+    extra |= {f"refill_{name}": value for name, value in refill._asdict().items()} if refill else {}
     atomic.save_npz(path, queries=queries, query_ids=ids, query_sets=sets, **extra)
 
 
@@ -65,3 +77,9 @@ def load_queries(path: str | os.PathLike[str]) -> tuple[np.ndarray, np.ndarray, 
 def load_roles(path: str | os.PathLike[str]) -> dict[str, Role]:
     """The roles in ``queries.npz``, by id."""
     return {name: Role(*role) for name, role in json.loads(str(atomic.load_npz(path).get("roles", "{}"))).items()}
+
+
+def load_refill(path: str | os.PathLike[str]) -> Refill | None:
+    """Where the grid in ``queries.npz`` refills; None if it does not."""
+    data = atomic.load_npz(path)
+    return Refill(*(data[f"refill_{name}"][()] for name in Refill._fields)) if "refill_nodes" in data else None

@@ -50,6 +50,8 @@ class Tracks:
         frames, points = self.visible.shape
         if self.error.shape != self.visible.shape:  # not given, or left over where the other arrays were replaced
             object.__setattr__(self, "error", np.full((frames, points), np.nan, np.float32))
+        if self.depth is not None and self.depth.shape != self.visible.shape:  # also left over
+            object.__setattr__(self, "depth", None)
         expected = {"xy": (frames, points, 2), "confidence": (frames, points), "queries": (points, 3)}
         for name, shape in expected.items():
             if getattr(self, name).shape != shape:
@@ -169,6 +171,7 @@ def save_tracks(path: str | os.PathLike[str], tracks: Tracks) -> None:
         fps=np.float64(tracks.fps),
         schema_version=np.int64(SCHEMA_VERSION),
         meta=np.array(json.dumps(tracks.meta, sort_keys=True)),
+        **({} if tracks.depth is None else {"depth": tracks.depth.astype(np.float32)}),
     )
 
 
@@ -182,6 +185,7 @@ def load_tracks(path: str | os.PathLike[str]) -> Tracks:
             visible=data["visibility"],
             **{name: data[name] for name in ("confidence", "queries", "query_ids")},
             error=data.get("error", np.empty(0)),
+            depth=data.get("depth"),
             frame_size=(height, width),
             fps=float(data["fps"]),
             meta=json.loads(str(data["meta"])),

@@ -6,7 +6,7 @@ from typing import Annotated, Literal
 
 from pydantic import Field, PositiveFloat, PositiveInt
 
-from everypoint.config.base import Distinct, Options
+from everypoint.config.base import Added, Distinct, Options
 
 STORED_MB = 500.0  # of frames at working size, above which a video is read in windows
 
@@ -43,6 +43,8 @@ class QueryOptions(Options):
     mask: Literal["auto", "ignore"] = Field(
         "auto", description="auto: if the video has a mask, only points inside it; ignore: all points."
     )
+    refill: Added[bool] = Field(False, description="Start new points wherever a part of a frame has no visible one.")
+    max_points: Added[PositiveInt] = Field(5000, description="Number of points at which the grid stops to refill.")
 
 
 class EvaluateOptions(Options):

@@ -46,6 +46,11 @@ class Preset(Options):
         return True
 
     @property
+    def propagates(self) -> bool:
+        """Whether it can carry masks and paint, for which it needs a motion model or dense tracks."""
+        return self.follows_all or self.tracker == "model" or (self.tracker == "walk" and self.live_flow is not None)
+
+    @property
     def live_flow(self) -> FlowMethod | None:
         """Flows that the tracker computes itself, in memory: cheap ones that nothing else reads."""
         return None

@@ -7,17 +7,21 @@ import functools
 import itertools
 import os
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
-from typing import BinaryIO
+from typing import BinaryIO, TypeVar
 
 import numpy as np
 
+from everypoint.artifacts.stored_tracks import Tracks
 from everypoint.artifacts.window_models import load_index, read_window
 from everypoint.errors import ArtifactError
+from everypoint.geometry import queries_to_index, raster_to_index, scale_raster
 from everypoint.motion.model import VideoModel
 from everypoint.motion.readout import Nearness, model_depths
 
 LOADED = 2  # windows that stay in memory
+Found = TypeVar("Found", bound=Tracks)
 
 
 class WindowedModel:
@@ -63,6 +67,16 @@ class WindowedModel:
 def model_at(model: VideoModel | WindowedModel, frame: int) -> tuple[VideoModel, int]:
     """The single model that answers for a frame, and the frame's number in it."""
     return model.at(frame) if isinstance(model, WindowedModel) else (model, frame)
+
+
+def with_depth(tracks: Found, model: VideoModel | WindowedModel) -> Found:
+    """Tracks in the original frames, with the model's depths along them."""
+    sizes = tracks.frame_size, model.frame_size
+    queries = queries_to_index(tracks.queries, *sizes)
+    if isinstance(model, VideoModel):
+        return replace(tracks, depth=model_depths(model, queries))
+    xy = raster_to_index(scale_raster(tracks.xy, *sizes))
+    return replace(tracks, depth=model.depths(queries, xy, tracks.visible))
 
 
 def nearness_of(model: VideoModel | WindowedModel) -> Callable[[int], np.ndarray]:

@@ -100,6 +100,15 @@ def overlay(size: Size, max_side: int, points: int) -> Cost:
     return Cost(0.6 * size.frames * size.megapixels, memory, START, disk=OVERLAY * size.frames * size.pixels * scale**2)
 
 
+def propagate(size: Size, preset: Preset, source: Size) -> Cost:
+    """Masks or paint at the size of the ``source``. A preset without a model first tracks every pixel of a window."""
+    window, pixels = size._replace(frames=min(size.frames, 97)), size.frames * source.pixels
+    dense = tracks(window, preset, 1000)
+    each = 2.0 if isinstance(preset, ModelPreset) else 2.0 + 2 * dense.seconds / window.frames
+    memory = dense.megabytes + 1000 + 100 * source.megapixels + 0.03e-6 * pixels
+    return Cost(each * size.frames + 0.1e-6 * pixels, memory, START_TORCH, disk=0.15 * pixels)
+
+
 def small(size: Size, disk: float = NOTES) -> Cost:
     """Queries, lists of shots, metrics and exports."""
     return Cost(0.01 * size.frames * size.megapixels, PLAIN_MB, START, disk=disk)

@@ -20,7 +20,7 @@ from everypoint.video.discover import Entry
 
 STAGES = (
     *("shots", "frames", "scan", "extract", "queries", *OF_PRESETS),
-    *("window", "pseudo_depth", "overlay", "export", "measure", "evaluate", "report"),
+    *("window", "pseudo_depth", "propagate", "overlay", "export", "measure", "evaluate", "report"),
 )
 LOGS = {  # of the stages with more than one rule or job, by key
     "flow": ("flow.{}.*",),
@@ -47,6 +47,8 @@ class Plan(Rules):
             files += [path("export", name, kind) for kind in self.config.exports]
             if self.videos.entry(video).measure or self.videos.measure_of(video).model_dump(exclude_defaults=True):
                 files.append(path("measure", name, file="measures.csv"))
+            if self.videos.entry(video).propagate and self.presets[name].propagates and video in self.videos.entries:
+                files.append(path("propagate", name))
             if self.videos.is_annotated(video):
                 files.append(path("evaluate", name, file="metrics.json"))
             if name in self.jobs["optimize"]:
@@ -75,7 +77,7 @@ class Plan(Rules):
         matches = next((job.key for job in jobs if job.stage == "matches"), None)
         logs = [] if reads_windows(preset) else ["extract"]
         logs += [log.format(job.key) for job in jobs for log in LOGS.get(job.stage, [job.stage + ".{}"])]
-        logs += [f"{rule}.{name}" for rule in ("overlay", "measure", "evaluate")]
+        logs += [f"{rule}.{name}" for rule in ("propagate", "overlay", "measure", "evaluate")]
         logs += [f"export.{name}.{kind}" for kind in self.config.exports]
         weights = [(section or "tracks", name) for section, name in preset.weights_used()]
         return {"description": preset.description, "weights": weights, "matches": matches, "logs": logs}

@@ -23,7 +23,8 @@ def count_points(videos: Videos, video: str) -> int:
     size, labels = videos.size(video), videos.entry(video).queries
     grid = math.prod(grid_shape((size.height, size.width), videos.queries_of(video).grid))
     if labels is None and not videos.is_annotated(video):
-        return grid
+        options = videos.queries_of(video)
+        return max(grid, min(options.max_points, grid * (2 + size.frames // 16))) if options.refill else grid
     made = videos.path(video, "queries", file="queries.npz")
     with contextlib.suppress(OSError, ArtifactError, KeyError):
         if labels is None or os.path.getmtime(made) >= os.path.getmtime(labels):

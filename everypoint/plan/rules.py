@@ -98,6 +98,8 @@ class Rules:
         """What the job of a result reads besides the frames, which every run makes."""
         if result.stage == "overlay":
             return [self.videos.path(result.video, "tracks", result.preset, file="tracks.npz")]
+        if result.stage == "propagate":
+            return self.inputs(self.videos.path(result.video, "tracks", result.preset))[:-1]  # without the queries
         found = (
             [*self.inputs_of(result.stage, result).values()] if result.stage in OF_PRESETS and not result.shard else []
         )
@@ -287,6 +289,10 @@ class Rules:
         """A digest of the ``NAME.measure.yaml`` beside a video."""
         file = self.videos.entry(wildcards.video).measure
         return self.videos.content(file) if file else ""
+
+    def propagate_content(self, wildcards: Any) -> str:
+        """A digest of the mask or paint beside a video."""
+        return self.videos.content(cast(Path, self.videos.entry(wildcards.video).propagate))
 
 
 def reads_windows(preset: Preset) -> bool:

@@ -81,6 +81,7 @@ def _preset(logs: Path, jobs: Iterable[str], made: Sequence[Result], warnings: l
         tracks=files.get("tracks.npz"),
         table=files.get("tracks.csv"),
         exports=sorted({Path(item) for item in made if item.stage == "export"}),
+        propagated=next((Path(item, "video.mp4") for item in made if item.stage == "propagate"), None),
         measures=files.get("measures.csv"),
         depth=depth if (depth := files.get("pseudo_depth.npy")) and depth.exists() else None,  # older results have none
     )

@@ -63,6 +63,7 @@ class PresetReport:
         exports: folders with the tracks in other formats.
         measures: path of ``measures.csv``.
         depth: path of ``pseudo_depth.npy``.
+        propagated: path of the video with the user's mask or paint.
     """
 
     metrics: Mapping[str, Any] | None = None
@@ -76,6 +77,7 @@ class PresetReport:
     exports: Sequence[Path] = ()
     measures: Path | None = None
     depth: Path | None = None
+    propagated: Path | None = None
 
     @property
     def scores(self) -> Mapping[str, Mapping[str, Any]]:

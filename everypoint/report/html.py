@@ -33,6 +33,7 @@ FILES = {  # what people get of a preset, as attributes of its report
     "measures": "speeds, distances and angles",
     "overlay": "the video with its points",
     "trails": "the paths of the points",
+    "propagated": "your mask or paint in all frames; one image per frame lies beside it",
 }
 
 
@@ -148,6 +149,7 @@ def _video(
         "player": player,
         "best": best_preset(player.tracks, scores, means) if player else "",
         "overlay": next((relative_link(path, page) for path in overlays if path), ""),
+        "propagated": {name: relative_link(of.propagated, page) for name, of in video.results.items() if of.propagated},
         "files": {preset: found for preset, one in video.results.items() if (found := _files(one, page))},
         "scores": tables.score_rows(scores),
         "thresholds": tables.score_rows(scores, BY_THRESHOLD),

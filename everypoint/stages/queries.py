@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -11,7 +12,7 @@ import numpy as np
 
 from everypoint.artifacts import atomic
 from everypoint.artifacts.notes import noted
-from everypoint.artifacts.points import Corrections, Role, save_queries
+from everypoint.artifacts.points import Corrections, Refill, Role, save_queries
 from everypoint.artifacts.video import VideoMeta, load_meta
 from everypoint.config.sections import EvaluateOptions, QueryOptions
 from everypoint.errors import InputError
@@ -65,6 +66,25 @@ def grid_queries(meta: VideoMeta, count: int, frame: int = 0, mask: np.ndarray |
             raise InputError(f"no grid point of {meta.name} lies in its mask", cure="use a finer grid or another mask")
     queries = np.column_stack([np.full(len(points), frame), points]).astype(np.float32)
     return queries, np.array([f"grid-{n}" for n in range(len(points))]), np.full(len(points), "grid")
+
+
+def refill_of(meta: VideoMeta, options: QueryOptions, mask_of: Callable[[int], np.ndarray | None]) -> Refill:
+    """Where a grid refills: inside the mask of each frame in use, and anywhere in a frame without one."""
+    size, nodes = meta.original_size, grid_points(meta.original_size, options.grid)
+    masks = (np.ones((1, 1)) if mask is None else mask for mask in map(mask_of, range(meta.frames)))
+    allowed = np.stack([inside_mask(nodes, mask, size) for mask in masks])
+    return Refill(nodes, max(size) / options.grid, allowed, options.max_points)
+
+
+def masks_of(entry: Entry, meta: VideoMeta) -> Callable[[int], np.ndarray | None]:
+    """The function that reads the mask of a frame in use. In a folder of masks, a frame without one has no subject."""
+    from everypoint.video.sidecars import read_mask
+
+    if entry.mask is None or not entry.mask.is_dir():
+        mask = read_mask(entry, 0, meta.size)
+        return lambda _: mask
+    none = np.zeros((1, 1), bool)
+    return lambda t: none if (found := read_mask(entry, meta.start + t * meta.stride, meta.size)) is None else found
 
 
 def default_queries(entry: Entry, meta: VideoMeta, options: QueryOptions) -> Queries:
@@ -126,6 +146,8 @@ def run(
         (queries, ids, sets), truth, corrections, roles = collect(entry, meta, *chosen, shot=shot > 0)
     points, occluded = truth
     logger.info("%d queries, %d corrections, %d annotated tracks", len(queries), len(corrections.column), len(points))
-    save_queries(folder / "queries.npz", queries, ids, sets, corrections, roles)
+    masked = entry if chosen[0].mask == "auto" else replace(entry, mask=None)
+    refill = refill_of(meta, chosen[0], masks_of(masked, meta)) if chosen[0].refill and sets[0] == "grid" else None
+    save_queries(folder / "queries.npz", queries, ids, sets, corrections, roles, refill)
     atomic.save_npz(folder / "annotations.npz", points=points, occluded=occluded)
     atomic.write_json(folder / "query_frames.json", sorted({int(t) for t in queries[:, 0]}))

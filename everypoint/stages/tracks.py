@@ -9,11 +9,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from everypoint.artifacts.points import load_queries, load_roles
+from everypoint.artifacts.points import load_queries, load_refill, load_roles
 from everypoint.artifacts.stored_tracks import save_tracks, save_tracks_csv
 from everypoint.artifacts.video import load_meta
-from everypoint.artifacts.window_models import has_windows
-from everypoint.config.trackers import parse_preset
+from everypoint.config.trackers import ModelPreset, parse_preset
 from everypoint.jobs.device import prepare
 from everypoint.stages.frames import frames_for
 from everypoint.video.discover import Entry
@@ -47,6 +46,7 @@ def run(
     from everypoint.features.stored import load_features
     from everypoint.tracking.base import TrackInputs
     from everypoint.tracking.clip import ClipTracker
+    from everypoint.tracking.refill import refilled
     from everypoint.video.bars import picture_of
     from everypoint.video.calibration import completed
     from everypoint.video.originals import originals_of
@@ -57,7 +57,7 @@ def run(
         video = replace(completed(video, entry), picture=picture_of(images, video.original_size))
     place = prepare(device, threads, network=chosen.needs_device)
     fitted: Any = Path(model) if model else None
-    if model and has_windows(model):  # so that the tracker sees that it needs few frames at a time
+    if model and isinstance(chosen, ModelPreset):
         from everypoint.motion.files import load_model
 
         fitted = load_model(model, place)
@@ -74,6 +74,12 @@ def run(
     unfinished = Path(output).with_name(f"unfinished-{VERSION}")
     clip = ClipTracker(stored, video, chosen, preset, seed=seed, device=place, threads=threads, unfinished=unfinished)
     result = clip.track(*load_queries(queries)).with_roles(load_roles(queries))
+    if refill := load_refill(queries):
+        result = refilled(result, refill, clip.track)
+    if isinstance(chosen, ModelPreset):
+        from everypoint.motion.windows import with_depth
+
+        result = with_depth(result, fitted)
     save_tracks_csv(table, result)
     save_tracks(output, result)
     shutil.rmtree(unfinished, ignore_errors=True)

@@ -6,7 +6,7 @@ The workflow, the Python interface and the viewer all track through this class, 
 from __future__ import annotations
 
 import functools
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -68,17 +68,22 @@ class ClipTracker:
         self.meta, self.preset, self.name = meta, preset, name
         self._size, self._seed, self._unfinished, self._keep = preset.tracked_size(meta.size), seed, unfinished, keep
         self._inputs = replace(inputs, threads=threads, original_size=meta.original_size)
-        self._device = device
+        self.device, self.threads = device, threads
 
     @functools.cached_property
     def preparation(self) -> Preparation:
         """Opens the trackers. Until its first use, ``preset`` may be replaced."""
-        return Preparation(self._inputs, self._size, self.preset, self._device)
+        return Preparation(self._inputs, self._size, self.preset, self.device)
 
     @property
     def frames(self) -> np.ndarray:
         """The frames uint8 [T, H, W, 3] RGB, at working size."""
         return self._inputs.frames
+
+    def original_frames(self) -> Iterator[np.ndarray]:
+        """The frames one by one, at their original size where the source is known."""
+        numbers, read = range(len(self.frames)), self._inputs.originals
+        return read(numbers) if read else (self.frames[t] for t in numbers)
 
     def prepare(self) -> None:
         """Compute now what all points share; otherwise the first call of :meth:`track` does.

@@ -27,6 +27,7 @@ KINDS = {  # attribute of Entry -> what follows the name of the video, the best 
     "annotations": [".annotations.npz"],
     "queries": [f".queries{suffix}" for suffix in (*TABLES, SLEAP, *WORKBOOKS)] + [SLEAP],
     "measure": [".measure.yaml", ".measure.yml"],
+    "propagate": [".propagate", *(f".propagate{suffix}" for suffix in sorted(IMAGE_SUFFIXES))],
     "mask": [".mask", *(f".mask{suffix}" for suffix in sorted(IMAGE_SUFFIXES, key=lambda suffix: suffix != ".png"))],
 }
 
@@ -86,7 +87,9 @@ class Beside:
 def is_meant(name: str) -> bool:
     """Whether a file that belongs to no video looks as if it should."""
     endings, name = (*TABLES, *WORKBOOKS, *IMAGE_SUFFIXES, ".npz"), name.lower()
-    return name.endswith(SLEAP) or (name.endswith(endings) and re.search("quer|point|annot|mask", name) is not None)
+    return name.endswith(SLEAP) or (
+        name.endswith(endings) and re.search("quer|point|annot|mask|propag", name) is not None
+    )
 
 
 def is_labels(path: Path) -> bool:

@@ -39,6 +39,7 @@ class Entry:
     queries: Path | None = None  # .csv: t, x, y, id
     mask: Path | None = None  # one image for all frames, or a folder with one image per frame
     measure: Path | None = None  # .yaml: the section measure
+    propagate: Path | None = None  # a mask or paint of the first frame, or a folder with those of several
 
 
 def discover(

@@ -38,6 +38,7 @@ _UNREAD = frozenset(
 _OF_PROGRAMS = frozenset({"__MACOSX", "__pycache__", "@eaDir", "$RECYCLE.BIN", "labeled-data", "node_modules"})
 _SIGNS = ("sources.json", "frames/video.json", "pyvenv.cfg")  # of our results, and of a Python environment
 _SINGLE = "they are single images; the images of a video need a folder of their own"
+_BESIDE = re.compile(r"\.(mask|propagate)\.", re.IGNORECASE)  # images that belong to a video
 _LINKED = "linked folders are not searched; link the videos themselves, or pass that folder"
 _OTHER = "they are neither videos nor folders of images"
 
@@ -93,7 +94,7 @@ class Search:
         images = sorted(filter(is_image_name, items))
         stacks = any(is_stack(folder / name) for name in images[:SOME] if items[name].is_file())  # not thousands
         if above and not stacks:
-            items = {name: item for name, item in items.items() if ".mask." in name.lower() or not is_image_name(name)}
+            items = {name: item for name, item in items.items() if _BESIDE.search(name) or not is_image_name(name)}
         special = sorted(name for name, item in items.items() if is_special(item))
         found.skip("they are pipes or devices, not files", *("/".join((*above, name)) for name in special))
         beside, others = Beside(folder, items.keys() - special), {}
@@ -121,7 +122,7 @@ class Search:
     def _folder(self, names: tuple[str, ...], beside: Beside, *, files_only: bool) -> Found:
         """The videos of a sub-folder: its images, and what lies below it."""
         folder, name = self._root.joinpath(*names), names[-1]
-        if name.endswith(".mask") or name in _OF_PROGRAMS or self._is_results(folder):
+        if name.lower().endswith((".mask", ".propagate")) or name in _OF_PROGRAMS or self._is_results(folder):
             return Found()
         try:
             colour = [] if files_only else self.images_in(folder / "color")
@@ -142,7 +143,7 @@ class Search:
         ):
             found = videos_of_images(Source(stem, relative, "images", folder, sidecars=beside.of(name, name)), images)
         else:
-            found.skip(_SINGLE, *(f"{relative}/{image}" for image in images if ".mask." not in image.lower()))
+            found.skip(_SINGLE, *(f"{relative}/{image}" for image in images if not _BESIDE.search(image)))
         beside.used.add(f"{name}.tracks.npz")
         if below.sources or not found.sources:
             found.add(below)

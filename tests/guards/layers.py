@@ -22,6 +22,7 @@ LAYERS = (  # from the lowest to the highest; packages in the same layer do not 
     ("jobs",),
     ("trained",),
     ("motion",),
+    ("propagate",),
     ("stages",),
     ("plan",),
     ("arguments", "live", "results"),

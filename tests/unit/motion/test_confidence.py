@@ -9,9 +9,9 @@ import torch
 from everypoint.artifacts.long_tracks import load_long_tracks, save_long_tracks
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.presets import load_preset
+from everypoint.features import taught
 from everypoint.geometry import inside_index
 from everypoint.motion.files import load_model, save_model
-from everypoint.motion.inputs.long_tracks import taught
 from everypoint.motion.readout import model_tracks
 from everypoint.motion.tracker import open_tracker
 from everypoint.tracking.base import TrackInputs

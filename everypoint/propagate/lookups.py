@@ -1,0 +1,136 @@
+"""Backward maps: from every pixel of a frame to its place in an annotated one, by a motion model or dense tracks.
+
+A long video is crossed in temporal windows. Each looks back to its first frame, the last of the window before.
+"""
+
+from __future__ import annotations
+
+import bisect
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from typing import Any, NamedTuple
+
+import numpy as np
+import torch
+from scipy.ndimage import distance_transform_edt
+
+from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.config.features import ResNet
+from everypoint.config.windows import FAST
+from everypoint.exports.stmap import inverted
+from everypoint.features.compact import compact
+from everypoint.features.resnet import ThreeStages
+from everypoint.features.taught import taught_features
+from everypoint.motion.layers.grids import cell_centres
+from everypoint.motion.model import VideoModel
+from everypoint.motion.readout import depth_map, points_at_once, small_size
+from everypoint.motion.windows import WindowedModel
+from everypoint.propagate.warps import Warp, resized
+from everypoint.tracking.base import TrackInputs
+from everypoint.tracking.clip import ClipTracker
+
+SIDE, RAY_SIDE = 214, 107  # cells of a model's map along the longer side; rays cost far more than points
+ROUND_TRIP = 4.0 / 854  # of the longer side, by which a pixel that is half trusted misses its way back
+GAP = 2.0  # cells from the nearest dense track at which a pixel is half trusted
+EVERY = 4  # cells between the dense tracks that teach features
+
+
+class Lookup(NamedTuple):
+    """The way back from one frame."""
+
+    warp: Warp
+    unique: np.ndarray  # float32 [h, w], 0..1: whether the place's own way leads here
+    like: np.ndarray  # float32 [h, w], cosine of the features at both ends; 1 without features
+
+
+@dataclass
+class Window:
+    """Successive ``frames``, in either direction of time, that look back to the frame ``start`` beside them."""
+
+    start: int
+    frames: range
+    back: Callable[[int], tuple[Warp, np.ndarray]]
+    tracks: LongTracks | None  # with the features of the frames from ``first`` on
+    first: int
+
+    def features(self, t: int) -> np.ndarray | None:
+        """Unit features float32 [h, w, C] of a frame: the taught ones, and the sharper plain ones."""
+        if self.tracks is None or self.tracks.taught is None:
+            return None
+        both = np.dstack([self.tracks.taught[t - self.first], self.tracks.appearance[t - self.first]])
+        return both / np.float32(127 * 2**0.5)
+
+    def lookup(self, t: int) -> Lookup:
+        """The way back from one of its frames."""
+        warp, unique = self.back(t)
+        here, there = self.features(t), self.features(self.start)
+        like = np.ones_like(unique) if here is None or there is None else (here * warp.pull(there)).sum(-1)
+        return Lookup(warp, unique * warp.inside, resized(like, unique.shape))
+
+
+def windows(clip: ClipTracker, model: VideoModel | WindowedModel | None, frames: range) -> Iterator[Window]:
+    """Those that cover ``frames``, which begin beside an annotated one. Without a model, the clip's preset tracks."""
+    while frames:
+        start = frames[0] - frames.step
+        if isinstance(model, WindowedModel):
+            number = bisect.bisect_right(model.seams, frames[0])
+            own, ends = model.windows[number], [-1, *model.seams, model.frames]
+            if start not in own:  # a cut
+                return
+            reach = ends[number + 1] - frames[0] if frames.step > 0 else start - max(0, ends[number])
+            window = _of_model(model.window(number), own.start, start, frames[:reach])
+        else:
+            window = _of_dense(clip, start, frames[:FAST]) if model is None else _of_model(model, 0, start, frames)
+        yield window
+        frames = frames[len(window.frames) :]
+
+
+def _of_model(model: VideoModel, first: int, start: int, frames: range) -> Window:
+    """A pixel is carried back at its depth, and forth again at the depth of its place."""
+    device, size = next(model.parameters()).device, model.frame_size
+    cells = small_size(size, RAY_SIDE if model.has_rays else SIDE)
+    own, depths = cell_centres(cells, size).numpy(), depth_map(model, start - first, cells)
+
+    @torch.no_grad()
+    def carry(xy: np.ndarray, z: np.ndarray, i: int, j: int) -> np.ndarray:
+        given = (torch.from_numpy(of).flatten(0, 1).to(device).split(points_at_once(model, device)) for of in (xy, z))
+        parts, found = model.frame_parameters(), []
+        for at, depth in zip(*given, strict=True):
+            i_s, j_s = (torch.full((len(at),), t - first, device=device) for t in (i, j))
+            found.append(model.carry(at, depth, i_s, j_s, parts).xy)
+        return np.nan_to_num(torch.cat(found).view(xy.shape).cpu().numpy())
+
+    def back(t: int) -> tuple[Warp, np.ndarray]:
+        there = carry(own, depth_map(model, t - first, cells), t, start)
+        warp = Warp.of(there - own, size)
+        missed = np.linalg.norm(carry(there, warp.pull(depths), start, t) - own, axis=-1)
+        return warp, 1 / (1 + (missed / max(2.0, ROUND_TRIP * max(size))) ** 2)
+
+    return Window(start, frames, back, model.long_tracks, first)
+
+
+def _of_dense(clip: ClipTracker, start: int, frames: range) -> Window:
+    """Dense tracks are inverted. Pixels that none of them reaches move like the nearest that one does."""
+    first, size = min(start, frames[-1]), clip.meta.size
+    images = clip.frames[first : first + len(frames) + 1]
+    meta = replace(clip.meta, frames=len(images), original_height=size[0], original_width=size[1])
+    tracker = ClipTracker(TrackInputs(images), meta, clip.preset, clip.name, device=clip.device, threads=clip.threads)
+    dense = tracker.dense(start - first)
+    cells = dense.visible.shape[1], dense.visible.shape[2]
+    centres, scale = cell_centres(cells, cells).numpy() + 0.5, np.float32(np.divide(cells, size)[::-1])
+
+    def back(t: int) -> tuple[Warp, np.ndarray]:
+        there, known = inverted(centres + dense.steps[t - first] * dense.unit * scale, dense.visible[t - first])
+        gap, nearest = distance_transform_edt(~known, return_indices=True)
+        return Warp.of((there - centres)[*nearest], cells), np.float32(known.any() / (1 + (gap / GAP) ** 4))
+
+    if not isinstance(method := getattr(clip.preset, "features", None), ResNet):
+        return Window(start, frames, back, None, first)
+    some: Any = np.s_[..., ::EVERY, ::EVERY, :]
+    xy = cell_centres(cells, size).numpy()[some] + dense.steps[some] * np.float32(dense.unit)
+    xy, visible = xy.reshape(len(xy), -1, 2).swapaxes(0, 1), dense.visible[..., None][some].reshape(len(xy), -1).T
+    plain: Any = tracker.preparation.whole.features
+    tracks = LongTracks(xy, visible, np.zeros(len(xy), np.int64), compact(plain), size)
+    deep = ThreeStages(method, clip.device)
+    taught = taught_features(tracks, lambda times: deep.features(images[times]))
+    return Window(start, frames, back, replace(tracks, taught=taught), first)
