@@ -46,6 +46,10 @@ queries:
   query_frame: 0
   # auto: if the video has a mask, only points inside it; ignore: all points.
   mask: auto
+  # Start new points wherever a part of a frame has no visible one.
+  refill: false
+  # Number of points at which the grid stops to refill.
+  max_points: 5000
 
 # How tracks are compared with ground truth.
 evaluate:

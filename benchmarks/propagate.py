@@ -12,6 +12,7 @@ from __future__ import annotations
 import argparse
 import time
 from collections.abc import Iterator
+from typing import Any
 
 import numpy as np
 from peers import alone, raft_pair
@@ -32,7 +33,7 @@ def true_masks(name: str) -> np.ndarray:
     return np.minimum(masks, 1) if masks.max() == 255 else masks
 
 
-def chained(clip, mask: np.ndarray) -> Iterator[np.ndarray]:
+def chained(clip: Any, mask: np.ndarray) -> Iterator[np.ndarray]:
     """The first mask, looked up through the chain of flows from each frame to the one before."""
     session, objects = DisSession(clip.frames, clip.preset.flow), np.unique(mask)
     labels, warp = np.float32(mask[..., None] == objects), Warp(np.zeros((*mask.shape, 2), np.float32))

@@ -15,7 +15,7 @@ from everypoint.features.compact import as_features
 from everypoint.geometry import inside_index, length
 from everypoint.motion.inputs.long_tracks.consensus import Consensus, consensus
 from everypoint.motion.model import VideoModel
-from everypoint.motion.readout import points_at_once
+from everypoint.motion.readout import points_at_once, retried
 from everypoint.tracking.base import Rated, beside, rows_of
 from everypoint.tracking.step1_walk.appearance import Looks
 from everypoint.tracking.weights import Signs, weighted, weights_of
@@ -33,14 +33,17 @@ SAMPLED = 2000  # long tracks that tell the video's usual cosine
 
 
 class Judge:
-    """Follows points through a model, and collects the evidence for and against them."""
+    """Follows points through a model, and collects the evidence for and against them.
 
-    def __init__(self, model: VideoModel, tracks: LongTracks) -> None:
+    ``usual`` is the usual cosine along a track, if the judge of the whole video has found it.
+    """
+
+    def __init__(self, model: VideoModel, tracks: LongTracks, usual: float | None = None) -> None:
         self._model, self._tracks, self._px = model, tracks, max(1.0, max(tracks.size) / SIDE)
         self._device = next(model.parameters()).device
         features = as_features(tracks.appearance if tracks.taught is None else tracks.taught)
         self._looks = None if features is None else Looks(features, tracks.size)
-        self._usual = 1.0 if self._looks is None else _usual_cosine(self._looks, tracks)
+        self.usual = usual or (1.0 if self._looks is None else _usual_cosine(self._looks, tracks))
 
     def track(self, queries: np.ndarray) -> Rated:
         """The model's own tracks of queries [N, 3] (t, x, y index), at least one."""
@@ -94,7 +97,7 @@ class Judge:
             return signs
         query = self._looks.at(own, queries[:, 1:])
         like, *ring = (  # about 0 for strangers, and 1 as along a usual track
-            np.array([np.einsum("nc,nc->n", self._looks.at(t, at), query) for t, at in enumerate(places)]) / self._usual
+            np.array([np.einsum("nc,nc->n", self._looks.at(t, at), query) for t, at in enumerate(places)]) / self.usual
             for places in (xy, *(xy + self._px * offset for offset in RING))
         )
         return signs | {
@@ -116,11 +119,13 @@ class Judge:
             values[own, np.arange(len(own))] = given
         return found
 
+    @retried
     def _depth(self, xy: np.ndarray, frame: np.ndarray) -> np.ndarray:
         """The depths [...] at index points [..., 2] of frames, which broadcast."""
         passes = self._passes(xy, frame)
         return torch.cat([self._model.depth(*given) for given in passes]).cpu().numpy().reshape(xy.shape[:-1])
 
+    @retried
     def _carry(self, xy: np.ndarray, z: np.ndarray, i: np.ndarray, j: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
         """Points [..., 2] with depths, carried from frames i to frames j; all broadcast."""
         shape, parts = np.broadcast_shapes(xy.shape[:-1], z.shape, i.shape, j.shape), self._model.frame_parameters()

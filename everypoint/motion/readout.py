@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import functools
+from collections.abc import Callable
+from typing import ParamSpec, TypeVar
+
 import numpy as np
 import torch
 
@@ -10,10 +14,12 @@ from everypoint.motion.layers.grids import cell_centres
 from everypoint.motion.model import Anchor, VideoModel
 from everypoint.tracking.base import TrackArrays, empty_tracks
 
-MEMORY = {"cpu": 2**28, "cuda": 2**32}  # bytes of hidden layers in one pass
+MEMORY = {"cpu": 2**28, "cuda": 2**32}  # bytes of hidden layers in one pass; see :func:`retried`
+LEAST_MEMORY = 2**24
 LAYERS_ALIVE = 8  # hidden layers and what they are made from that exist at the same time
 SIDE, RAY_SIDE = 256, 96  # longer side of a picture; rays cost far more than a look-up
 SAMPLED = 3  # frames that set the range of the pictures
+Given, Value = ParamSpec("Given"), TypeVar("Value")
 
 
 def points_at_once(model: VideoModel, device: torch.device) -> int:
@@ -21,6 +27,23 @@ def points_at_once(model: VideoModel, device: torch.device) -> int:
     return max(1, MEMORY.get(device.type, MEMORY["cpu"]) // (LAYERS_ALIVE * model.point_bytes))
 
 
+def retried(function: Callable[Given, Value]) -> Callable[Given, Value]:
+    """Repeat a read-out for which the GPU had no room, with half of the budget. That holds for later ones too."""
+
+    @functools.wraps(function)
+    def call(*arguments: Given.args, **options: Given.kwargs) -> Value:
+        while True:
+            try:
+                return function(*arguments, **options)
+            except torch.OutOfMemoryError:
+                if MEMORY["cuda"] <= LEAST_MEMORY:
+                    raise
+            MEMORY["cuda"] //= 2
+
+    return call
+
+
+@retried
 @torch.no_grad()
 def model_tracks(model: VideoModel, queries: np.ndarray, frames: range | None = None) -> TrackArrays:
     """Carry queries [N, 3] (t, x, y index) into successive ``frames`` of the model, by default all.
@@ -62,6 +85,7 @@ def _in_frames(model: VideoModel, anchor: Anchor, targets: range, parts: object)
     return there.xy.reshape(len(targets), count, 2).cpu().numpy(), confidence.reshape(len(targets), count).cpu().numpy()
 
 
+@retried
 @torch.no_grad()
 def model_depths(model: VideoModel, queries: np.ndarray) -> np.ndarray:
     """The depths float32 [T, N] of queries [N, 3] (t, x, y index) in all frames."""
@@ -82,6 +106,7 @@ def small_size(frame_size: tuple[int, int], side: int) -> tuple[int, int]:
     return max(1, round(frame_size[0] * shrink)), max(1, round(frame_size[1] * shrink))
 
 
+@retried
 @torch.no_grad()
 def depth_map(model: VideoModel, frame: int, size: tuple[int, int], *, colour: bool = False) -> np.ndarray:
     """Depths float32 [h, w] of cells that tile a frame; larger is farther. With ``colour``, their colours [h, w, 3]."""

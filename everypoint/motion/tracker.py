@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import numpy as np
 import torch
 
@@ -9,6 +11,7 @@ from everypoint.config.trackers import ModelPreset
 from everypoint.errors import ArtifactError
 from everypoint.motion.across_windows import AcrossWindows
 from everypoint.motion.confidence import Judge
+from everypoint.motion.excerpt import Excerpt
 from everypoint.motion.files import load_model
 from everypoint.motion.model import VideoModel
 from everypoint.motion.readout import model_tracks
@@ -16,7 +19,9 @@ from everypoint.motion.refine import Refinement
 from everypoint.motion.windows import WindowedModel
 from everypoint.numerics.reproducible import products_in
 from everypoint.tracking.base import Follow, Rated, TrackArrays, TrackInputs, needed
+from everypoint.tracking.corrections import cut
 from everypoint.tracking.quick_and_best import Walk
+from everypoint.tracking.window import window
 
 
 def open_tracker(preset: ModelPreset, inputs: TrackInputs, device: torch.device | str) -> Follow:
@@ -32,16 +37,34 @@ def open_tracker(preset: ModelPreset, inputs: TrackInputs, device: torch.device 
         )
     if isinstance(model, WindowedModel):
         return AcrossWindows(model, preset, inputs, device)
-    device, tracks, refine = next(model.parameters()).device, model.long_tracks, None
-    judge = Judge(model, tracks) if tracks is not None and model.calibrated else None
-    if preset.refine:
-        refine = Walk(preset, inputs).track if tracks is None else Refinement(model, tracks, inputs, judge).track
+    return OneModel(model, preset, inputs, model.calibrated)
 
-    def follow(queries: np.ndarray) -> TrackArrays | Rated:
-        with products_in(preset.optimize.matmul, device):
-            if judge and not refine and len(queries):
-                return judge.track(queries)
-            proposed = model_tracks(model, queries)
-        return refine(queries, proposed) if refine else proposed
 
-    return follow
+class OneModel:
+    """The tracker of a model without windows. ``calibrated`` and ``usual`` are for its :class:`Judge`."""
+
+    def __init__(
+        self, model: VideoModel, preset: ModelPreset, inputs: TrackInputs, calibrated: bool, usual: float | None = None
+    ) -> None:
+        self._model, self._preset, self._inputs, tracks = model, preset, inputs, model.long_tracks
+        self._judge = Judge(model, tracks, usual) if tracks is not None and calibrated else None
+        self._refine: Walk | Refinement | None = None
+        if preset.refine:
+            self._refine = Walk(preset, inputs) if tracks is None else Refinement(model, tracks, inputs, self._judge)
+
+    def __call__(self, queries: np.ndarray) -> TrackArrays | Rated:
+        with products_in(self._preset.optimize.matmul, next(self._model.parameters()).device):
+            if self._judge and not self._refine and len(queries):
+                return self._judge.track(queries)
+            proposed = model_tracks(self._model, queries)
+        return self._refine.track(queries, proposed) if self._refine else proposed
+
+    def within(self, queries: np.ndarray, frames: range) -> TrackArrays | Rated:
+        """The tracks of queries [N, 3] in some frames around them, which takes less time than all."""
+        if isinstance(self._refine, Walk):  # whose stored flows are those of the whole video
+            return cut(Rated.of(self(queries)), frames, np.arange(len(queries)))
+        read, judge = self._inputs.originals, self._judge
+        originals = read and (lambda at: read([frames.start + t for t in at]))
+        inputs = replace(self._inputs, frames=window(self._inputs.frames, frames), originals=originals)
+        part = OneModel(Excerpt(self._model, frames), self._preset, inputs, bool(judge), judge.usual if judge else None)
+        return part(queries - np.array([frames.start, 0, 0], np.float32))

@@ -23,7 +23,7 @@ from everypoint.features.resnet import ThreeStages
 from everypoint.features.taught import taught_features
 from everypoint.motion.layers.grids import cell_centres
 from everypoint.motion.model import VideoModel
-from everypoint.motion.readout import depth_map, points_at_once, small_size
+from everypoint.motion.readout import depth_map, points_at_once, retried, small_size
 from everypoint.motion.windows import WindowedModel
 from everypoint.propagate.warps import Warp, resized
 from everypoint.tracking.base import TrackInputs
@@ -91,6 +91,7 @@ def _of_model(model: VideoModel, first: int, start: int, frames: range) -> Windo
     cells = small_size(size, RAY_SIDE if model.has_rays else SIDE)
     own, depths = cell_centres(cells, size).numpy(), depth_map(model, start - first, cells)
 
+    @retried
     @torch.no_grad()
     def carry(xy: np.ndarray, z: np.ndarray, i: int, j: int) -> np.ndarray:
         given = (torch.from_numpy(of).flatten(0, 1).to(device).split(points_at_once(model, device)) for of in (xy, z))

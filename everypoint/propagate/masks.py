@@ -19,6 +19,7 @@ from everypoint.propagate.warps import Warp, along_edges, flows, resized
 SIDE = 427  # px along the longer side, at which labels are carried
 CYCLE, CHANGE = 1.0, 10.0  # px of a flow's way back, and levels of colour along it, that halve its vote
 ALIKE = 0.5, 0.7  # cosines between which a place in the annotated frame gets its vote
+NEW = 0.3  # vote for the background that replaces the classifier where there are no features
 REACH = 9  # cells of the square around an object's predicted place in which the classifier may add to it
 ANNOTATED, RIDGE, SHARPNESS = 10.0, 1e-4, 6.0  # the classifier: weight of the first frame, penalty, factor of scores
 
@@ -67,6 +68,8 @@ def carried(mask: np.ndarray, frames: np.ndarray, windows: Iterable[Window]) -> 
                 near[..., 0] = True  # anything may be occluded
                 likely = classifier(features) * near + 1e-9
                 votes += resized(likely / likely.sum(-1, keepdims=True), size)
+            else:
+                votes[..., 0] += NEW
             labels = along_edges(votes / votes.sum(-1, keepdims=True), image) ** 2
             labels /= labels.sum(-1, keepdims=True)
             if classifier and features is not None:

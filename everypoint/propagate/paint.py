@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator
 
 import cv2
 import numpy as np
+from scipy.ndimage import distance_transform_edt
 
 from everypoint.motion.readout import small_size
 from everypoint.propagate.lookups import Window
@@ -22,6 +23,7 @@ SMOOTHING, EDGE = 10.0, 6.0  # px over which motions are averaged, and by which 
 TORN = 1.5  # px of motion per px from which a place lies between two surfaces
 CHANGE = 45.0  # levels of colour by which a surface may differ from the painted frame
 ALIKE = 0.4  # cosine of features from which a place is the same surface, if nothing else tells
+Box = tuple[slice, slice]
 
 
 def carried(
@@ -41,6 +43,9 @@ def carried(
             if width:
                 box = np.s_[max(0, top - MARGIN) : top + height + MARGIN, max(0, left - MARGIN) : left + width + MARGIN]
                 warp = _aligned(image, source, warp, box)
+                trusted = (warp.pull(painted) > 0) & intact & (evidence > 0.5)
+                better = _extend(image, source, warp, trusted, box)
+                evidence[box][better], intact[box][better] = 0.5, True
                 evidence[box] = _unoccluded(image[box], warp.pull(source)[box], evidence[box])
             whole, seen = warp.then(earlier), evidence.clip(0, 1) * intact * warp.inside * warp.pull(known)
             found = cv2.cvtColor(whole.pull(layer), cv2.COLOR_mRGBA2RGBA)
@@ -58,7 +63,7 @@ def _smoothed(warp: Warp, size: tuple[int, int]) -> tuple[Warp, np.ndarray]:
     return Warp.of(pixels, size), np.maximum(jumps[..., 0], jumps[..., 1]) < 2 * TORN
 
 
-def _aligned(image: np.ndarray, source: np.ndarray, warp: Warp, box: tuple[slice, slice]) -> Warp:
+def _aligned(image: np.ndarray, source: np.ndarray, warp: Warp, box: Box) -> Warp:
     """The warp, corrected within a box by the small and consistent part of the flow that is left."""
     flow, cycle = flows(image[box], warp.pull(source)[box])
     weight = (1 / (1 + (cycle / CYCLE) ** 2) / (1 + (np.linalg.norm(flow, axis=-1) / CORRECTION) ** 4))[..., None]
@@ -68,9 +73,27 @@ def _aligned(image: np.ndarray, source: np.ndarray, warp: Warp, box: tuple[slice
     return Warp.of(correction, image.shape).then(warp)
 
 
+def _extend(image: np.ndarray, source: np.ndarray, warp: Warp, trusted: np.ndarray, box: Box) -> np.ndarray:
+    """Give pixels in a box the motion of the nearest trusted one, if that fits them much better; returns where.
+
+    Motion is blurred around an occluder, which would leave a gap between it and the paint.
+    """
+    gap, nearest = distance_transform_edt(~trusted[box], return_indices=True)
+    other = Warp(warp.shift.copy())
+    other.shift[box] = warp.shift[box][*nearest]
+    own, new = (_change(image[box], of.pull(source)[box]) for of in (warp, other))
+    better = trusted.any() & (gap < MARGIN) & (new < np.minimum(0.7 * own, CHANGE / 3))
+    warp.shift[box][better] = other.shift[box][better]
+    return better
+
+
+def _change(image: np.ndarray, warped: np.ndarray) -> np.ndarray:
+    """By how many levels [H, W] the colours of two images differ around each pixel."""
+    return cv2.GaussianBlur(cv2.absdiff(image, warped).mean(-1, dtype=np.float32), (0, 0), 1.0)
+
+
 def _unoccluded(image: np.ndarray, warped: np.ndarray, evidence: np.ndarray) -> np.ndarray:
     """How far, from 0 to 1, pixels show the painted surface. ``evidence`` for it is positive, and coarse."""
-    here, there = (cv2.GaussianBlur(of.astype(np.float32), (0, 0), 1.5) for of in (image, warped))
-    change = np.abs(here - there).mean(-1)
+    change = _change(image, warped)
     likely = 0.5 + 0.5 * (evidence.clip(-2, 1) + 2 * (1 - change / CHANGE).clip(-2, 0.5)).clip(-1, 1)
     return 4 * along_edges(likely[..., None], image)[..., 0] - 1.5

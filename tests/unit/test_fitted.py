@@ -20,6 +20,7 @@ from everypoint.config.presets import load_preset
 from everypoint.errors import ConfigError, EverypointError, InputError, TrainingError
 from everypoint.motion.training.on_tracks import TrackTrainer
 from everypoint.plan import in_process
+from everypoint.tracking.base import TrackInputs, open_tracker
 from everypoint.video.encode import write_mp4
 from tests.shared import shared
 from tests.unit.motion.inputs.long_tracks import made
@@ -214,3 +215,19 @@ def test_models_of_earlier_releases_load(release):
 def test_the_default_presets_load_no_motion_model():
     code = "import sys, everypoint.api, everypoint.viewer.server; sys.exit('everypoint.motion' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", code]).returncode == 0
+
+
+@pytest.mark.parametrize("refine", [False, True])
+def test_some_frames_alone_give_the_tracks_of_all(model, refine):
+    preset = model._clip.preset.model_copy(update={"refine": refine})
+    follow = open_tracker(preset, TrackInputs(FRAMES, model=model.network))
+    queries = np.float32([[5, 47, 31], [4, 60, 5], [6, 20, 55]])
+    whole, part = follow(queries), follow.within(queries, range(3, 8))
+    np.testing.assert_allclose(part.tracks, whole.tracks[3:8], atol=0.3)
+    assert np.array_equal(part.visible, whole.visible[3:8])
+
+
+def test_depth_is_stored_with_the_tracks(model, tmp_path):
+    (found := model.track(POINTS)).save(tmp_path / "tracks.npz")
+    assert np.array_equal(everypoint.load_tracks(tmp_path / "tracks.npz").depth, found.depth)
+    assert found.depth[0, 2] == pytest.approx(model.depth(0)[5, 64], abs=0.1)

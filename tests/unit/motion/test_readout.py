@@ -118,3 +118,22 @@ def test_a_preset_that_optimises_reads_out_the_model_that_it_finds(kind, tmp_pat
     for got, expected in zip(found, model_tracks(made, queries), strict=True):
         np.testing.assert_array_equal(got, expected)
     assert (found.tracks.dtype, found.visible.dtype) == (np.float32, np.bool_)
+
+
+def test_a_read_out_is_repeated_in_smaller_passes_until_the_gpu_has_room(monkeypatch):
+    made, queries = parallax([0.0, 0.6]), np.float32([[0, x, 11] for x in range(30)])
+    expected, anchor = model_tracks(made, queries), made.anchor
+    monkeypatch.setattr(rays_room, "MEMORY", budget := {"cuda": 2**32})
+    monkeypatch.setattr(rays_room, "points_at_once", lambda *_: budget["cuda"] // 2**27)
+
+    def cramped(xy, *others, most=5):
+        if len(xy) > most:
+            raise torch.OutOfMemoryError
+        return anchor(xy, *others)
+
+    monkeypatch.setattr(made, "anchor", cramped)
+    np.testing.assert_allclose(model_tracks(made, queries).tracks, expected.tracks, atol=1e-4)
+    assert budget["cuda"] == 2**29
+    monkeypatch.setattr(rays_room, "points_at_once", lambda *_: 6)
+    with pytest.raises(torch.OutOfMemoryError):
+        model_tracks(made, queries)
