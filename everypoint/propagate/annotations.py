@@ -23,7 +23,7 @@ Picture = str | os.PathLike[str] | np.ndarray
 MOST_OBJECTS = 32
 PLAIN = 0.7  # share of a mask's pixels whose neighbours have their colour, at least
 # The colours of DAVIS and PASCAL VOC: the bits of an index go to red, green and blue in turn, from the highest bit down
-PALETTE = sum((np.arange(256)[:, None] >> 3 * k + np.arange(3) & 1) << 7 - k for k in range(3)).astype(np.uint8)
+PALETTE = (np.arange(256)[:, None, None] >> np.arange(9).reshape(3, 3).T & 1).dot([128, 64, 32]).astype(np.uint8)
 
 
 class Annotations(NamedTuple):
@@ -112,7 +112,7 @@ def _objects(colours: np.ndarray, name: str, *, lossy: bool) -> np.ndarray:
     if inside.mean() < PLAIN or len(plain) > 256:
         cure = "save the paint alone on a transparent layer, or a mask in plain colours on black"
         raise InputError(f"{name} is neither paint nor a mask", "it has no transparency, and too many colours", cure)
-    plain, counts = (np.array([0, 0xFFFFFF]), np.ones(2)) if lossy else (plain, counts)
+    plain = np.array([0, 0xFFFFFF]) if lossy else plain
     rgb = plain[:, None] >> [16, 8, 0] & 255
     packed[~inside] = plain[np.abs(colours[~inside][:, None] - rgb).sum(-1).argmin(1)]
     of_davis = (rgb[:, None] == PALETTE[:MOST_OBJECTS]).all(-1)

@@ -123,7 +123,7 @@ def _of_dense(clip: ClipTracker, start: int, frames: range) -> Window:
     def back(t: int) -> tuple[Warp, np.ndarray]:
         there, known = inverted(centres + dense.steps[t - first] * dense.unit * scale, dense.visible[t - first])
         gap, nearest = distance_transform_edt(~known, return_indices=True)
-        return Warp.of((there - centres)[*nearest], cells), np.float32(known.any() / (1 + (gap / GAP) ** 4))
+        return Warp.of((there - centres)[*nearest], cells), known.any() / (1 + (gap.astype(np.float32) / GAP) ** 4)
 
     if not isinstance(method := getattr(clip.preset, "features", None), ResNet):
         return Window(start, frames, back, None, first)

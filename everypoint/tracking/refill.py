@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from typing import TypeVar
+from typing import Any, TypeVar
 
 import numpy as np
 from scipy.spatial import cKDTree
@@ -48,4 +48,5 @@ def _empty(found: Tracks, refill: Refill, t: int) -> np.ndarray:
 
 def _joined(one: Found, other: Tracks) -> Found:
     axes = {"xy": 1, "visible": 1, "confidence": 1, "error": 1, "queries": 0, "query_ids": 0}
-    return replace(one, **{key: np.concatenate([vars(one)[key], vars(other)[key]], k) for key, k in axes.items()})
+    both: dict[str, Any] = {key: np.concatenate([vars(one)[key], vars(other)[key]], k) for key, k in axes.items()}
+    return replace(one, **both)

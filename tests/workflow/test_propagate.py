@@ -39,3 +39,5 @@ def test_masks_beside_a_video(workspace):
     assert folder.finished().rules == []
     Image.fromarray(MASKS[4] // 3).save(given)
     assert folder.finished().rules == ["propagate", "report"]
+    folder.configure(methods=["chain"])
+    assert "nothing is propagated in clip" in folder.finished("-n").output
