@@ -86,7 +86,8 @@ class _Grid:
     def flow(self, frames: np.ndarray, source: int, target: int, start: np.ndarray | None = None) -> np.ndarray:
         """The flow float32 [h, w, 2] in cells of this grid."""
         first, second, search = self.grey(frames, source), self.grey(frames, target), self.search
-        if start is None and (pan := _fast_pan(first, second)) is not None:
+        # Over longer gaps, a start from rest is what finds a subject that the camera follows.
+        if start is None and abs(source - target) == 1 and (pan := _fast_pan(first, second)) is not None:
             start, search = np.tile(pan, (*self.size, 1)), self._again().search  # a search remembers its start
         return search.calc(first, second, start)
 

@@ -341,3 +341,12 @@ def test_dis_follows_a_pan_of_a_sixth_of_the_frame_and_forgets_it_afterwards(qua
     session = Dis(quality=quality).open().open(frames)
     np.testing.assert_allclose(np.median(session.flows(0, [1])[0, :, 60:], (0, 1)), [-44, 0], atol=0.3)
     np.testing.assert_equal(session.flows(1, [2]), Dis(quality=quality).open().open(frames).flows(1, [2]))
+
+
+def test_dis_finds_what_the_camera_follows_over_a_long_gap():
+    random = np.random.default_rng(0)
+    wall, subject = (cv2.GaussianBlur(random.integers(0, 256, (128, 400, 3), np.uint8), (0, 0), 1.5) for _ in "ab")
+    frames = np.stack([wall[:, 6 * t : 6 * t + 256] for t in range(9)])
+    frames[:, 40:88, 100:148] = subject[:48, :48]
+    flow = Dis(quality="lean").open().open(frames).flows(0, [8])[0]
+    assert np.median(np.abs(flow[48:80, 108:140])) < 0.5
