@@ -28,7 +28,7 @@ logger = logging.getLogger(__name__)
 @contextlib.contextmanager
 def beating(lock: Path) -> Iterator[str | None]:
     """Show within the block that this process holds a lock. Yields the name of another living holder, or None."""
-    host = re.sub(r"[^\w.-]", "_", socket.gethostname())
+    lock, host = lock.absolute(), re.sub(r"[^\w.-]", "_", socket.gethostname())  # the working directory may change
     own, ended = lock.with_name(f"{lock.name}.{os.getpid()}@{host}"), threading.Event()
 
     def beat() -> None:

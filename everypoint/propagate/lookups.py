@@ -29,7 +29,7 @@ from everypoint.propagate.warps import Warp, resized
 from everypoint.tracking.base import TrackInputs
 from everypoint.tracking.clip import ClipTracker
 
-SIDE, RAY_SIDE = 214, 107  # cells of a model's map along the longer side; rays cost far more than points
+SIDE, RAY_SIDE = 160, 107  # cells of a model's map along the longer side; rays cost far more than points
 ROUND_TRIP = 4.0 / 854  # of the longer side, by which a pixel that is half trusted misses its way back
 GAP = 2.0  # cells from the nearest dense track at which a pixel is half trusted
 EVERY = 4  # cells between the dense tracks that teach features

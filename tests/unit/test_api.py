@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import re
 import shutil
 import subprocess
 import sys
@@ -138,7 +139,8 @@ def test_no_file_is_written_unless_asked(video, images):
     everypoint.track(video, grid=3)
     everypoint.track(images, grid=3)
     assert (str(video / "000.png"), "r") in opened
-    assert [item for item in opened if item[1] not in ("r", "rb")] == []
+    ours = [item for item in opened if not re.search(r"\.lock\.\d+@", item[0])]  # earlier tests' locks still beat
+    assert [item for item in ours if item[1] not in ("r", "rb")] == []
 
 
 @pytest.mark.parametrize(

@@ -95,6 +95,8 @@ def test_a_model_is_read_out_with_the_arithmetic_of_its_training(tmp_path, monke
     )
     model.calibrated = False
     monkeypatch.setattr(model_tracker, "load_model", lambda *_: model)
+    monkeypatch.setattr("everypoint.motion.files.load_model", lambda *_: model)
+    monkeypatch.setattr("everypoint.motion.windows.with_depth", lambda tracks, _: tracks)
 
     def proposal(_, queries):
         seen.append(torch.backends.cuda.matmul.fp32_precision)
