@@ -27,7 +27,7 @@ from everypoint.video.pixels import resize_frame
 
 STEPS = 65535  # a position is a whole number of steps, from one frame size before the frame to one behind it
 TOTAL_MB = 200.0  # browsers still open such a page easily
-MOST_TRACKS = 400
+MOST_TRACKS = 800  # a usual grid, with the points that refill it
 SIDE = 640  # longest side of a frame in the page, in pixels
 QUALITY = 74  # of its JPEG
 
