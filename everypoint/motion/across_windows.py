@@ -31,9 +31,9 @@ class AcrossWindows(InParts):
         self, model: WindowedModel, preset: ModelPreset, inputs: TrackInputs, device: torch.device | str
     ) -> None:
         def open_window(frames: np.ndarray, first: int) -> Follow:
-            read, single = inputs.originals, model.window([of.start for of in model.windows].index(first))
-            own = replace(inputs, model=single, originals=read and (lambda at: read([first + t for t in at])))
-            return open_tracker(preset, replace(own, frames=frames[:] if preset.refine else frames), device)
+            single = model.window([of.start for of in model.windows].index(first))
+            own = inputs.of_frames(frames[:] if preset.refine else frames, first)
+            return open_tracker(preset, replace(own, model=single), device)
 
         search = Preparation(inputs, model.frame_size, WalkPreset(features=preset.features), device).search()
         super().__init__(inputs.frames, open_window, (search or self._aligned) if preset.windows.align else None)

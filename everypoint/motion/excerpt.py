@@ -18,6 +18,7 @@ class Excerpt(VideoModel):
         super().__init__(len(frames), whole.frame_size, whole.options)
         self.whole, self._first, part = whole, frames.start, slice(frames.start, frames.stop)
         self.point_bytes, self.frames_at_once = whole.point_bytes, whole.frames_at_once
+        self.calibrated = whole.calibrated
         self.depth = lambda xy, frame: whole.depth(xy, frame + frames.start)
         self.video = whole.video and replace(whole.video, cuts=[cut - frames.start for cut in whole.video.cuts])
         if (of := whole.long_tracks) is not None:

@@ -28,7 +28,7 @@ def points_at_once(model: VideoModel, device: torch.device) -> int:
 
 
 def retried(function: Callable[Given, Value]) -> Callable[Given, Value]:
-    """Repeat a read-out for which the GPU had no room, with half of the budget. That holds for later ones too."""
+    """Repeat a read-out that ran out of GPU memory, with half of the budget. That holds for later ones too."""
 
     @functools.wraps(function)
     def call(*arguments: Given.args, **options: Given.kwargs) -> Value:

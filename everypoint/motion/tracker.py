@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import numpy as np
 import torch
 
@@ -37,17 +35,15 @@ def open_tracker(preset: ModelPreset, inputs: TrackInputs, device: torch.device 
         )
     if isinstance(model, WindowedModel):
         return AcrossWindows(model, preset, inputs, device)
-    return OneModel(model, preset, inputs, model.calibrated)
+    return OneModel(model, preset, inputs)
 
 
 class OneModel:
-    """The tracker of a model without windows. ``calibrated`` and ``usual`` are for its :class:`Judge`."""
+    """The tracker of a model without windows. ``usual`` is for its :class:`Judge`."""
 
-    def __init__(
-        self, model: VideoModel, preset: ModelPreset, inputs: TrackInputs, calibrated: bool, usual: float | None = None
-    ) -> None:
+    def __init__(self, model: VideoModel, preset: ModelPreset, inputs: TrackInputs, usual: float | None = None) -> None:
         self._model, self._preset, self._inputs, tracks = model, preset, inputs, model.long_tracks
-        self._judge = Judge(model, tracks, usual) if tracks is not None and calibrated else None
+        self._judge = Judge(model, tracks, usual) if tracks is not None and model.calibrated else None
         self._refine: Walk | Refinement | None = None
         if preset.refine:
             self._refine = Walk(preset, inputs) if tracks is None else Refinement(model, tracks, inputs, self._judge)
@@ -63,8 +59,6 @@ class OneModel:
         """The tracks of queries [N, 3] in some frames around them, which takes less time than all."""
         if isinstance(self._refine, Walk):  # whose stored flows are those of the whole video
             return cut(Rated.of(self(queries)), frames, np.arange(len(queries)))
-        read, judge = self._inputs.originals, self._judge
-        originals = read and (lambda at: read([frames.start + t for t in at]))
-        inputs = replace(self._inputs, frames=window(self._inputs.frames, frames), originals=originals)
-        part = OneModel(Excerpt(self._model, frames), self._preset, inputs, bool(judge), judge.usual if judge else None)
+        inputs = self._inputs.of_frames(window(self._inputs.frames, frames), frames.start)
+        part = OneModel(Excerpt(self._model, frames), self._preset, inputs, self._judge.usual if self._judge else None)
         return part(queries - np.array([frames.start, 0, 0], np.float32))

@@ -18,7 +18,7 @@ from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.config.features import ResNet
 from everypoint.config.windows import FAST
 from everypoint.exports.stmap import inverted
-from everypoint.features.compact import compact
+from everypoint.features.compact import LENGTH, compact
 from everypoint.features.resnet import ThreeStages
 from everypoint.features.taught import taught_features
 from everypoint.motion.layers.grids import cell_centres
@@ -58,7 +58,7 @@ class Window:
         if self.tracks is None or self.tracks.taught is None:
             return None
         both = np.dstack([self.tracks.taught[t - self.first], self.tracks.appearance[t - self.first]])
-        return both / np.float32(127 * 2**0.5)
+        return both / np.float32(LENGTH * 2**0.5)
 
     def lookup(self, t: int) -> Lookup:
         """The way back from one of its frames."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import importlib
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar
 
 import numpy as np
@@ -50,6 +50,11 @@ class TrackInputs:
     originals: Originals | None = None  # reads the frames at the video's own size, if they were shrunk
     threads: int = 1
     original_size: tuple[int, int] | None = None  # (H, W)
+
+    def of_frames(self, frames: np.ndarray, first: int) -> TrackInputs:
+        """The inputs with successive ``frames`` from the number ``first`` on, whose originals are counted from 0."""
+        read = self.originals
+        return replace(self, frames=frames, originals=read and (lambda at: read([first + t for t in at])))
 
 
 class TrackArrays(NamedTuple):

@@ -62,7 +62,7 @@ class Preparation:
     def open(self, frames: np.ndarray, first: int) -> Follow:
         """The tracker of the successive ``frames`` of ``images`` that begin with the number ``first``."""
         some = len(frames) < len(self.images)
-        inputs = self._window(frames, first) if some else self._all
+        inputs = self._stored.of_frames(frames, first) if some else self._all
 
         def whole() -> Follow:
             prepared = self._prepared(inputs, first) if some else self.whole
@@ -99,12 +99,7 @@ class Preparation:
 
     @functools.cached_property
     def _all(self) -> TrackInputs:
-        return self._window(self.images if self._lazy else self.images[:], 0)
-
-    def _window(self, frames: np.ndarray, first: int) -> TrackInputs:
-        """What earlier stages have stored, with successive frames from ``first`` on."""
-        read = self._stored.originals
-        return replace(self._stored, frames=frames, originals=read and (lambda at: read([first + t for t in at])))
+        return self._stored.of_frames(self.images if self._lazy else self.images[:], 0)
 
     def _open_region(self, inputs: TrackInputs, share: float) -> Follow:
         """The tracker of a region that is this share of the frame. Its support points lie as densely as ever."""

@@ -29,12 +29,12 @@ def refilled(found: Found, refill: Refill, track: Callable[[np.ndarray, Sequence
     rounds = [[0], [frames - 1], *(range(2**k, frames - 1, 2 ** (k + 1)) for k in reversed(range(frames.bit_length())))]
     for times in rounds:
         new = [(t, n) for t in times for n in _empty(found, refill, t)]
-        room = max(0, refill.limit - len(found.queries))
-        chosen = [new[k] for k in np.linspace(0, len(new) - 1, min(room, len(new))).astype(int)]
+        left = max(0, refill.limit - len(found.queries))
+        chosen = [new[k] for k in np.linspace(0, len(new) - 1, min(left, len(new))).astype(int)]
         if chosen:
             queries = np.array([(t, *refill.nodes[n]) for t, n in chosen], np.float32)
             found = _joined(found, track(queries, [f"grid-{n}-frame-{t}" for t, n in chosen]))
-        if len(new) > room:
+        if len(new) > left:
             logger.warning("the grid has reached its limit of %d points, so parts of frames have none", refill.limit)
             break
     return found
