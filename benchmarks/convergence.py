@@ -1,10 +1,11 @@
 """AJ against steps of the preset cadex as published: its batch and schedule, RAFT, ZoeDepth and DINOv2.
 
-    python benchmarks/convergence.py        # over two hours on one core; the same command continues a stopped run
-    python benchmarks/convergence.py --overrides '{cadex: {model: {median_depth: 1}, optimize: {steps: 5000}}}'
+    python benchmarks/convergence.py        # hours on one core; the same command continues a stopped run
+    python benchmarks/convergence.py --size 256 256 --overrides '{cadex: {model: {median_depth: 1}}}'
 
-The clip is the first 32 frames of horsejump-high at 256x256. The run follows the preset's schedule and ends
-after --steps. ZoeDepth has the weights NK. Needs the shared data.
+The clip is the first 32 frames of horsejump-high. The run follows the preset's schedule and ends after --steps.
+Errors are medians over the annotated points on DAVIS's mask of horse and rider, and over the others, in px of 256x256.
+ZoeDepth has the weights NK. Needs the shared data.
 """
 
 import argparse
@@ -13,7 +14,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 import torch
-from runs import ROOT, SCORES, add_overrides, markdown, percent, provenance, read_overrides, run_workflow
+from runs import ROOT, SCORES, SHARED, add_overrides, markdown, percent, provenance, read_overrides, run_workflow
 from tracking import ANNOTATIONS, CLIPS
 
 from everypoint.artifacts import atomic
@@ -26,6 +27,7 @@ from everypoint.config.load import deep_merge
 from everypoint.config.presets import load_preset
 from everypoint.evaluate.sampling import sample_queries
 from everypoint.evaluate.tapvid import tapvid_metrics
+from everypoint.geometry import length
 from everypoint.motion.fit import prepare
 from everypoint.motion.inputs.depth.prior import load_depth
 from everypoint.motion.model import VideoModel
@@ -33,25 +35,31 @@ from everypoint.motion.readout import model_tracks
 from everypoint.plan.preset_jobs import jobs_of, method_key
 
 CLIP, SIDE, EVERY = "horsejump-high", 256, 250
+MASKS = SHARED / "data" / "davis480_masks" / CLIP
 WEIGHTS = {"cadex": {"depth": {"weights": "zoedepth-nyu-kitti"}}}
 
 
-def write_clip(folder: Path) -> None:
-    """Write the frames, unless they are there."""
+def write_clip(folder: Path, size: list[int]) -> None:
+    """Write the frames at ``size`` (W, H), unless they are there."""
     if not folder.exists():
         folder.mkdir(parents=True)
         for path in (CLIPS / CLIP / "color").iterdir():
-            small = cv2.resize(cv2.imread(str(path)), (SIDE, SIDE), interpolation=cv2.INTER_AREA)
+            small = cv2.resize(cv2.imread(str(path)), size, interpolation=cv2.INTER_AREA)
             cv2.imwrite(str(folder / f"{path.stem}.png"), small)
 
 
 def scores(model: VideoModel) -> list[str]:
-    """AJ, delta_avg and OA of the strided queries."""
+    """AJ, delta_avg and OA of the strided queries, and their errors on the subject and on the background."""
     truth = load_arrays_pickle(ANNOTATIONS)[CLIP]
     asked = sample_queries(np.asarray(truth["points"]) * SIDE, np.asarray(truth["occluded"]), "strided")
-    found = model_tracks(model, asked.query_points[:, [0, 2, 1]] - [0, 0.5, 0.5])
-    predicted = found.tracks.swapaxes(0, 1) + 0.5, ~found.visible.T
-    return percent(tapvid_metrics(asked.query_points, asked.gt_tracks, asked.gt_occluded, *predicted, "strided"))
+    scale, (t, y, x) = np.divide(model.frame_size[::-1], SIDE), asked.query_points.T
+    found = model_tracks(model, np.column_stack([t, np.column_stack([x, y]) * scale - 0.5]).astype(np.float32))
+    xy, occluded = (found.tracks.swapaxes(0, 1) + 0.5) / scale, ~found.visible.T
+    metrics = tapvid_metrics(asked.query_points, asked.gt_tracks, asked.gt_occluded, xy, occluded, "strided")
+    masks = np.stack([cv2.resize(cv2.imread(str(path), 0), (SIDE, SIDE)) for path in sorted(MASKS.iterdir())])
+    subject, error = masks[t.astype(int), y.astype(int), x.astype(int)] > 0, length(xy - asked.gt_tracks)
+    errors = [np.median(error[rows[:, None] & ~asked.gt_occluded]) for rows in (subject, ~subject)]
+    return percent(metrics) + [f"{of:.1f}" for of in errors]
 
 
 def main() -> None:
@@ -59,10 +67,12 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--work", type=Path, default=ROOT / "benchmarks" / "out" / "convergence")
     parser.add_argument("--steps", type=int, default=5000)
+    parser.add_argument("--size", type=int, nargs=2, default=[854, 480], metavar=("W", "H"))
     add_overrides(parser)
     given = parser.parse_args()
-    work, overrides = given.work.resolve(), deep_merge(WEIGHTS, read_overrides(given.overrides, ["cadex"]))
-    write_clip(work / "videos" / CLIP)
+    work = given.work.resolve() / "{}x{}".format(*given.size)
+    overrides = deep_merge(WEIGHTS, read_overrides(given.overrides, ["cadex"]))
+    write_clip(work / "videos" / CLIP, given.size)
     config = {"videos": str(work / "videos"), "methods": ["cadex"], "overrides": overrides}
     results, preset = work / "results" / CLIP, load_preset("cadex", overrides)
     run_workflow(work, config, 1, f"--until depth {'long_tracks' if preset.long_tracks else 'matches'}")
@@ -85,7 +95,8 @@ def main() -> None:
             rows.append([str(step), *scores(trainer.model), f"{trainer.held_out_error():.2f}"])
             checkpoints.save(step, trainer.state() | {"rows": rows})
             print(*rows[-1], flush=True)
-    table = f"{provenance()}\n\n{markdown(['steps', *SCORES.values(), 'held-out error, px'], rows)}"
+    header = ["steps", *SCORES.values(), "subject", "background", "held-out matches, px of the frames"]
+    table = f"{provenance()}\n\n{markdown(header, rows)}"
     atomic.write_text(work / "table.md", table + "\n")
     print(table)
 
