@@ -1,7 +1,8 @@
 """Tracks through the temporal windows of a long video's model.
 
 A point passes from one window to the next in the middle of their shared frames, and is compared with its query there,
-as in :mod:`everypoint.tracking.parts`. Over the remaining shared frames its track fades from one model to the other.
+as in :mod:`everypoint.tracking.parts`. A drift that shows there is undone over the whole window before. Over the remaining
+shared frames a track fades from one model to the other.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from everypoint.tracking.base import Follow, Rated, TrackInputs, open_tracker
 from everypoint.tracking.corrections import cut
 from everypoint.tracking.parts import DRIFT, FOUND_AGAIN, InParts
 from everypoint.tracking.preparation import Preparation
-from everypoint.tracking.step3_search.templates import recognised
+from everypoint.tracking.step3_search.templates import FARTHEST, recognised
 
 FADED = 8.0  # px up to which two windows mean the same point; a larger step corrects a mismatch
 
@@ -52,15 +53,17 @@ class AcrossWindows(InParts):
     def covering(self, frames: range) -> range:
         return range(bisect.bisect(self._seams, frames[0]), bisect.bisect(self._seams, frames[-1]) + 1)
 
-    def extend(self, out: Rated, queries: np.ndarray, number: int, home: np.ndarray, direction: int) -> None:
-        rows = np.flatnonzero(direction * (number - home) > 0)
-        shared = self._shared(number, direction) if len(rows) else range(0)
+    def _enter(
+        self, out: Rated, rows: np.ndarray, start: np.ndarray, since: np.ndarray, number: int, direction: int
+    ) -> None:
+        come = rows[since >= 0]
+        shared = self._shared(number, direction) if len(come) else range(0)
         fading = np.array(shared[len(shared) // 2 :: direction][1:], int)
-        at = np.ix_(fading, rows)
+        at = np.ix_(fading, come)
         before, seen = out.tracks[at], out.visible[at]
-        super().extend(out, queries, number, home, direction)
+        super()._enter(out, rows, start, since, number, direction)
         if not shared:
-            frames = np.ix_(np.array(self.parts[number]), rows)
+            frames = np.ix_(np.array(self.parts[number]), come)
             out.confidence[frames] = np.minimum(out.confidence[frames], FOUND_AGAIN)
         step = before - out.tracks[at]
         same = (length(step) < FADED) & (seen == out.visible[at])
@@ -76,11 +79,29 @@ class AcrossWindows(InParts):
     ) -> tuple[np.ndarray, np.ndarray]:
         """At a cut all points are lost. They stay occluded at their last place, unless the search finds them."""
         if self._shared(number, direction):
-            return super()._handed(out, queries, rows, number, direction)
+            start, since = super()._handed(out, queries, rows, number, direction)
+            moved = length(start[:, 1:] - out.tracks[since, rows])
+            if (drifted := (start[:, 0] == since) & (moved > DRIFT) & (moved < FARTHEST)).any():
+                self._undo_drift(out, queries, rows[drifted], start[drifted], number - direction, direction)
+            return start, since
         part, lost = self.parts[number], np.full((len(rows), 3), np.nan, np.float32)
         last = part.start - 1 if direction == 1 else part.stop
         out.tracks[part.start : part.stop, rows] = out.tracks[last, rows]
         return self._search(part, queries[rows], lost) if self._search else lost, np.full(len(rows), last)
+
+    def _undo_drift(
+        self, out: Rated, queries: np.ndarray, rows: np.ndarray, right: np.ndarray, number: int, direction: int
+    ) -> None:
+        """Fade tracks in the window that they leave into the tracks from their ``right`` places [n, 3] at its end."""
+        part, ends = self.parts[number], [0, *self._seams, len(self._images) - 1]
+        back = self._follow(part, right - np.float32([part.start, 0, 0]))
+        own = self.home(queries[rows]) == number
+        entered = np.where(own, queries[rows, 0], ends[number + (direction < 0)])
+        gone = direction * (np.array(part)[:, None] - entered)
+        share = (gone / np.maximum(direction * (right[:, 0] - entered), 1)).clip(0, 1)
+        at = np.ix_(np.array(part), rows)
+        step = back.tracks - out.tracks[at]
+        out.tracks[at] += (share * (length(step) < 2 * FARTHEST))[..., None] * step
 
     def _aligned(self, _: range, queries: np.ndarray, tracked: np.ndarray) -> np.ndarray:
         """The search of presets without features: points [N, 3] that have drifted go where their templates fit."""

@@ -150,9 +150,15 @@ class InParts:
         if (come := away[rows] > 0).any():
             start[come], since[come] = self._handed(out, queries, rows[come], number, direction)
         if (known := np.isfinite(start).all(-1)).any():
-            found = self._follow(part, start[known] - np.float32([part.start, 0, 0]))
-            _continue(out, found, rows[known], since[known], part, direction)
+            self._enter(out, rows[known], start[known], since[known], number, direction)
         atomic.release(self._images)
+
+    def _enter(
+        self, out: Rated, rows: np.ndarray, start: np.ndarray, since: np.ndarray, number: int, direction: int
+    ) -> None:
+        """Follow points from places [n, 3] in a part, and write their tracks beyond the frames ``since`` [n]."""
+        part = self.parts[number]
+        _continue(out, self._follow(part, start - np.float32([part.start, 0, 0])), rows, since, part, direction)
 
     def _follow(self, part: range, queries: np.ndarray) -> Rated:
         if self._lazy:

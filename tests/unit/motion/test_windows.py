@@ -69,13 +69,15 @@ def tracker(monkeypatch, windows, drift=0.0, align=True):
     return across_windows.AcrossWindows(model, preset, TrackInputs(images), "cpu"), opened
 
 
-def test_a_drift_is_undone_at_every_seam_without_a_jump(monkeypatch):
+@pytest.mark.parametrize("drift", [0.12, 0.8])
+def test_a_drift_is_undone_between_seams_without_a_jump(monkeypatch, drift):
     windows, queries = [range(first, first + 18) for first in (0, 10, 20, 30)], np.float32([[0, 70, 15], [47, 20, 45]])
     true = made.truth(queries, [made.BACKGROUND], 48)[0].swapaxes(0, 1)
-    off = {align: tracker(monkeypatch, windows, 0.12, align)[0](queries).tracks - true for align in (False, True)}
-    assert np.abs(off[False]).max() > 5.5  # 47 frames of drift
-    assert np.abs(off[True]).max() < 2.0  # the 14 frames up to a seam
-    assert np.abs(np.diff(off[True], axis=0)).max() < 0.5  # the correction of 1.7 px takes four frames
+    off = {align: tracker(monkeypatch, windows, drift, align)[0](queries).tracks - true for align in (False, True)}
+    assert np.abs(off[False]).max() == pytest.approx(47 * drift, abs=0.01)
+    assert np.abs(off[True][:35, 0]).max() < 0.2  # up to the last seam
+    assert np.abs(off[True][14:, 1]).max() < 0.2
+    assert np.abs(np.diff(off[True], axis=0)).max() < 2 * drift
 
 
 def test_no_track_crosses_a_cut(monkeypatch):

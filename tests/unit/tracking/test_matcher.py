@@ -40,3 +40,14 @@ def test_a_template_recognises_its_point_upside_down_and_nothing_else():
     xy, known = recognised(images, queries, tracked)
     assert known.tolist() == [True, True, False]
     np.testing.assert_allclose(xy, [*truth[:2], tracked[2, 1:]], atol=0.2)
+
+
+def test_a_point_that_has_slid_off_is_recognised_by_its_surroundings():
+    smooth = cv2.normalize(cv2.GaussianBlur(np.float32(IMAGE), (0, 0), 2), None, 0, 255, cv2.NORM_MINMAX, cv2.CV_8U)
+    turn, point = cv2.getRotationMatrix2D((80, 60), 95, 1.0), np.float32([76, 63])
+    images = np.stack([smooth, cv2.warpAffine(smooth, turn, (160, 120), flags=cv2.INTER_CUBIC), smooth[::-1]])
+    truth = turn[:, :2] @ point + turn[:, 2]
+    tracked = np.float32([[1, *truth + (13, -9)], [1, *truth + (-45, 0)], [2, *truth]])  # near; too far; mirrored
+    xy, known = recognised(images, np.float32([[0, *point]] * 3), tracked)
+    assert known.tolist() == [True, False, False]
+    np.testing.assert_allclose(xy, [truth, *tracked[1:, 1:]], atol=0.2)
