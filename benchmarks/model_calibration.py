@@ -1,6 +1,6 @@
-"""Fit the weights of the fast models' confidence and error, and score the models with them.
+"""Fit the weights of the fast models' confidence, error and refinement, and score the models with them.
 
-    python benchmarks/model_calibration.py --write     # fit on the tuning clips and two scenes, and store the weights
+    python benchmarks/model_calibration.py --write     # fit on five tuning clips and two scenes, and store the weights
     python benchmarks/model_calibration.py --more      # score the held-out clips with the stored weights
 
 Models are kept in --work as CLIP.PRESET.pt. Delete them after a change to the long tracks or to the training.
@@ -9,26 +9,33 @@ Models are kept in --work as CLIP.PRESET.pt. Delete them after a change to the l
 from __future__ import annotations
 
 import argparse
+import functools
 import json
+from collections.abc import Callable
 from pathlib import Path
 from unittest import mock
 
 import cases
 import numpy as np
+import torch
 from calibration import Table
 from runs import ROOT, markdown, percent, provenance
+from tracking import NAMES
 
 import everypoint
 from everypoint.artifacts import atomic
 from everypoint.geometry import inside_index, length
+from everypoint.motion import fusion
 from everypoint.motion.confidence import Judge
-from everypoint.tracking.weights import WEIGHTS, Signs, Weights
+from everypoint.tracking.weights import WEIGHTS, Signs, Weights, weights_of
 
 PRESETS = ("motion-model", "cadex-fast", "omnimotion-fast")
 TUNING = ("bmx-trees", "car-roundabout", "dog", "horsejump-high", "libby")
 SCENES = ("occluder", "parallax")
-OF_FEATURES = ("like the query", "like it in all frames", "stands out")
+OF_FEATURES = ("like the query", "like it in all frames", "stands out", "plainly like it")
 RIGHT = 8.0  # px
+EXACT = 0.5  # px below which the fusion gains nothing from a smaller error
+RIDGE = 1e-3  # draws its weights towards 0
 PER_CASE = 1500  # positions that each clip counts as, however many it has
 
 Seen = tuple[cases.Case, np.ndarray, Signs]  # with index positions [T, N, 2]
@@ -60,14 +67,47 @@ def fit(seen: list[Seen], without: tuple[str, ...] = ()) -> Weights:
     return {"right": table.logistic(visible & (off < RIGHT), counts), "error": error}
 
 
-def calibrated(work: Path) -> dict[str, Weights]:
-    """The weights for models alone, which lattices and CaDeX++ teach together, and for refined ones."""
+def sources(lattices: list[tuple[cases.Case, everypoint.Model]], without: tuple[str, ...] = ()) -> dict[str, float]:
+    """The weights by which the fusion puts visible points nearest to their true places."""
+    tables, errors, counts = [], [], []
+    for case, model in lattices:
+        with mock.patch.object(fusion, "fused", wraps=fusion.fused) as fused:
+            model.track(case.queries)
+        (places, signs, _), some = fused.call_args.args, case.asked & case.visible
+        names = [name for name in signs[0] | signs[2] if name not in without]
+        tables.append(np.array([[own.get(name, 0 * some)[some] for name in names] for own in signs]))
+        errors.append((np.array(places) + 0.5 - case.xy)[:, some])
+        counts.append(np.full(some.sum(), 1 / some.sum() / len(lattices)))
+    x, error, count = (torch.tensor(np.concatenate(*of)) for of in ((tables, 2), (errors, 1), (counts, 0)))
+    scale = (x - x.mean(0)).std((0, 2))
+    weights = torch.zeros(len(names), dtype=x.dtype, requires_grad=True)
+    search = torch.optim.LBFGS([weights], max_iter=60, line_search_fn="strong_wolfe")
+
+    def loss() -> torch.Tensor:
+        off = ((weights / scale @ x).softmax(0)[..., None] * error).sum(0)
+        total = count @ (off.square().sum(1) + EXACT**2).log() / 2 + RIDGE * weights @ weights
+        weights.grad = torch.autograd.grad(total, weights)[0]
+        return total
+
+    search.step(loss)
+    return dict(zip(names, (weights / scale).detach().numpy().round(3).tolist(), strict=True))
+
+
+def calibrate(work: Path) -> None:
+    """Store the weights of the fusion, then those of confidence and error. Lattices and CaDeX++ teach together."""
     lattices = [model_of(name, PRESETS[0], work) for name in TUNING + SCENES]
+    stored, variants = atomic.read_json(WEIGHTS), {"": (), " without features": OF_FEATURES}
+
+    def store(kind: str, weights: Callable[[tuple[str, ...]], Weights]) -> None:
+        for variant, without in variants.items():
+            stored[kind + variant] |= weights(without)
+        atomic.write_text(WEIGHTS, json.dumps(stored, indent=1) + "\n")
+        weights_of.cache_clear()
+
+    store("refined model", lambda without: {"source": sources(lattices, without)})
+    store("refined model", functools.partial(fit, [observed(*one, True) for one in lattices]))
     others = [model_of(name, PRESETS[1], work) for name in TUNING]
-    seen = {"model": [observed(*one, False) for one in lattices + others]}
-    seen["refined model"] = [observed(*one, True) for one in lattices]
-    without = {f"{kind} without features": fit(of, OF_FEATURES) for kind, of in seen.items()}
-    return {kind: fit(of) for kind, of in seen.items()} | without
+    store("model", functools.partial(fit, [observed(*one, False) for one in lattices + others]))
 
 
 def scored(names: tuple[str, ...], preset: str, work: Path) -> list[str]:
@@ -93,9 +133,9 @@ def main() -> None:
     arguments = parser.parse_args()
     arguments.work.mkdir(parents=True, exist_ok=True)
     if arguments.write:
-        atomic.write_text(WEIGHTS, json.dumps(atomic.read_json(WEIGHTS) | calibrated(arguments.work), indent=1) + "\n")
+        calibrate(arguments.work)
         return
-    names = cases.FURTHER if arguments.more else TUNING
+    names = cases.FURTHER if arguments.more else NAMES
     header = ["preset", "AJ", "delta_avg", "OA", "confidence 0.9 and more", "of these right", *names]
     print(provenance(), markdown(header, [scored(names, of, arguments.work) for of in arguments.presets]), sep="\n\n")
 

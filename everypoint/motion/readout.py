@@ -100,6 +100,34 @@ def model_depths(model: VideoModel, queries: np.ndarray) -> np.ndarray:
     return np.hstack(found)
 
 
+@retried
+@torch.no_grad()
+def depths_at(model: VideoModel, xy: np.ndarray, frame: np.ndarray) -> np.ndarray:
+    """The depths [...] at index points [..., 2] of frames, which broadcast."""
+    return torch.cat([model.depth(*given) for given in _passes(model, xy, frame)]).cpu().numpy().reshape(xy.shape[:-1])
+
+
+@retried
+@torch.no_grad()
+def carried(
+    model: VideoModel, xy: np.ndarray, z: np.ndarray, i: np.ndarray | int, j: np.ndarray | int
+) -> tuple[np.ndarray, np.ndarray]:
+    """Index points [..., 2] with depths, carried from frames i to frames j; all broadcast."""
+    shape, parts = np.broadcast_shapes(xy.shape[:-1], z.shape, np.shape(i), np.shape(j)), model.frame_parameters()
+    passes = _passes(model, np.broadcast_to(xy, (*shape, 2)), z.astype(np.float32), i, j)
+    places, depths = zip(*(model.carry(at, of, a, b, parts) for at, of, a, b in passes), strict=True)
+    return torch.cat(places).cpu().numpy().reshape(*shape, 2), torch.cat(depths).cpu().numpy().reshape(shape)
+
+
+def _passes(model: VideoModel, xy: np.ndarray, *others: np.ndarray | int) -> list[tuple[torch.Tensor, ...]]:
+    """Points and their other values on the model's device, in as many pieces as its memory requires."""
+    flat = [xy.astype(np.float32).reshape(-1, 2), *(np.broadcast_to(of, xy.shape[:-1]).ravel() for of in others)]
+    device = next(model.parameters()).device
+    return list(
+        zip(*(torch.tensor(of, device=device).split(points_at_once(model, device)) for of in flat), strict=True)
+    )
+
+
 def small_size(frame_size: tuple[int, int], side: int) -> tuple[int, int]:
     """(h, w) of at most ``side`` px with the shape of a frame (H, W)."""
     shrink = min(1.0, side / max(frame_size))

@@ -1,4 +1,4 @@
-"""Refines the answers of a model that has learned from long tracks: by those tracks, then by template alignment.
+"""Refines the tracks of a model without ``calibrated``, as its release did; :mod:`.fusion` does so for newer ones.
 
 A model is smooth, and so a little off at edges and joints. Each query therefore tries the depths around it, and keeps
 the one whose track shows it best. Where the long tracks around the point see it, their consensus replaces that track,
@@ -12,10 +12,8 @@ import torch
 
 from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.geometry import inside_index
-from everypoint.motion.confidence import Judge
 from everypoint.motion.inputs.long_tracks.consensus import consensus
 from everypoint.motion.model import VideoModel
-from everypoint.motion.readout import model_depths
 from everypoint.tracking.base import Rated, TrackArrays, TrackInputs
 from everypoint.tracking.step1_walk.boundary import contrast, difference, patches
 from everypoint.tracking.step1_walk.slips import NOISE
@@ -33,17 +31,16 @@ EXACT_SHARE = 0.8  # ... and this share of those that the consensus has
 
 
 class Refinement:
-    """Refines tracks in the frames of ``inputs``. A ``judge`` rates the result; older models have none."""
+    """Refines tracks in the frames of ``inputs``."""
 
-    def __init__(self, model: VideoModel, tracks: LongTracks, inputs: TrackInputs, judge: Judge | None = None) -> None:
-        self._model, self._tracks, self._inputs, self._judge = model, tracks, inputs, judge
+    def __init__(self, model: VideoModel, tracks: LongTracks, inputs: TrackInputs) -> None:
+        self._model, self._tracks, self._inputs = model, tracks, inputs
 
-    def track(self, queries: np.ndarray, proposed: TrackArrays) -> TrackArrays | Rated:
+    def track(self, queries: np.ndarray, proposed: TrackArrays) -> TrackArrays:
         """Better tracks of queries [N, 3] (t, x, y index) than those that the model has ``proposed``."""
         if not len(queries):
             return proposed
-        found = in_batches(self._placed, proposed, queries)
-        return found if self._judge else TrackArrays(*found[:3])
+        return TrackArrays(*in_batches(self._placed, proposed, queries)[:3])
 
     def _placed(self, proposed: TrackArrays, queries: np.ndarray) -> Rated:
         """Tracks that templates have placed, at the video's own resolution if its frames were shrunk."""
@@ -52,12 +49,6 @@ class Refinement:
         near = np.linalg.norm(held.warp[..., 2] - found.tracks, axis=-1) <= SAME
         placed = near & (held.misfit < GOOD) & (held.deviation < PLACED)
         xy = np.where(placed[..., None], held.warp[..., 2], averaged(held, found.tracks))
-        if self._judge is not None:
-            signs = self._judge.signs(queries, xy, model_depths(self._model, queries), self._judge.votes(queries))
-            signs |= {"seen": found.visible, "held": placed, "misfit": np.log(0.02 + held.on_track)}
-            return refined(
-                self._judge.rated(queries, xy, signs, "refined model"), queries, held.warp[..., :2], self._inputs
-            )
         visible = (found.visible | placed) & inside_index(xy, *self._tracks.size)
         confidence = np.where(visible, np.maximum(found.confidence, 0.9 * placed), np.minimum(found.confidence, 0.49))
         xy[queries[:, 0].astype(int), np.arange(len(queries))] = queries[:, 1:]

@@ -11,6 +11,7 @@ from everypoint.motion.across_windows import AcrossWindows
 from everypoint.motion.confidence import Judge
 from everypoint.motion.excerpt import Excerpt
 from everypoint.motion.files import load_model
+from everypoint.motion.fusion import Fusion
 from everypoint.motion.model import VideoModel
 from everypoint.motion.readout import model_tracks
 from everypoint.motion.refine import Refinement
@@ -43,15 +44,19 @@ class OneModel:
 
     def __init__(self, model: VideoModel, preset: ModelPreset, inputs: TrackInputs, usual: float | None = None) -> None:
         self._model, self._preset, self._inputs, tracks = model, preset, inputs, model.long_tracks
-        self._judge = Judge(model, tracks, usual) if tracks is not None and model.calibrated else None
+        self._judge: Judge | None = None
+        self._calibrated: Judge | Fusion | None = None
         self._refine: Walk | Refinement | None = None
-        if preset.refine:
-            self._refine = Walk(preset, inputs) if tracks is None else Refinement(model, tracks, inputs, self._judge)
+        if tracks is not None and model.calibrated:
+            self._judge = Judge(model, tracks, usual)
+            self._calibrated = Fusion(self._judge, tracks, inputs) if preset.refine else self._judge
+        elif preset.refine:
+            self._refine = Walk(preset, inputs) if tracks is None else Refinement(model, tracks, inputs)
 
     def __call__(self, queries: np.ndarray) -> TrackArrays | Rated:
         with products_in(self._preset.optimize.matmul, next(self._model.parameters()).device):
-            if self._judge and not self._refine and len(queries):
-                return self._judge.track(queries)
+            if self._calibrated and len(queries):
+                return self._calibrated.track(queries)
             proposed = model_tracks(self._model, queries)
         return self._refine.track(queries, proposed) if self._refine else proposed
 

@@ -6,12 +6,12 @@ A long video is crossed in temporal windows. Each looks back to its first frame,
 from __future__ import annotations
 
 import bisect
+import functools
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 import numpy as np
-import torch
 from scipy.ndimage import distance_transform_edt
 
 from everypoint.artifacts.long_tracks import LongTracks
@@ -23,7 +23,7 @@ from everypoint.features.resnet import ThreeStages
 from everypoint.features.taught import taught_features
 from everypoint.motion.layers.grids import cell_centres
 from everypoint.motion.model import VideoModel
-from everypoint.motion.readout import depth_map, points_at_once, retried, small_size
+from everypoint.motion.readout import carried, depth_map, small_size
 from everypoint.motion.windows import WindowedModel
 from everypoint.propagate.warps import Warp, resized
 from everypoint.tracking.base import TrackInputs
@@ -53,6 +53,11 @@ class Window:
     tracks: LongTracks | None  # with the features of the frames from ``first`` on
     first: int
 
+    @functools.cached_property
+    def at_start(self) -> np.ndarray | None:
+        """The :meth:`features` of the frame that all look back to."""
+        return self.features(self.start)
+
     def features(self, t: int) -> np.ndarray | None:
         """Unit features float32 [h, w, C] of a frame: the taught ones, and the sharper plain ones."""
         if self.tracks is None or self.tracks.taught is None:
@@ -63,7 +68,7 @@ class Window:
     def lookup(self, t: int) -> Lookup:
         """The way back from one of its frames."""
         warp, unique = self.back(t)
-        here, there = self.features(t), self.features(self.start)
+        here, there = self.features(t), self.at_start
         like = np.ones_like(unique) if here is None or there is None else (here * warp.pull(there)).sum(-1)
         return Lookup(warp, unique * warp.inside, resized(like, unique.shape))
 
@@ -87,19 +92,12 @@ def windows(clip: ClipTracker, model: VideoModel | WindowedModel | None, frames:
 
 def _of_model(model: VideoModel, first: int, start: int, frames: range) -> Window:
     """A pixel is carried back at its depth, and forth again at the depth of its place."""
-    device, size = next(model.parameters()).device, model.frame_size
+    size = model.frame_size
     cells = small_size(size, RAY_SIDE if model.has_rays else SIDE)
     own, depths = cell_centres(cells, size).numpy(), depth_map(model, start - first, cells)
 
-    @retried
-    @torch.no_grad()
     def carry(xy: np.ndarray, z: np.ndarray, i: int, j: int) -> np.ndarray:
-        given = (torch.from_numpy(of).flatten(0, 1).to(device).split(points_at_once(model, device)) for of in (xy, z))
-        parts, found = model.frame_parameters(), []
-        for at, depth in zip(*given, strict=True):
-            i_s, j_s = (torch.full((len(at),), t - first, device=device) for t in (i, j))
-            found.append(model.carry(at, depth, i_s, j_s, parts).xy)
-        return np.nan_to_num(torch.cat(found).view(xy.shape).cpu().numpy())
+        return np.nan_to_num(carried(model, xy, z, i - first, j - first)[0])
 
     def back(t: int) -> tuple[Warp, np.ndarray]:
         there = carry(own, depth_map(model, t - first, cells), t, start)

@@ -63,6 +63,11 @@ class Looks:
         features_at(readable(self._features.view(np.uint16)), self._cells / self._size, t, xy, found)
         return found
 
+    def along(self, queries: np.ndarray, tracks: np.ndarray) -> np.ndarray:
+        """The cosines [T, N] of index points [T, N, 2] with their queries [N, 3]."""
+        own = self.at(queries[:, 0].astype(int), queries[:, 1:])
+        return np.array([np.vecdot(self.at(t, xy), own) for t, xy in enumerate(tracks)])
+
     def around(self, t: int, xy: np.ndarray, radius: float) -> np.ndarray:
         """Features float32 [n, K, C] of the cells of frame t in a square ``radius`` px around index points [n, 2]."""
         across, down = np.ceil(radius * self._cells / self._size).astype(int)

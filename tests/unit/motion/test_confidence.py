@@ -11,6 +11,7 @@ from everypoint.artifacts.video import VideoMeta
 from everypoint.config.presets import load_preset
 from everypoint.features import taught
 from everypoint.geometry import inside_index
+from everypoint.motion.confidence import Judge
 from everypoint.motion.files import load_model, save_model
 from everypoint.motion.readout import model_tracks
 from everypoint.motion.tracker import open_tracker
@@ -50,6 +51,20 @@ def test_nothing_is_visible_across_a_cut(model, refine, monkeypatch):
     assert not found.confidence[4:, 0].any()
 
 
+@pytest.mark.parametrize("source", ["follow", "votes"])
+def test_the_fusion_overrules_a_source_that_is_off(model, source, monkeypatch):
+    right, (xy, visible, _) = getattr(Judge, source), made.truth(QUERIES)
+
+    def off(*arguments):
+        found = right(*arguments)
+        found[0][...] += 4
+        return found
+
+    monkeypatch.setattr(Judge, source, off)
+    error = np.linalg.norm(tracked(model, True).tracks - xy.swapaxes(0, 1), axis=-1)
+    assert np.percentile(error[visible.T], 80) < 0.1 * np.hypot(4, 4)
+
+
 def test_a_file_keeps_the_rule_that_its_model_was_fitted_with(model, tmp_path):
     save_model(path := tmp_path / "model.pt", model)
     np.testing.assert_equal(tracked(load_model(path)), tracked(model))
@@ -57,6 +72,9 @@ def test_a_file_keeps_the_rule_that_its_model_was_fitted_with(model, tmp_path):
     del content["calibrated"]  # as in the files of earlier releases
     torch.save(content, path)
     np.testing.assert_equal(tracked(load_model(path)), model_tracks(model, QUERIES))
+    found, (xy, visible, _) = tracked(load_model(path), refine=True), made.truth(QUERIES)
+    assert len(found) == 3  # without errors, as then
+    assert np.median(np.abs(found.tracks - xy.swapaxes(0, 1))[visible.T]) < 0.1
 
 
 @pytest.mark.parametrize("at_once", [32, 4])
