@@ -75,13 +75,11 @@ def main() -> None:
     write_clip(work / "videos" / CLIP, given.size)
     config = {"videos": str(work / "videos"), "methods": ["cadex"], "overrides": overrides}
     results, preset = work / "results" / CLIP, load_preset("cadex", overrides)
-    run_workflow(work, config, 1, f"--until depth {'long_tracks' if preset.long_tracks else 'matches'}")
-    keys = {job.stage: job.key for job in jobs_of("", preset)}
-    if preset.long_tracks:
-        matches = load_long_tracks(results / "long_tracks" / keys["long_tracks"] / "long_tracks.npz")
-    else:
-        matches = load_matches(results / "matches" / keys["matches"] / "matches.npz")
-    depth = load_depth(results / "depth" / method_key(preset.depth) / "depth.npy")
+    stage = "long_tracks" if preset.long_tracks else "matches"
+    key = next(job.key for job in jobs_of("", preset) if job.stage == stage)
+    files = results / stage / key / f"{stage}.npz", results / "depth" / method_key(preset.depth) / "depth.npy"
+    run_workflow(work, config, 1, " ".join(map(str, files)))
+    matches, depth = (load_long_tracks if preset.long_tracks else load_matches)(files[0]), load_depth(files[1])
     torch.set_num_threads(1)
     trainer, name = prepare(matches, preset, "cpu", 0, None, depth), fingerprint_of(preset.depends())[:8]
     checkpoints = Checkpoints(work / name, name)

@@ -53,7 +53,7 @@ def observed(case: cases.Case, model: everypoint.Model, refine: bool) -> Seen:
     """Track a case, and note the predictors."""
     with mock.patch.object(Judge, "rated", autospec=True, side_effect=Judge.rated) as rated:
         model.track(case.queries, refine=refine)
-    return case, *rated.call_args.args[2:4]
+    return case, *rated.call_args_list[0].args[2:4]  # later calls follow what was found again
 
 
 def fit(seen: list[Seen], without: tuple[str, ...] = ()) -> Weights:
@@ -73,7 +73,7 @@ def sources(lattices: list[tuple[cases.Case, everypoint.Model]], without: tuple[
     for case, model in lattices:
         with mock.patch.object(fusion, "fused", wraps=fusion.fused) as fused:
             model.track(case.queries)
-        (places, signs, _), some = fused.call_args.args, case.asked & case.visible
+        (places, signs, _), some = fused.call_args_list[1].args, case.asked & case.visible
         names = [name for name in signs[0] | signs[2] if name not in without]
         tables.append(np.array([[own.get(name, 0 * some)[some] for name in names] for own in signs]))
         errors.append((np.array(places) + 0.5 - case.xy)[:, some])

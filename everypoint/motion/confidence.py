@@ -26,7 +26,7 @@ AGREE = 4.0  # px between a track and its neighbours' consensus at which they ha
 OWN = 0.04  # mean agreement by which another depth must beat a query's own
 RING = 16 * np.array([(1, 0), (0, 1), (-1, 0), (0, -1)])  # places from which a point should stand out
 NEIGHBOURS = 16  # long tracks that vote
-SHOWN = 0.2  # confidence from which a point is visible; it is then more often slightly off than occluded
+SHOWN = 0.25  # confidence from which a point is visible; it is then more often slightly off than occluded
 AT_ONCE = 2**17  # positions whose predictors are in memory
 SAMPLED = 2000  # long tracks that tell the video's usual cosine
 
@@ -102,6 +102,12 @@ class Judge:
             "stands out": like - np.max(ring, axis=0),
         }
 
+    def possible(self, queries: np.ndarray, xy: np.ndarray) -> np.ndarray:
+        """Whether positions [T, N, 2] are inside the frame, and in the shots of their queries [N, 3]."""
+        video = self._model.video
+        shot = np.searchsorted(video.cuts if video else [], np.arange(self._tracks.frames), "right")
+        return inside_index(xy, *self._tracks.size) & (shot[:, None] == shot[queries[:, 0].astype(int)])
+
     def weights(self, kind: str) -> Weights:
         """Those of the ``model`` alone or of the ``refined model``, for the features that there are."""
         return weights_of(kind if self.looks else f"{kind} without features")
@@ -109,9 +115,7 @@ class Judge:
     def rated(self, queries: np.ndarray, xy: np.ndarray, signs: Signs, kind: str = "model") -> Rated:
         """Tracks [T, N, 2] with what their predictors give. Nothing is visible outside the frame or across a cut."""
         weights = self.weights(kind)
-        own, video = queries[:, 0].astype(int), self._model.video
-        shot = np.searchsorted(video.cuts if video else [], np.arange(len(xy)), "right")
-        possible = inside_index(xy, *self._tracks.size) & (shot[:, None] == shot[own])
+        own, possible = queries[:, 0].astype(int), self.possible(queries, xy)
         confidence = (possible * expit(weighted(signs, weights["right"]))).astype(np.float32)
         error = (self._px * np.exp(weighted(signs, weights["error"]))).astype(np.float32)
         found = Rated(xy.astype(np.float32), confidence > SHOWN, confidence, error)

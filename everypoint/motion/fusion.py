@@ -15,6 +15,7 @@ from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.features.compact import as_features
 from everypoint.geometry import length
 from everypoint.motion.confidence import Judge
+from everypoint.motion.redetect import redetected
 from everypoint.tracking.base import Rated, TrackInputs, beside, rows_of
 from everypoint.tracking.step1_walk.appearance import Looks
 from everypoint.tracking.step4_finish.hold import GOOD, PLACED, SAME, hold
@@ -34,7 +35,8 @@ class Fusion:
 
     def track(self, queries: np.ndarray) -> Rated:
         """The tracks of queries [N, 3] (t, x, y index), at least one."""
-        return beside(self._fused(queries[rows]) for rows in rows_of(np.ones(len(queries), bool), PER_READING))
+        batches = (queries[rows] for rows in rows_of(np.ones(len(queries), bool), PER_READING))
+        return beside(redetected(self._fused(some), some, self._judge, self._fused) for some in batches)
 
     def _fused(self, queries: np.ndarray) -> Rated:
         judge, votes = self._judge, self._judge.votes(queries)
