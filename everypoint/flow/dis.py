@@ -16,6 +16,7 @@ import numpy as np
 
 from everypoint.config.flow import Dis
 from everypoint.flow.coarse import CoarseFlow, added, enlarge, pack, scaled
+from everypoint.geometry import inside_index
 
 if TYPE_CHECKING:
     import torch
@@ -34,6 +35,7 @@ SMOOTHNESS_NEAR = 10.0  # OpenCV's alpha for neighbouring frames; its default is
 LEAN = 4, 12, 3  # px between patches, steps of each, and rounds of smoothing; medium has 3, 25 and 5
 FAST_PAN = 0.09  # of the longer side; a search from rest misses a larger common motion
 PAN_SIDE, LEAST_PEAK = 128, 0.15  # px of the images whose phase correlation finds it, and the peak that counts
+COMPARED = 15  # cells along a side of the square in which the better of two flows is chosen
 POLISH = 6, 8, 1  # the same where `lean` polishes the flow between neighbouring frames at full resolution
 
 
@@ -85,11 +87,23 @@ class _Grid:
 
     def flow(self, frames: np.ndarray, source: int, target: int, start: np.ndarray | None = None) -> np.ndarray:
         """The flow float32 [h, w, 2] in cells of this grid."""
-        first, second, search = self.grey(frames, source), self.grey(frames, target), self.search
-        # Over longer gaps, a start from rest is what finds a subject that the camera follows.
-        if start is None and abs(source - target) == 1 and (pan := _fast_pan(first, second)) is not None:
-            start, search = np.tile(pan, (*self.size, 1)), self._again().search  # a search remembers its start
-        return search.calc(first, second, start)
+        first, second = self.grey(frames, source), self.grey(frames, target)
+        pan = _fast_pan(first, second) if start is None else None
+        flow = self.search.calc(first, second, start)
+        if pan is None:
+            return flow
+        # The start from rest finds a subject that the camera follows, and the start from the pan its background.
+        panned = self._again().search.calc(first, second, np.tile(pan, (*self.size, 1)))  # a search remembers its start
+        return np.where((_misfit(first, second, flow) < _misfit(first, second, panned))[..., None], flow, panned)
+
+
+def _misfit(first: np.ndarray, second: np.ndarray, flow: np.ndarray) -> np.ndarray:
+    """The mean difference [h, w] of two grey images along a flow, around each pixel. Outside the frame it is usual."""
+    places = flow + np.indices(first.shape, np.float32)[::-1].transpose(1, 2, 0)
+    apart = cv2.absdiff(first, cv2.remap(second, places, None, cv2.INTER_LINEAR)).astype(np.float32)
+    inside = inside_index(places, *first.shape)
+    apart[~inside] = apart[inside].mean() if inside.any() else 0
+    return cv2.blur(apart, (COMPARED, COMPARED))
 
 
 def _fast_pan(first: np.ndarray, second: np.ndarray) -> np.ndarray | None:

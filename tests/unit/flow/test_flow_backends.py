@@ -343,10 +343,11 @@ def test_dis_follows_a_pan_of_a_sixth_of_the_frame_and_forgets_it_afterwards(qua
     np.testing.assert_equal(session.flows(1, [2]), Dis(quality=quality).open().open(frames).flows(1, [2]))
 
 
-def test_dis_finds_what_the_camera_follows_over_a_long_gap():
+def test_dis_finds_the_background_of_a_pan_and_what_the_camera_follows():
     random = np.random.default_rng(0)
     wall, subject = (cv2.GaussianBlur(random.integers(0, 256, (128, 400, 3), np.uint8), (0, 0), 1.5) for _ in "ab")
     frames = np.stack([wall[:, 6 * t : 6 * t + 256] for t in range(9)])
     frames[:, 40:88, 100:148] = subject[:48, :48]
     flow = Dis(quality="lean").open().open(frames).flows(0, [8])[0]
     assert np.median(np.abs(flow[48:80, 108:140])) < 0.5
+    assert (np.abs(flow[:, 200:] - [-48, 0]).max(-1) < 1).mean() > 0.95
