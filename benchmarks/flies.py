@@ -45,7 +45,7 @@ def measure(preset: str, count: int) -> tuple[list[str], float]:
     seconds, off = time.process_time() - began + decoders, np.linalg.norm(found.xy - truth, axis=-1)
     late, sure = scored & (np.arange(len(truth)) >= WALKING)[:, None], scored & (found.confidence >= 0.9)
     shares = [np.mean(off[late & group] < NEAR) for group in (groups[0] | groups[1], *groups)]
-    shares += [sure.sum() / scored.sum(), np.mean(off[sure] < RIGHT)]
+    shares += [sure.sum() / scored.sum(), np.mean(off[sure] < RIGHT), np.mean(off[sure & late] < RIGHT)]
     return [f"{share:.0%}" for share in shares] + [f"{peak_megabytes():.0f}"], seconds
 
 
@@ -66,7 +66,8 @@ def main() -> None:
     for preset in arguments.presets:
         cells, seconds = alone(measure, preset, arguments.corrections)
         rows.append([preset, *cells, f"{seconds / pair:.1f}"])
-    header = ["", "all but legs", *GROUPS, "confidence 0.9 and more", "of these within 8 px", "MB", "RAFT pairs"]
+    confident = ["confidence 0.9 and more", "of these within 8 px", "while they walk"]
+    header = ["", "all but legs", *GROUPS, *confident, "MB", "RAFT pairs"]
     print(provenance(), markdown(header, rows), f"One RAFT pair took {pair:.1f} s.", sep="\n\n")
 
 
