@@ -47,7 +47,7 @@ def test_a_point_that_has_slid_off_is_recognised_by_its_surroundings():
     turn, point = cv2.getRotationMatrix2D((80, 60), 95, 1.0), np.float32([76, 63])
     images = np.stack([smooth, cv2.warpAffine(smooth, turn, (160, 120), flags=cv2.INTER_CUBIC), smooth[::-1]])
     truth = turn[:, :2] @ point + turn[:, 2]
-    tracked = np.float32([[1, *truth + (13, -9)], [1, *truth + (-45, 0)], [2, *truth]])  # near; too far; mirrored
+    tracked = np.float32(np.add([0, *truth], [[1, 13, -9], [1, -45, 0], [2, 0, 0]]))  # near; too far; mirrored
     xy, known = recognised(images, np.float32([[0, *point]] * 3), tracked)
     assert known.tolist() == [True, False, False]
     np.testing.assert_allclose(xy, [truth, *tracked[1:, 1:]], atol=0.2)
