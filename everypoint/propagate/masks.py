@@ -51,7 +51,7 @@ def carried(mask: np.ndarray, frames: np.ndarray, windows: Iterable[Window]) -> 
     seen = np.ones(size, np.float32)
     for window in windows:
         first, known, before = labels, seen, resized(frames[window.start], size)
-        features = window.features(window.start)
+        features = window.at_start
         classifier = None if features is None else Classifier(features, resized(labels, features.shape))
         for t in window.frames:
             image, (warp, unique, like) = resized(frames[t], size), window.lookup(t)

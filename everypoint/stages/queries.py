@@ -78,13 +78,13 @@ def refill_of(meta: VideoMeta, options: QueryOptions, mask_of: Callable[[int], n
 
 def masks_of(entry: Entry, meta: VideoMeta) -> Callable[[int], np.ndarray | None]:
     """The function that reads the mask of a frame in use. In a folder of masks, a frame without one has no subject."""
-    from everypoint.video.sidecars import read_mask
+    from everypoint.video.sidecars import mask_files, mask_in, read_mask, used_frames
 
     if entry.mask is None or not entry.mask.is_dir():
         mask = read_mask(entry, 0, meta.size)
         return lambda _: mask
-    none = np.zeros((1, 1), bool)
-    return lambda t: none if (found := read_mask(entry, meta.start + t * meta.stride, meta.size)) is None else found
+    files, used = mask_files(entry, entry.mask), used_frames(meta).tolist()
+    return lambda t: mask_in(files[used[t]], meta.size) if used[t] in files else np.zeros((1, 1), bool)
 
 
 def default_queries(entry: Entry, meta: VideoMeta, options: QueryOptions) -> Queries:

@@ -69,11 +69,14 @@ def read_mask(entry: Entry, t: int, size: tuple[int, int]) -> np.ndarray | None:
     A single mask image applies to every frame. In a folder, the mask of a frame has the same name as its image; for
     video files it is the t-th mask. Returns None if the frame has no mask.
     """
-    if entry.mask is None:
-        return None
-    path = _mask_file(entry, entry.mask, t) if entry.mask.is_dir() else entry.mask
-    if path is None:
-        return None
+    path = entry.mask
+    if path is not None and path.is_dir():
+        path = mask_files(entry, path).get(t)
+    return None if path is None else mask_in(path, size)
+
+
+def mask_in(path: Path, size: tuple[int, int]) -> np.ndarray:
+    """The foreground of a mask image, bool [H, W] of ``size``."""
     foreground = _foreground(read_image(path), lossy=path.suffix.lower() in (".jpg", ".jpeg")).astype(np.uint8)
     return cv2.resize(foreground, (size[1], size[0]), interpolation=cv2.INTER_NEAREST_EXACT) > 0
 
@@ -91,12 +94,11 @@ def _foreground(image: np.ndarray, *, lossy: bool) -> np.ndarray:
     return both if both.any() or opaque.all() else opaque
 
 
-def _mask_file(entry: Entry, folder: Path, t: int) -> Path | None:
+def mask_files(entry: Entry, folder: Path) -> dict[int, Path]:
+    """The masks in a folder by source frame; see :func:`read_mask`."""
     masks = image_files(folder)
-    if entry.kind == "images":
-        frames = image_files(entry.path)
-        stem = frames[t].stem if t < len(frames) else None
-        named = [mask for mask in masks if mask.stem == stem]
-        if named or len(masks) != len(frames):
-            return named[0] if named else None
-    return masks[t] if t < len(masks) else None
+    if entry.kind != "images":
+        return dict(enumerate(masks))
+    frames, by_stem = image_files(entry.path), {mask.stem: mask for mask in reversed(masks)}
+    named = {t: by_stem[frame.stem] for t, frame in enumerate(frames) if frame.stem in by_stem}
+    return dict(enumerate(masks)) | named if len(masks) == len(frames) else named
