@@ -10,5 +10,6 @@ motion-model         ours                              lattice      training.on_
 planes               ours                              planes       planes.training
 
 ``model`` is the interface of all, ``fit`` trains one, ``readout`` and ``tracker`` query it, and ``files`` stores it.
+``confidence`` rates its tracks, and ``fusion`` and ``redetect`` refine them.
 A long video has one model per temporal window: see ``windows`` and ``across_windows``.
 """
