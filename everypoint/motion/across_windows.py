@@ -94,7 +94,7 @@ class AcrossWindows(InParts):
     ) -> None:
         """Fade tracks in the window that they leave into the tracks from their ``right`` places [n, 3] at its end."""
         part, ends = self.parts[number], [0, *self._seams, len(self._images) - 1]
-        back = self._follow(part, right - np.float32([part.start, 0, 0]))
+        back = self._follow(part, right - np.array([part.start, 0, 0], np.float32))
         own = self.home(queries[rows]) == number
         entered = np.where(own, queries[rows, 0], ends[number + (direction < 0)])
         gone = direction * (np.array(part)[:, None] - entered)

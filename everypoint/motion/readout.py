@@ -19,7 +19,8 @@ LEAST_MEMORY = 2**24
 LAYERS_ALIVE = 8  # hidden layers and what they are made from that exist at the same time
 SIDE, RAY_SIDE = 256, 96  # longer side of a picture; rays cost far more than a look-up
 SAMPLED = 3  # frames that set the range of the pictures
-Given, Value = ParamSpec("Given"), TypeVar("Value")
+Given = ParamSpec("Given")
+Value = TypeVar("Value")
 
 
 def points_at_once(model: VideoModel, device: torch.device) -> int:
