@@ -25,7 +25,7 @@ from everypoint.geometry import length
 from everypoint.host.progress import Progress, within
 from everypoint.tracking.base import Follow, Rated, TrackArrays, beside, empty_tracks
 from everypoint.tracking.step3_search.returns import EVERY, Seeker
-from everypoint.tracking.step3_search.templates import recognised
+from everypoint.tracking.step3_search.templates import WIDE, recognised
 from everypoint.tracking.window import window
 
 OPENING = 3000  # points per megapixel that take as long to follow as the tracker takes to open
@@ -262,18 +262,19 @@ def compare(
     drifted = length(xy - tracked[rows, 1:]) > DRIFT
     places[rows[drifted], 1:] = xy[drifted]
     asked[rows[known]] = False
+    rough = np.isin(np.arange(len(own)), rows[(xy != tracked[rows, 1:]).any(1)])  # placed by their surroundings
     entries = np.unique(tracked[asked & np.isfinite(tracked[:, 0]), 0]).astype(int)  # frames in which points come in
     looks, frames = np.array([*entries, *part[EVERY // 2 :: EVERY]]), np.unique(own[asked])
     for some in (frames[n : n + QUERY_FRAMES] for n in range(0, len(frames), QUERY_FRAMES)):
         rows = np.flatnonzero(asked & np.isin(own, some))
         seeker = open_seeker([*some.tolist(), *looks.tolist()])
         given = np.column_stack([np.searchsorted(some, own[rows]), queries[rows, 1:]]).astype(np.float32)
-        here = tracked[rows].copy()  # NaN stays NaN
+        here = places[rows]  # NaN stays NaN
         here[:, 0] = len(some) + np.searchsorted(entries, here[:, 0])
         here[~np.isfinite(tracked[rows, 0])] = np.nan
         exact = seeker.match(given, here)
-        sure = np.isfinite(exact[:, 0])
-        exact[length((exact - here)[:, 1:]) < seeker.matcher.error] = np.nan  # these stay where they are
+        sure, near = np.isfinite(exact[:, 0]) | rough[rows], length((exact - here)[:, 1:]) < seeker.matcher.error
+        exact[np.where(rough[rows], seeker.matcher.error >= WIDE, near)] = np.nan  # these stay where they are
         elsewhere = np.arange(len(some) + len(looks)) >= len(some) + len(entries)
         found = np.where(sure[:, None], exact, seeker.find(given, elsewhere[:, None] & ~sure))
         new = np.isfinite(found[:, 0])

@@ -20,7 +20,8 @@ def recognised(images: np.ndarray, queries: np.ndarray, tracked: np.ndarray) -> 
     """Where the templates of queries [N, 3] fit near tracked places [N, 3], and whether they do, bool [N].
 
     Both are (t, x, y index) in frames uint8 [T, H, W, 3]. A template that does not fit at once is searched with its
-    surroundings, since tracks slide on smooth things that turn. A point that is not found keeps its place [N, 2].
+    surroundings, since tracks slide on smooth things that turn. Where only these fit, the place [N, 2] is off by up
+    to ``WIDE`` px and does not count as known. A point that is not found at all keeps its place.
     """
     xy, known = tracked[:, 1:].copy(), np.zeros(len(queries), bool)
     pairs = np.column_stack([queries[:, 0], tracked[:, 0]]).astype(int)
@@ -28,9 +29,9 @@ def recognised(images: np.ndarray, queries: np.ndarray, tracked: np.ndarray) -> 
         rows, frames = np.flatnonzero((pairs == (i, j)).all(1)), (images[i], images[j])
         xy[rows], known[rows] = _fitted(frames, queries[rows, 1:], xy[rows], wide=False)
         rows = rows[~known[rows]]
-        xy[rows], known[rows] = _fitted(frames, queries[rows, 1:], xy[rows], wide=True)
-        rows = rows[known[rows]]
-        xy[rows] = _fitted(frames, queries[rows, 1:], xy[rows], wide=False)[0]
+        xy[rows], roughly = _fitted(frames, queries[rows, 1:], xy[rows], wide=True)
+        rows = rows[roughly]
+        xy[rows], known[rows] = _fitted(frames, queries[rows, 1:], xy[rows], wide=False)
     return xy, known
 
 
