@@ -33,10 +33,10 @@ SMALLEST_SIDE = 32  # below this the coarsest level of the search holds no patch
 GREYS_HELD = 100  # frames: more than the longest gap of a usual plan, both ways
 SMOOTHNESS_NEAR = 10.0  # OpenCV's alpha for neighbouring frames; its default is 20
 LEAN = 4, 12, 3  # px between patches, steps of each, and rounds of smoothing; medium has 3, 25 and 5
+POLISH = 6, 8, 1  # the same where `lean` polishes the flow between neighbouring frames at full resolution
 FAST_PAN = 0.09  # of the longer side; a search from rest misses a larger common motion
 PAN_SIDE, LEAST_PEAK = 128, 0.15  # px of the images whose phase correlation finds it, and the peak that counts
 COMPARED = 15  # cells along a side of the square in which the better of two flows is chosen
-POLISH = 6, 8, 1  # the same where `lean` polishes the flow between neighbouring frames at full resolution
 
 
 @contextlib.contextmanager

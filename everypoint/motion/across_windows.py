@@ -1,8 +1,8 @@
 """Tracks through the temporal windows of a long video's model.
 
 A point passes from one window to the next in the middle of their shared frames, and is compared with its query there,
-as in :mod:`everypoint.tracking.parts`. A drift that shows there is undone over the whole window before. Over the
-remaining shared frames a track fades from one model to the other.
+as in :mod:`everypoint.tracking.parts`. A drift that shows there is undone over the whole window before. The track
+then fades from one model to the other over the remaining shared frames.
 """
 
 from __future__ import annotations

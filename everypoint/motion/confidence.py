@@ -16,7 +16,7 @@ from everypoint.motion.inputs.long_tracks.consensus import Consensus, consensus
 from everypoint.motion.model import VideoModel
 from everypoint.motion.readout import carried, depths_at
 from everypoint.tracking.base import Rated, beside, rows_of
-from everypoint.tracking.step1_walk.appearance import Looks
+from everypoint.tracking.step1_walk.appearance import Appearance, Looks
 from everypoint.tracking.weights import Signs, Weights, weighted, weights_of
 
 SIDE = 854  # in frames with a longer side than this, all lengths in px grow in proportion
@@ -65,9 +65,8 @@ class Judge:
         own, xy, columns = queries[:, 0].astype(int), queries[:, 1:], np.arange(len(queries))
         around = np.quantile(depths_at(self._model, xy + self._px * AROUND[:, None], own), QUANTILES, axis=0)
         depths = np.concatenate([depths_at(self._model, xy, own)[None], around])
-        places, z = carried(
-            self._model, xy, depths, own, np.arange(self._tracks.frames)[:, None, None]
-        )  # [T, K, N, ...]
+        frames = np.arange(self._tracks.frames)[:, None, None]
+        places, z = carried(self._model, xy, depths, own, frames)  # [T, K, N, ...]
         apart = np.nan_to_num(length(votes.xy.swapaxes(0, 1)[:, None] - places)) / (AGREE * self._px)
         score = (votes.support.T[:, None] / (1 + apart**2)).mean(0)
         best = (score + OWN * (np.arange(len(depths)) == 0)[:, None]).argmax(0)
@@ -93,8 +92,9 @@ class Judge:
         }
         if self.looks is None:
             return signs
+        appearance = Appearance(self.looks, queries)
         like, *ring = (  # about 0 for strangers, and 1 as along a usual track
-            self.looks.along(queries, at) / self.usual for at in (xy, *(xy + self._px * offset for offset in RING))
+            appearance.like_queries(at) / self.usual for at in (xy, *(xy + self._px * offset for offset in RING))
         )
         return signs | {
             "like the query": like,

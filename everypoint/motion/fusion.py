@@ -17,7 +17,7 @@ from everypoint.geometry import length
 from everypoint.motion.confidence import Judge
 from everypoint.motion.redetect import redetected
 from everypoint.tracking.base import Rated, TrackInputs, beside, rows_of
-from everypoint.tracking.step1_walk.appearance import Looks
+from everypoint.tracking.step1_walk.appearance import Appearance, Looks
 from everypoint.tracking.step4_finish.hold import GOOD, PLACED, SAME, hold
 from everypoint.tracking.step4_finish.last_look import PER_READING, refined
 from everypoint.tracking.weights import Signs, weighted
@@ -59,7 +59,7 @@ class Fusion:
         """How much places [T, N, 2] look like their queries in the taught features, and in the sharper plain ones."""
         if self._judge.looks is None or self._plain is None:
             return {}
-        taught, plain = (looks.along(queries, xy) for looks in (self._judge.looks, self._plain))
+        taught, plain = (Appearance(looks, queries).like_queries(xy) for looks in (self._judge.looks, self._plain))
         return {"like the query": _smoothed(taught / self._judge.usual), "plainly like it": _smoothed(plain)}
 
 

@@ -17,7 +17,7 @@ from everypoint.geometry import length
 from everypoint.motion.confidence import SHOWN, Judge
 from everypoint.tracking.base import Rated
 from everypoint.tracking.parts import FOUND_AGAIN
-from everypoint.tracking.step1_walk.appearance import Looks
+from everypoint.tracking.step1_walk.appearance import Appearance, Looks
 from everypoint.tracking.step3_search.matcher import FeatureMatcher
 
 # Cosines are in units of the video's usual cosine along a track.
@@ -44,7 +44,8 @@ def redetected(found: Rated, queries: np.ndarray, judge: Judge, track: Callable[
         return found
     rows, again = columns[known] % len(own), track(matches[known])
     take, at_query = asked[:, columns[known]] & again.visible, (own[rows], np.arange(len(rows)))
-    old, new = (looks.along(queries[rows], xy) / judge.usual for xy in (found.tracks[:, rows], again.tracks))
+    appearance = Appearance(looks, queries[rows])
+    old, new = (appearance.like_queries(xy) / judge.usual for xy in (found.tracks[:, rows], again.tracks))
     twin = (again.confidence[at_query] > DOUBTFUL) & (length(again.tracks[at_query] - queries[rows, 1:]) > MUTUAL)
     take &= ~twin & (take.sum(0) >= LOST) & (((new - old - GAIN) * take).sum(0) > 0)
     confidence = FOUND_AGAIN * again.confidence * expit((uniform_filter1d(new, 5, 0) - SAME) / SOFT)

@@ -63,11 +63,6 @@ class Looks:
         features_at(readable(self._features.view(np.uint16)), self._cells / self._size, t, xy, found)
         return found
 
-    def along(self, queries: np.ndarray, tracks: np.ndarray) -> np.ndarray:
-        """The cosines [T, N] of index points [T, N, 2] with their queries [N, 3]."""
-        own = self.at(queries[:, 0].astype(int), queries[:, 1:])
-        return np.array([np.vecdot(self.at(t, xy), own) for t, xy in enumerate(tracks)])
-
     def around(self, t: int, xy: np.ndarray, radius: float) -> np.ndarray:
         """Features float32 [n, K, C] of the cells of frame t in a square ``radius`` px around index points [n, 2]."""
         across, down = np.ceil(radius * self._cells / self._size).astype(int)
@@ -160,6 +155,10 @@ class Appearance:
         if self._looks is None:
             return np.ones(places.shape[:2], np.float32)
         return np.concatenate([np.vecdot(typical, looks) for _, looks in self._along(places)])
+
+    def like_queries(self, places: np.ndarray) -> np.ndarray:
+        """The :meth:`likeness` [T, N] of index points [T, N, 2] with the queries themselves."""
+        return self.likeness(self._own, places)
 
     def _along(self, places: np.ndarray) -> Iterator[tuple[int, np.ndarray]]:
         """Looks [F, N, C] of points [T, N, 2] in the frames from the first of some on, as many as are read at once."""

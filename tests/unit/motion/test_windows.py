@@ -75,6 +75,7 @@ def test_a_drift_is_undone_between_seams_without_a_jump(monkeypatch, drift):
     true = made.truth(queries, [made.BACKGROUND], 48)[0].swapaxes(0, 1)
     off = {align: tracker(monkeypatch, windows, drift, align)[0](queries).tracks - true for align in (False, True)}
     assert np.abs(off[False]).max() == pytest.approx(47 * drift, abs=0.01)
+    assert np.abs(off[True]).max() < 2.0 * drift / 0.12  # the 14 frames beyond the last seam
     assert np.abs(off[True][:35, 0]).max() < 0.2  # up to the last seam
     assert np.abs(off[True][14:, 1]).max() < 0.2
     assert np.abs(np.diff(off[True], axis=0)).max() < 2 * drift
