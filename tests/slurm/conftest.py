@@ -22,6 +22,7 @@ from tests.workflow.conftest import ROOT, STARTED, TINY, WILDCARDS, Run, Workflo
 
 VIDEOS = ("alpha", "beta", "gamma")
 STEPS = 1500  # some ten seconds: long enough to be caught at work
+HANGS = 600  # s after which a run counts as hanging; one of 21 jobs takes over 240 s on two slow, busy cores
 SUBMITTED = re.compile(r"^Job (\d+) has been submitted with SLURM jobid (\d+)", re.MULTILINE)
 PARTITIONS = "partitions: {spare: {max_gpu: 8}}\n"  # every job where a more urgent one may take the node
 
@@ -63,13 +64,13 @@ class SlurmWorkflow(Workflow):
                 preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL),
             )
 
-    def wait(self, seconds: float = 240) -> Run:
+    def wait(self) -> Run:
         """The end of the driver."""
         try:
-            code = self.driver.wait(seconds)
+            code = self.driver.wait(HANGS)
         except subprocess.TimeoutExpired:
             self.kill()
-            pytest.fail(f"the driver did not end in {seconds} s\n{self.told()}\n{self.cluster.logs()}")
+            pytest.fail(f"the driver did not end in {HANGS} s\n{self.told()}\n{self.cluster.logs()}")
         return Run(code, self.output)
 
     def on_slurm(self, *extra: str) -> Run:
@@ -121,10 +122,10 @@ class SlurmWorkflow(Workflow):
         self.until(lambda: len(self.submissions(name)) >= tries, f"{name} to be submitted")
         return self.submissions(name)[tries - 1]
 
-    def until(self, condition: Callable[[], object], what: str, seconds: float = 120) -> None:
+    def until(self, condition: Callable[[], object], what: str) -> None:
         """Wait, as long as the driver lives."""
         try:
-            self.cluster.wait(lambda: condition() or self.driver.poll() is not None, seconds, what)
+            self.cluster.wait(lambda: condition() or self.driver.poll() is not None, HANGS, what)
         except TimeoutError as error:
             pytest.fail(f"{error}\n{self.told()}")
         assert condition(), f"the driver ended before {what}\n{self.told()}"

@@ -260,5 +260,6 @@ def test_interrupt_cancels_and_terminate_lets_finish(alone, expected):
 
 
 def test_no_process_is_left_behind(workspace, cluster):
+    assert workspace.made, "this test looks at the runs of those before it"
     cluster.wait(lambda: not cluster.jobs(), 60, "the last jobs to end")
     assert {folder.folder.name: found for folder in workspace.made if (found := folder.processes())} == {}

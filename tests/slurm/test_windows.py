@@ -22,9 +22,9 @@ def test_windows_run_side_by_side_and_a_killed_one_runs_again_alone(workspace):
     jobs = [folder.job(name) for name in names]
     folder.until(lambda: set(jobs) <= {job for job, *_ in folder.cluster.jobs("running")}, "both windows to run")
     unfinished = folder.results / "clip/window/motion-model/2of2.unfinished"
-    folder.until(lambda: any(unfinished.rglob("checkpoint-*.json")), "the second window to be trained", 240)
+    folder.until(lambda: any(unfinished.rglob("checkpoint-*.json")), "the second window to be trained")
     kill_script(folder, jobs[1])
-    run = folder.wait(480)
+    run = folder.wait()
     assert run.code == 0, folder.told()
     assert {job: count for job, count in Counter(run.jobs).items() if count > 1} == {names[1]: 2}
     assert "resumed after step" in (folder.results / "clip/logs/window.motion-model.2of2.log").read_text()
