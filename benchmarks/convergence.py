@@ -4,8 +4,8 @@
     python benchmarks/convergence.py --size 256 256 --overrides '{cadex: {model: {median_depth: 1}}}'
 
 The clip is the first 32 frames of horsejump-high. The run follows the preset's schedule and ends after --steps.
-Errors are medians over the annotated points on DAVIS's mask of horse and rider, and over the others, in px of 256x256.
-ZoeDepth has the weights NK. Needs the shared data.
+All annotated points lie on horse and rider; their errors are in px of 256x256. Those of the held-out matches are
+medians in px of the frames. ZoeDepth has the weights NK. Needs the shared data.
 """
 
 import argparse
@@ -14,7 +14,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 import torch
-from runs import ROOT, SCORES, SHARED, add_overrides, markdown, percent, provenance, read_overrides, run_workflow
+from runs import ROOT, SCORES, add_overrides, markdown, percent, provenance, read_overrides, run_workflow
 from tracking import ANNOTATIONS, CLIPS
 
 from everypoint.artifacts import atomic
@@ -35,7 +35,6 @@ from everypoint.motion.readout import model_tracks
 from everypoint.plan.preset_jobs import jobs_of, method_key
 
 CLIP, SIDE, EVERY = "horsejump-high", 256, 250
-MASKS = SHARED / "data" / "davis480_masks" / CLIP
 WEIGHTS = {"cadex": {"depth": {"weights": "zoedepth-nyu-kitti"}}}
 
 
@@ -49,16 +48,14 @@ def write_clip(folder: Path, size: list[int]) -> None:
 
 
 def scores(model: VideoModel) -> list[str]:
-    """AJ, delta_avg and OA of the strided queries, and their errors on the subject and on the background."""
+    """AJ, delta_avg and OA of the strided queries, and the median and 90th percentile of their errors."""
     truth = load_arrays_pickle(ANNOTATIONS)[CLIP]
     asked = sample_queries(np.asarray(truth["points"]) * SIDE, np.asarray(truth["occluded"]), "strided")
     scale, (t, y, x) = np.divide(model.frame_size[::-1], SIDE), asked.query_points.T
     found = model_tracks(model, np.column_stack([t, np.column_stack([x, y]) * scale - 0.5]).astype(np.float32))
     xy, occluded = (found.tracks.swapaxes(0, 1) + 0.5) / scale, ~found.visible.T
     metrics = tapvid_metrics(asked.query_points, asked.gt_tracks, asked.gt_occluded, xy, occluded, "strided")
-    masks = np.stack([cv2.resize(cv2.imread(str(path), 0), (SIDE, SIDE)) for path in sorted(MASKS.iterdir())])
-    subject, error = masks[t.astype(int), y.astype(int), x.astype(int)] > 0, length(xy - asked.gt_tracks)
-    errors = [np.median(error[rows[:, None] & ~asked.gt_occluded]) for rows in (subject, ~subject)]
+    errors = np.percentile(length(xy - asked.gt_tracks)[~asked.gt_occluded], [50, 90])
     return percent(metrics) + [f"{of:.1f}" for of in errors]
 
 
@@ -90,10 +87,12 @@ def main() -> None:
         trainer.step(step - 1)
         if step % EVERY == 0:
             trainer.write_depth_maps()
-            rows.append([str(step), *scores(trainer.model), f"{trainer.held_out_error():.2f}"])
+            held_out = trainer.held_out_errors()
+            apart = [f"{held_out.get(kind, np.nan):.2f}" for kind in ("error_moving", "error_still")]
+            rows.append([str(step), *scores(trainer.model), *apart])
             checkpoints.save(step, trainer.state() | {"rows": rows})
             print(*rows[-1], flush=True)
-    header = ["steps", *SCORES.values(), "subject", "background", "held-out matches, px of the frames"]
+    header = ["steps", *SCORES.values(), "median error", "90 % are within", "moving matches", "still matches"]
     table = f"{provenance()}\n\n{markdown(header, rows)}"
     atomic.write_text(work / "table.md", table + "\n")
     print(table)
