@@ -1,6 +1,7 @@
 """Twelve whole clips of 49 to 99 frames: do points get from the first frame to the last one, and back?
 
     python benchmarks/whole_clips.py chain quick motion-model [--clips NAME ...]
+    python benchmarks/whole_clips.py cadex-fast --clips bmx-trees gold-fish dance-twirl --draw benchmarks/out/ends.jpg
 
 A cell is the share of the points, annotated in both frames, that end within 8 px of a 256x256 frame: forwards, then
 backwards. Models and scores are kept in benchmarks/out/whole; delete it after a change to the tracking.
@@ -9,7 +10,9 @@ backwards. Models and scores are kept in benchmarks/out/whole; delete it after a
 from __future__ import annotations
 
 import argparse
+from pathlib import Path
 
+import cv2
 import numpy as np
 from long_clips import FULL, NEAR
 from runs import ROOT, SHARED, markdown, provenance
@@ -26,9 +29,14 @@ TUNING = ("bmx-trees", "camel", "car-roundabout", "dog", "goat", "horsejump-high
 HELD_OUT = ("dance-twirl", "gold-fish", "india", "kite-surf")
 
 
+def folder_of(name: str) -> Path:
+    """Where a clip's frames are."""
+    return (MORE if name in HELD_OUT else FULL) / name / "color"
+
+
 def tracker_of(name: str, preset: str) -> everypoint.Model | everypoint.Clip:
     """A clip's model, which is fitted once, or the clip itself for a preset without a model."""
-    video = (MORE if name in HELD_OUT else FULL) / name / "color"
+    video = folder_of(name)
     if not isinstance(load_preset(preset), ModelPreset):
         return everypoint.open_clip(video, preset, "cpu", on_cut="ignore")
     if not (path := WORK / f"{name}.{preset}.pt").exists():
@@ -46,17 +54,34 @@ def true_ends(name: str) -> np.ndarray:
     return truth["points"][both][:, [0, -1]].swapaxes(0, 1) * truth["size"]
 
 
+def found_ends(tracker: everypoint.Model | everypoint.Clip, ends: np.ndarray) -> np.ndarray:
+    """Where points [2, N, 2] of the first and the last frame arrive: in the last frame, and in the first."""
+    if not (count := ends.shape[1]):
+        return ends
+    frames = np.repeat([0, tracker.meta.frames - 1], count)
+    xy = tracker.track(np.column_stack([frames, ends.reshape(-1, 2)])).xy
+    return np.stack([xy[-1, :count], xy[0, count:]])
+
+
 def arrived(name: str, preset: str) -> np.ndarray:
     """Whether each point ends where it should, bool [2, N]: forwards and backwards."""
     if not (path := WORK / f"{name}.{preset}.npz").exists():
-        ends = true_ends(name)
-        tracker, off = tracker_of(name, preset), np.zeros(ends.shape)
-        if count := ends.shape[1]:
-            frames = np.repeat([0, tracker.meta.frames - 1], count)
-            xy = tracker.track(np.column_stack([frames, ends.reshape(-1, 2)])).xy
-            off = np.stack([xy[-1, :count], xy[0, count:]]) - ends[::-1]
+        ends, tracker = true_ends(name), tracker_of(name, preset)
+        off = found_ends(tracker, ends) - ends[::-1]
         atomic.save_npz(path, off=length(scale_raster(off, tracker.meta.original_size, SCORED_SIZE)))
     return atomic.load_npz(path)["off"] <= NEAR
+
+
+def picture(name: str, preset: str) -> np.ndarray:
+    """The first and the last frame side by side (BGR), with a line from each true point to where its track ends."""
+    files, ends = sorted(folder_of(name).iterdir()), true_ends(name)
+    frames = [cv2.imread(str(path)) for path in (files[0], files[-1])]
+    found = found_ends(tracker_of(name, preset), ends)[::-1]
+    for frame, *points in zip(frames, ends.astype(int).tolist(), found.astype(int).tolist(), strict=True):
+        for true, tracked in zip(*points, strict=True):
+            cv2.line(frame, true, tracked, (0, 255, 255), 2, cv2.LINE_AA)
+            cv2.circle(frame, true, 4, (0, 255, 0), -1, cv2.LINE_AA)
+    return np.hstack([cv2.resize(frame, (512, 288), interpolation=cv2.INTER_AREA) for frame in frames])
 
 
 def cell(near: np.ndarray) -> str:
@@ -68,6 +93,7 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("presets", nargs="+", metavar="PRESET")
     parser.add_argument("--clips", nargs="+", default=TUNING + HELD_OUT, choices=TUNING + HELD_OUT)
+    parser.add_argument("--draw", metavar="FILE", help="also write a picture of the errors, a row per clip and preset")
     given = parser.parse_args()
     WORK.mkdir(parents=True, exist_ok=True)
     found = {name: [arrived(name, preset) for preset in given.presets] for name in given.clips}
@@ -76,3 +102,6 @@ if __name__ == "__main__":
             found[title] = [np.hstack(of) for of in zip(*some, strict=True)]
     rows = [[name, str(row[0].shape[1]), *map(cell, row)] for name, row in found.items()]
     print(provenance(), markdown(["clip", "points", *given.presets], rows), sep="\n\n")
+    if given.draw:
+        drawn = np.vstack([picture(name, preset) for name in given.clips for preset in given.presets])
+        cv2.imwrite(given.draw, drawn, [cv2.IMWRITE_JPEG_QUALITY, 70])

@@ -33,7 +33,7 @@ def unproven(name: str, preset: ModelPreset) -> str:
     """The sentence for CaDeX++ on pairwise matches; empty for other presets."""
     if preset.model.kind != "cadex" or preset.long_tracks:
         return ""
-    return f"{name} has not been seen to work here: in short runs it missed the moving subject. cadex-fast works."
+    return f"{name} is unproven: in short runs CaDeX++ on pairwise matches was worse than chain. cadex-fast works."
 
 
 def advice(needs: Needs, outdated: Container[str] = ()) -> Iterator[str]:
