@@ -13,6 +13,7 @@ from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.features.compact import as_features
 from everypoint.geometry import inside_index, length
 from everypoint.motion.inputs.long_tracks.consensus import Consensus, consensus
+from everypoint.motion.inputs.long_tracks.far_matches import usual_cosine
 from everypoint.motion.model import VideoModel
 from everypoint.motion.readout import carried, depths_at
 from everypoint.tracking.base import Rated, beside, rows_of
@@ -28,7 +29,6 @@ RING = 16 * np.array([(1, 0), (0, 1), (-1, 0), (0, -1)])  # places from which a 
 NEIGHBOURS = 16  # long tracks that vote
 SHOWN = 0.25  # confidence from which a point is visible; it is then more often slightly off than occluded
 AT_ONCE = 2**17  # positions whose predictors are in memory
-SAMPLED = 2000  # long tracks that tell the video's usual cosine
 
 
 class Judge:
@@ -41,7 +41,7 @@ class Judge:
         self._model, self._tracks, self._px = model, tracks, max(1.0, max(tracks.size) / SIDE)
         features = as_features(tracks.appearance if tracks.taught is None else tracks.taught)
         self.looks = None if features is None else Looks(features, tracks.size)
-        self.usual = usual or (1.0 if self.looks is None else _usual_cosine(self.looks, tracks))
+        self.usual = usual or (1.0 if self.looks is None else usual_cosine(self.looks, tracks))
 
     def track(self, queries: np.ndarray) -> Rated:
         """The model's own tracks of queries [N, 3] (t, x, y index), at least one."""
@@ -126,12 +126,3 @@ class Judge:
 
 def _mean(values: np.ndarray, weights: np.ndarray) -> np.ndarray:
     return (values * weights).sum(0) / (weights.sum(0) + 1e-3)
-
-
-def _usual_cosine(looks: Looks, tracks: LongTracks) -> float:
-    """The median cosine of the two visible ends of long tracks. It differs between videos and kinds of features."""
-    rows = np.flatnonzero(tracks.visible.sum(1) > 1)
-    rows = rows[:: max(1, len(rows) // SAMPLED)]
-    ends = tracks.visible[rows].argmax(1), tracks.span - 1 - tracks.visible[rows, ::-1].argmax(1)
-    first, last = (looks.at(tracks.first[rows] + end, tracks.xy[rows, end]) for end in ends)
-    return max(float(np.median((first * last).sum(1))), 0.1) if len(rows) else 1.0

@@ -165,6 +165,7 @@ def long_tracks(size: Size, preset: ModelPreset) -> Cost:
         memory += TRAINED_MB * (name != "tracks")
     if preset.features is not None:  # the taught features
         seconds += 0.8 * size.frames * size.megapixels
+        seconds += 1e-5 * preset.long_tracks.per_frame * size.frames * span * size.megapixels * (span > 32)  # joining
         memory = max(memory, 14 * min(size.frames, 64) * size.megapixels)
     disk = _long_tracks_bytes(size, preset)
     chaining = 1.2e-5 * preset.long_tracks.per_frame * size.frames * span

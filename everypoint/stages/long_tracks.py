@@ -56,6 +56,7 @@ def run(
     from everypoint.features.taught import taught_features
     from everypoint.motion.inputs.long_tracks.chained import chained_tracks
     from everypoint.motion.inputs.long_tracks.given import given_tracks
+    from everypoint.motion.inputs.long_tracks.rejoined import rejoined
     from everypoint.motion.inputs.sources.base import SparseVideo
 
     images, place = load_frames(folder), prepare(device if preset.track_sources else "cpu", threads)
@@ -69,6 +70,7 @@ def run(
     if preset.flow is not None:
         source: Any = FlowStore([Path(shard) for shard in flow]) if flow else preset.flow
         parts.append(chained_tracks(images, source, appearance, chosen, seed, threads))
+    chained = len(parts[-1].xy)  # the other sources know their own occlusions
     for source in preset.track_sources.values():
         found = source.open(preset.sparse.per_pair, place).tracks(SparseVideo(images, meta, place=file), seed)
         parts += [given_tracks(xy, visible, none, preset.sparse.appearance_threshold) for xy, visible in found]
@@ -78,4 +80,4 @@ def run(
         tracks = replace(tracks, taught=taught_features(tracks, lambda times: deep.features(images[times])))
     elif maps is not None:
         tracks = replace(tracks, taught=taught_features(tracks, maps.__getitem__))
-    save_long_tracks(output, tracks)
+    save_long_tracks(output, rejoined(tracks, chained, meta.cuts))

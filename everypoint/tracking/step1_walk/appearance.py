@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 SURE = 0.4  # similarity with its query at which a point is surely itself
 ALIKE = 0.6  # ... at which no step before it can have led to another surface
 POINTS_AT_ONCE = 2048  # points whose looks are read at once: more would leave the processor's cache
+SEARCHED_AT_ONCE = 128  # likewise, for points that are compared with every cell of a frame
 
 
 Places = tuple[np.ndarray, np.ndarray]  # frames int [n] and points [n, 2]
@@ -88,7 +89,7 @@ class Looks:
         cells = torch.tensor(self.cells(t)).flatten(0, 1).float().T
         places, cosines = np.empty((len(looks), count, 2), np.float32), np.empty((len(looks), count), np.float32)
         down, across = np.mgrid[-2:3, -2:3].reshape(2, -1, 1)
-        for part in (slice(n, n + POINTS_AT_ONCE) for n in range(0, len(looks), POINTS_AT_ONCE)):
+        for part in (slice(n, n + SEARCHED_AT_ONCE) for n in range(0, len(looks), SEARCHED_AT_ONCE)):
             alike = (torch.from_numpy(looks[part]) @ cells).numpy()
             rows = np.arange(len(alike))
             for k in range(count):

@@ -1,0 +1,73 @@
+"""Continues long tracks beyond the occlusions that ended them, so that a model learns what comes out on the other side.
+
+A track is searched before and after its visible frames, by the features that the video has taught. From its best mutual
+match on, it follows the long tracks that are there.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+import numpy as np
+from scipy.ndimage import uniform_filter1d
+
+from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.features.compact import as_features
+from everypoint.geometry import inside_index, length
+from everypoint.motion.inputs.long_tracks.consensus import consensus
+from everypoint.motion.inputs.long_tracks.far_matches import ALIKE, LOST, MUTUAL, far_matches, usual_cosine
+from everypoint.tracking.step1_walk.appearance import Looks
+
+SHORT = 32  # frames of a video in which joining gains nothing; see docs/decisions.md
+SHORTEST = 3  # visible frames of a track that is searched
+NEIGHBOURS = 32  # long tracks that a match follows
+EVIDENCE = 0.7  # of their consensus, from which it is visible
+LIKE, SMOOTH = 0.8, 5  # share of the usual cosine that a new position needs, in the mean of so many frames
+APART = 3  # frames that show a match away from its track, from which it is a look-alike
+AT_ONCE = 8192  # tracks
+
+
+def rejoined(tracks: LongTracks, count: int, cuts: Sequence[int] = ()) -> LongTracks:
+    """The tracks, of which the first ``count`` are continued within their shots. Without taught features none is."""
+    if tracks.frames <= SHORT or tracks.taught is None or (features := as_features(tracks.taught)) is None:
+        return tracks
+    looks, shot = Looks(features, tracks.size), np.searchsorted(cuts, np.arange(tracks.frames), "right")
+    usual, out = usual_cosine(looks, tracks), replace(tracks, xy=tracks.xy.copy(), visible=tracks.visible.copy())
+    rows = np.flatnonzero(tracks.visible[:count].sum(1) >= SHORTEST)
+    rows = rows[np.argsort(_middles(tracks, rows)[:, 0], kind="stable")]  # a batch then reads few frames
+    for start in range(0, len(rows), AT_ONCE):
+        found, columns, xy = _continued(tracks, rows[start : start + AT_ONCE], looks, usual, shot)
+        out.xy[found, columns], out.visible[found, columns] = xy, True
+    return out
+
+
+def _middles(tracks: LongTracks, rows: np.ndarray) -> np.ndarray:
+    """The middle one [n, 3] (t, x, y index) of each track's visible points."""
+    seen = tracks.visible[rows].cumsum(1, dtype=np.int16)
+    column = (2 * seen >= seen[:, -1:]).argmax(1)
+    return np.column_stack([tracks.first[rows] + column, tracks.xy[rows, column]]).astype(np.float32)
+
+
+def _continued(
+    tracks: LongTracks, rows: np.ndarray, looks: Looks, usual: float, shot: np.ndarray
+) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
+    """Tracks [m], their columns [m] and the points [m, 2] at which they are seen again."""
+    seen = tracks.visible[rows].cumsum(1)
+    asked = np.vstack([seen == 0, (seen == seen[:, -1:]) & ~tracks.visible[rows]])  # before and after
+    rows = np.tile(rows, 2)
+    queries, frames = _middles(tracks, rows), tracks.first[rows, None] + np.arange(tracks.span)
+    asked &= shot[frames] == shot[queries[:, :1].astype(int)]
+    rows, asked, queries, frames = (of[asked.sum(1) >= LOST] for of in (rows, asked, queries, frames))
+    in_video = np.zeros((tracks.frames, len(rows)), bool)
+    np.put_along_axis(in_video, frames.T, asked.T, 0)
+    matches = far_matches(looks, queries, in_video, ALIKE * usual)
+    known = np.isfinite(matches[:, 0])
+    rows, asked, queries, frames, matches = (of[known] for of in (rows, asked, queries, frames, matches))
+    votes = consensus(tracks, matches, tracks.first[rows], tracks.span, NEIGHBOURS)
+    xy, own = np.nan_to_num(votes.xy), looks.at(queries[:, 0].astype(int), queries[:, 1:])
+    like = np.vecdot(looks.at(frames.ravel(), xy.reshape(-1, 2)).reshape(*frames.shape, own.shape[1]), own[:, None])
+    shown = (votes.evidence > EVIDENCE) & inside_index(xy, *tracks.size)
+    twin = (shown & tracks.visible[rows] & (length(xy - tracks.xy[rows]) > MUTUAL)).sum(1, keepdims=True) >= APART
+    n, columns = np.nonzero(asked & shown & ~twin & (uniform_filter1d(like, SMOOTH, 1) > LIKE * usual))
+    return rows[n], columns, xy[n, columns]
