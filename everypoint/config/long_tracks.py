@@ -10,6 +10,7 @@ from everypoint.config.walk import WalkOptions
 from everypoint.errors import InputError
 
 MOST_FRAMES = 600  # of one model
+JOINED_ABOVE = 32  # frames of a video above which broken tracks are joined; see docs/decisions.md
 
 
 def too_long(video: str, refusal: str) -> InputError:

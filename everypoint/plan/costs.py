@@ -28,6 +28,7 @@ from everypoint.config.cost import (
     Size,
 )
 from everypoint.config.flow import Dis, count_pairs
+from everypoint.config.long_tracks import JOINED_ABOVE
 from everypoint.config.matches import SparseOptions
 from everypoint.config.trackers import DraftPreset, ModelPreset, Preset, WalkPreset
 from everypoint.config.windows import windows_of
@@ -165,7 +166,8 @@ def long_tracks(size: Size, preset: ModelPreset) -> Cost:
         memory += TRAINED_MB * (name != "tracks")
     if preset.features is not None:  # the taught features
         seconds += 0.8 * size.frames * size.megapixels
-        seconds += 1e-5 * preset.long_tracks.per_frame * size.frames * span * size.megapixels * (span > 32)  # joining
+        if size.frames > JOINED_ABOVE:
+            seconds += 1e-5 * preset.long_tracks.per_frame * size.frames * span * size.megapixels
         memory = max(memory, 14 * min(size.frames, 64) * size.megapixels)
     disk = _long_tracks_bytes(size, preset)
     chaining = 1.2e-5 * preset.long_tracks.per_frame * size.frames * span

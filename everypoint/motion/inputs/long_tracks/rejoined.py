@@ -13,13 +13,14 @@ import numpy as np
 from scipy.ndimage import uniform_filter1d
 
 from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.config.long_tracks import JOINED_ABOVE
 from everypoint.features.compact import as_features
 from everypoint.geometry import inside_index, length
 from everypoint.motion.inputs.long_tracks.consensus import consensus
 from everypoint.motion.inputs.long_tracks.far_matches import ALIKE, LOST, MUTUAL, far_matches, usual_cosine
-from everypoint.tracking.step1_walk.appearance import Looks
+from everypoint.tracking.base import before_and_after
+from everypoint.tracking.step1_walk.appearance import Appearance, Looks
 
-SHORT = 32  # frames of a video in which joining gains nothing; see docs/decisions.md
 SHORTEST = 3  # visible frames of a track that is searched
 NEIGHBOURS = 32  # long tracks that a match follows
 EVIDENCE = 0.7  # of their consensus, from which it is visible
@@ -30,14 +31,16 @@ AT_ONCE = 8192  # tracks
 
 def rejoined(tracks: LongTracks, count: int, cuts: Sequence[int] = ()) -> LongTracks:
     """The tracks, of which the first ``count`` are continued within their shots. Without taught features none is."""
-    if tracks.frames <= SHORT or tracks.taught is None or (features := as_features(tracks.taught)) is None:
+    if tracks.frames <= JOINED_ABOVE or tracks.taught is None or (features := as_features(tracks.taught)) is None:
         return tracks
     looks, shot = Looks(features, tracks.size), np.searchsorted(cuts, np.arange(tracks.frames), "right")
     usual, out = usual_cosine(looks, tracks), replace(tracks, xy=tracks.xy.copy(), visible=tracks.visible.copy())
     rows = np.flatnonzero(tracks.visible[:count].sum(1) >= SHORTEST)
-    rows = rows[np.argsort(_middles(tracks, rows)[:, 0], kind="stable")]  # a batch then reads few frames
+    queries = _middles(tracks, rows)
+    order = np.argsort(queries[:, 0], kind="stable")  # a batch then reads few frames
     for start in range(0, len(rows), AT_ONCE):
-        found, columns, xy = _continued(tracks, rows[start : start + AT_ONCE], looks, usual, shot)
+        some = order[start : start + AT_ONCE]
+        found, columns, xy = _continued(tracks, rows[some], queries[some], looks, usual, shot)
         out.xy[found, columns], out.visible[found, columns] = xy, True
     return out
 
@@ -50,13 +53,12 @@ def _middles(tracks: LongTracks, rows: np.ndarray) -> np.ndarray:
 
 
 def _continued(
-    tracks: LongTracks, rows: np.ndarray, looks: Looks, usual: float, shot: np.ndarray
+    tracks: LongTracks, rows: np.ndarray, queries: np.ndarray, looks: Looks, usual: float, shot: np.ndarray
 ) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
     """Tracks [m], their columns [m] and the points [m, 2] at which they are seen again."""
-    seen = tracks.visible[rows].cumsum(1)
-    asked = np.vstack([seen == 0, (seen == seen[:, -1:]) & ~tracks.visible[rows]])  # before and after
-    rows = np.tile(rows, 2)
-    queries, frames = _middles(tracks, rows), tracks.first[rows, None] + np.arange(tracks.span)
+    asked = np.isinf(np.hstack(before_and_after(tracks.visible[rows].T))).T  # a row for each side of a track
+    rows, queries = np.tile(rows, 2), np.tile(queries, (2, 1))
+    frames = tracks.first[rows, None] + np.arange(tracks.span)
     asked &= shot[frames] == shot[queries[:, :1].astype(int)]
     rows, asked, queries, frames = (of[asked.sum(1) >= LOST] for of in (rows, asked, queries, frames))
     in_video = np.zeros((tracks.frames, len(rows)), bool)
@@ -65,8 +67,8 @@ def _continued(
     known = np.isfinite(matches[:, 0])
     rows, asked, queries, frames, matches = (of[known] for of in (rows, asked, queries, frames, matches))
     votes = consensus(tracks, matches, tracks.first[rows], tracks.span, NEIGHBOURS)
-    xy, own = np.nan_to_num(votes.xy), looks.at(queries[:, 0].astype(int), queries[:, 1:])
-    like = np.vecdot(looks.at(frames.ravel(), xy.reshape(-1, 2)).reshape(*frames.shape, own.shape[1]), own[:, None])
+    xy, each = np.nan_to_num(votes.xy), np.arange(len(rows)).repeat(tracks.span)
+    like = Appearance(looks, queries).similarity(each, xy.reshape(-1, 2), frames.ravel()).reshape(frames.shape)
     shown = (votes.evidence > EVIDENCE) & inside_index(xy, *tracks.size)
     twin = (shown & tracks.visible[rows] & (length(xy - tracks.xy[rows]) > MUTUAL)).sum(1, keepdims=True) >= APART
     n, columns = np.nonzero(asked & shown & ~twin & (uniform_filter1d(like, SMOOTH, 1) > LIKE * usual))
