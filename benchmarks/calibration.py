@@ -26,6 +26,8 @@ from tracking import NAMES
 import everypoint
 from everypoint.artifacts import atomic
 from everypoint.artifacts.stored_tracks import DOUBTFUL
+from everypoint.confidence import flow_predictors
+from everypoint.confidence.regression import WEIGHTS, Predictors, Weights
 from everypoint.config.draft import DraftOptions
 from everypoint.geometry import (
     inside_index,
@@ -37,10 +39,8 @@ from everypoint.geometry import (
 )
 from everypoint.scenes.presets import PRESETS
 from everypoint.scenes.thin import THIN
-from everypoint.tracking.base import Rated, empty_tracks
+from everypoint.track_arrays import TracksWithError, empty_tracks
 from everypoint.tracking.draft import Draft, tracker
-from everypoint.tracking.step4_finish import doubt
-from everypoint.tracking.weights import WEIGHTS, Signs, Weights
 
 KINDS = {"draft": "draft", "quick": "resnet", "best": "joined"}
 # Wheel and cables are in neither: exact.py shows with them how the confidence meets losses that it was not fitted to.
@@ -61,9 +61,9 @@ class Seen(NamedTuple):
 
     case: cases.Case
     xy: np.ndarray  # index positions in the tracked frames
-    signs: Signs
+    signs: Predictors
     size: tuple[int, int]  # of these frames
-    rate: Callable[[Weights], Rated]
+    rate: Callable[[Weights], TracksWithError]
 
     @property
     def off(self) -> np.ndarray:
@@ -74,7 +74,7 @@ class Seen(NamedTuple):
     @property
     def limit(self) -> float:
         """Such px within which a point is right."""
-        return doubt.RIGHT * max(self.size)
+        return flow_predictors.RIGHT * max(self.size)
 
     @property
     def right(self) -> np.ndarray:
@@ -98,10 +98,10 @@ def observe(case: cases.Case, preset: str) -> Seen:
         return drafted(case)
     clip = everypoint.open_clip(case.frames, preset, on_cut="ignore")
     clip.prepare()
-    with mock.patch.object(doubt, "rated", wraps=doubt.rated) as rated:
+    with mock.patch.object(flow_predictors, "rated", wraps=flow_predictors.rated) as rated:
         clip.track(case.queries)
     xy, queries, signs, _, size = rated.call_args.args
-    return Seen(case, xy, signs, size, lambda weights: doubt.rated(xy, queries, signs, weights, size))
+    return Seen(case, xy, signs, size, lambda weights: flow_predictors.rated(xy, queries, signs, weights, size))
 
 
 def drafted(case: cases.Case) -> Seen:
@@ -117,16 +117,18 @@ def drafted(case: cases.Case) -> Seen:
                 xy[t, rows] = there
                 for name, values in predictors.items():
                     signs.setdefault(name, np.zeros(xy.shape[:2], np.float32))[t, rows] = values
-    return Seen(case, xy, signs, size, lambda weights: Rated(xy, signs["seen"] > 0, *tracker.rated(signs, weights)))
+    return Seen(
+        case, xy, signs, size, lambda weights: TracksWithError(xy, signs["seen"] > 0, *tracker.rated(signs, weights))
+    )
 
 
 class Table(NamedTuple):
     """Signs [M] of some positions."""
 
-    signs: Signs
+    signs: Predictors
 
     @classmethod
-    def of(cls, signs: list[Signs], chosen: list[np.ndarray]) -> Table:
+    def of(cls, signs: list[Predictors], chosen: list[np.ndarray]) -> Table:
         """The chosen positions of several cases."""
         return cls({name: _joined([one[name] for one in signs], chosen) for name in signs[0]})
 
@@ -164,7 +166,7 @@ def fit(seen: list[Seen]) -> Weights:
         _joined(list(map(attrgetter(name), seen)), counts) for name in ("right", "lost", "off", "case.visible")
     )
     visible = table.signs["seen"] > 0
-    alarms = {name: table.signs.pop(name)[right] for name in doubt.ALARMS if name in table.signs}
+    alarms = {name: table.signs.pop(name)[right] for name in flow_predictors.ALARMS if name in table.signs}
     weights = {
         "right": table.logistic(right),
         "error": table.solved(lambda z: (z + off * np.exp(-z), 1 - off * np.exp(-z)), visible & in_sight),

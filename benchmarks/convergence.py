@@ -29,9 +29,9 @@ from everypoint.evaluate.sampling import sample_queries
 from everypoint.evaluate.tapvid import tapvid_metrics
 from everypoint.geometry import length
 from everypoint.motion.fit import prepare
+from everypoint.motion.inference.readout import model_tracks
 from everypoint.motion.inputs.depth.prior import load_depth
 from everypoint.motion.model import VideoModel
-from everypoint.motion.readout import model_tracks
 from everypoint.plan.preset_jobs import jobs_of, method_key
 
 CLIP, SIDE, EVERY = "horsejump-high", 256, 250

@@ -24,10 +24,10 @@ from tracking import NAMES
 
 import everypoint
 from everypoint.artifacts import atomic
+from everypoint.confidence.regression import WEIGHTS, Predictors, Weights, weights_of
 from everypoint.geometry import inside_index, length
-from everypoint.motion import fusion
-from everypoint.motion.confidence import Judge
-from everypoint.tracking.weights import WEIGHTS, Signs, Weights, weights_of
+from everypoint.motion.inference import fusion
+from everypoint.motion.inference.confidence import ConfidenceEstimator
 
 PRESETS = ("motion-model", "cadex-fast", "omnimotion-fast")
 TUNING = ("bmx-trees", "car-roundabout", "dog", "horsejump-high", "libby")
@@ -38,7 +38,7 @@ EXACT = 0.5  # px below which the fusion gains nothing from a smaller error
 RIDGE = 1e-3  # draws its weights towards 0
 PER_CASE = 1500  # positions that each clip counts as, however many it has
 
-Seen = tuple[cases.Case, np.ndarray, Signs]  # with index positions [T, N, 2]
+Seen = tuple[cases.Case, np.ndarray, Predictors]  # with index positions [T, N, 2]
 
 
 def model_of(name: str, preset: str, work: Path) -> tuple[cases.Case, everypoint.Model]:
@@ -51,7 +51,7 @@ def model_of(name: str, preset: str, work: Path) -> tuple[cases.Case, everypoint
 
 def observed(case: cases.Case, model: everypoint.Model, refine: bool) -> Seen:
     """Track a case, and note the predictors."""
-    with mock.patch.object(Judge, "rated", autospec=True, side_effect=Judge.rated) as rated:
+    with mock.patch.object(ConfidenceEstimator, "rated", autospec=True, side_effect=ConfidenceEstimator.rated) as rated:
         model.track(case.queries, refine=refine)
     return case, *rated.call_args_list[0].args[2:4]  # later calls follow what was found again
 

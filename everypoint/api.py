@@ -42,7 +42,6 @@ from everypoint.tracking.base import TrackInputs
 from everypoint.tracking.clip import ClipTracker
 from everypoint.tracking.corrections import with_queries
 from everypoint.tracking.growing import GrowingPoints
-from everypoint.tracking.parts import parts_of
 from everypoint.tracking.refill import refilled
 from everypoint.video.decode import STILL_FPS, read_array, read_frames
 from everypoint.video.discover import Entry, only_entry
@@ -50,6 +49,7 @@ from everypoint.video.ffmpeg import processors
 from everypoint.video.lazy import LazyFrames, open_video
 from everypoint.video.originals import originals_of
 from everypoint.video.sizes import source_sizes, working, working_size
+from everypoint.windows.tracker import parts_of
 
 if TYPE_CHECKING:
     from everypoint.propagate.annotations import Picture

@@ -22,9 +22,9 @@ from everypoint.config.trackers import ModelPreset
 from everypoint.errors import ConfigError, InputError
 from everypoint.jobs.device import torch_device
 from everypoint.motion import files
+from everypoint.motion.inference.readout import depth_map
 from everypoint.motion.layers.grids import cell_centres
 from everypoint.motion.model import VideoModel
-from everypoint.motion.readout import depth_map
 from everypoint.motion.windows import WindowedModel, model_at, with_depth
 from everypoint.plan import in_process
 from everypoint.propagate.annotations import Picture

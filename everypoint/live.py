@@ -12,7 +12,7 @@ import numpy as np
 
 from everypoint.artifacts.points import Corrections
 from everypoint.artifacts.stored_tracks import Tracks
-from everypoint.tracking.base import Rated
+from everypoint.track_arrays import TracksWithError
 from everypoint.tracking.corrections import pin
 
 FIELDS = "xy", "visible", "confidence", "error"  # what files and Tracks call the arrays of Rated
@@ -37,11 +37,13 @@ class LiveTracks:
 
     def __init__(self, shape: tuple[int, int], given: Corrections) -> None:
         xy, error = np.full((*shape, 2), np.nan, np.float32), np.full(shape, np.nan, np.float32)
-        self.rows = Rated(xy, np.zeros(shape, bool), np.zeros(shape, np.float32), error)
+        self.rows = TracksWithError(xy, np.zeros(shape, bool), np.zeros(shape, np.float32), error)
         self.rank, self._given = np.zeros(shape, np.uint8), given
         self.changes: list[range] = []  # the frames of each write that changed something
 
-    def write(self, first: int, rows: Rated, rank: Rank | np.ndarray, columns: np.ndarray | slice = np.s_[:]) -> None:
+    def write(
+        self, first: int, rows: TracksWithError, rank: Rank | np.ndarray, columns: np.ndarray | slice = np.s_[:]
+    ) -> None:
         """Write tracks [F, n] from the frame ``first`` on, except where better ones are. Ranks [F, n] may differ."""
         frames = range(first, first + len(rows.visible))
         at, ranks = np.s_[frames.start : frames.stop, columns], np.asarray(rank, np.uint8)
@@ -60,11 +62,11 @@ class LiveTracks:
         return (self.rank == Rank.FINAL).all(axis=1)
 
 
-def rated_of(tracks: Tracks) -> Rated:
+def rated_of(tracks: Tracks) -> TracksWithError:
     """The arrays [T, N] of tracks."""
-    return Rated(*(getattr(tracks, name) for name in FIELDS))
+    return TracksWithError(*(getattr(tracks, name) for name in FIELDS))
 
 
-def fields_of(rows: Rated) -> dict[str, Any]:
+def fields_of(rows: TracksWithError) -> dict[str, Any]:
     """Copies of these arrays by their names in :class:`Tracks`."""
     return {name: array.copy() for name, array in zip(FIELDS, rows, strict=True)}

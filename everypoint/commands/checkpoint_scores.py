@@ -21,8 +21,8 @@ from everypoint.evaluate.tapvid import SCORED_SIZE, tapvid_metrics, temporal_coh
 from everypoint.geometry import inside_index, scale_raster
 from everypoint.jobs.device import torch_device
 from everypoint.motion.imported import read_checkpoint
+from everypoint.motion.inference.readout import model_tracks
 from everypoint.motion.model import VideoModel
-from everypoint.motion.readout import model_tracks
 from everypoint.numerics.reproducible import full_precision
 from everypoint.video.decode import read_frames
 from everypoint.video.discover import discover

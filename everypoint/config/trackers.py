@@ -142,7 +142,7 @@ class WalkPreset(FlowPreset):
         return any(part is not None for part in (large, self.points, self.looks, self.alltracker))
 
     def tracked_size(self, size: tuple[int, int]) -> tuple[int, int]:
-        """Small frames are enlarged, see :mod:`everypoint.tracking.enlarged`.
+        """Small frames are enlarged, see :mod:`everypoint.video.enlarged`.
 
         >>> [WalkPreset().tracked_size(size) for size in ((480, 854), (256, 256), (100, 120))]
         [(480, 854), (512, 512), (300, 360)]
@@ -157,7 +157,7 @@ class ModelPreset(Preset):
     """A motion model per video, fitted to long tracks or to a table of matches, alone or refined by the flows."""
 
     tracker: Literal["model"] = "model"
-    implementation: ClassVar[str] = "everypoint.motion.tracker"
+    implementation: ClassVar[str] = "everypoint.motion.inference.tracker"
 
     faster: Runtime[str] = Field("", description="The preset that a run suggests if this one would take hours.")
     flow: Flow | None = Field(Raft(), description="Optical flow. Null: matches come from `sparse` alone.")

@@ -18,12 +18,13 @@ from everypoint.config.trackers import ImportedPreset
 from everypoint.errors import ConfigError, InputError
 from everypoint.geometry import scale_index
 from everypoint.motion.cadex.published import PublishedCadex
+from everypoint.motion.inference.readout import model_tracks
 from everypoint.motion.layers.published import Tensors
 from everypoint.motion.model import VideoModel
 from everypoint.motion.omnimotion.published import PublishedPixels, PublishedRays
-from everypoint.motion.readout import model_tracks
 from everypoint.numerics.reproducible import full_precision
-from everypoint.tracking.base import Follow, TrackArrays, TrackInputs
+from everypoint.track_arrays import Follow, TrackArrays
+from everypoint.tracking.base import TrackInputs
 
 FORMAT = 1
 PARTS = ("deform_mlp", "feature_mlp", "color_mlp", "depth_mem", "depths", "num_imgs")

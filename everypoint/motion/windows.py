@@ -17,8 +17,8 @@ from everypoint.artifacts.stored_tracks import Tracks
 from everypoint.artifacts.window_models import load_index, read_window
 from everypoint.errors import ArtifactError
 from everypoint.geometry import queries_to_index, raster_to_index, scale_raster
+from everypoint.motion.inference.readout import Nearness, model_depths
 from everypoint.motion.model import VideoModel
-from everypoint.motion.readout import Nearness, model_depths
 
 LOADED = 2  # windows that stay in memory
 Found = TypeVar("Found", bound=Tracks)

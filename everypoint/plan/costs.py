@@ -217,7 +217,7 @@ def tracks_in_windows(size: Size, preset: ModelPreset, points: int) -> Cost:
 
 
 def pseudo_depth(size: Size, preset: ModelPreset) -> Cost:
-    """Small pictures of a model's depth; see :mod:`everypoint.motion.readout`."""
+    """Small pictures of a model's depth; see :mod:`everypoint.motion.inference.readout`."""
     rays = preset.model.has_rays
     cells = size.frames * size.pixels * min(1.0, (96 if rays else 256) / max(size.height, size.width)) ** 2
     each = preset.model.step_cost(size).seconds / preset.model.batch / 8 if rays else 2e-7

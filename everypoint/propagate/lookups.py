@@ -21,9 +21,9 @@ from everypoint.exports.stmap import inverted
 from everypoint.features.compact import LENGTH, compact
 from everypoint.features.resnet import ThreeStages
 from everypoint.features.taught import taught_features
+from everypoint.motion.inference.readout import depth_map, map_points, small_size
 from everypoint.motion.layers.grids import cell_centres
 from everypoint.motion.model import VideoModel
-from everypoint.motion.readout import carried, depth_map, small_size
 from everypoint.motion.windows import WindowedModel
 from everypoint.propagate.warps import Warp, resized
 from everypoint.tracking.base import TrackInputs
@@ -97,7 +97,7 @@ def _of_model(model: VideoModel, first: int, start: int, frames: range) -> Windo
     own, depths = cell_centres(cells, size).numpy(), depth_map(model, start - first, cells)
 
     def carry(xy: np.ndarray, z: np.ndarray, i: int, j: int) -> np.ndarray:
-        return np.nan_to_num(carried(model, xy, z, i - first, j - first)[0])
+        return np.nan_to_num(map_points(model, xy, z, i - first, j - first)[0])
 
     def back(t: int) -> tuple[Warp, np.ndarray]:
         there = carry(own, depth_map(model, t - first, cells), t, start)

@@ -6,9 +6,11 @@ from typing import NamedTuple
 
 import numpy as np
 
+from everypoint.chaining.cycle import Flows, step
 from everypoint.config.trackers import ChainPreset
-from everypoint.geometry import inside_index, length
-from everypoint.tracking.base import Flows, Follow, TrackArrays, TrackInputs, empty_tracks, needed
+from everypoint.geometry import inside_index
+from everypoint.track_arrays import Follow, TrackArrays, empty_tracks
+from everypoint.tracking.base import TrackInputs, needed
 
 
 def open_tracker(preset: ChainPreset, inputs: TrackInputs, device: object = "cpu") -> Follow:
@@ -59,19 +61,6 @@ def chain_tracks(store: Flows, queries: np.ndarray, frames: int, cycle_threshold
             out.visible[t + direction, active] = visible[active]
             out.confidence[t + direction, active] = visible[active] * _trust(error, cycle_threshold)
     return out
-
-
-def step(store: Flows, i: int | np.ndarray, j: int | np.ndarray, xy: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-    """Carry index points [N, 2] from frames i to j -> (points [N, 2], forward-backward error [N] in pixels).
-
-    The frames are the same for all points or int [N].
-    """
-    there = xy + store.sample(i, j, xy)
-    back = there + store.sample(j, i, there)
-    error = length(back - xy)
-    lost = ~np.isfinite(error)
-    there[~np.isfinite(there).all(-1)] = xy[~np.isfinite(there).all(-1)]
-    return there.astype(np.float32), np.where(lost, np.inf, error).astype(np.float32)
 
 
 def _trust(error: np.ndarray, threshold: float) -> np.ndarray:

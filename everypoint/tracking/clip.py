@@ -21,13 +21,14 @@ from everypoint.artifacts.video import VideoMeta
 from everypoint.config.trackers import Preset
 from everypoint.errors import InputError, TrainingError
 from everypoint.geometry import queries_to_index, tracks_to_original
-from everypoint.tracking.base import Follow, Rated, TrackInputs
-from everypoint.tracking.corrections import correct, cut, pin, with_queries
+from everypoint.track_arrays import Follow, TracksWithError, cut
+from everypoint.tracking.base import TrackInputs
+from everypoint.tracking.corrections import correct, pin, with_queries
 from everypoint.tracking.dense import dense_tracks, followed
 from everypoint.tracking.growing import GrowingPoints
-from everypoint.tracking.parts import InParts, Notes
 from everypoint.tracking.preparation import Preparation
-from everypoint.tracking.window import window
+from everypoint.windows.frames import window
+from everypoint.windows.tracker import Checkpoint, WindowedTracker
 
 if TYPE_CHECKING:
     import torch
@@ -113,7 +114,7 @@ class ClipTracker:
             windows = self.preparation.streams or (self.grows and len(self._parts.parts) > 1)
             within = self._follow_within if windows else getattr(self._follow, "within", None)
             found = correct(found, asked, corrected, self._follow, self.preparation.images, within)
-        positions, visible, confidence, error = found = self.in_original(Rated.of(found))
+        positions, visible, confidence, error = found = self.in_original(TracksWithError.of(found))
         pin(found, with_queries(queries, corrections), range(len(self.frames)))
         if not np.isfinite(positions).all():
             raise TrainingError(f"preset {self.name} gave positions of {self.meta.name} that are not numbers")
@@ -144,11 +145,11 @@ class ClipTracker:
         """Positions [..., 2] of :meth:`grow` in raster pixels of the original frames."""
         return tracks_to_original(positions, self._size, self.meta.original_size)
 
-    def in_original(self, found: Rated) -> Rated:
+    def in_original(self, found: TracksWithError) -> TracksWithError:
         """A copy of tracks in pixels of the original frames. The errors of hidden points are unknown."""
         error = np.where(found.visible, found.error, np.nan) * max(np.divide(self.meta.original_size, self._size))
         positions = self.to_original(np.asarray(found.tracks, np.float32))
-        return Rated(
+        return TracksWithError(
             positions, np.array(found.visible, bool), np.array(found.confidence, np.float32), error.astype(np.float32)
         )
 
@@ -195,21 +196,23 @@ class ClipTracker:
         """The tracker of the whole video."""
         return self._parts.track if self.grows else self.preparation.open(self.preparation.images, 0)
 
-    def _follow_within(self, queries: np.ndarray, frames: range) -> Rated:
+    def _follow_within(self, queries: np.ndarray, frames: range) -> TracksWithError:
         """The tracks of queries in some frames around them, which takes less time than all."""
         if len(frames) == len(self.frames):
-            return Rated.of(self._follow(queries))
+            return TracksWithError.of(self._follow(queries))
         if self.grows:
             return cut(self._parts.track(queries, frames), frames, np.arange(len(queries)))
         follow = self.preparation.open(window(self.preparation.images, frames), frames.start)
-        return Rated.of(follow(queries - np.float32([frames.start, 0, 0])))
+        return TracksWithError.of(follow(queries - np.float32([frames.start, 0, 0])))
 
     @functools.cached_property
-    def _parts(self) -> InParts:
+    def _parts(self) -> WindowedTracker:
         """The tracker of a preset that grows. A short video is one part."""
-        notes = self._unfinished and Notes(self._unfinished, fingerprint_of(self._made | {"frames": len(self.frames)}))
+        notes = self._unfinished and Checkpoint(
+            self._unfinished, fingerprint_of(self._made | {"frames": len(self.frames)})
+        )
         video = self.preparation
-        return InParts(video.images, video.open, video.search(), notes, keep=self._keep, lazy=video.focuses)
+        return WindowedTracker(video.images, video.open, video.search(), notes, keep=self._keep, lazy=video.focuses)
 
 
 Clip = ClipTracker  # its former name

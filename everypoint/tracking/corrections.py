@@ -18,8 +18,8 @@ from typing import NamedTuple
 import numpy as np
 
 from everypoint.artifacts.points import Corrections
-from everypoint.tracking.base import Follow, Rated, TrackArrays, beside
-from everypoint.tracking.step1_walk.boundary import difference, patches
+from everypoint.chaining.boundary import difference, patches
+from everypoint.track_arrays import Follow, TrackArrays, TracksWithError, cheapest_path, concatenate_tracks, cut
 
 AGREE = 4.0  # px between places that mean the same point
 AWAY = 1.0  # price of each frame between a place and the one that it was tracked from
@@ -39,7 +39,7 @@ class Stretch(NamedTuple):
 
     column: int
     frames: range
-    paths: Rated  # [F, K]
+    paths: TracksWithError  # [F, K]
     places: np.ndarray  # [K, 3], from which they come
     marks: np.ndarray  # [M, 3], where the point is hidden
 
@@ -67,7 +67,7 @@ def with_queries(queries: np.ndarray, corrections: Corrections) -> Corrections:
     return Corrections(*map(np.concatenate, zip(own, corrections, strict=True)))
 
 
-def pin(found: Rated, given: Corrections, frames: range) -> None:
+def pin(found: TracksWithError, given: Corrections, frames: range) -> None:
     """Make tracks [T, N] agree exactly with what a person has given in some frames (in place)."""
     inside = (given.places[:, 0] >= frames.start) & (given.places[:, 0] < frames.stop)
     n, places, visible = (of[inside] for of in given)
@@ -78,13 +78,13 @@ def pin(found: Rated, given: Corrections, frames: range) -> None:
 
 
 def correct(
-    found: TrackArrays | Rated,
+    found: TrackArrays | TracksWithError,
     queries: np.ndarray,
     corrections: Corrections,
     follow: Follow,
     images: np.ndarray,
-    within: Callable[[np.ndarray, range], TrackArrays | Rated] | None = None,
-) -> Rated:
+    within: Callable[[np.ndarray, range], TrackArrays | TracksWithError] | None = None,
+) -> TracksWithError:
     """Put the tracks of queries [N, 3] right.
 
     Args:
@@ -95,13 +95,15 @@ def correct(
         images: uint8 [T, H, W, 3].
         within: the same as ``follow`` in some frames, for trackers that then take less time.
     """
-    found, given = Rated.of(found), Places(queries, corrections, len(images))
+    found, given = TracksWithError.of(found), Places(queries, corrections, len(images))
     places, spans = given.places, given.spans
     paths = {n: cut(found, range(*spans[n]), [n]) for n in given.corrected}
     others = len(queries) + np.flatnonzero(np.diff(spans[len(queries) :]))
     for rows in _windows(others, spans) if within else filter(len, [others]):
         first = int(spans[rows, 0].min()) if within else 0
-        again = Rated.of(within(places[rows], range(first, spans[rows, 1].max())) if within else follow(places[rows]))
+        again = TracksWithError.of(
+            within(places[rows], range(first, spans[rows, 1].max())) if within else follow(places[rows])
+        )
         paths |= {row: cut(again, range(*(spans[row] - first)), [k]) for k, row in enumerate(rows.tolist())}
     return joined(found, given, paths, images)
 
@@ -120,11 +122,6 @@ def spans_of(times: np.ndarray, frames: int) -> np.ndarray:
     return spans
 
 
-def cut(tracks: Rated, frames: range, columns: np.ndarray | list[int]) -> Rated:
-    """A copy of some frames and columns of tracks [T, N]."""
-    return Rated(*(of[frames.start : frames.stop][:, columns] for of in tracks))
-
-
 def _windows(rows: np.ndarray, spans: np.ndarray) -> list[np.ndarray]:
     """Groups of places whose spans are about equally long and near each other."""
     length = np.maximum(spans[rows, 1] - spans[rows, 0], SHORT // WINDOW)
@@ -134,23 +131,27 @@ def _windows(rows: np.ndarray, spans: np.ndarray) -> list[np.ndarray]:
     return np.split(rows[np.argsort(groups.ravel(), kind="stable")], sizes.cumsum())[:-1]
 
 
-def joined(found: Rated, given: Places, paths: Mapping[int, Rated], images: np.ndarray) -> Rated:
+def joined(
+    found: TracksWithError, given: Places, paths: Mapping[int, TracksWithError], images: np.ndarray
+) -> TracksWithError:
     """What :func:`correct` returns, from the paths of the given places in their spans, by row."""
-    out, places, stretches = Rated(*map(np.array, found)), given.places, []
+    out, places, stretches = TracksWithError(*map(np.array, found)), given.places, []
     for n, rows in given.corrected.items():
         times, marks = places[rows, 0].astype(int), given.marks.places[given.marks.column == n]
         for one, value in zip(out, (places[rows, 1:], True, 1, 0), strict=True):
             one[times, n] = value
         for frames, some in _stretches(times, len(images)):
             starts = zip(rows[some], given.spans[rows[some], 0], strict=True)
-            here = beside(cut(paths[k], range(frames.start - first, frames.stop - first), [0]) for k, first in starts)
+            here = concatenate_tracks(
+                cut(paths[k], range(frames.start - first, frames.stop - first), [0]) for k, first in starts
+            )
             inside = (marks[:, 0] >= frames.start) & (marks[:, 0] < frames.stop)
             stretches.append(Stretch(n, frames, here, places[rows[some]], marks[inside]))
     for (n, frames, here, own, marks), unlike in zip(stretches, _unlike(stretches, images), strict=True):
         at, origin = slice(frames.start, frames.stop), np.float32([frames.start, 0, 0])
         hidden = hidden_from(here.visible, own - origin, marks - origin)
         track = _cheapest(here._replace(visible=here.visible & ~hidden), own - origin, unlike, hidden)
-        Rated(*(of[at] for of in out)).put(slice(n, n + 1), track)
+        TracksWithError(*(of[at] for of in out)).put(slice(n, n + 1), track)
         out.confidence[at, n][hidden.any(1) & ~out.visible[at, n]] = 0  # the tracker was sure of another surface
     return out
 
@@ -206,7 +207,7 @@ def hidden_from(visible: np.ndarray, places: np.ndarray, marks: np.ndarray) -> n
     return hidden
 
 
-def _cheapest(paths: Rated, places: np.ndarray, unlike: np.ndarray, lost: np.ndarray) -> Rated:
+def _cheapest(paths: TracksWithError, places: np.ndarray, unlike: np.ndarray, lost: np.ndarray) -> TracksWithError:
     """One track of the paths [T, K] from the places [K, 3]. A ``lost`` path is taken only if all are lost."""
     away = np.abs(np.arange(len(lost))[:, None] - places[:, 0].astype(int))  # [T, K]
     price, at = (_prices(paths, places) + UNLIKE * unlike + AWAY * away + WRONG * lost)[:, None], paths.tracks
@@ -214,21 +215,21 @@ def _cheapest(paths: Rated, places: np.ndarray, unlike: np.ndarray, lost: np.nda
     return blended(paths, chosen, away)
 
 
-def blended(paths: Rated, chosen: np.ndarray, away: np.ndarray) -> Rated:
+def blended(paths: TracksWithError, chosen: np.ndarray, away: np.ndarray) -> TracksWithError:
     """One track [T, 1]: the ``chosen`` [T] of paths [T, K], averaged with those that agree with it.
 
     Each counts less the more frames ``away`` [T, K] its place is, so a track fades from one place's path to the next.
     """
-    own = Rated(*(of[np.arange(len(chosen)), chosen, None] for of in paths))
+    own = TracksWithError(*(of[np.arange(len(chosen)), chosen, None] for of in paths))
     agree = (np.linalg.norm(paths.tracks - own.tracks, axis=-1) < AGREE) & (paths.visible == own.visible)
     weight = agree / np.maximum(away, 1e-6)
     weight /= weight.sum(1, keepdims=True)
     sums = weight[..., None] * paths.tracks, weight * paths.confidence, np.where(agree, weight * paths.error, 0)
     xy, confidence, error = (of.sum(1, keepdims=True) for of in sums)
-    return Rated(xy, own.visible, confidence, error)
+    return TracksWithError(xy, own.visible, confidence, error)
 
 
-def _prices(paths: Rated, places: np.ndarray) -> np.ndarray:
+def _prices(paths: TracksWithError, places: np.ndarray) -> np.ndarray:
     """The price of each path in every frame, float64 [T, K], but for its appearance and its distance in time."""
     own = places[:, 0].astype(int)
     price = DOUBT * (1 - paths.confidence.astype(np.float64))
@@ -237,18 +238,3 @@ def _prices(paths: Rated, places: np.ndarray) -> np.ndarray:
         price[t] += WRONG * (off > AGREE)
         price += ASTRAY * ((off > FAR) & ((np.arange(len(price))[:, None] - t) * (t - own) > 0))
     return price
-
-
-def cheapest_path(price: np.ndarray, jumps: Callable[[int], np.ndarray]) -> np.ndarray:
-    """Which of K places each of N points takes in every frame, int [T, N] (Viterbi's search).
-
-    That is the least sum of prices [T, N, K] and of ``jumps(t)`` [N, K, K], from the frame before to frame t.
-    """
-    total, before = price[0], np.zeros(price.shape, int)
-    for t in range(1, len(price)):
-        ways = total[..., None] + jumps(t)
-        total, before[t] = ways.min(1) + price[t], ways.argmin(1)
-    chosen = [total.argmin(1)]
-    for step in before[:0:-1]:
-        chosen.append(step[np.arange(len(step)), chosen[-1]])
-    return np.array(chosen[::-1])

@@ -1,6 +1,6 @@
 """Every pixel of a frame tracked at once: along the flows, with their detail, and steadied by a grid of full tracks.
 
-1. Walk: as for single points (everypoint.tracking.step1_walk.walk), each pixel reaches a frame from the best of several
+1. Walk: as for single points (everypoint.chaining.intervals), each pixel reaches a frame from the best of several
    earlier ones. It is hidden where no flow there and back agrees, and where the frame no longer looks like its
    surroundings: what covers a point takes its flow along.
 2. Steady: long chains of flows drift. A grid of points is tracked by the preset's own tracker, and every pixel takes
@@ -19,14 +19,14 @@ import numpy as np
 from scipy.spatial import cKDTree
 
 from everypoint import geometry
+from everypoint.alignment.texture import PLAIN, POINT_WINDOW, grey_of, noise_of, texture
+from everypoint.chaining.drift import NOISE, OF_CONTRAST
+from everypoint.chaining.intervals import LARGEST_ERROR, NEVER, consistent
 from everypoint.config.walk import WalkOptions
 from everypoint.flow.live import LiveFlows
 from everypoint.numerics import bilinear
-from everypoint.tracking.base import Follow, TrackArrays
-from everypoint.tracking.step1_walk.slips import NOISE, OF_CONTRAST
-from everypoint.tracking.step1_walk.walk import LARGEST_ERROR, NEVER, consistent
-from everypoint.tracking.step2_refine.plain import COMPANION_WINDOW
-from everypoint.tracking.texture import PLAIN, POINT_WINDOW, grey_of, noise_of, texture
+from everypoint.track_arrays import Follow, TrackArrays
+from everypoint.tracking.refinement.plain import COMPANION_WINDOW
 
 CELL = 2  # px, side of a cell
 WINDOW = (5, 5)  # cells whose colours are compared together

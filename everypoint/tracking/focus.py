@@ -16,13 +16,14 @@ from typing import NamedTuple
 import cv2
 import numpy as np
 
+from everypoint.alignment.full_resolution import at_full_resolution, unless_moved
+from everypoint.alignment.texture import surfaces_of
 from everypoint.config.draft import DraftOptions
 from everypoint.geometry import index_to_raster, raster_to_index
+from everypoint.track_arrays import Follow, TracksWithError
 from everypoint.tracking import draft
-from everypoint.tracking.base import Follow, Rated, TrackInputs
-from everypoint.tracking.parts import open_and_follow
-from everypoint.tracking.step4_finish.last_look import refined, unless_moved
-from everypoint.tracking.texture import surfaces_of
+from everypoint.tracking.base import TrackInputs
+from everypoint.windows.tracker import open_and_follow
 
 CERTAIN = 0.9  # confidence of template alignment
 MARGIN = 64.0  # px of the working frame around the points
@@ -80,14 +81,14 @@ class Focused:
         self._spent = 1.0
         return self._open_whole()
 
-    def __call__(self, queries: np.ndarray) -> Rated:
+    def __call__(self, queries: np.ndarray) -> TracksWithError:
         """Follow queries [N, 3] (t, x, y index)."""
         if len(queries) and not self._skip and not self._suits(queries):
             return self._within(None, queries)
         found = draft.open_tracker(DraftOptions(memory_mb=32), self._inputs)(queries)
         certain = (found.visible & (found.confidence >= CERTAIN)).all(0) & self._skip
         if certain.any():
-            found.put(certain, refined(found.columns(certain), queries[certain], None, self._inputs))
+            found.put(certain, at_full_resolution(found.columns(certain), queries[certain], None, self._inputs))
         rows, margin = np.flatnonzero(~certain), MARGIN
         while len(rows):
             region = self._region(found.tracks[:, rows], margin)
@@ -107,10 +108,10 @@ class Focused:
         small = region.share(self._sides) <= min(SMALL, 1 - self._spent)
         return region if small and xy.shape[1] <= MOST_POINTS else None
 
-    def _within(self, region: Region | None, queries: np.ndarray) -> Rated:
+    def _within(self, region: Region | None, queries: np.ndarray) -> TracksWithError:
         """Follow queries in the whole frames, or in a region as in a video of its own."""
         if region is None:
-            return Rated.of(open_and_follow(lambda: self.whole, queries, self._inputs.frames.shape[1:3]))
+            return TracksWithError.of(open_and_follow(lambda: self.whole, queries, self._inputs.frames.shape[1:3]))
         share = region.share(self._sides)
         self._spent += share
         gc.collect()  # loading compiled loops leaves cycles, which hold the flows of the region before
@@ -120,7 +121,9 @@ class Focused:
         inputs, per_pixel, corner = cut or _cut(replace(self._inputs, originals=None), region, share)
         asked = queries.copy()
         asked[:, 1:] = raster_to_index((index_to_raster(queries[:, 1:]) - corner) / per_pixel)
-        found = Rated.of(open_and_follow(lambda: self._open_region(inputs, share), asked, inputs.frames.shape[1:3]))
+        found = TracksWithError.of(
+            open_and_follow(lambda: self._open_region(inputs, share), asked, inputs.frames.shape[1:3])
+        )
         xy = raster_to_index(index_to_raster(found.tracks) * per_pixel + corner)
         return found._replace(tracks=xy, error=found.error * per_pixel.max())
 

@@ -1,7 +1,7 @@
 """Tracks that become final part by part, from where a person looks outwards.
 
-The result is that of :meth:`everypoint.tracking.parts.InParts.track`: a point passes from part to part in the same way,
-whatever the order in which parts are tracked.
+The result is that of :meth:`everypoint.windows.tracker.WindowedTracker.track`: a point passes from part to part in
+the same way, whatever the order in which parts are tracked.
 """
 
 from __future__ import annotations
@@ -12,9 +12,9 @@ from typing import NamedTuple
 import numpy as np
 
 from everypoint.artifacts.points import Corrections
-from everypoint.tracking.base import Rated, empty_tracks
-from everypoint.tracking.corrections import Places, cut, joined
-from everypoint.tracking.parts import InParts
+from everypoint.track_arrays import TracksWithError, cut, empty_tracks
+from everypoint.tracking.corrections import Places, joined
+from everypoint.windows.tracker import WindowedTracker
 
 
 @dataclass
@@ -24,7 +24,7 @@ class Group:
     rows: np.ndarray  # int [n], which places
     home: int  # the number of that part
     reach: range  # frames through which they are tracked
-    tracks: Rated  # [T, n]
+    tracks: TracksWithError  # [T, n]
     done: range = range(0)  # the numbers of the parts that have been tracked
 
 
@@ -33,7 +33,7 @@ class Piece(NamedTuple):
 
     columns: np.ndarray  # int [n], which points
     first: int  # frame
-    tracks: Rated  # [F, n], in index coordinates of the working frame
+    tracks: TracksWithError  # [F, n], in index coordinates of the working frame
     final: bool  # whether no better ones will come
 
 
@@ -47,7 +47,9 @@ class GrowingPoints:
         corrections: of these points, in the same coordinates.
     """
 
-    def __init__(self, parts: InParts, images: np.ndarray, queries: np.ndarray, corrections: Corrections) -> None:
+    def __init__(
+        self, parts: WindowedTracker, images: np.ndarray, queries: np.ndarray, corrections: Corrections
+    ) -> None:
         self._parts, self._images, self._queries = parts, images, queries
         self._given = given = Places(queries, corrections, len(images))
         needed = np.flatnonzero(np.diff(given.spans))
@@ -55,7 +57,9 @@ class GrowingPoints:
         for number in np.unique(home).tolist():
             rows = needed[home == number]
             reach = range(given.spans[rows, 0].min(), given.spans[rows, 1].max())
-            self._groups.append(Group(rows, number, reach, Rated.of(empty_tracks(len(images), given.places[rows]))))
+            self._groups.append(
+                Group(rows, number, reach, TracksWithError.of(empty_tracks(len(images), given.places[rows])))
+            )
         self._joined = range(0)  # frames in which corrected points are final
 
     def distance(self, look: int, within: range) -> int | None:
@@ -125,6 +129,8 @@ class GrowingPoints:
             for group in self._groups
             for k, row in enumerate(group.rows.tolist())
         }
-        found = joined(Rated.of(empty_tracks(len(self._images), self._queries)), self._given, paths, self._images)
+        found = joined(
+            TracksWithError.of(empty_tracks(len(self._images), self._queries)), self._given, paths, self._images
+        )
         self._joined, columns = self._common(within), np.array(list(self._given.corrected))
         return Piece(columns, self._joined.start, cut(found, self._joined, columns), final=True)

@@ -17,12 +17,13 @@ from everypoint.config.trackers import Preset, WalkPreset
 from everypoint.flow.live import LiveFlows
 from everypoint.flow.pairs import plan_pairs
 from everypoint.host import progress
-from everypoint.tracking.base import Follow, TrackInputs, open_tracker
-from everypoint.tracking.enlarged import EnlargedFrames
+from everypoint.redetection.by_surroundings import Redetector
+from everypoint.track_arrays import Follow
+from everypoint.tracking.base import TrackInputs, open_tracker
 from everypoint.tracking.focus import Focused
-from everypoint.tracking.parts import Search, compare, in_blocks
-from everypoint.tracking.quick_and_best import seeker_of
-from everypoint.tracking.step3_search.returns import Seeker
+from everypoint.tracking.quick_and_best import redetector_of
+from everypoint.video.enlarged import EnlargedFrames
+from everypoint.windows.tracker import Search, compare, in_blocks
 
 if TYPE_CHECKING:
     import torch
@@ -88,11 +89,11 @@ class Preparation:
         def maps(t: int) -> np.ndarray:
             return self._backend(self._walk.features).features(self.images[[t]])  # type: ignore[arg-type]
 
-        def open_seeker(numbers: list[int]) -> Seeker:
+        def open_seeker(numbers: list[int]) -> Redetector:
             inputs = self._encoded(TrackInputs(self.images[numbers], at_once=False))
             if self._walk.points is None:
                 inputs = replace(inputs, features=_whitened(np.concatenate([maps(t) for t in numbers])))
-            return seeker_of(self._walk, inputs)  # type: ignore[return-value]
+            return redetector_of(self._walk, inputs)  # type: ignore[return-value]
 
         compares = self._walk.points or self._walk.features
         return functools.partial(compare, open_seeker, self.images) if compares else None

@@ -8,7 +8,7 @@ from typing import NamedTuple
 import numpy as np
 
 from everypoint.geometry import inside_index, raster_to_index
-from everypoint.tracking.base import TrackArrays
+from everypoint.track_arrays import TrackArrays
 
 BORDER = 1.0  # px from the border within which there are no matches
 INSET = 2.0  # px from the border within which there are no queries, as these would soon come too close to it

@@ -12,8 +12,7 @@ import numpy as np
 from everypoint.artifacts.points import Corrections
 from everypoint.live import LiveTracks, Rank
 from everypoint.points.queries_csv import Place
-from everypoint.tracking.base import Rated, beside
-from everypoint.tracking.corrections import cut
+from everypoint.track_arrays import TracksWithError, concatenate_tracks, cut
 
 MEMORY = 300e6  # bytes of tracks, from which on those that nobody has asked for lately are dropped
 PER_FRAME = 18  # bytes
@@ -23,7 +22,7 @@ class Piece(NamedTuple):
     """What is new of one point in successive frames."""
 
     first: int
-    rows: Rated  # [F, 1]
+    rows: TracksWithError  # [F, 1]
     final: bool
 
 
@@ -80,12 +79,12 @@ class Board:
         """The tracks that are final in some frames, by key. Hold ``changed``."""
         return {key: found for key, found in self._found.items() if found.final.any()}
 
-    def rows(self, keys: Iterable[str]) -> Rated:
+    def rows(self, keys: Iterable[str]) -> TracksWithError:
         """A copy of the tracks [T, N] of several points, as far as they are known."""
         with self.changed:
-            return beside(self.found(key).rows for key in keys)
+            return concatenate_tracks(self.found(key).rows for key in keys)
 
-    def write(self, keys: Sequence[str], first: int, tracks: Rated, rank: Rank | np.ndarray) -> None:
+    def write(self, keys: Sequence[str], first: int, tracks: TracksWithError, rank: Rank | np.ndarray) -> None:
         """Write tracks [F, N] of several points, and wake those who wait for them. Ranks [F, N] may differ."""
         with self.changed:
             for n, key in enumerate(keys):

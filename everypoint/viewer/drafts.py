@@ -15,8 +15,8 @@ from everypoint.artifacts.points import Corrections
 from everypoint.errors import EverypointError
 from everypoint.live import Rank
 from everypoint.points.queries_csv import Place
-from everypoint.tracking.base import Rated, TrackArrays, beside, empty_tracks
-from everypoint.tracking.corrections import blended, cut, hidden_from, pin, spans_of
+from everypoint.track_arrays import TrackArrays, TracksWithError, concatenate_tracks, cut, empty_tracks
+from everypoint.tracking.corrections import blended, hidden_from, pin, spans_of
 from everypoint.tracking.draft import Arrived, Draft
 from everypoint.viewer.board import Board, key_of, runs
 from everypoint.viewer.frames import Frames
@@ -130,7 +130,7 @@ class Drafts:
         keys = list(new)
         if self._frames is not None:
             self._frames.pause(CALM)
-        self._board.write(keys, t, Rated.of(empty_tracks(1, queries * [0, 1, 1])), Rank.DRAFT)
+        self._board.write(keys, t, TracksWithError.of(empty_tracks(1, queries * [0, 1, 1])), Rank.DRAFT)
         asked = geometry.queries_to_index(queries, self._original, self._size)
         spans = [self._started[key] for key in keys]
         ends = {1: max(span[-1] for span in spans), -1: min(span[0] for span in spans)}
@@ -195,7 +195,7 @@ class Drafts:
         arrived = arrived[:: walk.direction]
         xy = geometry.tracks_to_original(np.stack([step.xy for step in arrived]), self._size, self._original)
         seen, sure = (np.stack([getattr(step, name) for step in arrived]) for name in ("visible", "confidence"))
-        self._board.write(walk.keys, arrived[0].t, Rated.of(TrackArrays(xy, seen, sure)), Rank.DRAFT)
+        self._board.write(walk.keys, arrived[0].t, TracksWithError.of(TrackArrays(xy, seen, sure)), Rank.DRAFT)
         with self._asked:
             touched = {point.key: point for key in walk.keys for point in self._joined[key]}
         for point in touched.values():
@@ -215,7 +215,7 @@ class Drafts:
         if near:
             places, at = np.array([place[:3] for place in near.values()]), slice(frames.start, frames.stop)
             found = [self._board.found(key) for key in near]
-            paths = beside(Rated(*(of[at] for of in one.rows)) for one in found)
+            paths = concatenate_tracks(TracksWithError(*(of[at] for of in one.rows)) for one in found)
             ranks = np.hstack([one.rank[at] for one in found])
             if len(point.marks):
                 hidden = hidden_from(np.hstack([one.rows.visible for one in found]), places, point.marks)
@@ -225,7 +225,7 @@ class Drafts:
             known = ranks.max(1) > Rank.UNKNOWN
             rows = blended(paths._replace(tracks=np.nan_to_num(paths.tracks)), away.argmin(1), away)
         else:
-            known, rows = np.zeros(len(frames), bool), Rated.of(empty_tracks(len(frames), np.zeros((1, 3))))
+            known, rows = np.zeros(len(frames), bool), TracksWithError.of(empty_tracks(len(frames), np.zeros((1, 3))))
         count, known = len(point.shown), known | np.isin(frames, point.shown[:, 0])
         given = Corrections(np.zeros(count, int), point.shown - [frames.start, 0, 0], np.ones(count, bool))
         pin(rows, given, range(len(frames)))

@@ -18,7 +18,7 @@ import numpy as np
 from everypoint.errors import InputError
 from everypoint.host import system
 from everypoint.points.queries_csv import Place
-from everypoint.tracking.base import Rated
+from everypoint.track_arrays import TracksWithError
 from everypoint.viewer.board import Board, Piece, changed_since, key_of
 from everypoint.viewer.drafts import Drafts
 from everypoint.viewer.kept import REST, Kept
@@ -167,7 +167,7 @@ class Followed:
             raise InputError(found.error)
         return found.file
 
-    def rows(self, points: Sequence[Sequence[Place]], *, final: bool) -> Rated:
+    def rows(self, points: Sequence[Sequence[Place]], *, final: bool) -> TracksWithError:
         """The tracks [T, N] of points: when they are final, or now, with drafts as far as these go."""
         keys, whole = [key_of(places) for places in points], range(self._board.frames)
         self._sent = None  # what has failed is tried again
@@ -181,7 +181,7 @@ class Followed:
                     return rows._replace(tracks=np.where(np.isnan(rows.tracks), queries, rows.tracks))  # hidden there
                 self._board.changed.wait(INTEREST / 3 if final else SOON)
 
-    def known(self, points: Sequence[Sequence[Place]]) -> Rated:
+    def known(self, points: Sequence[Sequence[Place]]) -> TracksWithError:
         """The tracks [T, N] of points as far as they are known, without waiting for any."""
         return self._board.rows(map(key_of, points))
 

@@ -22,7 +22,7 @@ from everypoint.artifacts import atomic
 from everypoint.assets.cache import cache_entry
 from everypoint.errors import ArtifactError, ResourceError
 from everypoint.live import fields_of
-from everypoint.tracking.base import Rated, beside
+from everypoint.track_arrays import TracksWithError, concatenate_tracks
 from everypoint.viewer.board import Board
 
 PRESET = "quick"  # follows points exactly
@@ -101,7 +101,7 @@ class Kept:
             if str(data["made"]) != _made() or data["rank"].shape[0] != board.frames:
                 return
             unknown = np.nan * data["confidence"]  # earlier releases kept no errors
-            rows = Rated(data["xy"], data["visible"], data["confidence"], data.get("error", unknown))
+            rows = TracksWithError(data["xy"], data["visible"], data["confidence"], data.get("error", unknown))
             board.write(data["keys"].tolist(), 0, rows, data["rank"])
         except (ArtifactError, KeyError) as error:
             logger.warning("%s", error)
@@ -111,7 +111,7 @@ class Kept:
         with board.changed:
             if not (found := board.final()):
                 return
-            arrays = fields_of(beside(one.rows for one in found.values()))
+            arrays = fields_of(concatenate_tracks(one.rows for one in found.values()))
             arrays |= {"rank": np.hstack([one.rank for one in found.values()]), "keys": np.array(list(found))}
         self.write(lambda: atomic.save_npz(self.folder / TRACKS, compressed=False, **arrays, made=np.array(_made())))
 

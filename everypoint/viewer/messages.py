@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from everypoint.live import Rank
 from everypoint.points.queries_csv import Place
-from everypoint.tracking.base import Rated
+from everypoint.track_arrays import TracksWithError
 
 
 class Wanted(NamedTuple):
@@ -30,7 +30,7 @@ class Tracked(NamedTuple):
 
     keys: list[str]
     first: int
-    rows: Rated  # [F, N], in raster pixels of the original frames
+    rows: TracksWithError  # [F, N], in raster pixels of the original frames
     rank: Rank
 
 

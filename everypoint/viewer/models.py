@@ -16,7 +16,8 @@ from everypoint.errors import InputError
 from everypoint.live import Rank, rated_of
 from everypoint.points.queries_csv import Place, arrays_of
 from everypoint.report.colours import depth_colours
-from everypoint.tracking.base import Rated, TrackInputs
+from everypoint.track_arrays import TracksWithError
+from everypoint.tracking.base import TrackInputs
 from everypoint.viewer.board import Board, key_of
 from everypoint.viewer.frames import Frames, as_array
 from everypoint.viewer.videos import Video
@@ -58,7 +59,7 @@ class Answering:
 
         return nearness_of(self._clip.model)
 
-    def rows(self, points: Sequence[Sequence[Place]]) -> list[Rated]:
+    def rows(self, points: Sequence[Sequence[Place]]) -> list[TracksWithError]:
         """The track [T, 1] of each point through all its places."""
         keys = [key_of(places) for places in points]
         with self._lock:

@@ -28,7 +28,7 @@ from everypoint.points.labels import Labels
 from everypoint.points.queries_csv import Place, measure_file, queries_file, queries_of, writable_file, write_tracks
 from everypoint.points.reading import read_labels
 from everypoint.stages.queries import grid_queries
-from everypoint.tracking.base import Rated, beside
+from everypoint.track_arrays import TracksWithError, concatenate_tracks
 from everypoint.tracking.draft import Draft
 from everypoint.video.paths import shown
 from everypoint.video.sidecars import read_annotations, read_mask, used_frames
@@ -231,9 +231,9 @@ class Opened:
                 self._answering[preset] = Answering(self.video, self.frames, path)
             return self._answering[preset]
 
-    def by_models(self, marked: Sequence[Marked]) -> dict[int, Rated]:
+    def by_models(self, marked: Sequence[Marked]) -> dict[int, TracksWithError]:
         """The tracks of those points that name a model, by their places in the list."""
-        found: dict[int, Rated] = {}
+        found: dict[int, TracksWithError] = {}
         for preset in {point.model for point in marked} - {""}:
             own = [n for n, point in enumerate(marked) if point.model == preset]
             found |= zip(own, self.model(preset).rows([marked[n].places for n in own]), strict=True)
@@ -246,7 +246,7 @@ class Opened:
             rows = self.followed.rows([marked[n].places for n in others], final=final)
             found |= {n: rows.columns(slice(k, k + 1)) for k, n in enumerate(others)}
         return Tracks(
-            **fields_of(beside(found[n] for n in range(len(marked)))),
+            **fields_of(concatenate_tracks(found[n] for n in range(len(marked)))),
             queries=np.array([point.places[0][:3] for point in marked], np.float32).reshape(-1, 3),
             query_ids=np.array([point.id for point in marked], np.str_),
             frame_size=self.meta.original_size,

@@ -15,7 +15,7 @@ from everypoint.artifacts.stored_tracks import Tracks
 from everypoint.config.exports import DERIVED, FORMATS
 from everypoint.points.queries_csv import Place
 from everypoint.report.player import packed, track_data
-from everypoint.tracking.base import Rated
+from everypoint.track_arrays import TracksWithError
 from everypoint.viewer.board import Piece
 from everypoint.viewer.followed import Asked, News
 from everypoint.viewer.opened import Marked, Opened
@@ -146,7 +146,7 @@ def news_data(video: Opened, asked: SentFollow) -> dict[str, Any]:
     }
 
 
-def _of_model(rows: Rated | None) -> News:
+def _of_model(rows: TracksWithError | None) -> News:
     """A model's answer; None if the page has it already."""
     return News(1, 1, [], True) if rows is None else News(1, 0, [Piece(0, rows, True)], True)
 

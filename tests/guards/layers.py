@@ -12,11 +12,16 @@ from tests.guards import Finding
 
 LAYERS = (  # from the lowest to the highest; packages in the same layer do not import each other
     ("errors", "host", "legacy", "numerics"),
-    ("geometry",),
+    ("geometry", "track_arrays"),
     ("config",),
     ("artifacts",),
     ("assets", "networks", "scenes", "video"),
     ("features", "flow", "points"),
+    ("alignment",),
+    ("chaining",),
+    ("confidence",),
+    ("redetection",),
+    ("windows",),
     ("evaluate", "measure", "tracking"),
     ("exports", "report"),
     ("jobs",),

@@ -15,15 +15,15 @@ from everypoint.config.trackers import WalkPreset
 from everypoint.live import FIELDS, LiveTracks, Rank
 from everypoint.scenes import presets
 from everypoint.scenes.render import render
-from everypoint.tracking import parts
-from everypoint.tracking.base import Rated
+from everypoint.track_arrays import TracksWithError
+from everypoint.windows import tracker
 from tests.unit.test_examples import CHEAP
 
 GIVEN = Corrections(np.array([1, 1]), np.float32([[1, 50, 60], [5, np.nan, np.nan]]), np.array([True, False]))
 
 
-def constant(frames: int, points: int, value: float) -> Rated:
-    return Rated(np.full((frames, points, 2), value), *np.ones((3, frames, points), bool))
+def constant(frames: int, points: int, value: float) -> TracksWithError:
+    return TracksWithError(np.full((frames, points, 2), value), *np.ones((3, frames, points), bool))
 
 
 @pytest.mark.parametrize("order", list(itertools.permutations(range(3))))
@@ -53,8 +53,8 @@ def test_final_frames_go_through_what_was_given():
 
 
 def test_follow_begins_with_the_draft_and_ends_with_the_tracks(monkeypatch):
-    monkeypatch.setattr(parts, "PART", 6)
-    monkeypatch.setattr(parts, "SHARED", 2)
+    monkeypatch.setattr(tracker, "PART", 6)
+    monkeypatch.setattr(tracker, "SHARED", 2)
     monkeypatch.setattr(WalkPreset, "tracked_size", lambda _, size: size)
     monkeypatch.setattr(api, "load_preset", lambda name, source: load_preset(name, {"quick": CHEAP}))
     frames = render(presets.preset("two_planes", (64, 64), 12), samples=1)

@@ -33,7 +33,7 @@ class PointMatcher:
         options: the region around a point and the number of updates.
     """
 
-    error, alike, certain = 1.0, 0.4, 0.5  # see everypoint.tracking.step3_search.matcher.Matcher
+    error, alike, certain = 1.0, 0.4, 0.5  # see everypoint.redetection.matcher.Matcher
 
     def __init__(self, encoded: EncodedFrames, options: PointOptions) -> None:
         self.size, self._cells = encoded.size, encoded.cells

@@ -12,8 +12,8 @@ import numpy as np
 import torch
 
 from everypoint.geometry import inside_index
+from everypoint.motion.inference.readout import depth_map, model_tracks, small_size
 from everypoint.motion.model import VideoModel
-from everypoint.motion.readout import depth_map, model_tracks, small_size
 from everypoint.video.pixels import resize_frame
 
 FIRST_SECONDS = 60.0  # of training before the first pictures, whose cost is still unknown

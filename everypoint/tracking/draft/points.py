@@ -12,11 +12,11 @@ from typing import NamedTuple
 
 import numpy as np
 
+from everypoint.alignment.patches import Aligned, Patches, angle, turned, warps
+from everypoint.alignment.patches import cut as template
 from everypoint.geometry import inside_index, length
 from everypoint.tracking.draft.frames import Levels
 from everypoint.tracking.draft.search import best, cut, likeness, twice
-from everypoint.tracking.patches import Aligned, Patches, angle, turned, warps
-from everypoint.tracking.patches import cut as template
 
 RADIUS = 10  # px on each side of the point
 STIFFNESS = 20.0  # resists changes of shape

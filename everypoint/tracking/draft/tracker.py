@@ -7,14 +7,15 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
-from everypoint.tracking import patches
+from everypoint.alignment import patches
+from everypoint.confidence.regression import Predictors, Weights, weighted, weights_of
 from everypoint.tracking.draft.frames import Pyramids
 from everypoint.tracking.draft.points import Align, Points
-from everypoint.tracking.weights import Signs, Weights, weighted, weights_of
 
 if TYPE_CHECKING:
     from everypoint.config.draft import DraftOptions
-    from everypoint.tracking.base import Rated, TrackInputs
+    from everypoint.track_arrays import TracksWithError
+    from everypoint.tracking.base import TrackInputs
 
 POINTS_AT_ONCE = 1024  # of open_tracker: each takes about 150 kB
 FEW = 16  # points that plain numpy aligns quickly enough
@@ -72,25 +73,27 @@ class Draft:
     def _aligner(self, count: int) -> Align:
         if count <= FEW and not self._compiled:
             return patches.align
-        from everypoint.tracking.patch_loops import align
+        from everypoint.alignment.patch_loops import align
 
         return align
 
 
-def rated(predictors: Signs, weights: Weights) -> tuple[np.ndarray, np.ndarray]:
+def rated(predictors: Predictors, weights: Weights) -> tuple[np.ndarray, np.ndarray]:
     """The probability [n] that points are in sight and in their places, and their expected errors [n]."""
     right, off = (weighted(predictors, weights[what]).clip(-30, 30) for what in ("right", "error"))
     return 1 / (1 + np.exp(-right)), np.exp(off)
 
 
-def open_tracker(preset: DraftOptions, inputs: TrackInputs, device: object = "cpu") -> Callable[[np.ndarray], Rated]:
+def open_tracker(
+    preset: DraftOptions, inputs: TrackInputs, device: object = "cpu"
+) -> Callable[[np.ndarray], TracksWithError]:
     """See :func:`everypoint.tracking.base.open_tracker`. Points do not influence each other."""
-    from everypoint.tracking.base import Rated, empty_tracks  # a page cannot wait for its option classes
+    from everypoint.track_arrays import TracksWithError, empty_tracks  # a page cannot wait for its option classes
 
     draft = Draft(inputs.frames, preset, compiled=True)
 
-    def follow(queries: np.ndarray) -> Rated:
-        found = Rated.of(empty_tracks(len(inputs.frames), queries))
+    def follow(queries: np.ndarray) -> TracksWithError:
+        found = TracksWithError.of(empty_tracks(len(inputs.frames), queries))
         found.error[:] = 0
         for first in range(0, len(queries), POINTS_AT_ONCE):
             some = queries[first : first + POINTS_AT_ONCE]

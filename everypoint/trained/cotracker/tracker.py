@@ -6,7 +6,8 @@ import numpy as np
 import torch
 
 from everypoint.config.trackers import CotrackerPreset
-from everypoint.tracking.base import Follow, TrackArrays, TrackInputs
+from everypoint.track_arrays import Follow, TrackArrays
+from everypoint.tracking.base import TrackInputs
 from everypoint.trained.cotracker.runner import CotrackerRunner
 from everypoint.trained.point_tracks import judged
 

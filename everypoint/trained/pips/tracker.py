@@ -15,7 +15,8 @@ from everypoint.config.pips import PipsOptions
 from everypoint.config.trackers import PipsPreset
 from everypoint.geometry import inside_index
 from everypoint.numerics.reproducible import full_precision
-from everypoint.tracking.base import Follow, TrackArrays, TrackInputs, empty_tracks
+from everypoint.track_arrays import Follow, TrackArrays, empty_tracks
+from everypoint.tracking.base import TrackInputs
 from everypoint.trained.pips.driver import Features, Plan, follow, resize_points
 from everypoint.trained.pips.network import PipsInference, load_network
 

@@ -11,10 +11,10 @@ from everypoint.artifacts.video import VideoMeta
 from everypoint.config.presets import load_preset
 from everypoint.features import taught
 from everypoint.geometry import inside_index
-from everypoint.motion.confidence import Judge
 from everypoint.motion.files import load_model, save_model
-from everypoint.motion.readout import model_tracks
-from everypoint.motion.tracker import open_tracker
+from everypoint.motion.inference.confidence import ConfidenceEstimator
+from everypoint.motion.inference.readout import model_tracks
+from everypoint.motion.inference.tracker import open_tracker
 from everypoint.tracking.base import TrackInputs
 from tests.unit.motion.inputs.long_tracks import made
 from tests.unit.motion.inputs.long_tracks.made import FRAMES, SIZE
@@ -53,14 +53,14 @@ def test_nothing_is_visible_across_a_cut(model, refine, monkeypatch):
 
 @pytest.mark.parametrize("source", ["follow", "votes"])
 def test_the_fusion_overrules_a_source_that_is_off(model, source, monkeypatch):
-    right, (xy, visible, _) = getattr(Judge, source), made.truth(QUERIES)
+    right, (xy, visible, _) = getattr(ConfidenceEstimator, source), made.truth(QUERIES)
 
     def off(*arguments):
         found = right(*arguments)
         found[0][...] += 4
         return found
 
-    monkeypatch.setattr(Judge, source, off)
+    monkeypatch.setattr(ConfidenceEstimator, source, off)
     error = np.linalg.norm(tracked(model, True).tracks - xy.swapaxes(0, 1), axis=-1)
     assert np.percentile(error[visible.T], 80) < 0.1 * np.hypot(4, 4)
 

@@ -12,7 +12,7 @@ import torch
 import everypoint
 from everypoint.__main__ import main
 from everypoint.geometry import inside_index
-from everypoint.motion.readout import model_tracks
+from everypoint.motion.inference.readout import model_tracks
 from tests.shared import shared
 from tests.unit.motion.checkpoints import VARIANTS, published
 

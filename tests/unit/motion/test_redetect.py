@@ -5,23 +5,23 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
+from everypoint.alignment.appearance import FeatureVolume
 from everypoint.geometry import inside_index
-from everypoint.motion.redetect import redetected
-from everypoint.tracking.base import Rated
-from everypoint.tracking.step1_walk.appearance import Looks
+from everypoint.motion.inference.redetect import redetected
+from everypoint.track_arrays import TracksWithError
 
 FRAMES, SIZE, CELL = 16, (64, 256), 8
 TIMES = np.arange(FRAMES)[:, None]
 WALL = np.random.default_rng(0).normal(size=(8, 48, 64))
 WALL[1, 22] = WALL[6, 30]  # a look-alike of the point (115.5, 51.5) of frame 0
 WALL /= np.linalg.norm(WALL, axis=-1, keepdims=True)
-LOOKS = Looks(np.float16([WALL[:, 16 - t : 48 - t] for t in range(FRAMES)]), SIZE)
+LOOKS = FeatureVolume(np.float16([WALL[:, 16 - t : 48 - t] for t in range(FRAMES)]), SIZE)
 JUDGE = SimpleNamespace(looks=LOOKS, usual=0.8, possible=lambda _, xy: inside_index(xy, *SIZE))
 
 
 def true(queries):
     xy = np.float32(queries[:, 1:] + (TIMES - queries[:, 0])[..., None] * [CELL, 0])
-    return Rated(xy, np.ones(xy.shape[:2], bool), *np.ones((2, *xy.shape[:2]), np.float32))
+    return TracksWithError(xy, np.ones(xy.shape[:2], bool), *np.ones((2, *xy.shape[:2]), np.float32))
 
 
 def broken(queries, after, at):

@@ -15,9 +15,10 @@ from everypoint.artifacts.points import Corrections
 from everypoint.config.presets import load_preset
 from everypoint.config.windows import share_of, windows_of
 from everypoint.errors import ArtifactError
-from everypoint.motion import across_windows
+from everypoint.motion.inference import across_windows
 from everypoint.motion.training.on_tracks import TrackTrainer
-from everypoint.tracking.base import TrackArrays, TrackInputs
+from everypoint.track_arrays import TrackArrays
+from everypoint.tracking.base import TrackInputs
 from tests.unit.motion.inputs.long_tracks import made
 
 COUNT = 20

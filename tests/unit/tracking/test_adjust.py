@@ -5,11 +5,11 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
+from everypoint.chaining.evidence import Evidence
 from everypoint.config.walk import ReadoutOptions, WalkOptions
-from everypoint.tracking.base import TrackArrays
-from everypoint.tracking.step1_walk.evidence import Evidence
-from everypoint.tracking.step2_refine import adjust as module
-from everypoint.tracking.step2_refine.adjust import Measurements, adjust, measure, solve
+from everypoint.track_arrays import TrackArrays
+from everypoint.tracking.refinement import adjust as module
+from everypoint.tracking.refinement.adjust import Measurements, adjust, measure, solve
 from tests.unit.tracking.worlds import TrueMatches, constant_store, exact_store, queries_of, scene, truth_of
 
 FRAMES, POINTS, SCALE = 14, 5, 3.0

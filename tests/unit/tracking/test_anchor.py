@@ -5,9 +5,9 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from everypoint.tracking.base import TrackArrays
-from everypoint.tracking.step2_refine import anchor as module
-from everypoint.tracking.step2_refine.anchor import APART, LEAST, NEAR, SURE, WIDE, anchor
+from everypoint.track_arrays import TrackArrays
+from everypoint.tracking.refinement import anchor as module
+from everypoint.tracking.refinement.anchor import APART, LEAST, NEAR, SURE, WIDE, anchor
 
 FRAMES = 24
 PATH = np.stack([4.0 + 2 * np.arange(FRAMES), np.full(FRAMES, 6.0)], -1)[:, None].astype(np.float32)  # [T, 1, 2]

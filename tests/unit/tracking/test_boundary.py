@@ -7,10 +7,10 @@ import pytest
 from scipy.ndimage import map_coordinates
 
 from everypoint.artifacts.flows import FlowShardWriter, FlowStore
+from everypoint.chaining.boundary import HALF, alternatives, circles, contrast, difference, patches
+from everypoint.chaining.cycle import step
+from everypoint.chaining.evidence import Evidence
 from everypoint.config.walk import WalkOptions
-from everypoint.tracking.chain import step
-from everypoint.tracking.step1_walk.boundary import HALF, alternatives, circles, contrast, difference, patches
-from everypoint.tracking.step1_walk.evidence import Evidence
 
 SIZE = (48, 64)
 MOTION = np.float32([6.0, 1.0])

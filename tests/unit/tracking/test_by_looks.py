@@ -8,9 +8,9 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-from everypoint.tracking.base import TrackArrays
-from everypoint.tracking.step1_walk.appearance import Looks
-from everypoint.tracking.step3_search import by_looks
+from everypoint.alignment.appearance import FeatureVolume
+from everypoint.redetection import by_features
+from everypoint.track_arrays import TrackArrays
 
 FRAMES, SIZE = 12, (80, 160)
 TRUE = np.float32([[[8 * t + 11.5, 19.5]] for t in range(FRAMES)])  # one cell to the right per frame
@@ -32,7 +32,9 @@ def search(found, shown, flows=True, plain=None):
         return tracks(TRUE - TRUE[t] + queries[:, 1:], np.isin(range(FRAMES), shown if flows else t))
 
     matcher = SimpleNamespace(size=SIZE, match=lambda i, j, xy, expected: expected)
-    return by_looks.found_by_looks(found, QUERY, Looks(features.astype(np.float16), SIZE), matcher, follow, plain)
+    return by_features.redetect_by_features(
+        found, QUERY, FeatureVolume(features.astype(np.float16), SIZE), matcher, follow, plain
+    )
 
 
 @pytest.mark.parametrize("visible", [True, np.arange(FRAMES) < 4], ids=["slid off", "hidden"])
@@ -58,8 +60,8 @@ def test_the_best_path_is_the_best_of_all():
     places, likeness = rng.uniform(0, 80, (5, 4, 3, 2)), rng.uniform(size=(5, 4, 3))
 
     def worth(n, path):
-        jumps = np.minimum(np.linalg.norm(np.diff(places[t, n, path], axis=0), axis=1) / by_looks.FAR, 1)
-        return likeness[t, n, path].sum() + by_looks.KEEP * path.count(0) - by_looks.JUMP * jumps.sum()
+        jumps = np.minimum(np.linalg.norm(np.diff(places[t, n, path], axis=0), axis=1) / by_features.FAR, 1)
+        return likeness[t, n, path].sum() + by_features.KEEP * path.count(0) - by_features.JUMP * jumps.sum()
 
     best = [max((worth(n, path), path) for path in itertools.product(range(3), repeat=5))[1] for n in range(4)]
-    np.testing.assert_array_equal(by_looks.best_path(places, likeness, likeness > 0).T, best)
+    np.testing.assert_array_equal(by_features.best_path(places, likeness, likeness > 0).T, best)

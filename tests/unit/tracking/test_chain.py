@@ -6,8 +6,9 @@ import numpy as np
 import pytest
 
 from everypoint.artifacts.flows import FlowShardWriter, FlowStore
+from everypoint.chaining.cycle import step
 from everypoint.errors import ArtifactError
-from everypoint.tracking.chain import Chain, chain_tracks, step
+from everypoint.tracking.chain import Chain, chain_tracks
 from tests.unit.tracking.worlds import (
     FRAMES,
     constant_store,

@@ -15,11 +15,11 @@ from everypoint.artifacts.points import NO_CORRECTIONS, Corrections
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.presets import load_preset
 from everypoint.config.trackers import ModelPreset
-from everypoint.motion import tracker as model_tracker
+from everypoint.motion.inference import tracker as model_tracker
 from everypoint.numerics import reproducible
 from everypoint.stages import tracks as stage
+from everypoint.track_arrays import TracksWithError, empty_tracks
 from everypoint.tracking import clip
-from everypoint.tracking.base import Rated, empty_tracks
 from everypoint.tracking.corrections import pin, with_queries
 from tests.shared import cached
 from tests.unit.motion.training.test_run import video
@@ -53,7 +53,9 @@ def test_the_query_is_returned_exactly_and_visible():
     positions = np.zeros((4, 2, 2), np.float32)
     visible, confidence = np.zeros((4, 2), bool), np.zeros((4, 2), np.float32)
     pin(
-        Rated(positions, visible, confidence, error := np.ones((4, 2))), with_queries(queries, NO_CORRECTIONS), range(4)
+        TracksWithError(positions, visible, confidence, error := np.ones((4, 2))),
+        with_queries(queries, NO_CORRECTIONS),
+        range(4),
     )
     assert np.array_equal(error, ~visible)
     assert np.array_equal(positions[[1, 3], [0, 1]], queries[:, 1:])
@@ -67,7 +69,7 @@ def test_corrections_are_returned_exactly():
     positions, visible, confidence = np.zeros((4, 2, 2)), np.ones((4, 2), bool), np.ones((4, 2))
     places = np.float32([[1, 10.125, 20.3], [3, np.nan, np.nan], [0, 7, 8]])
     given = Corrections(np.array([1, 1, 0]), places, places[:, 0] == 1)
-    pin(Rated(positions, visible, confidence, error := np.ones((4, 2))), given, range(4))
+    pin(TracksWithError(positions, visible, confidence, error := np.ones((4, 2))), given, range(4))
     assert np.array_equal(np.isnan(error), ~visible)
     assert positions[1, 1].tolist() == places[0, 1:].tolist()
     assert positions[0, 0].tolist() == [7, 8]

@@ -7,10 +7,10 @@ import pytest
 
 from everypoint.artifacts.flows import FlowShardWriter, FlowStore
 from everypoint.config.walk import CompanionOptions
-from everypoint.tracking.base import TrackArrays
-from everypoint.tracking.step2_refine.companions import Block, blocks, starts
-from everypoint.tracking.step2_refine.fuse import Proposal
-from everypoint.tracking.step2_refine.kin import places_by_kin
+from everypoint.track_arrays import TrackArrays
+from everypoint.tracking.refinement.coherent_neighbours import places_by_neighbours
+from everypoint.tracking.refinement.steps import Proposal
+from everypoint.tracking.refinement.support_points import Block, blocks, starts
 
 OPTIONS = CompanionOptions(every=4, points=40)
 FRAMES, RADIUS = 12, 30.0
@@ -38,7 +38,7 @@ def hidden_point(frames: slice) -> TrackArrays:
 
 
 def propose(found: TrackArrays, companions: list[Block]) -> Proposal:
-    xy = places_by_kin(found.tracks, found.visible, ~found.visible, companions, RADIUS)
+    xy = places_by_neighbours(found.tracks, found.visible, ~found.visible, companions, RADIUS)
     return Proposal(xy, np.isfinite(xy[..., 0]))
 
 

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from everypoint.scenes.render import render
-from everypoint.tracking.base import TrackArrays
+from everypoint.track_arrays import TrackArrays
 from everypoint.tracking.corrections import Corrections, correct
 from tests.unit.tracking.worlds import queries_of, scene, truth_of
 

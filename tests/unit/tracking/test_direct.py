@@ -14,7 +14,8 @@ from everypoint.config.presets import load_preset
 from everypoint.flow.live import LiveFlows
 from everypoint.flow.pairs import plan_pairs
 from everypoint.scenes.render import render
-from everypoint.tracking.base import TrackArrays, TrackInputs, open_tracker
+from everypoint.track_arrays import TrackArrays
+from everypoint.tracking.base import TrackInputs, open_tracker
 from everypoint.trained.alltracker import tracker as alltracker
 from tests.unit.tracking.worlds import object_features, queries_of, scene, truth_of
 

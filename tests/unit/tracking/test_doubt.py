@@ -10,11 +10,11 @@ from scipy.special import logit
 
 import everypoint
 from everypoint.artifacts.stored_tracks import DOUBTFUL
+from everypoint.confidence import flow_predictors
+from everypoint.confidence.regression import WEIGHTS
 from everypoint.scenes import truth
 from everypoint.scenes.presets import preset
 from everypoint.scenes.render import render
-from everypoint.tracking.step4_finish import doubt
-from everypoint.tracking.weights import WEIGHTS
 
 
 def tracked(scene, queries):
@@ -53,7 +53,7 @@ def test_a_point_that_may_be_lost_is_doubtful_however_likely_it_is_right():
     signs = {"seen": np.ones(3), "risk": logit([0.001, 0.03, 0.2])}
     weights = {what: {"seen": 0.0, "risk": 0.0} for what in ("right", "lost", "error")}
     weights["right"]["seen"], weights["lost"]["risk"] = logit(0.95), 1.0
-    confidence = doubt.predicted(signs, weights | {"limits": {}})[0]
+    confidence = flow_predictors.predicted(signs, weights | {"limits": {}})[0]
     assert confidence[0] == np.float32(0.95)
     assert DOUBTFUL > confidence[1] > confidence[2] > 0.6
 
@@ -61,7 +61,7 @@ def test_a_point_that_may_be_lost_is_doubtful_however_likely_it_is_right():
 def test_no_good_sign_outweighs_an_alarm():
     signs = {"seen": np.ones(3), "one": np.array([0.4, 0.6, 0.0]), "other": np.array([1.9, 0.0, 2.1])}
     weights = {"right": {"seen": 9.0}, "lost": {"seen": -9.0}, "error": {"seen": 0.0}}
-    confidence = doubt.predicted(signs, weights | {"limits": {"one": 0.5, "other": 2.0}})[0]
+    confidence = flow_predictors.predicted(signs, weights | {"limits": {"one": 0.5, "other": 2.0}})[0]
     assert (confidence > DOUBTFUL).tolist() == [True, False, False]
 
 
@@ -69,7 +69,7 @@ def test_smooth_motion_is_no_hop_however_fast_and_neither_is_a_return_from_hidin
     t = np.arange(20.0)
     thrown, jumps = np.column_stack([60 * t, 3 * t**2]), np.column_stack([t, 50.0 * (t >= 10)])
     visible = np.column_stack([t >= 0, t != 9, t >= 0])
-    away = doubt.hopped(np.stack([thrown, jumps, jumps], 1), visible, np.array([0, 0, 15]))
+    away = flow_predictors.hopped(np.stack([thrown, jumps, jumps], 1), visible, np.array([0, 0, 15]))
     np.testing.assert_allclose(away, np.column_stack([0 * t, 0 * t, 50 * (t < 10)]))
 
 

@@ -12,8 +12,8 @@ from everypoint.scenes.render import render
 from everypoint.scenes.truth import ground_truth, sample_points
 from everypoint.tracking.base import TrackInputs
 from everypoint.tracking.clip import ClipTracker
-from everypoint.tracking.enlarged import EnlargedFrames
 from everypoint.video.decode import read_array
+from everypoint.video.enlarged import EnlargedFrames
 
 
 def test_frames_are_enlarged_as_they_are_read():

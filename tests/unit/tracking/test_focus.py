@@ -6,7 +6,8 @@ import pytest
 
 import everypoint
 from everypoint.host import progress
-from everypoint.tracking.base import TrackArrays, TrackInputs
+from everypoint.track_arrays import TrackArrays
+from everypoint.tracking.base import TrackInputs
 from everypoint.tracking.focus import Focused
 
 SIZE, FRAMES = (400, 600), 6

@@ -6,13 +6,13 @@ import numpy as np
 import pytest
 
 from everypoint.artifacts.flows import FlowStore
+from everypoint.chaining.evidence import Evidence
+from everypoint.chaining.intervals import walk_tracks
 from everypoint.config.walk import ReadoutOptions, WalkOptions
-from everypoint.tracking.base import TrackArrays, empty_tracks
-from everypoint.tracking.step1_walk.evidence import Evidence
-from everypoint.tracking.step1_walk.walk import walk_tracks
-from everypoint.tracking.step2_refine import fuse as module
-from everypoint.tracking.step2_refine.companions import Block
-from everypoint.tracking.step2_refine.fuse import covered, fuse
+from everypoint.track_arrays import TrackArrays, empty_tracks
+from everypoint.tracking.refinement import steps as module
+from everypoint.tracking.refinement.steps import covered, refine_tracks
+from everypoint.tracking.refinement.support_points import Block
 from tests.unit.tracking.worlds import constant_store, exact_store, object_features, queries_of, scene, truth_of
 
 CHAIN = WalkOptions(cycle_threshold=3.0, intervals=(1, 2, 4, 8), step_cost=0.1)
@@ -46,7 +46,7 @@ def proposal_of(tracks: np.ndarray, shift: tuple[float, float] = (2.0, -1.5), dr
 def fused(made, store, queries) -> tuple[TrackArrays, TrackArrays]:
     evidence = walk_tracks(Evidence(store, CHAIN), queries, FRAMES)
     tracks, _ = truth_of(made, queries)
-    return evidence, fuse(evidence, proposal_of(tracks), Evidence(store, CHAIN), queries, READOUT)
+    return evidence, refine_tracks(evidence, proposal_of(tracks), Evidence(store, CHAIN), queries, READOUT)
 
 
 @pytest.mark.slow
@@ -60,7 +60,7 @@ def test_never_moves_the_query(fused, queries):
 def test_nothing_is_visible_outside_the_frame(store, queries, monkeypatch):
     monkeypatch.setattr(module, "adjust", lambda found, *_: found._replace(tracks=found.tracks - 200))
     evidence = walk_tracks(Evidence(store, CHAIN), queries, FRAMES)
-    assert not fuse(evidence, None, Evidence(store, CHAIN), queries, READOUT).visible.any()
+    assert not refine_tracks(evidence, None, Evidence(store, CHAIN), queries, READOUT).visible.any()
 
 
 def test_fills_the_hidden_part_from_the_model(fused, made, queries):
@@ -117,7 +117,7 @@ def evidence_with(hidden: list[int], tracks: np.ndarray = PATH) -> TrackArrays:
 
 
 def test_a_frame_that_flows_and_model_vouch_for_becomes_visible(still):
-    result = fuse(evidence_with([2, 3]), proposal_of(PATH), Evidence(still, CHAIN), QUERY, READOUT)
+    result = refine_tracks(evidence_with([2, 3]), proposal_of(PATH), Evidence(still, CHAIN), QUERY, READOUT)
     assert result.visible.all()
     np.testing.assert_allclose(result.tracks, PATH, atol=0.05)
 
@@ -126,21 +126,21 @@ def test_a_frame_that_the_model_places_elsewhere_stays_hidden(still):
     far = PATH.copy()
     far[2] += [0.0, 9.0]  # the model knows better: it went behind something
     evidence = evidence_with([2])
-    result = fuse(evidence, proposal_of(far, (0, 0), 0), Evidence(still, CHAIN), QUERY, READOUT)
+    result = refine_tracks(evidence, proposal_of(far, (0, 0), 0), Evidence(still, CHAIN), QUERY, READOUT)
     assert not result.visible[2, 0]
     np.testing.assert_allclose(result.tracks[2], far[2], atol=0.05)
 
 
 def test_as_many_arrivals_as_asked_for_are_needed(still):
     options = READOUT.model_copy(update={"recover_support": 99})
-    result = fuse(evidence_with([2]), proposal_of(PATH), Evidence(still, CHAIN), QUERY, options)
+    result = refine_tracks(evidence_with([2]), proposal_of(PATH), Evidence(still, CHAIN), QUERY, options)
     assert not result.visible[2, 0]
 
 
 def test_one_position_that_is_off_is_drawn_to_what_all_others_say(still):
     bent = PATH.copy()
     bent[3] += [0.0, 1.5]
-    result = fuse(evidence_with([], bent), proposal_of(PATH), Evidence(still, CHAIN), QUERY, READOUT)
+    result = refine_tracks(evidence_with([], bent), proposal_of(PATH), Evidence(still, CHAIN), QUERY, READOUT)
     assert abs(result.tracks[3, 0, 1] - 6.0) < 0.3
     np.testing.assert_allclose(result.tracks[[0, 1, 2, 4, 5]], PATH[[0, 1, 2, 4, 5]], atol=0.3)
 
@@ -148,7 +148,7 @@ def test_one_position_that_is_off_is_drawn_to_what_all_others_say(still):
 def test_the_model_fills_gaps_in_which_nothing_is_found_again(still):
     options, wrong = READOUT.model_copy(update={"recover_support": 99}), PATH.copy()
     wrong[2:4] += [7.0, 7.0]
-    result = fuse(evidence_with([2, 3], wrong), proposal_of(PATH), Evidence(still, CHAIN), QUERY, options)
+    result = refine_tracks(evidence_with([2, 3], wrong), proposal_of(PATH), Evidence(still, CHAIN), QUERY, options)
     assert result.visible[:, 0].tolist() == [True, True, False, False, True, True]
     np.testing.assert_allclose(result.tracks, PATH, atol=0.3)
 
@@ -157,7 +157,7 @@ def test_no_queries(still):
     none = np.empty((0, 3), np.float32)
     for features, companions in ((None, None), (np.ones((6, 3, 4, 5), np.float16), [])):
         evidence = Evidence(still, CHAIN, features)
-        result = fuse(empty_tracks(6, none), empty_tracks(6, none), evidence, none, READOUT, companions)
+        result = refine_tracks(empty_tracks(6, none), empty_tracks(6, none), evidence, none, READOUT, companions)
         assert result.tracks.shape == (6, 0, 2)
 
 
@@ -185,7 +185,7 @@ def lost(made, queries) -> tuple[TrackArrays, TrackArrays, np.ndarray]:
 def test_companions_bring_back_what_was_lost(made, store, queries, lost, features):
     found, companions, away = lost
     evidence = Evidence(store, FAR_APART, object_features(made) if features else None)
-    result = fuse(found, None, evidence, queries, READOUT, companions)
+    result = refine_tracks(found, None, evidence, queries, READOUT, companions)
     tracks, _ = truth_of(made, queries)
     near = np.linalg.norm(result.tracks - tracks, axis=-1) < 1.5
     assert near[away].mean() > 0.9
@@ -202,7 +202,7 @@ def test_a_hidden_point_is_where_a_model_that_knows_it_says_else_where_companion
     for block in off:
         block.tracks.tracks[LOST] += [0, 6]  # while they are hidden the companions go elsewhere, all together
     proposal = proposal_of(tracks, drift=drift)
-    result = fuse(found, proposal, Evidence(store, FAR_APART), queries, READOUT, off)
+    result = refine_tracks(found, proposal, Evidence(store, FAR_APART), queries, READOUT, off)
     right, wrong = (np.linalg.norm(result.tracks - tracks - [0, by], axis=-1)[away] < 1.5 for by in (0, 6))
     assert (right.mean() > 0.9) if who == "the model" else (wrong.mean() > 3 * right.mean())
 
@@ -211,7 +211,7 @@ def test_a_point_on_another_surface_is_put_right(made, store, queries, lost):
     found, companions, away = lost
     wrong = found._replace(visible=found.visible | away)  # seen, but 25 px away
     evidence = Evidence(store, FAR_APART, object_features(made))
-    result = fuse(wrong, None, evidence, queries, READOUT, companions)
+    result = refine_tracks(wrong, None, evidence, queries, READOUT, companions)
     tracks, _ = truth_of(made, queries)
     labels = np.stack(
         [evidence.appearance(queries).similarity(np.arange(len(queries)), wrong.tracks[t], t) for t in range(FRAMES)]
@@ -252,7 +252,7 @@ def test_a_covered_point_is_placed_by_the_model_that_found_it(made, store, queri
     found.tracks[hidden] += np.float32([0, 5])  # all that is hidden rides on something
     model = proposal_of(tracks, shift=(0.2, 0.1), drift=0.0)
     model.visible[hidden] = False
-    result = fuse(found, model, Evidence(store, FAR_APART), queries, READOUT)
+    result = refine_tracks(found, model, Evidence(store, FAR_APART), queries, READOUT)
     known = hidden & (visible.mean(0) > 0.5)
     assert known.sum() > 20
     assert not result.visible[known].any()

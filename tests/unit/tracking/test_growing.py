@@ -6,16 +6,16 @@ import numpy as np
 import pytest
 
 from everypoint.artifacts.points import NO_CORRECTIONS, Corrections
-from everypoint.tracking.base import Rated
+from everypoint.track_arrays import TracksWithError
 from everypoint.tracking.corrections import correct
 from everypoint.tracking.growing import GrowingPoints
-from everypoint.tracking.parts import InParts
+from everypoint.windows.tracker import WindowedTracker
 from tests.unit.tracking.test_parts import FRAMES, numbered, open_exact, short_parts, some_queries  # noqa: F401
 
 WHOLE = range(FRAMES)
 
 
-def grown(growing: GrowingPoints, looks, within: range = WHOLE) -> tuple[Rated, np.ndarray]:
+def grown(growing: GrowingPoints, looks, within: range = WHOLE) -> tuple[TracksWithError, np.ndarray]:
     """All pieces put together, and which frames are final. No piece may change what is final."""
     out, final = None, None
     for look in looks:
@@ -24,7 +24,7 @@ def grown(growing: GrowingPoints, looks, within: range = WHOLE) -> tuple[Rated, 
         for piece in growing.extend(look, within):
             if out is None:
                 count = 4  # queries of every test
-                out = Rated(np.full((FRAMES, count, 2), np.nan), *np.zeros((3, FRAMES, count)))
+                out = TracksWithError(np.full((FRAMES, count, 2), np.nan), *np.zeros((3, FRAMES, count)))
                 final = np.zeros((FRAMES, count), bool)
             at = np.ix_(range(piece.first, piece.first + len(piece.tracks.visible)), piece.columns)
             np.testing.assert_allclose(out.tracks[at][final[at]], piece.tracks.tracks[final[at]], atol=1e-4)
@@ -40,7 +40,7 @@ def test_the_order_of_parts_changes_nothing(seed):
     """Points are hidden for some frames, so they pass from part to part at different times."""
     rng = np.random.default_rng(seed)
     queries = some_queries(rng.integers(0, FRAMES, 4))
-    parts = InParts(numbered(), open_exact(range(18, 22)), keep=8)
+    parts = WindowedTracker(numbered(), open_exact(range(18, 22)), keep=8)
     found, final = grown(GrowingPoints(parts, numbered(), queries, NO_CORRECTIONS), rng.integers(0, FRAMES, 100))
     assert final.all()
     for mine, theirs in zip(found, parts.track(queries), strict=True):
@@ -49,7 +49,7 @@ def test_the_order_of_parts_changes_nothing(seed):
 
 def test_parts_beyond_the_out_point_are_not_tracked():
     opened: list[range] = []
-    parts = InParts(numbered(), open_exact(opened=opened), keep=8)
+    parts = WindowedTracker(numbered(), open_exact(opened=opened), keep=8)
     growing = GrowingPoints(parts, numbered(), some_queries([0, 1, 2, 3]), NO_CORRECTIONS)
     _, final = grown(growing, [0] * 100, range(12))
     assert final[:12].all()
@@ -59,7 +59,9 @@ def test_parts_beyond_the_out_point_are_not_tracked():
 
 
 def test_the_part_on_screen_comes_first():
-    growing = GrowingPoints(InParts(numbered(), open_exact()), numbered(), some_queries([25] * 4), NO_CORRECTIONS)
+    growing = GrowingPoints(
+        WindowedTracker(numbered(), open_exact()), numbered(), some_queries([25] * 4), NO_CORRECTIONS
+    )
     growing.extend(25, WHOLE)
     before = growing.extend(0, WHOLE)
     after = growing.extend(49, WHOLE)
@@ -70,7 +72,7 @@ def test_corrected_points_are_joined_when_all_their_places_are_tracked():
     queries = some_queries([2, 20, 30, 48])
     places = some_queries([45, 5])
     corrections = Corrections(np.array([1, 1]), places, np.array([True, True]))
-    parts = InParts(numbered(), open_exact(), keep=8)
+    parts = WindowedTracker(numbered(), open_exact(), keep=8)
     found, final = grown(GrowingPoints(parts, numbered(), queries, corrections), [25] * 100)
     expected = correct(parts.track(queries), queries, corrections, parts.track, numbered())
     assert final.all()
@@ -82,7 +84,7 @@ def test_corrected_points_are_joined_when_all_their_places_are_tracked():
 def test_many_labels_are_tracked_only_to_their_neighbours(within):
     queries, places = some_queries([2, 20, 30, 48]), some_queries([*range(1, FRAMES, 6), 8, 9])
     corrections = Corrections(np.ones(len(places), int), places, np.ones(len(places), bool))
-    parts = InParts(numbered(), open_exact(), keep=8)
+    parts = WindowedTracker(numbered(), open_exact(), keep=8)
     found, final = grown(GrowingPoints(parts, numbered(), queries, corrections), [25] * 100, within)
     expected = correct(parts.track(queries), queries, corrections, parts.track, numbered())
     assert final[within].all()

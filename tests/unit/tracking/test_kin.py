@@ -5,9 +5,9 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from everypoint.tracking.base import TrackArrays
-from everypoint.tracking.step2_refine.companions import Block, Later
-from everypoint.tracking.step2_refine.kin import motions, places_by_kin
+from everypoint.track_arrays import TrackArrays
+from everypoint.tracking.refinement.coherent_neighbours import motions, places_by_neighbours
+from everypoint.tracking.refinement.support_points import Block, Later
 
 FRAMES, LOST = 30, 12  # the first frame in which the point is on the tree
 TIME = np.arange(FRAMES)[:, None, None]
@@ -41,33 +41,35 @@ CERTAIN = TIME[..., 0] < LOST
 def test_a_lost_point_is_expected_on_its_rider(backwards):
     order = slice(None, None, -1 if backwards else 1)
     block = Block(0, TrackArrays(*(of[order] for of in companions().tracks)))
-    expected = places_by_kin(stuck(POINT)[order], CERTAIN[order], ~CERTAIN[order], [block], 100)[order]
+    expected = places_by_neighbours(stuck(POINT)[order], CERTAIN[order], ~CERTAIN[order], [block], 100)[order]
     assert np.isnan(expected[:LOST]).all()
     assert np.linalg.norm(expected - ridden(POINT), axis=-1)[LOST + 3 :].max() < 2
 
 
 def test_blocks_that_end_early_say_nothing_of_later_frames():
     block = Block(4, TrackArrays(*(of[4:20] for of in companions().tracks)))
-    expected = places_by_kin(stuck(POINT), CERTAIN, ~CERTAIN, [block], 100)
+    expected = places_by_neighbours(stuck(POINT), CERTAIN, ~CERTAIN, [block], 100)
     assert np.flatnonzero(np.isfinite(expected[:, 0, 0])).tolist() == list(range(LOST, 20))
 
 
 def test_far_companions_and_none_say_nothing():
     for some, xy in (([], POINT), ([companions()], POINT + 300)):
-        assert np.isnan(places_by_kin(stuck(xy), CERTAIN, ~CERTAIN, some, 100)).all()
+        assert np.isnan(places_by_neighbours(stuck(xy), CERTAIN, ~CERTAIN, some, 100)).all()
 
 
 def test_a_point_is_expected_alike_alone_and_among_others():
     points = POINT + np.random.default_rng(1).uniform(-20, 20, (70, 2))
     certain = TIME[..., 0] < LOST - np.arange(70) % 2
-    together = places_by_kin(stuck(points), certain, ~certain, [companions()], 100)
-    alone = places_by_kin(stuck(points[69:]), certain[:, 69:], ~certain[:, 69:], [companions()], 100)
+    together = places_by_neighbours(stuck(points), certain, ~certain, [companions()], 100)
+    alone = places_by_neighbours(stuck(points[69:]), certain[:, 69:], ~certain[:, 69:], [companions()], 100)
     np.testing.assert_allclose(alone, together[:, 69:], atol=1e-3)
 
 
 def test_certain_points_need_no_companions():
     certain = np.ones((FRAMES, 1), bool)
-    assert np.isnan(places_by_kin(ridden(POINT), certain, ~certain, Later(lambda: pytest.fail("walked")), 100)).all()
+    assert np.isnan(
+        places_by_neighbours(ridden(POINT), certain, ~certain, Later(lambda: pytest.fail("walked")), 100)
+    ).all()
 
 
 def test_the_motion_tells_how_the_surroundings_are_deformed():

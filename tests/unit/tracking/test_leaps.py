@@ -5,9 +5,9 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
+from everypoint.chaining.evidence import Evidence
+from everypoint.chaining.intervals import walk_tracks
 from everypoint.config.walk import WalkOptions
-from everypoint.tracking.step1_walk.evidence import Evidence
-from everypoint.tracking.step1_walk.walk import walk_tracks
 
 FRAMES, POINT, TWIN = 9, 16, 48  # x of both
 

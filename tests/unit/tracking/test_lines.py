@@ -5,13 +5,13 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from everypoint.tracking.base import TrackArrays
-from everypoint.tracking.step1_walk.appearance import Appearance
-from everypoint.tracking.step2_refine.companions import Block
-from everypoint.tracking.step2_refine.lines import STRIDE, slid
-from everypoint.tracking.step2_refine.plain import steady
-from everypoint.tracking.step4_finish.hold import hold, wins
-from everypoint.tracking.texture import surfaces_of
+from everypoint.alignment.appearance import Appearance
+from everypoint.alignment.lines import STRIDE, slid
+from everypoint.alignment.templates import align_templates, wins
+from everypoint.alignment.texture import surfaces_of
+from everypoint.track_arrays import TrackArrays
+from everypoint.tracking.refinement.plain import steady
+from everypoint.tracking.refinement.support_points import Block
 
 Y, X = np.indices((200, 240))
 ALONG, ACROSS = np.array([np.sin(0.2), np.cos(0.2)]), np.array([np.cos(0.2), -np.sin(0.2)])
@@ -90,7 +90,7 @@ def test_points_that_slide_along_a_cable_go_back(own):
 def test_a_patch_that_slides_along_an_edge_does_not_take_the_track_with_it():
     frames, queries = np.stack([filmed(cable(), n) for n in range(3)]), np.float32([[0, *MIDDLE]])
     found = seen(np.tile(MIDDLE, (3, 1, 1)))
-    held = hold(frames, queries, found.tracks)
+    held = align_templates(frames, queries, found.tracks)
     held.warp[1:, :, :, 2] += 40 * ALONG  # it fits there as well
     held.deviation[:] = 0.1  # as jags make it seem
     assert wins(held, found, Appearance(None, queries))[1:].all()

@@ -3,9 +3,9 @@
 import cv2
 import numpy as np
 
-from everypoint.tracking.step1_walk.appearance import Looks
-from everypoint.tracking.step3_search.matcher import REACH, FeatureMatcher
-from everypoint.tracking.step3_search.templates import recognised
+from everypoint.alignment.appearance import FeatureVolume
+from everypoint.redetection.by_template import recognised
+from everypoint.redetection.matcher import REACH, FeatureMatcher
 from tests.unit.tracking.draft.test_patches import IMAGE, POINTS
 
 PICTURE = cv2.GaussianBlur(np.random.default_rng(0).normal(size=(240, 320, 32)), (0, 0), 5)
@@ -14,7 +14,9 @@ SHIFT = np.float32([21, -10])
 
 def matcher() -> FeatureMatcher:
     maps = np.stack([PICTURE[40 - y :: 8, 40 - x :: 8][:20, :30] for x, y in ((0, 0), SHIFT.astype(int))])
-    return FeatureMatcher(Looks((maps / np.linalg.norm(maps, axis=-1, keepdims=True)).astype(np.float16), (160, 240)))
+    return FeatureMatcher(
+        FeatureVolume((maps / np.linalg.norm(maps, axis=-1, keepdims=True)).astype(np.float16), (160, 240))
+    )
 
 
 def test_points_are_found_between_the_cells():

@@ -8,15 +8,15 @@ import weakref
 import numpy as np
 import pytest
 
+from everypoint.alignment.appearance import FeatureVolume
 from everypoint.config.walk import PointOptions
 from everypoint.flow.raft.frames import EncodedFrames
 from everypoint.flow.raft.points import PointMatcher
 from everypoint.host import progress
-from everypoint.tracking import parts
-from everypoint.tracking.base import Rated, TrackArrays, empty_tracks
-from everypoint.tracking.parts import InParts, Notes, compare, in_blocks, parts_of
-from everypoint.tracking.step1_walk.appearance import Looks
-from everypoint.tracking.step3_search.returns import Seeker
+from everypoint.redetection.by_surroundings import Redetector
+from everypoint.track_arrays import TrackArrays, TracksWithError, empty_tracks
+from everypoint.windows import tracker
+from everypoint.windows.tracker import Checkpoint, WindowedTracker, compare, in_blocks, parts_of
 from tests.unit.flow.weights import things
 
 FRAMES, SIZE = 50, (40, 60)
@@ -24,8 +24,8 @@ FRAMES, SIZE = 50, (40, 60)
 
 @pytest.fixture(autouse=True)
 def short_parts(monkeypatch):
-    monkeypatch.setattr(parts, "PART", 16)
-    monkeypatch.setattr(parts, "SHARED", 6)
+    monkeypatch.setattr(tracker, "PART", 16)
+    monkeypatch.setattr(tracker, "SHARED", 6)
 
 
 def numbered() -> np.ndarray:
@@ -80,23 +80,23 @@ def test_parts_cover_the_video_and_overlap():
 
 def test_tracks_are_those_of_the_whole_video():
     queries = some_queries([0, 49, 25, 7, 0, 33, 13, 14])
-    found = InParts(numbered(), open_exact()).track(queries)
-    for mine, theirs in zip(found, Rated.of(truth(queries)), strict=True):
+    found = WindowedTracker(numbered(), open_exact()).track(queries)
+    for mine, theirs in zip(found, TracksWithError.of(truth(queries)), strict=True):
         np.testing.assert_allclose(mine, theirs, atol=1e-4)
 
 
 def test_every_part_is_opened_once_where_all_queries_are_in_the_first_frame():
     opened = []
-    InParts(numbered(), open_exact(opened=opened)).track(some_queries([0, 0]))
+    WindowedTracker(numbered(), open_exact(opened=opened)).track(some_queries([0, 0]))
     assert opened == parts_of(FRAMES)
 
 
 def test_parts_that_are_kept_are_opened_once():
     opened, queries = [], some_queries([0, 49])
-    kept = InParts(numbered(), open_exact(opened=opened), keep=len(parts_of(FRAMES)))
+    kept = WindowedTracker(numbered(), open_exact(opened=opened), keep=len(parts_of(FRAMES)))
     kept.prepare()
     assert opened == parts_of(FRAMES)
-    for mine, theirs in zip(kept.track(queries), Rated.of(truth(queries)), strict=True):
+    for mine, theirs in zip(kept.track(queries), TracksWithError.of(truth(queries)), strict=True):
         np.testing.assert_allclose(mine, theirs, atol=1e-4)
     assert opened == parts_of(FRAMES)
 
@@ -114,7 +114,7 @@ def test_the_part_before_is_open_while_the_next_one_is_prepared_and_no_other(laz
         alive.add(follow)
         return follow
 
-    InParts(numbered(), open_part, lazy=lazy).track(some_queries([0]))
+    WindowedTracker(numbered(), open_part, lazy=lazy).track(some_queries([0]))
     assert counts == [0] + [1] * (len(parts_of(FRAMES)) - 1)
 
 
@@ -132,13 +132,13 @@ def test_no_track_is_surer_than_where_it_comes_from():
 
         return half
 
-    confidence = InParts(numbered(), unsure).track(some_queries([0, 25])).confidence
+    confidence = WindowedTracker(numbered(), unsure).track(some_queries([0, 25])).confidence
     assert (confidence == 1).sum(0).tolist() == [1, 1]
 
 
 def test_a_point_that_is_hidden_between_two_parts_is_searched_for():
     hidden, queries = range(9, 21), some_queries([0, 0, 49])
-    lost = InParts(numbered(), open_exact(hidden)).track(queries)
+    lost = WindowedTracker(numbered(), open_exact(hidden)).track(queries)
     assert not lost.visible[21:, :2].any()
     assert np.isfinite(lost.tracks).all()
     asked = []
@@ -150,7 +150,7 @@ def test_a_point_that_is_hidden_between_two_parts_is_searched_for():
         again = np.column_stack([np.full(len(given), 30), truth(given).tracks[30]]).astype(np.float32)
         return np.where(np.isfinite(tracked), tracked, again)
 
-    found = InParts(numbered(), open_exact(hidden), search).track(queries)
+    found = WindowedTracker(numbered(), open_exact(hidden), search).track(queries)
     expected = truth(queries, hidden)
     np.testing.assert_allclose(found.tracks[22:], expected.tracks[22:], atol=1e-4)  # the parts meet in frame 21
     assert found.visible[22:].all()
@@ -168,17 +168,17 @@ def test_a_stopped_job_continues_after_its_last_part(tmp_path):
         return exact(*part)
 
     with pytest.raises(KeyboardInterrupt):
-        InParts(numbered(), stopped, notes=Notes(tmp_path, "a")).track(queries)
-    found = InParts(numbered(), exact, notes=Notes(tmp_path, "a")).track(queries)
+        WindowedTracker(numbered(), stopped, notes=Checkpoint(tmp_path, "a")).track(queries)
+    found = WindowedTracker(numbered(), exact, notes=Checkpoint(tmp_path, "a")).track(queries)
     steps = 2 * len(parts_of(FRAMES)) - 1  # both ways in time
     assert len(opened) == steps
-    for mine, theirs in zip(found, Rated.of(truth(queries)), strict=True):
+    for mine, theirs in zip(found, TracksWithError.of(truth(queries)), strict=True):
         np.testing.assert_allclose(mine, theirs, atol=1e-4)
-    InParts(numbered(), exact, notes=Notes(tmp_path, "b")).track(queries)  # of other options
+    WindowedTracker(numbered(), exact, notes=Checkpoint(tmp_path, "b")).track(queries)  # of other options
     assert len(opened) == 2 * steps
     for path in tmp_path.iterdir():
         path.write_bytes(b"damaged")
-    assert InParts(numbered(), exact, notes=Notes(tmp_path, "a")).track(queries).visible.all()
+    assert WindowedTracker(numbered(), exact, notes=Checkpoint(tmp_path, "a")).track(queries).visible.all()
 
 
 def test_progress_grows_steadily_from_part_to_part(monkeypatch):
@@ -190,7 +190,7 @@ def test_progress_grows_steadily_from_part_to_part(monkeypatch):
             flows.advance(), flows.advance()
         return exact(images, 0)
 
-    InParts(numbered(), open_part).track(some_queries([0, 49]))
+    WindowedTracker(numbered(), open_part).track(some_queries([0, 49]))
     steps = 2 * len(parts_of(FRAMES)) - 1
     assert told == sorted(told)
     assert told[-1] == 1
@@ -198,14 +198,14 @@ def test_progress_grows_steadily_from_part_to_part(monkeypatch):
 
 
 def test_blocks_of_points_change_nothing(monkeypatch):
-    monkeypatch.setattr(parts, "POINTS_AT_ONCE", 3)
+    monkeypatch.setattr(tracker, "POINTS_AT_ONCE", 3)
     queries, sizes = some_queries(np.arange(8)), []
 
     def follow(some: np.ndarray) -> TrackArrays:
         sizes.append(len(some))
         return truth(some)
 
-    for mine, theirs in zip(in_blocks(follow)(queries), Rated.of(truth(queries)), strict=True):
+    for mine, theirs in zip(in_blocks(follow)(queries), TracksWithError.of(truth(queries)), strict=True):
         np.testing.assert_array_equal(mine, theirs)
     assert sizes == [3, 3, 2]
     assert in_blocks(lambda some: empty_tracks(5, some))(queries[:0]).visible.shape == (5, 0)
@@ -219,9 +219,9 @@ def test_points_are_compared_with_their_queries_by_the_network():
     images[0], images[40:] = texture[:128, :192], texture[8:136, 16:208]
     queries, weights = np.float32([[0, 60, 50], [0, 100, 80]]), str(things())
 
-    def open_seeker(numbers: list[int]) -> Seeker:
+    def open_seeker(numbers: list[int]) -> Redetector:
         encoded = EncodedFrames(images[numbers], weights)
-        return Seeker(Looks(encoded.maps, encoded.size), PointMatcher(encoded, PointOptions()))
+        return Redetector(FeatureVolume(encoded.maps, encoded.size), PointMatcher(encoded, PointOptions()))
 
     lost, there = np.full((2, 3), np.nan, np.float32), queries[:, 1:] - np.float32([16, 8])
     assert np.isnan(compare(open_seeker, images, range(10, 26), queries, lost)).all()

@@ -4,7 +4,7 @@ import cv2
 import numpy as np
 import pytest
 
-from everypoint.tracking import patch_loops, patches
+from everypoint.alignment import patch_loops, patches
 from tests.unit.tracking.draft.test_patches import IMAGE, POINTS
 
 TURN = cv2.getRotationMatrix2D((80, 60), 8, 1.05)

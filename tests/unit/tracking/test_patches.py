@@ -8,14 +8,14 @@ import cv2
 import numpy as np
 import pytest
 
+from everypoint.alignment.appearance import Appearance
+from everypoint.alignment.full_resolution import align_originals
+from everypoint.alignment.templates import align_templates, wins
 from everypoint.scenes import truth
 from everypoint.scenes.presets import preset
 from everypoint.scenes.render import render
 from everypoint.scenes.thin import PIXEL
-from everypoint.tracking.base import Rated, TrackArrays
-from everypoint.tracking.step1_walk.appearance import Appearance
-from everypoint.tracking.step4_finish.hold import hold, wins
-from everypoint.tracking.step4_finish.last_look import last_look
+from everypoint.track_arrays import TrackArrays, TracksWithError
 
 
 @functools.cache
@@ -30,7 +30,7 @@ def thin(name):
 
 def competed(frames, queries, xy):
     found = TrackArrays(xy, np.ones(xy.shape[:2], bool), np.ones(xy.shape[:2], np.float32))
-    held = hold(frames, queries, xy)
+    held = align_templates(frames, queries, xy)
     return np.where(wins(held, found, Appearance(None, queries))[..., None], held.warp[..., 2], xy)
 
 
@@ -100,10 +100,10 @@ def looked(frames, own):
     rng, count = np.random.default_rng(1), len(own)
     true = rng.uniform(20, 55, (count, 2)) + np.arange(12)[:, None, None] * STEP / SCALE
     xy = true + rng.normal(0, 0.4, true.shape) * (np.arange(12)[:, None] != own)[..., None]
-    found = Rated(np.float32(xy), np.ones((12, count), bool), *np.ones((2, 12, count), np.float32))
+    found = TracksWithError(np.float32(xy), np.ones((12, count), bool), *np.ones((2, 12, count), np.float32))
     found.visible[3, 0] = False
     queries, shapes = np.column_stack([own, true[own, range(count)]]), np.tile(np.eye(2), (12, count, 1, 1))
-    return found, last_look(found, queries, shapes, (80, 80), lambda numbers: iter(frames[numbers])), true
+    return found, align_originals(found, queries, shapes, (80, 80), lambda numbers: iter(frames[numbers])), true
 
 
 def test_the_last_look_places_visible_points_and_knows_how_well():

@@ -5,10 +5,10 @@ from __future__ import annotations
 import cv2
 import numpy as np
 
-from everypoint.tracking.base import TrackArrays
-from everypoint.tracking.step2_refine.companions import Block
-from everypoint.tracking.step2_refine.plain import steady
-from everypoint.tracking.texture import noise_of, texture
+from everypoint.alignment.texture import noise_of, texture
+from everypoint.track_arrays import TrackArrays
+from everypoint.tracking.refinement.plain import steady
+from everypoint.tracking.refinement.support_points import Block
 
 FRAMES, SIZE = 8, 160
 DRIFT, OWN = np.array([2, -1]), np.array([-3, 2])  # px per frame

@@ -5,10 +5,10 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
+from everypoint.chaining.evidence import Evidence
 from everypoint.config.walk import WalkOptions
-from everypoint.tracking.base import TrackArrays
-from everypoint.tracking.step1_walk.evidence import Evidence
-from everypoint.tracking.step2_refine.rescue import rescue
+from everypoint.track_arrays import TrackArrays
+from everypoint.tracking.refinement.by_matching import redetect_by_matching
 from tests.unit.tracking.worlds import TrueMatches, exact_store, object_features, queries_of, scene, truth_of
 
 
@@ -24,7 +24,7 @@ def world(tmp_path_factory):
 
 def rescued(world, found: TrackArrays, matcher) -> TrackArrays:
     queries, _, evidence = world
-    return rescue(found, queries, matcher, evidence)
+    return redetect_by_matching(found, queries, matcher, evidence)
 
 
 def test_right_tracks_stay_as_they_are(world):

@@ -8,13 +8,14 @@ import cv2
 import numpy as np
 import pytest
 
+from everypoint.alignment.appearance import FeatureVolume
 from everypoint.config.presets import load_preset
 from everypoint.flow.live import LiveFlows
 from everypoint.flow.pairs import plan_pairs
 from everypoint.flow.raft.frames import EncodedFrames
-from everypoint.tracking.base import TrackArrays, TrackInputs, track
-from everypoint.tracking.step1_walk.appearance import Looks
-from everypoint.tracking.step3_search.returns import ABSENT, Seeker, absences, joined, returned, to_nearest
+from everypoint.redetection.by_surroundings import ABSENT, Redetector, absences, joined, redetect_globally, to_nearest
+from everypoint.track_arrays import TrackArrays
+from everypoint.tracking.base import TrackInputs, track
 from tests.unit.flow.weights import things
 
 CELLS, CELL, DEPTH = (24, 32), 8, 64  # of a frame
@@ -62,7 +63,7 @@ class Views:
 def find(views: Views, xy: list, asked: list[int]) -> np.ndarray:
     queries = np.column_stack([np.zeros(len(xy)), xy]).astype(np.float32)
     frames = np.isin(np.arange(len(views.corners)), asked)[:, None].repeat(len(xy), 1)
-    return Seeker(Looks(views.features, SIZE), views).find(queries, frames)
+    return Redetector(FeatureVolume(views.features, SIZE), views).find(queries, frames)
 
 
 def test_points_are_found_wherever_the_camera_shows_them():
@@ -118,7 +119,7 @@ def test_a_point_that_is_found_is_followed_in_its_absence_alone():
         return np.float32([[40, 20, 20], [np.nan] * 3])
 
     seeker = SimpleNamespace(find=find, sure=lambda found, _: found.visible)
-    found = returned(follow(queries), queries, seeker, follow)
+    found = redetect_globally(follow(queries), queries, seeker, follow)
     np.testing.assert_array_equal(found.visible, np.column_stack([first | later, first]))
     np.testing.assert_array_equal(found.tracks[:10, 0], np.full((10, 2), 5))
     np.testing.assert_array_equal(found.tracks[20:, 0], np.full((40, 2), 20))  # half the way back, and to the end

@@ -6,12 +6,12 @@ import numpy as np
 import pytest
 
 from everypoint.artifacts.flows import FlowShardWriter, FlowStore
+from everypoint.chaining.evidence import Evidence
+from everypoint.chaining.intervals import walk_tracks
+from everypoint.chaining.rival import the_better
 from everypoint.config.walk import ReadoutOptions, WalkOptions
 from everypoint.scenes.render import render
-from everypoint.tracking.step1_walk.evidence import Evidence
-from everypoint.tracking.step1_walk.rival import the_better
-from everypoint.tracking.step1_walk.walk import walk_tracks
-from everypoint.tracking.step2_refine.fuse import fuse
+from everypoint.tracking.refinement.steps import refine_tracks
 from tests.unit.tracking.worlds import exact_store, queries_of, scene, truth_of
 
 SIZE = (40, 60)
@@ -95,7 +95,7 @@ def poor(made, tmp_path_factory) -> FlowStore:
 def error_of(made, evidence) -> float:
     """Median px over points that are visible, and are called so."""
     queries = queries_of(made, 40)
-    found = fuse(walk_tracks(evidence, queries, FRAMES), None, evidence, queries, ReadoutOptions())
+    found = refine_tracks(walk_tracks(evidence, queries, FRAMES), None, evidence, queries, ReadoutOptions())
     tracks, visible = truth_of(made, queries)
     found.visible[queries[:, 0].astype(int), np.arange(len(queries))] = False  # which are given
     return float(np.median(np.linalg.norm(found.tracks - tracks, axis=-1)[visible & found.visible]))

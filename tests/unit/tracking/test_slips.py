@@ -7,12 +7,12 @@ import pytest
 from scipy.ndimage import gaussian_filter
 
 from everypoint.artifacts.flows import FlowShardWriter, FlowStore
+from everypoint.chaining.drift import drifted
+from everypoint.chaining.evidence import Evidence
+from everypoint.chaining.intervals import walk_tracks
 from everypoint.config.walk import WalkOptions
 from everypoint.scenes.render import render
 from everypoint.scenes.truth import flow
-from everypoint.tracking.step1_walk.evidence import Evidence
-from everypoint.tracking.step1_walk.slips import slipped
-from everypoint.tracking.step1_walk.walk import walk_tracks
 from tests.unit.tracking.worlds import object_features, queries_of, scene, truth_of
 
 FRAMES = 10
@@ -33,17 +33,17 @@ TEXTURE = np.random.default_rng(0).integers(0, 255, (40, 60, 3)).astype(np.uint8
 def test_features_and_pixels_have_to_say_so(fall, moved, slips):
     xy = np.float32([[20, 20], [30, 15]])
     frames = np.stack([TEXTURE, np.roll(TEXTURE, moved, axis=1)])
-    assert slipped(frames, (0, 1), xy, xy, np.full(2, fall), 0.3).tolist() == [slips, slips]
+    assert drifted(frames, (0, 1), xy, xy, np.full(2, fall), 0.3).tolist() == [slips, slips]
 
 
 def test_a_change_is_measured_by_the_contrast_of_what_is_left():
     """30 grey levels are another surface on a plain wall, and half a pixel in fine texture."""
     wall, xy = np.full((40, 60, 3), 120, np.uint8), np.float32([[20, 20]])
     fall = np.array([0.8])
-    assert slipped(np.stack([wall, wall + np.uint8(30)]), (0, 1), xy, xy, fall, 0.3).all()
+    assert drifted(np.stack([wall, wall + np.uint8(30)]), (0, 1), xy, xy, fall, 0.3).all()
     fine = np.minimum(TEXTURE, 225)
-    assert not slipped(np.stack([fine, fine + np.uint8(30)]), (0, 1), xy, xy, fall, 0.3).any()
-    assert not slipped(np.stack([wall, wall + np.uint8(2)]), (0, 1), xy, xy, fall, 0.3).any()  # noise
+    assert not drifted(np.stack([fine, fine + np.uint8(30)]), (0, 1), xy, xy, fall, 0.3).any()
+    assert not drifted(np.stack([wall, wall + np.uint8(2)]), (0, 1), xy, xy, fall, 0.3).any()  # noise
 
 
 @pytest.fixture(scope="module")

@@ -7,8 +7,8 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-from everypoint.tracking.base import TrackArrays
-from everypoint.tracking.step2_refine.squeeze import UNLIKE, dragged_by_occluder, widths
+from everypoint.track_arrays import TrackArrays
+from everypoint.tracking.refinement.squeeze import UNLIKE, dragged_by_occluder, widths
 
 FRAMES, OWN = 6, 2
 CENTRE = np.float32([50, 40])

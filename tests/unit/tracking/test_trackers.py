@@ -8,6 +8,8 @@ import numpy as np
 import pytest
 import torch
 
+from everypoint.chaining.evidence import Evidence
+from everypoint.chaining.intervals import walk_tracks
 from everypoint.config.models import Planes
 from everypoint.config.presets import load_preset, preset_names
 from everypoint.config.trackers import ChainPreset, ModelPreset, Preset, WalkPreset
@@ -15,16 +17,14 @@ from everypoint.config.walk import CompanionOptions, ReadoutOptions, WalkOptions
 from everypoint.errors import ArtifactError
 from everypoint.flow.raft.frames import EncodedFrames
 from everypoint.motion.files import save_model
+from everypoint.motion.inference.tracker import model_tracks
 from everypoint.motion.planes.model import PlanesModel
-from everypoint.motion.tracker import model_tracks
 from everypoint.scenes.render import render
 from everypoint.tracking.base import TrackInputs, track
 from everypoint.tracking.chain import chain_tracks
 from everypoint.tracking.quick_and_best import walk_companions
-from everypoint.tracking.step1_walk.evidence import Evidence
-from everypoint.tracking.step1_walk.walk import walk_tracks
-from everypoint.tracking.step2_refine.companions import Later, starts
-from everypoint.tracking.step2_refine.fuse import fuse
+from everypoint.tracking.refinement.steps import refine_tracks
+from everypoint.tracking.refinement.support_points import Later, starts
 from tests.fakes import cotracker_weights, install_cotracker
 from tests.unit.flow.weights import random_network
 from tests.unit.motion.checkpoints import published
@@ -85,7 +85,10 @@ def test_a_model_alone_needs_no_flows(model):
 def test_a_model_refined_by_flows(model, flows):
     evidence = Evidence(flows, WalkOptions())
     walked, proposal = walk_tracks(evidence, QUERIES, FRAMES), model_tracks(still_model(), QUERIES)
-    equal(run(ModelPreset(), model=model, flows=flows), fuse(walked, proposal, evidence, QUERIES, ReadoutOptions()))
+    equal(
+        run(ModelPreset(), model=model, flows=flows),
+        refine_tracks(walked, proposal, evidence, QUERIES, ReadoutOptions()),
+    )
 
 
 @pytest.mark.parametrize("name", preset_names())
@@ -184,7 +187,7 @@ def test_parts_of_the_queries_give_the_same_as_all_at_once(monkeypatch):
     made = PlanesModel(FRAMES, SIZE, SMALL, 3)
     queries = np.column_stack([np.arange(23) % FRAMES, np.linspace(0, 31, 23), np.linspace(0, 23, 23)]).astype("f4")
     whole = model_tracks(made, queries)
-    monkeypatch.setattr("everypoint.motion.readout.points_at_once", lambda *_: 7)
+    monkeypatch.setattr("everypoint.motion.inference.readout.points_at_once", lambda *_: 7)
     parts = model_tracks(made, queries)
     np.testing.assert_allclose(parts.tracks, whole.tracks, atol=1e-4)
     np.testing.assert_array_equal(parts.visible, whole.visible)
@@ -243,7 +246,7 @@ def test_points_that_stay_in_sight_need_no_companions(flows):
 
     evidence = Evidence(flows, WalkOptions())
     walked = walk_tracks(evidence, QUERIES, FRAMES)
-    assert fuse(walked, None, evidence, QUERIES, ReadoutOptions(), Later(never)).visible.all()
+    assert refine_tracks(walked, None, evidence, QUERIES, ReadoutOptions(), Later(never)).visible.all()
     walked.visible[2, 0] = False
     with pytest.raises(AssertionError, match="were followed"):
-        fuse(walked, None, evidence, QUERIES, ReadoutOptions(recover_support=100), Later(never))
+        refine_tracks(walked, None, evidence, QUERIES, ReadoutOptions(recover_support=100), Later(never))

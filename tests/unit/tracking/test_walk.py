@@ -6,12 +6,12 @@ import numpy as np
 import pytest
 from scipy.ndimage import map_coordinates
 
+from everypoint.alignment.appearance import ALIKE, Appearance, FeatureVolume
 from everypoint.artifacts.flows import FlowShardWriter, FlowStore
+from everypoint.chaining.evidence import Evidence
+from everypoint.chaining.intervals import consistent, walk_tracks
 from everypoint.config.walk import WalkOptions
 from everypoint.tracking.chain import chain_tracks
-from everypoint.tracking.step1_walk.appearance import ALIKE, Appearance, Looks
-from everypoint.tracking.step1_walk.evidence import Evidence
-from everypoint.tracking.step1_walk.walk import consistent, walk_tracks
 from tests.unit.tracking.worlds import constant_store, exact_store, object_features, queries_of, scene, truth_of
 
 OPTIONS = WalkOptions(  # the tuned defaults are not what is tested here
@@ -222,7 +222,7 @@ def test_similarity_is_the_cosine_of_bilinear_features():
     features = random.normal(size=(3, 4, 6, 5)).astype(np.float16)
     queries = np.array([[0, 3.0, 2.0], [2, 20.0, 9.5]], np.float32)
     xy = np.array([[7.7, 4.1], [-5.0, 40.0]], np.float32)
-    appearance = Appearance(Looks(features, (16, 24)), queries)
+    appearance = Appearance(FeatureVolume(features, (16, 24)), queries)
     got = appearance.similarity(np.arange(2), xy, 1)
     for n in range(2):
         a = sampled(features[int(queries[n, 0])], queries[n, 1:])
@@ -256,7 +256,7 @@ def test_without_features_everything_is_alike():
 def test_a_point_that_is_unlike_its_query_and_itself_before_is_on_another_surface(query, before, after, alike):
     features = np.array([query, before, after], np.float16).reshape(3, 1, 1, 2)
     xy = np.array([[4.0, 4.0]], np.float32)
-    appearance = Appearance(Looks(features, (8, 8)), np.array([[0, 4, 4]], np.float32))
+    appearance = Appearance(FeatureVolume(features, (8, 8)), np.array([[0, 4, 4]], np.float32))
     compared = appearance.compare(np.array([0]), (np.array([1]), xy), (np.array([2]), xy), OPTIONS)
     assert compared.same_surface.tolist() == [alike]
     still = np.dot(query, after) == 1  # then the looks before do not matter, as in a step that does not hold anyway
@@ -270,7 +270,7 @@ def test_only_points_that_no_longer_look_like_their_query_can_have_slipped(simil
     after = similarity, np.sqrt(1 - similarity**2)
     features = np.array([[1, 0], [1, 0], after], np.float16).reshape(3, 1, 1, 2)
     xy = np.array([[4.0, 4.0]], np.float32)
-    appearance = Appearance(Looks(features, (8, 8)), np.array([[0, 4, 4]], np.float32))
+    appearance = Appearance(FeatureVolume(features, (8, 8)), np.array([[0, 4, 4]], np.float32))
     compared = appearance.compare(np.array([0]), (np.array([1]), xy), (np.array([2]), xy), OPTIONS)
     assert compared.fall[0] == pytest.approx(fall, abs=1e-3)
 
@@ -282,5 +282,5 @@ def test_a_fast_point_may_err_more():
 
 
 def test_features_of_zero_give_a_similarity_of_zero():
-    appearance = Appearance(Looks(np.zeros((2, 4, 6, 5), np.float16), (16, 24)), np.zeros((1, 3), np.float32))
+    appearance = Appearance(FeatureVolume(np.zeros((2, 4, 6, 5), np.float16), (16, 24)), np.zeros((1, 3), np.float32))
     assert appearance.similarity(np.array([0]), np.zeros((1, 2), np.float32), 1).tolist() == [0.0]

@@ -16,7 +16,7 @@ from everypoint.artifacts.stored_dense import Dense
 from everypoint.artifacts.stored_tracks import Tracks, describe, save_tracks
 from everypoint.artifacts.video import VideoMeta
 from everypoint.stages import queries
-from everypoint.tracking.base import TrackArrays, empty_tracks
+from everypoint.track_arrays import TrackArrays, empty_tracks
 from everypoint.viewer import improving
 from everypoint.viewer.opened import Opened
 from everypoint.viewer.videos import find_videos

@@ -11,6 +11,8 @@ import numpy as np
 
 from everypoint.artifacts.flows import FlowStore
 from everypoint.artifacts.long_tracks import LongTracks, joined
+from everypoint.chaining.evidence import Cut, Evidence
+from everypoint.chaining.intervals import walk_tracks
 from everypoint.config.flow import Dis
 from everypoint.config.long_tracks import LongTrackOptions
 from everypoint.config.trackers import WalkPreset
@@ -20,9 +22,7 @@ from everypoint.flow.pairs import plan_pairs
 from everypoint.geometry import inside_index, scale_index
 from everypoint.host.progress import Progress
 from everypoint.motion.inputs.long_tracks.consensus import Consensus, consensus
-from everypoint.tracking.enlarged import EnlargedFrames
-from everypoint.tracking.step1_walk.evidence import Cut, Evidence
-from everypoint.tracking.step1_walk.walk import walk_tracks
+from everypoint.video.enlarged import EnlargedFrames
 
 EVERY = 2  # frames between those in which tracks start
 SPACING = 4  # px between the places where they may start

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import numpy as np
 
+from everypoint.alignment.appearance import FeatureVolume
 from everypoint.artifacts.long_tracks import LongTracks, joined
 from everypoint.features.compact import as_features
 from everypoint.motion.inputs.long_tracks.chained import windows
-from everypoint.tracking.step1_walk.appearance import Looks
 
 
 def given_tracks(
@@ -19,7 +19,7 @@ def given_tracks(
     """
     xy, features = np.nan_to_num(xy).astype(np.float32), as_features(like.appearance)
     if least_similarity is not None and features is not None:
-        looks, first = Looks(features, like.size), visible.argmax(0)
+        looks, first = FeatureVolume(features, like.size), visible.argmax(0)
         own = looks.at(first, xy[first, np.arange(len(first))])
         visible = visible & [(looks.at(t, at) * own).sum(-1) >= least_similarity for t, at in enumerate(xy)]
     parts = []

@@ -12,14 +12,14 @@ from dataclasses import replace
 import numpy as np
 from scipy.ndimage import uniform_filter1d
 
+from everypoint.alignment.appearance import Appearance, FeatureVolume
 from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.config.long_tracks import JOINED_ABOVE
 from everypoint.features.compact import as_features
 from everypoint.geometry import inside_index, length
 from everypoint.motion.inputs.long_tracks.consensus import consensus
-from everypoint.motion.inputs.long_tracks.far_matches import ALIKE, LOST, MUTUAL, far_matches, usual_cosine
-from everypoint.tracking.base import before_and_after
-from everypoint.tracking.step1_walk.appearance import Appearance, Looks
+from everypoint.redetection.by_mutual_match import ALIKE, LOST, MUTUAL, far_matches, median_track_similarity
+from everypoint.track_arrays import before_and_after
 
 SHORTEST = 3  # visible frames of a track that is searched
 NEIGHBOURS = 32  # long tracks that a match follows
@@ -33,8 +33,11 @@ def rejoined(tracks: LongTracks, count: int, cuts: Sequence[int] = ()) -> LongTr
     """The tracks, of which the first ``count`` are continued within their shots. Without taught features none is."""
     if tracks.frames <= JOINED_ABOVE or tracks.taught is None or (features := as_features(tracks.taught)) is None:
         return tracks
-    looks, shot = Looks(features, tracks.size), np.searchsorted(cuts, np.arange(tracks.frames), "right")
-    usual, out = usual_cosine(looks, tracks), replace(tracks, xy=tracks.xy.copy(), visible=tracks.visible.copy())
+    looks, shot = FeatureVolume(features, tracks.size), np.searchsorted(cuts, np.arange(tracks.frames), "right")
+    usual, out = (
+        median_track_similarity(looks, tracks),
+        replace(tracks, xy=tracks.xy.copy(), visible=tracks.visible.copy()),
+    )
     rows = np.flatnonzero(tracks.visible[:count].sum(1) >= SHORTEST)
     queries = _middles(tracks, rows)
     order = np.argsort(queries[:, 0], kind="stable")  # a batch then reads few frames
@@ -53,7 +56,7 @@ def _middles(tracks: LongTracks, rows: np.ndarray) -> np.ndarray:
 
 
 def _continued(
-    tracks: LongTracks, rows: np.ndarray, queries: np.ndarray, looks: Looks, usual: float, shot: np.ndarray
+    tracks: LongTracks, rows: np.ndarray, queries: np.ndarray, looks: FeatureVolume, usual: float, shot: np.ndarray
 ) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
     """Tracks [m], their columns [m] and the points [m, 2] at which they are seen again."""
     asked = np.isinf(np.hstack(before_and_after(tracks.visible[rows].T))).T  # a row for each side of a track

@@ -97,7 +97,7 @@ JOBS = """
 import sys
 import torch
 import everypoint.flow.raft.backend, everypoint.features.raft_encoder, everypoint.motion.inputs.match.video
-import everypoint.motion.fit, everypoint.motion.tracker
+import everypoint.motion.fit, everypoint.motion.inference.tracker
 from everypoint.flow.raft.network import RaftNetwork
 from everypoint.flow.raft.parts import RaftParts
 from everypoint.motion.training.adam import Adam

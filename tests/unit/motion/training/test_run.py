@@ -111,7 +111,7 @@ def test_a_few_hundred_steps_bring_the_held_out_error_below_a_pixel(scene_matche
 
 def follows_the_truth(path: Path) -> None:
     """The model read out alone follows true tracks, through occlusion as well."""
-    from everypoint.motion.tracker import model_tracks
+    from everypoint.motion.inference.tracker import model_tracks
 
     made = scene("two_planes", FRAMES)
     queries = queries_of(made, 60)

@@ -12,8 +12,8 @@ import torch.nn.functional as F
 from everypoint.config.models import Lattice
 from everypoint.config.presets import load_preset
 from everypoint.motion.files import load_model, save_model
+from everypoint.motion.inference.readout import depth_map, model_tracks
 from everypoint.motion.lattice import model as lattice
-from everypoint.motion.readout import depth_map, model_tracks
 from everypoint.motion.training import surface as surfaces
 from everypoint.motion.training.batches import SamplingRun
 from everypoint.motion.training.track_sampler import TrackSampler

@@ -1,0 +1,54 @@
+"""Steps that leap: a flow over many frames carries a point to its twin, or to the background that it has left.
+
+Such a flow agrees with itself there and back, and the twin looks like the query. The flows from frame to frame know
+better: they still hold the point elsewhere, or they show that the twin has been another thing all along.
+"""
+
+from __future__ import annotations
+
+import numpy as np
+
+from everypoint.alignment.appearance import Places
+from everypoint.chaining.cycle import step
+from everypoint.chaining.evidence import Evidence
+from everypoint.geometry import inside_index, length
+
+LEAP = 8.0  # px from where the step over one frame ends
+BETTER = 0.1  # by so much (cosine) a leap must look more like the query than a step over one frame that holds
+TRACED = 4  # frames from which on a step is traced back
+ELSEWHERE = 16.0  # px from the start of a step at which the trace must end to refute it
+
+
+def mismatched(
+    evidence: Evidence, point: np.ndarray, before: Places, after: Places, holds: np.ndarray, similarity: np.ndarray
+) -> np.ndarray:
+    """Which of the steps [M] that compete for some points end on another thing, bool [M].
+
+    Args:
+        evidence: the flows.
+        point: int [M], equal for steps that compete.
+        before, after: where they start and end.
+        holds: bool [M], whether they pass all other checks.
+        similarity: [M], of their ends with the queries.
+    """
+    gap, xy = np.abs(after[0] - before[0]), after[1]
+    shortest = np.full(point.max(initial=0) + 1, -1)
+    shortest[point[gap == 1]] = np.flatnonzero(gap == 1)
+    short = shortest[point]  # -1 in presets without flows over one frame
+    asked, leaps = holds & (short >= 0), length(xy - xy[short]) > LEAP
+    found = asked & leaps & holds[short] & (similarity < similarity[short] + BETTER)
+    rows = np.flatnonzero(asked & (leaps | ~holds[short]) & ~found & (gap >= TRACED))
+    origin = _traced(evidence, after[0][rows], before[0][rows], xy[rows])
+    found[rows] = length(origin - before[1][rows]) > ELSEWHERE
+    return found
+
+
+def _traced(evidence: Evidence, i: np.ndarray, j: np.ndarray, xy: np.ndarray) -> np.ndarray:
+    """Points [n, 2] of frames i carried to frames j, one frame at a time; NaN where a flow on the way fails."""
+    at, xy = i.copy(), xy.copy()
+    while len(rows := np.flatnonzero((at != j) & np.isfinite(xy[:, 0]))):
+        to = at[rows] + np.sign(j - at)[rows]
+        there, error = step(evidence.store, at[rows], to, xy[rows])
+        holds = (error < evidence.options.cycle_threshold) & inside_index(there, *evidence.size)
+        at[rows], xy[rows] = to, np.where(holds[:, None], there, np.nan)
+    return xy

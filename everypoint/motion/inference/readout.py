@@ -1,0 +1,161 @@
+"""Inference: the tracks, depths and pseudo-depth pictures of a motion model."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable
+from typing import ParamSpec, TypeVar
+
+import numpy as np
+import torch
+
+from everypoint.geometry import inside_index
+from everypoint.motion.layers.grids import cell_centres
+from everypoint.motion.model import Anchor, VideoModel
+from everypoint.track_arrays import TrackArrays, empty_tracks
+
+MEMORY = {"cpu": 2**28, "cuda": 2**32}  # bytes of hidden layers in one pass; see :func:`retried`
+LEAST_MEMORY = 2**24
+LAYERS_ALIVE = 8  # hidden layers and what they are made from that exist at the same time
+SIDE, RAY_SIDE = 256, 96  # longer side of a picture; rays cost far more than a look-up
+SAMPLED = 3  # frames that set the range of the pictures
+Given = ParamSpec("Given")
+Value = TypeVar("Value")
+
+
+def points_at_once(model: VideoModel, device: torch.device) -> int:
+    """Points of one pass, for which the hidden layers of all their samples fit the device's budget."""
+    return max(1, MEMORY.get(device.type, MEMORY["cpu"]) // (LAYERS_ALIVE * model.point_bytes))
+
+
+def retried(function: Callable[Given, Value]) -> Callable[Given, Value]:
+    """Repeat a read-out that ran out of GPU memory, with half of the budget. That holds for later ones too."""
+
+    @functools.wraps(function)
+    def call(*arguments: Given.args, **options: Given.kwargs) -> Value:
+        while True:
+            try:
+                return function(*arguments, **options)
+            except torch.OutOfMemoryError:
+                if MEMORY["cuda"] <= LEAST_MEMORY:
+                    raise
+            MEMORY["cuda"] //= 2
+
+    return call
+
+
+@retried
+@torch.no_grad()
+def model_tracks(model: VideoModel, queries: np.ndarray, frames: range | None = None) -> TrackArrays:
+    """Carry queries [N, 3] (t, x, y index) into successive ``frames`` of the model, by default all.
+
+    Every query's canonical points are found once and placed in all frames, several frames at once where there are few
+    queries. A point is occluded where the model says that it is hidden, and outside of the frame. The query itself is
+    kept as it was given, and is always seen.
+    """
+    device = next(model.parameters()).device
+    out = empty_tracks(model.frames, queries)
+    parts, frames = model.frame_parameters(), frames or range(model.frames)
+    limit = points_at_once(model, device)
+    for first in range(0, len(queries), limit):
+        rows = slice(first, first + limit)
+        frame = torch.from_numpy(queries[rows, 0].astype(np.int64)).to(device)
+        xy = torch.from_numpy(queries[rows, 1:].astype(np.float32)).to(device)
+        anchor = model.anchor(xy, frame, parts)
+        together = min(model.frames_at_once, limit // len(frame))
+        for start in frames[::together]:
+            targets = range(start, min(start + together, frames.stop))
+            position, confidence = _in_frames(model, anchor, targets, parts)
+            out.tracks[targets.start : targets.stop, rows] = position
+            out.confidence[targets.start : targets.stop, rows] = confidence
+    inside = inside_index(out.tracks, *model.frame_size)
+    out.visible[:] = (out.confidence >= 0.5) & inside
+    out.confidence[:] *= model.discount(out.visible, inside)
+    own = queries[:, 0].astype(int), np.arange(len(queries))
+    out.tracks[own], out.visible[own], out.confidence[own] = queries[:, 1:], True, 1.0
+    return out
+
+
+def _in_frames(model: VideoModel, anchor: Anchor, targets: range, parts: object) -> tuple[np.ndarray, np.ndarray]:
+    """Positions [F, N, 2] and confidences [F, N] of N anchors in F frames, in one pass."""
+    count = len(anchor.points)
+    frame = torch.arange(targets.start, targets.stop, device=anchor.points.device).repeat_interleave(count)
+    copies = type(anchor)(*(values.repeat(len(targets), *[1] * (values.dim() - 1)) for values in anchor))
+    there = model.place(copies, frame, parts)
+    confidence = model.seen(copies, there, frame, parts)
+    return there.xy.reshape(len(targets), count, 2).cpu().numpy(), confidence.reshape(len(targets), count).cpu().numpy()
+
+
+@retried
+@torch.no_grad()
+def model_depths(model: VideoModel, queries: np.ndarray) -> np.ndarray:
+    """The depths float32 [T, N] of queries [N, 3] (t, x, y index) in all frames."""
+    device, parts = next(model.parameters()).device, model.frame_parameters()
+    found = [np.zeros((model.frames, 0), np.float32)]
+    for some in torch.from_numpy(queries.astype(np.float32)).to(device).split(points_at_once(model, device)):
+        frame = some[:, 0].long()
+        anchor = model.anchor(some[:, 1:], frame, parts)
+        found.append(
+            torch.stack([model.place(anchor, frame * 0 + t, parts).z for t in range(model.frames)]).cpu().numpy()
+        )
+    return np.hstack(found)
+
+
+@retried
+@torch.no_grad()
+def depths_at(model: VideoModel, xy: np.ndarray, frame: np.ndarray) -> np.ndarray:
+    """The depths [...] at index points [..., 2] of frames, which broadcast."""
+    return torch.cat([model.depth(*given) for given in _passes(model, xy, frame)]).cpu().numpy().reshape(xy.shape[:-1])
+
+
+@retried
+@torch.no_grad()
+def map_points(
+    model: VideoModel, xy: np.ndarray, z: np.ndarray, i: np.ndarray | int, j: np.ndarray | int
+) -> tuple[np.ndarray, np.ndarray]:
+    """Index points [..., 2] with depths, carried from frames i to frames j; all broadcast."""
+    shape, parts = np.broadcast_shapes(xy.shape[:-1], z.shape, np.shape(i), np.shape(j)), model.frame_parameters()
+    passes = _passes(model, np.broadcast_to(xy, (*shape, 2)), z.astype(np.float32), i, j)
+    places, depths = zip(*(model.carry(at, of, a, b, parts) for at, of, a, b in passes), strict=True)
+    return torch.cat(places).cpu().numpy().reshape(*shape, 2), torch.cat(depths).cpu().numpy().reshape(shape)
+
+
+def _passes(model: VideoModel, xy: np.ndarray, *others: np.ndarray | int) -> list[tuple[torch.Tensor, ...]]:
+    """Points and their other values on the model's device, in as many pieces as its memory requires."""
+    flat = [xy.astype(np.float32).reshape(-1, 2), *(np.broadcast_to(of, xy.shape[:-1]).ravel() for of in others)]
+    device = next(model.parameters()).device
+    return list(
+        zip(*(torch.tensor(of, device=device).split(points_at_once(model, device)) for of in flat), strict=True)
+    )
+
+
+def small_size(frame_size: tuple[int, int], side: int) -> tuple[int, int]:
+    """(h, w) of at most ``side`` px with the shape of a frame (H, W)."""
+    shrink = min(1.0, side / max(frame_size))
+    return max(1, round(frame_size[0] * shrink)), max(1, round(frame_size[1] * shrink))
+
+
+@retried
+@torch.no_grad()
+def depth_map(model: VideoModel, frame: int, size: tuple[int, int], *, colour: bool = False) -> np.ndarray:
+    """Depths float32 [h, w] of cells that tile a frame; larger is farther. With ``colour``, their colours [h, w, 3]."""
+    device, values = next(model.parameters()).device, model.colour if colour else model.depth
+    parts = cell_centres(size, model.frame_size).reshape(-1, 2).to(device).split(points_at_once(model, device))
+    found = [values(xy, torch.full((len(xy),), frame, device=device)) for xy in parts]
+    return torch.cat(found).unflatten(0, size).float().cpu().numpy()
+
+
+class Nearness:
+    """Small pictures of a model's depth, in which a grey means the same in all frames."""
+
+    def __init__(self, model: VideoModel) -> None:
+        side = RAY_SIDE if model.has_rays else SIDE
+        self._model, self._size = model, small_size(model.frame_size, side)
+        frames = np.linspace(0, model.frames - 1, SAMPLED).astype(int).tolist()
+        self._known = {t: depth_map(model, t, self._size) for t in frames}
+        self._near, self._far = np.percentile(list(self._known.values()), (0.5, 99.5))
+
+    def __call__(self, frame: int) -> np.ndarray:
+        """The picture uint8 [h, w] of a frame; 255 is nearest."""
+        depth = self._known[frame] if frame in self._known else depth_map(self._model, frame, self._size)
+        return (255 * np.clip((self._far - depth) / max(self._far - self._near, 1e-6), 0, 1)).round().astype(np.uint8)

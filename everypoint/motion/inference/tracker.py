@@ -1,0 +1,69 @@
+"""The tracker ``model``: tracks read out of a motion model, alone or refined."""
+
+from __future__ import annotations
+
+import numpy as np
+import torch
+
+from everypoint.config.trackers import ModelPreset
+from everypoint.errors import ArtifactError
+from everypoint.motion.files import load_model
+from everypoint.motion.inference.across_windows import AcrossWindows
+from everypoint.motion.inference.confidence import ConfidenceEstimator
+from everypoint.motion.inference.excerpt import Excerpt
+from everypoint.motion.inference.fusion import RefinedModelTracker
+from everypoint.motion.inference.legacy import Refinement
+from everypoint.motion.inference.readout import model_tracks
+from everypoint.motion.model import VideoModel
+from everypoint.motion.windows import WindowedModel
+from everypoint.numerics.reproducible import products_in
+from everypoint.track_arrays import Follow, TrackArrays, TracksWithError, cut
+from everypoint.tracking.base import TrackInputs, needed
+from everypoint.tracking.quick_and_best import Walk
+from everypoint.windows.frames import window
+
+
+def open_tracker(preset: ModelPreset, inputs: TrackInputs, device: torch.device | str) -> Follow:
+    """See :func:`everypoint.tracking.base.open_tracker`. The read-out has the arithmetic of the training."""
+    model = needed(inputs.model, "the optimised model")
+    model = model if isinstance(model, (VideoModel, WindowedModel)) else load_model(model, device)
+    video = inputs.frames.shape[:3]
+    if (model.frames, *model.frame_size) != video:
+        raise ArtifactError(
+            f"{inputs.model} is the model of another video",
+            f"it has {model.frames} frames of {model.frame_size}, the video {video[0]} of {video[1:]}",
+            "delete it and run again",
+        )
+    if isinstance(model, WindowedModel):
+        return AcrossWindows(model, preset, inputs, device)
+    return OneModel(model, preset, inputs)
+
+
+class OneModel:
+    """The tracker of a model without windows. ``usual`` is for its :class:`ConfidenceEstimator`."""
+
+    def __init__(self, model: VideoModel, preset: ModelPreset, inputs: TrackInputs, usual: float | None = None) -> None:
+        self._model, self._preset, self._inputs, tracks = model, preset, inputs, model.long_tracks
+        self._judge: ConfidenceEstimator | None = None
+        self._calibrated: ConfidenceEstimator | RefinedModelTracker | None = None
+        self._refine: Walk | Refinement | None = None
+        if tracks is not None and model.calibrated:
+            self._judge = ConfidenceEstimator(model, tracks, usual)
+            self._calibrated = RefinedModelTracker(self._judge, tracks, inputs) if preset.refine else self._judge
+        elif preset.refine:
+            self._refine = Walk(preset, inputs) if tracks is None else Refinement(model, tracks, inputs)
+
+    def __call__(self, queries: np.ndarray) -> TrackArrays | TracksWithError:
+        with products_in(self._preset.optimize.matmul, next(self._model.parameters()).device):
+            if self._calibrated and len(queries):
+                return self._calibrated.track(queries)
+            proposed = model_tracks(self._model, queries)
+        return self._refine.track(queries, proposed) if self._refine else proposed
+
+    def within(self, queries: np.ndarray, frames: range) -> TrackArrays | TracksWithError:
+        """The tracks of queries [N, 3] in some frames around them, which takes less time than all."""
+        if isinstance(self._refine, Walk):  # whose stored flows are those of the whole video
+            return cut(TracksWithError.of(self(queries)), frames, np.arange(len(queries)))
+        inputs = self._inputs.of_frames(window(self._inputs.frames, frames), frames.start)
+        part = OneModel(Excerpt(self._model, frames), self._preset, inputs, self._judge.usual if self._judge else None)
+        return part(queries - np.array([frames.start, 0, 0], np.float32))

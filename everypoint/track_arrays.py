@@ -1,0 +1,100 @@
+"""Tracks as arrays, as all trackers and models pass them on."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import NamedTuple
+
+import numpy as np
+
+
+class TrackArrays(NamedTuple):
+    """Tracks of N queries over T frames, in index coordinates of the working frame."""
+
+    tracks: np.ndarray  # float32 [T, N, 2]
+    visible: np.ndarray  # bool [T, N]
+    confidence: np.ndarray  # float32 [T, N], 0..1
+
+    def columns(self, chosen: np.ndarray | slice) -> TrackArrays:
+        """The tracks of some points."""
+        return TrackArrays(*(of[:, chosen] for of in self))
+
+
+class TracksWithError(NamedTuple):
+    """The same with their expected errors, which a tracker may return instead."""
+
+    tracks: np.ndarray
+    visible: np.ndarray
+    confidence: np.ndarray
+    error: np.ndarray  # float32 [T, N], px; NaN where it is unknown
+
+    @classmethod
+    def of(cls, found: TrackArrays | TracksWithError) -> TracksWithError:
+        """The result of any tracker."""
+        return (
+            found
+            if isinstance(found, TracksWithError)
+            else cls(*found, np.full(found.visible.shape, np.nan, np.float32))
+        )
+
+    def columns(self, chosen: np.ndarray | slice) -> TracksWithError:
+        """The tracks of some points."""
+        return TracksWithError(*(of[:, chosen] for of in self))
+
+    def put(self, chosen: np.ndarray | slice, new: TracksWithError) -> None:
+        """Replace the tracks of some points."""
+        for whole, part in zip(self, new, strict=True):
+            whole[:, chosen] = part
+
+
+Follow = Callable[[np.ndarray], TrackArrays | TracksWithError]  # queries [N, 3] (t, x, y index) -> their tracks
+
+
+def concatenate_tracks(parts: Iterable[TrackArrays | TracksWithError]) -> TracksWithError:
+    """The tracks of several groups of points as one."""
+    return TracksWithError(*(np.concatenate(of, axis=1) for of in zip(*map(TracksWithError.of, parts), strict=True)))
+
+
+def rows_of(chosen: np.ndarray, most: int) -> list[np.ndarray]:
+    """The numbers of the ``chosen`` points, bool [N], at ``most`` so many at a time."""
+    rows = np.flatnonzero(chosen)
+    return [rows[first : first + most] for first in range(0, len(rows), most)]
+
+
+def before_and_after(visible: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+    """The last frame up to each, and the first from each on, that shows points: [T, N] each; -inf and inf for none."""
+    times = np.arange(len(visible))[:, None]
+    before = np.maximum.accumulate(np.where(visible, times, -np.inf), axis=0)
+    return before, np.minimum.accumulate(np.where(visible, times, np.inf)[::-1], axis=0)[::-1]
+
+
+def empty_tracks(frames: int, queries: np.ndarray) -> TrackArrays:
+    """Arrays for ``queries`` [N, 3] (t, x, y index), with each query's own position, visible, at its frame."""
+    count = len(queries)
+    tracks = np.repeat(queries[None, :, 1:].astype(np.float32), frames, axis=0)
+    visible = np.zeros((frames, count), bool)
+    confidence = np.zeros((frames, count), np.float32)
+    rows = queries[:, 0].astype(int)
+    visible[rows, np.arange(count)] = True
+    confidence[rows, np.arange(count)] = 1.0
+    return TrackArrays(tracks, visible, confidence)
+
+
+def cut(tracks: TracksWithError, frames: range, columns: np.ndarray | list[int]) -> TracksWithError:
+    """A copy of some frames and columns of tracks [T, N]."""
+    return TracksWithError(*(of[frames.start : frames.stop][:, columns] for of in tracks))
+
+
+def cheapest_path(price: np.ndarray, jumps: Callable[[int], np.ndarray]) -> np.ndarray:
+    """Which of K places each of N points takes in every frame, int [T, N] (Viterbi's search).
+
+    That is the least sum of prices [T, N, K] and of ``jumps(t)`` [N, K, K], from the frame before to frame t.
+    """
+    total, before = price[0], np.zeros(price.shape, int)
+    for t in range(1, len(price)):
+        ways = total[..., None] + jumps(t)
+        total, before[t] = ways.min(1) + price[t], ways.argmin(1)
+    chosen = [total.argmin(1)]
+    for step in before[:0:-1]:
+        chosen.append(step[np.arange(len(step)), chosen[-1]])
+    return np.array(chosen[::-1])

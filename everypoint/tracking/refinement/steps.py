@@ -1,0 +1,177 @@
+"""The steps that refine the tracks of the walk. Their order is the method; docs/methods.md has the same names."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+import numpy as np
+
+from everypoint.alignment.appearance import Appearance
+from everypoint.chaining.evidence import Evidence
+from everypoint.chaining.learned_tracks import LearnedTracks
+from everypoint.config.walk import CompanionOptions, ReadoutOptions
+from everypoint.geometry import inside_index, length
+from everypoint.redetection.matcher import Matcher
+from everypoint.track_arrays import TrackArrays
+from everypoint.tracking.refinement.adjust import adjust
+from everypoint.tracking.refinement.anchor import anchor
+from everypoint.tracking.refinement.by_flow import redetect_by_flow
+from everypoint.tracking.refinement.by_matching import redetect_by_matching
+from everypoint.tracking.refinement.coherent_neighbours import places_by_neighbours
+from everypoint.tracking.refinement.plain import steady
+from everypoint.tracking.refinement.squeeze import dragged_by_occluder
+from everypoint.tracking.refinement.support_points import Block
+
+KNOWN_SHARE, KNOWN = 0.3, 0.5  # a model knows a track if it is this many px off at most in this share of its frames
+ELSEWHERE = 2.0  # px from where such a model has a point, from which on the point cannot be there
+
+
+class Proposal(NamedTuple):
+    """Where points are expected while they are hidden."""
+
+    xy: np.ndarray  # float32 [T, N, 2]; meaningless where not known
+    known: np.ndarray  # bool [T, N]
+
+
+def refine_tracks(
+    walked: TrackArrays,
+    proposal: TrackArrays | None,
+    evidence: Evidence,
+    queries: np.ndarray,
+    options: ReadoutOptions,
+    companions: Iterable[Block] | None = None,
+    matcher: Matcher | None = None,
+    direct: LearnedTracks | None = None,
+) -> TrackArrays:
+    """Join the walk's tracks, a model's proposal and companions, for the same queries [N, 3] (t, x, y index).
+
+    Args:
+        walked: tracks made of flows alone.
+        proposal: read out of a model, or None.
+        evidence: the flows, and what judges them.
+        options: how.
+        companions: points all over the video, or None.
+        matcher: finds single points, or None.
+        direct: tracks of a trained tracker, or None.
+    """
+    around = _Around(evidence, queries, evidence.appearance(queries), options, proposal, companions, direct)
+    found = walked if companions is None else around.with_companions(walked)
+    if matcher is None:
+        found = around.recovery(found)
+    else:
+        found = redetect_by_matching(found, queries, matcher, evidence)  # matches of single points
+    if proposal is not None:
+        found = _hiding(found, covered(found, proposal))  # the depth order of a model
+    found = adjust(found, evidence, queries, options, direct, matcher)
+    if companions is not None and proposal is None and evidence.images is not None:
+        found = steady(found, evidence.images, queries, companions)  # plain surfaces
+        found = _hiding(found, dragged_by_occluder(found, queries, evidence, around.appearance))  # squeezed points
+    return around.hidden_places(found)
+
+
+def _hiding(found: TrackArrays, hidden: np.ndarray) -> TrackArrays:
+    return found._replace(visible=found.visible & ~hidden)
+
+
+class _Around(NamedTuple):
+    """All that tells where a hidden point may be."""
+
+    evidence: Evidence
+    queries: np.ndarray
+    appearance: Appearance
+    options: ReadoutOptions
+    proposal: TrackArrays | None
+    companions: Iterable[Block] | None
+    direct: LearnedTracks | None
+
+    def recovery(self, found: TrackArrays) -> TrackArrays:
+        """Show hidden points where flows from both directions of time agree with where they are expected."""
+        return redetect_by_flow(
+            found, self._expected(found, self._proposed(found)), self.evidence, self.options, self.appearance
+        )
+
+    def with_companions(self, found: TrackArrays) -> TrackArrays:
+        """Look for hidden and doubted points where their companions went."""
+        looks, options = self.appearance, self.options.companions
+        if not looks.knows:
+            return found
+        typical = looks.typical(found)
+        here = looks.likeness(typical, found.tracks)  # [T, N]
+        doubted = suspects(found, self.queries, here, options.doubt)
+        there = self._proposed(_hiding(found, doubted))
+        return redetect_by_support_points(
+            found, doubted, there, (here, looks.likeness(typical, there.xy)), self.evidence.size, options
+        )
+
+    def hidden_places(self, found: TrackArrays) -> TrackArrays:
+        """Put points that stay hidden where they are expected, and hide those that were moved out of the frame."""
+        tracks = np.where(found.visible[..., None], found.tracks, self._expected(found, self._proposed(found)))
+        visible = found.visible & inside_index(tracks, *self.evidence.size)
+        confidence = np.where(visible, found.confidence, 0 if self.proposal is None else 0.3 * self.proposal.confidence)
+        return TrackArrays(tracks.astype(np.float32), visible, confidence.astype(np.float32))
+
+    def _proposed(self, found: TrackArrays) -> Proposal | None:
+        if self.companions is None:
+            return None
+        options, side = self.options.companions, max(self.evidence.size)
+        xy = places_by_neighbours(
+            found.tracks, found.visible, ~found.visible, self.companions, options.radius * side, options.neighbours
+        )
+        return Proposal(np.nan_to_num(xy), np.isfinite(xy[..., 0]))
+
+    def _expected(self, found: TrackArrays, there: Proposal | None) -> np.ndarray:
+        """Where hidden points are expected [T, N, 2].
+
+        By a trained tracker that suits the flows, else by a model that is sure, else by companions, else by a model
+        that is of use, else where they are.
+        """
+        expected, proposal, direct = found.tracks, self.proposal, self.direct
+        model = None if proposal is None else anchor(found, proposal, self.options.agreement)
+        if model is not None:
+            expected = np.where(model.usable[..., None], model.xy, expected)
+        if there is not None:
+            expected = np.where(there.known[..., None], there.xy, expected)
+        if model is not None:
+            expected = np.where(model.sure[..., None], model.xy, expected)
+        if direct is not None:
+            expected = np.where(direct.suits[:, None], direct.tracks.tracks, expected)
+        return expected
+
+
+def suspects(found: TrackArrays, queries: np.ndarray, likeness: np.ndarray, least: float) -> np.ndarray:
+    """Visible points [T, N] that look unlike themselves; queries [N, 3] are beyond doubt."""
+    doubted = found.visible & (likeness < least)
+    doubted[queries[:, 0].astype(int), np.arange(len(queries))] = False
+    return doubted
+
+
+def covered(found: TrackArrays, proposal: TrackArrays) -> np.ndarray:
+    """Visible points [T, N] that a model which knows their tracks has elsewhere, and not in sight.
+
+    Neither its depth order nor its places alone say so in real videos, where models know little of what articulates.
+    """
+    away = length(found.tracks - proposal.tracks)  # [T, N]
+    known = np.nanquantile(np.where(found.visible, away, np.nan), KNOWN_SHARE, axis=0) <= KNOWN
+    return found.visible & ~proposal.visible & (away > ELSEWHERE) & known
+
+
+def redetect_by_support_points(
+    found: TrackArrays,
+    doubted: np.ndarray,
+    there: Proposal,
+    likeness: tuple[np.ndarray, np.ndarray],
+    size: tuple[int, int],
+    options: CompanionOptions,
+) -> TrackArrays:
+    """Hidden points seen again, and doubted ones put right, where companions expect them.
+
+    ``likeness`` [T, N] says how much the points look like themselves where they are, and where they are expected.
+    """
+    here, looks = likeness
+    usable = there.known & inside_index(there.xy, *size) & (looks >= options.similarity)
+    again = usable & ~found.visible
+    changed = again | (usable & doubted & (looks >= here + options.margin))
+    tracks = np.where(changed[..., None], there.xy, found.tracks)
+    confidence = np.where(changed, 0.5, found.confidence)
+    return TrackArrays(tracks, found.visible | again, confidence.astype(np.float32))
