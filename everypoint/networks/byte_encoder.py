@@ -2,7 +2,10 @@
 
 Every convolution is followed by an instance norm, so all maps have the same known range and need no calibration. The
 mean and variance of a map are estimated beforehand, at some of its pixels. Then oneDNN convolves, normalises, applies
-the ReLU and rounds in one pass. Sums of integers do not depend on their order, and so not on the number of threads.
+the ReLU and rounds in one pass.
+
+Each image is encoded on one thread, because oneDNN promises equal bits only for an equal number of threads, and they
+differed on a processor with AMX. Callers encode several images side by side.
 """
 
 from __future__ import annotations
@@ -17,6 +20,7 @@ from torch import Tensor, nn
 
 from everypoint.networks.instance_norm import EPS
 from everypoint.networks.raft_encoder import ResidualEncoder
+from everypoint.numerics.reproducible import threads
 
 STEP = 1 / 20  # of the maps, in standard deviations
 LARGEST = 63  # weight: without VNNI instructions two products with bytes are added in 16 bits
@@ -72,6 +76,7 @@ class _Convolution:
 class ByteEncoder:
     """Computes what a feature encoder does, but for rounding. Its layers of 1x1 pixels may be ``Pointwise``."""
 
+    @threads(1)  # the layout of the packed weights may depend on the threads
     def __init__(self, encoder: ResidualEncoder) -> None:
         self._stem, self._last = _Convolution(encoder.convnormrelu[0], 1 / 127.5, 128), _Convolution(encoder.conv)
         self._blocks = [
@@ -79,6 +84,7 @@ class ByteEncoder:
             for block in encoder.blocks()
         ]
 
+    @threads(1)
     def __call__(self, image: Tensor) -> Tensor:
         """Map one image [1, 3, H, W] in [-1, 1], channels last in memory, to [1, C, H / 8, W / 8]."""
         x = self._stem.normalised(_to_bytes(127.5 * (image + 1)))

@@ -42,13 +42,22 @@ def test_features_are_those_of_float32(encoder, image):
 
 
 @torch.inference_mode()
-def test_bits_depend_neither_on_threads_nor_on_the_image_before(encoder, image):
+def test_bits_depend_neither_on_threads_nor_on_the_image_before(encoder, image, monkeypatch):
+    """Most processors give equal bits on any number of threads, so the test also looks at that number."""
+    counts = set()
+
+    def counted(real):
+        return lambda *arguments: counts.add(torch.get_num_threads()) or real(*arguments)
+
+    for name in ("qconv_prepack", "qconv_pointwise"):
+        monkeypatch.setattr(torch.ops.onednn, name, counted(getattr(torch.ops.onednn, name)))
     with threads(1):
         first = ByteEncoder(encoder)(image)
     with threads(3):
         other = ByteEncoder(encoder)
         other(0.2 * image.flip(3))
         assert torch.equal(other(image), first)
+        assert (counts, torch.get_num_threads()) == ({1}, 3)
 
 
 @torch.inference_mode()
