@@ -4,6 +4,7 @@ import gc
 import os
 import subprocess
 import sys
+import threading
 from pathlib import Path
 from unittest import mock
 
@@ -38,3 +39,12 @@ def environment_restored():
     """Commands and jobs set variables for their child processes. One test's must not reach the next test's."""
     with mock.patch.dict(os.environ):
         yield
+
+
+@pytest.fixture(autouse=True)
+def locks_released():
+    """A run holds its locks until its process ends, and a thread keeps touching a file for each."""
+    yield
+    if results := sys.modules.get("everypoint.plan.results"):
+        results.held_locks.close()
+    assert "heartbeat" not in [thread.name for thread in threading.enumerate()]

@@ -31,7 +31,8 @@ class Source(NamedTuple):
     place: str  # the path without symbolic links
 
 
-_held: list[int] = []  # locked files, open for as long as the process lives
+held_locks = contextlib.ExitStack()  # closing it releases them
+atexit.register(held_locks.close)
 
 
 @ends_with_a_sentence()
@@ -70,25 +71,24 @@ def hold_lock(
     path = Path(path)
     path.parent.mkdir(parents=True, exist_ok=True)
     with contextlib.ExitStack() as held:
-        _held.append(_locked(path, folder or Path.cwd(), cure, held))
-        atexit.register(held.pop_all().close)
+        _lock(path, folder or Path.cwd(), cure, held)
+        held_locks.push(held.pop_all())
 
 
 def check_free(folder: Path) -> None:
     """Raise :class:`ResourceError` if another run is using the folder of results."""
     if (folder / LOCK).exists():
         with contextlib.ExitStack() as held:
-            _locked(folder / LOCK, folder, f"wait for it, or {OTHER}", held)
+            _lock(folder / LOCK, folder, f"wait for it, or {OTHER}", held)
 
 
-def _locked(path: Path, folder: Path, cure: str, held: contextlib.ExitStack) -> int:
+def _lock(path: Path, folder: Path, cure: str, held: contextlib.ExitStack) -> None:
     file = take(path)
     if file is None:
         raise ResourceError(f"another run is using {folder}", cure=cure)
     held.callback(os.close, file)
     if rival := held.enter_context(beating(path)):
         raise ResourceError(f"another run is using {folder}", rival, cure)
-    return file
 
 
 def check_ours(folder: Path, names: Sequence[str]) -> None:

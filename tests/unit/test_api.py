@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import inspect
-import re
 import shutil
 import subprocess
 import sys
@@ -135,12 +134,12 @@ sys.addaudithook(_listen)
 
 
 def test_no_file_is_written_unless_asked(video, images):
+    everypoint.track(images[::-1], grid=3)  # the first call of a process may cache bytecode and machine code
     opened.clear()
     everypoint.track(video, grid=3)
     everypoint.track(images, grid=3)
     assert (str(video / "000.png"), "r") in opened
-    ours = [item for item in opened if not re.search(r"\.lock\.\d+@", item[0])]  # earlier tests' locks still beat
-    assert [item for item in ours if item[1] not in ("r", "rb")] == []
+    assert [item for item in opened if item[1] not in ("r", "rb")] == []
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import os
 import subprocess
 import sys
@@ -96,7 +95,6 @@ def test_results_that_cannot_be_made_or_written(videos, monkeypatch):
 
 def test_a_second_run_is_refused_and_a_dead_one_is_forgotten(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(results, "_held", [])
     lock = tmp_path / "deep" / "run.lock"
     hold = f"from everypoint.plan.results import hold_lock; hold_lock({str(lock)!r})"
     code = f"import os; {hold}; os.kill(os.getpid(), 9)"
@@ -106,7 +104,7 @@ def test_a_second_run_is_refused_and_a_dead_one_is_forgotten(tmp_path, monkeypat
     hold_lock(lock)  # kill -9 left the file, not the lock
     with pytest.raises(SystemExit, match="another run is using"):
         hold_lock(lock)
-    fcntl.flock(results._held[0], fcntl.LOCK_UN)
+    results.held_locks.close()
     hold_lock(lock)
 
 

@@ -27,7 +27,6 @@ def folder(tmp_path, monkeypatch, request):
     """On a file system with such locks."""
     working = request.param != "none"
     monkeypatch.setattr(locks, "lock_descriptor", (lambda *_, **__: True) if working else failing(errno.ENOSYS))
-    monkeypatch.setattr(results, "_held", [])
     (tmp_path / results.LOCK).touch()
     return tmp_path
 
