@@ -72,9 +72,13 @@ def test_paint_sticks_and_passes_behind_the_square(tracker, request):
 
 def test_the_nearest_frame_that_sees_a_pixel_wins(model):
     found = model.propagate({0: painted(stripe(0)), 9: painted(stripe(9), (0, 0, 255))})
-    assert found[2][11, 63].tolist() == [255, 0, 0, 255]
-    assert found[7][14, 58].tolist() == [0, 0, 255, 255]
-    assert found[5][32, 66].tolist() == [255, 0, 0, 255]  # the square covers this in frame 9
+    clear = abs(PIXELS[..., 1] - 30.5) > 17  # rows at least 4 px from the square, whose edges the fit blurs
+    covered_in_9 = made.shown(PIXELS + np.multiply(4, made.BACKGROUND[4:]), 9, LAYERS) > 0  # of frame 5
+    for t, region, channel, least in ((2, clear, 0, 0.8), (7, clear, 2, 0.8), (5, covered_in_9, 0, 0.25)):
+        pixels = found[t][stripe(t) & region]
+        opaque = pixels[pixels[:, 3] > 127]
+        assert len(opaque) > least * len(pixels), t
+        assert (opaque[:, channel] > 200).mean() > 0.85, t
 
 
 def test_nothing_crosses_a_cut(model, monkeypatch):
