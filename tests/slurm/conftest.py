@@ -22,7 +22,7 @@ from tests.workflow.conftest import ROOT, STARTED, TINY, WILDCARDS, Run, Workflo
 
 VIDEOS = ("alpha", "beta", "gamma")
 STEPS = 1500  # some ten seconds: long enough to be caught at work
-HANGS = 600  # s after which a run counts as hanging; one of 21 jobs takes over 240 s on two slow, busy cores
+SILENCE = 240  # s without output after which a driver counts as hanging; a busy machine only makes a run longer
 SUBMITTED = re.compile(r"^Job (\d+) has been submitted with SLURM jobid (\d+)", re.MULTILINE)
 PARTITIONS = "partitions: {spare: {max_gpu: 8}}\n"  # every job where a more urgent one may take the node
 
@@ -66,12 +66,8 @@ class SlurmWorkflow(Workflow):
 
     def wait(self) -> Run:
         """The end of the driver."""
-        try:
-            code = self.driver.wait(HANGS)
-        except subprocess.TimeoutExpired:
-            self.kill()
-            pytest.fail(f"the driver did not end in {HANGS} s\n{self.told()}\n{self.cluster.logs()}")
-        return Run(code, self.output)
+        self.until(lambda: self.driver.poll() is not None, "its end")
+        return Run(self.driver.returncode, self.output)
 
     def on_slurm(self, *extra: str) -> Run:
         """A whole run that has to succeed."""
@@ -123,11 +119,14 @@ class SlurmWorkflow(Workflow):
         return self.submissions(name)[tries - 1]
 
     def until(self, condition: Callable[[], object], what: str) -> None:
-        """Wait, as long as the driver lives."""
-        try:
-            self.cluster.wait(lambda: condition() or self.driver.poll() is not None, HANGS, what)
-        except TimeoutError as error:
-            pytest.fail(f"{error}\n{self.told()}")
+        """Wait, as long as the driver lives and reports progress."""
+        while not condition() and self.driver.poll() is None:
+            if time.time() - (self.folder / "output.txt").stat().st_mtime > SILENCE:
+                self.kill()
+                pytest.fail(
+                    f"the driver was silent for {SILENCE} s before {what}\n{self.told()}\n{self.cluster.logs()}"
+                )
+            time.sleep(0.2)
         assert condition(), f"the driver ended before {what}\n{self.told()}"
 
     def steps_saved(self, video: str) -> list[int]:
@@ -247,11 +246,3 @@ def expected(workspace, prepared):
     folder = workspace(prepared)
     folder.finished()
     return {video: sha256(folder.tracks(video, "motion-model")) for video in VIDEOS}
-
-
-@contextlib.contextmanager
-def seconds() -> list[float]:
-    """How long the body took; for the figures that the tests print."""
-    start, taken = time.monotonic(), []
-    yield taken
-    taken.append(time.monotonic() - start)
