@@ -90,16 +90,19 @@ def test_a_model_remembers_which_frames_it_has_and_their_size(tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["cadex-fast", "omnimotion-fast", "planes"])
 def test_track_fits_any_preset_and_leaves_nothing_behind(name, tmp_path, monkeypatch):
-    """``planes`` learns from matches here, and its flows refine it."""
-    steps = 100 if name == "omnimotion-fast" else 20  # an untrained field puts all points into the nearest layer
+    """``planes`` learns from matches here, and its flows refine it. Every point moves by more than 1 px per frame."""
+    steps = 100 if name == "omnimotion-fast" else 20  # after 20, its field still moves all points with the square
     options = small(name, steps) | ({"long_tracks": None, "rival": None} if name == "planes" else {})
     monkeypatch.setattr(api, "load_preset", lambda name, source: load_preset(name, {name: options}))
     monkeypatch.setattr("everypoint.motion.training.camera.ADJUSTMENT_STEPS", 20)
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     threads = torch.get_num_threads()
-    found = everypoint.track(FRAMES[:4], POINTS[:2], preset=name, device="cpu")
+    queries = made.random_queries(60, 4)
+    found = everypoint.track(FRAMES[:4], queries + np.float32([0, 0.5, 0.5]), preset=name, device="cpu")
     assert found.meta["preset"] == name
-    assert np.abs(found.xy[1, 1] - POINTS[1, 1:] - made.BACKGROUND[4:]).max() < 3
+    xy, visible, _ = made.truth(queries, frames=4)
+    error = np.linalg.norm(found.xy.swapaxes(0, 1) - 0.5 - xy, axis=-1)[visible & (np.arange(4) != queries[:, :1])]
+    assert (error < 1).mean() > 0.7  # 0.85 to 0.92 are seen, and 0.1 with the untrained field
     assert torch.get_num_threads() == threads
     del found
     gc.collect()
