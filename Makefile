@@ -22,7 +22,7 @@ test test-all test-slurm test-windows test-versions: export OMP_NUM_THREADS := 1
 # Without bytecode, every job of a test would compile the package again.
 test test-all test-slurm: export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help demo test test-all test-slurm test-windows test-versions test-hosts accuracy check format lock clean distclean venv
+.PHONY: help ci-all demo test test-all test-slurm test-windows test-versions test-hosts accuracy check format lock clean distclean venv
 
 help: ## Show this list.
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -58,10 +58,13 @@ test-hosts: $(STAMP) ## Open exports and plug-ins in Blender, napari, DeepLabCut
 accuracy: $(STAMP) ## Compare the tracks of draft, quick and chain with those of the commit before, or of BEFORE=commit.
 	@$(BIN)/python benchmarks/accuracy.py $(BEFORE)
 
+ci-all: ## Run .ci/run with every suite, whatever has changed (up to an hour).
+	@.ci/run all
+
 check: $(STAMP) ## Check format, style and types of Python and Snakemake files.
 	@$(BIN)/ruff format --check .
 	@$(BIN)/ruff check .
-	@$(BIN)/mypy $(TYPED) tests/typed_program.py
+	@$(BIN)/mypy $(TYPED) tests/typed_program.py tests/suites.py
 	@$(BIN)/snakefmt --check Snakefile rules pips_training
 	@$(BIN)/snakemake --lint --config videos=tests/workflow/lint
 	@$(BIN)/snakemake --lint -s pips_training/Snakefile

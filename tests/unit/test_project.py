@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ast
-import os
 import re
 import shutil
 import subprocess
@@ -118,13 +117,6 @@ def imported_modules(tree: ast.Module) -> set[str]:
         elif isinstance(node, ast.ImportFrom) and not node.level:
             found.add((node.module or "").split(".")[0])
     return found
-
-
-def test_ci_runs_the_checks_and_the_tests():
-    assert os.access(ROOT / ".ci" / "run", os.X_OK)
-    content = (ROOT / ".ci" / "run").read_text()
-    assert "set -euo pipefail" in content
-    assert content.index("make check") < content.index("make test\n") < content.index("make test-all ONLY=slow\n")
 
 
 # --------------------------------------------------------------------------------------------------- Makefile

@@ -1,0 +1,103 @@
+"""Which suites CI chooses, and what ``.ci/run`` does with them. Mocks stand in for make and Python."""
+
+import os
+import re
+import shutil
+import subprocess
+from fnmatch import filter as matching
+
+import pytest
+
+from tests.shared import ROOT
+from tests.suites import ALL, NEEDS, changed_paths, suites_for
+
+pytestmark = pytest.mark.skipif(not all(map(shutil.which, ("git", "bash", "timeout"))), reason="needs CI's programs")
+MAKE = '#!/bin/sh\necho "$* |$PYTEST_ADDOPTS" >> calls\n[ "$1" != "$FAILING" ] || exit 2\n'
+PYTHON = '#!/bin/sh\n[ "$2" != tests.suites ] || echo "$SUITES"\n[ "$2" != "$FAILING" ]\n'
+ALWAYS = ["venv", "check", "test", "test-all ONLY=slow"]
+
+
+@pytest.mark.parametrize(
+    ("paths", "suites"),
+    [
+        ("README.md tests/unit/video/test_cuts.py", set()),
+        ("everypoint/chaining/drift.py pips_training/Snakefile", {"accuracy", "pips"}),
+        ("tests/slurm/test_slurm.py tests/unit/viewer/test_page.py", {"slurm", "browser"}),
+        ("README.md requirements.lock", ALL),
+        ("everypoint/artifacts/atomic.py", ALL),
+        ("everypoint/unknown/new.py", ALL),
+        ("tests/workflow/conftest.py", ALL),
+        (".ci/run", ALL),
+        ("", ALL),
+    ],
+)
+def test_paths_choose_suites(paths, suites):
+    assert suites_for(paths.split()) == suites
+
+
+def test_the_table_names_only_suites_that_exist():
+    assert {suite for _, suites in NEEDS for suite in suites.split()} == ALL
+
+
+def test_changes_are_known_only_on_top_of_main(tmp_path):
+    def git(words):
+        command = ["git", "-c", "user.name=a", "-c", "user.email=a@b", "-c", "commit.gpgsign=false", *words.split()]
+        subprocess.run(command, cwd=tmp_path, check=True, capture_output=True)
+
+    git("init -b main")
+    assert changed_paths(tmp_path) == []
+    (tmp_path / "old.py").write_text("moved")
+    git("add .")
+    git("commit -m first")
+    (tmp_path / "ä b.md").touch()
+    assert changed_paths(tmp_path) == []
+    git("switch -c work")
+    git("mv old.py new.py")
+    git("commit -m second")
+    assert changed_paths(tmp_path) == ["new.py", "old.py", "ä b.md"]
+    git("update-ref refs/remotes/origin/main HEAD")  # as in a fresh clone
+    assert changed_paths(tmp_path) == []
+
+
+def ci(folder, suites, failing=""):
+    """The finished script, the arguments of its calls of make, and the options that pytest would get in each."""
+    for name, text in {".ci/run": (ROOT / ".ci/run").read_text(), "make": MAKE, ".venv/bin/python": PYTHON}.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+        (folder / name).chmod(0o755)
+    environment = {"PATH": f"{folder}:{os.environ['PATH']}", "SUITES": " ".join(suites), "FAILING": failing}
+    done = subprocess.run([folder / ".ci/run"], env=environment, capture_output=True, text=True, check=False)
+    return done, *zip(*(line.split(" |") for line in (folder / "calls").read_text().splitlines()), strict=True)
+
+
+def test_all_suites_run_and_print_their_times(tmp_path):
+    assert os.access(ROOT / ".ci/run", os.X_OK)
+    done, goals, options = ci(tmp_path, ALL)
+    assert (done.returncode, list(goals[:4])) == (0, ALWAYS)
+    assert sorted(goals[4:]) == ["accuracy", "test-slurm", "test-windows"]
+    assert all("--durations" in given and "--ignore" not in given for given in options)
+    assert all(re.search(rf"^ci: +\d+ s .*make {goal}$", done.stdout, re.MULTILINE) for goal in goals)
+
+
+def test_the_quick_tests_always_run_whole(tmp_path):
+    done, goals, options = ci(tmp_path, [])
+    assert (done.returncode, list(goals)) == (0, ALWAYS)
+    assert "--ignore" not in options[2]
+    files = [path.as_posix() for path in (ROOT / "tests").rglob("test_*.py")]
+    omitted = re.findall(r"--ignore-glob=(\S+)", options[3])
+    assert len(omitted) == 3
+    assert all(matching(files, pattern) for pattern in omitted)
+
+
+@pytest.mark.parametrize(("goal", "tries"), [("check", 1), ("test", 1), ("accuracy", 1), ("test-slurm", 2)])
+def test_a_failing_step_fails_the_run(tmp_path, goal, tries):
+    done, goals, _ = ci(tmp_path, ALL, failing=goal)
+    assert (done.returncode, goals.count(goal)) == (2, tries)
+
+
+@pytest.mark.parametrize(
+    ("module", "goal"), [("tests.windows.wine", "test-windows"), ("tests.slurm.cluster", "test-slurm")]
+)
+def test_a_machine_without_wine_or_slurm_passes(tmp_path, module, goal):
+    done, goals, _ = ci(tmp_path, ALL, failing=module)
+    assert (done.returncode, len(goals), goal in goals) == (0, 6, False)
