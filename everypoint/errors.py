@@ -88,6 +88,11 @@ def ends_with_a_sentence() -> Iterator[None]:
         raise SystemExit(f"everypoint: {error}") from None
 
 
+def shown(text: object) -> str:
+    """Text that is safe in a one-line message, with control characters and undecodable bytes escaped."""
+    return "".join(c if c.isprintable() else c.encode("unicode_escape", "backslashreplace").decode() for c in str(text))
+
+
 def nearest(name: str, known: Iterable[str]) -> str:
     """The cure for an unknown name: the most similar known one, or all of them."""
     known = [str(item) for item in known]

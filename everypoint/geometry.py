@@ -76,9 +76,7 @@ def scale_corners(xy: np.ndarray, from_size: tuple[int, int], to_size: tuple[int
     >>> scale_corners(np.array([639.0, 479.0]), from_size=(480, 640), to_size=(240, 320)).tolist()
     [319.0, 239.0]
     """
-    scale = np.array([(to_size[axis] - 1) / max(from_size[axis] - 1, 1) for axis in (1, 0)], dtype=np.float64)
-    xy = np.asarray(xy)
-    return (xy * scale).astype(xy.dtype if np.issubdtype(xy.dtype, np.floating) else np.float64)
+    return scale_raster(xy, (max(from_size[0] - 1, 1), max(from_size[1] - 1, 1)), (to_size[0] - 1, to_size[1] - 1))
 
 
 def inside_index(xy: Points, height: int, width: int) -> Points:
@@ -189,3 +187,13 @@ def denormalise(xy: Tensor, size: tuple[int, int]) -> Tensor:
     height, width = size
     x, y = xy.unbind(-1)
     return torch.stack([(x + 1) * (max(width - 1, 1) / 2), (y + 1) * (max(height - 1, 1) / 2)], -1)
+
+
+def farthest_points(points: np.ndarray, count: int, first: int) -> np.ndarray:
+    """Indices int64 [count] of float points [N, C], from ``first`` on always the farthest from those before."""
+    chosen, distance = np.full(count, first, np.int64), np.full(len(points), np.inf, points.dtype)
+    for n in range(1, count):
+        np.minimum(distance, ((points - points[chosen[n - 1]]) ** 2).sum(axis=1), out=distance)
+        distance[chosen[n - 1]] = -1  # never choose a point twice, even if some are equal
+        chosen[n] = np.argmax(distance)
+    return chosen

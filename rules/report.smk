@@ -4,7 +4,7 @@
 use rule stage as overlay with:
     """Two videos with the tracks drawn on the frames."""
     input:
-        unpack(plan.overlay_frames),
+        unpack(lambda wildcards: plan.windows(wildcards.video)),
         tracks="<results>/{video}/tracks/{preset}/tracks.npz",
     output:
         overlay=report(

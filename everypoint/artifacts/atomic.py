@@ -24,7 +24,7 @@ from typing import Any, BinaryIO
 
 import numpy as np
 
-from everypoint.errors import ArtifactError, ResourceError
+from everypoint.errors import ArtifactError, InputError, ResourceError, shown
 from everypoint.host import system
 
 STALE_SECONDS = 24 * 3600  # no running process uses a temporary file older than this
@@ -83,6 +83,12 @@ def atomic_path(final: str | os.PathLike[str]) -> Iterator[Path]:
             temporary.unlink()
 
 
+def free_bytes(folder: str | Path) -> int:
+    """Bytes that a user may still write in a folder that need not be there yet."""
+    path = Path(folder).absolute()
+    return shutil.disk_usage(next(there for there in (path, *path.parents) if there.is_dir())).free
+
+
 def check_name(path: Path) -> None:
     """Raise :class:`ResourceError` for a path that this system would refuse, or take for a device or another file."""
     for name in path.parts[bool(path.anchor) :]:
@@ -131,8 +137,7 @@ def disk_error(final: Path, error: OSError) -> ResourceError:
     cure = "check the path and its permissions, then run the same command again"
     longest = system.longest_path()
     if error.errno in (None, *_NO_SPACE):
-        folder = next(parent for parent in final.absolute().parents if parent.is_dir())
-        why += f" ({shutil.disk_usage(folder).free / 2**20:.0f} MiB free there)"
+        why += f" ({free_bytes(final.parent) / 2**20:.0f} MiB free there)"
         cure = "free space or raise the quota, then run the same command again"
     elif system.WINDOWS and isinstance(error, PermissionError):
         cure = f"close the program that has it open, or {cure}"
@@ -270,7 +275,7 @@ def load_npz(
     """The arrays of an npz by name, read without unpickling; raises :class:`ArtifactError` if missing or damaged.
 
     Checksums in the file detect damaged values. With ``only``, just these arrays are read; those that are absent or
-    contain Python objects are left out. ``cure`` is the advice in the error, for files that the workflow did not write.
+    contain Python objects are left out. With ``cure`` the file is a user's, and its :class:`InputError` advises that.
     """
     with _readable(path, cure), _opened_npz(path) as file:
         if only is None:
@@ -299,9 +304,9 @@ def _header(file: np.lib.npyio.NpzFile, name: str) -> tuple[tuple[int, ...], boo
         return read(member)
 
 
-def load_npy(path: str | os.PathLike[str], *, mmap: bool = False) -> np.ndarray:
-    """Read one array, optionally memory-mapped read-only; raises :class:`ArtifactError` if missing or damaged."""
-    with _readable(path):
+def load_npy(path: str | os.PathLike[str], *, mmap: bool = False, cure: str | None = None) -> np.ndarray:
+    """Read one array, optionally memory-mapped read-only; raises as :func:`load_npz` does."""
+    with _readable(path, cure):
         loaded = np.load(path, mmap_mode="r" if mmap else None, allow_pickle=False)
         if not isinstance(loaded, np.ndarray):
             loaded.close()
@@ -330,19 +335,20 @@ def release(array: np.ndarray) -> None:
 @contextlib.contextmanager
 def _readable(path: str | os.PathLike[str], cure: str | None = None) -> Iterator[None]:
     """Turn numpy's errors about a missing or damaged file into a clear sentence."""
+    failure, path = InputError if cure else ArtifactError, shown(path)
     try:
         yield
     except FileNotFoundError as error:
-        raise ArtifactError(f"{path} is missing", cure=cure or "run the workflow again") from error
+        raise failure(f"{path} is missing", cure=cure or "run the workflow again") from error
     except PermissionError as error:
-        raise ArtifactError(f"{path} cannot be read", str(error), "check its permissions") from error
+        raise failure(f"{path} cannot be read", str(error), "check its permissions") from error
     except MemoryError as error:  # a damaged header can also claim an absurd shape
         raise ResourceError(
             f"{path} does not fit in memory", str(error), "free memory, or delete the file if its size looks wrong"
         ) from error
     except _DAMAGED as error:
         again = cure or "delete it and run the workflow again"
-        raise ArtifactError(f"{path} cannot be read", _reason(error), again) from error
+        raise failure(f"{path} cannot be read", _reason(error), again) from error
 
 
 def _reason(error: Exception) -> str:

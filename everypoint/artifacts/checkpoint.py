@@ -7,9 +7,6 @@ from __future__ import annotations
 
 import logging
 import os
-import signal
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +15,6 @@ import torch
 from everypoint.artifacts import atomic
 from everypoint.artifacts.folder import sha256_of
 from everypoint.errors import ArtifactError
-from everypoint.host import system
 
 logger = logging.getLogger(__name__)
 KEEP = 2
@@ -83,28 +79,3 @@ class Checkpoints:
 
     def _newest_first(self) -> list[Path]:
         return sorted(self.folder.glob("checkpoint-*.json"), reverse=True)
-
-
-class Stop:
-    """Whether this process was told to stop."""
-
-    asked = False
-
-
-@contextmanager
-def stop_signals() -> Iterator[Stop]:
-    """Within the block, SIGTERM, SIGUSR1 and SIGINT (Ctrl-C) only set ``asked`` of the yielded :class:`Stop`."""
-    stop = Stop()
-
-    def request_stop(*_: object) -> None:
-        stop.asked = True
-
-    try:
-        before = {number: signal.signal(number, request_stop) for number in system.SAVES}
-    except ValueError:  # only the main thread can handle signals
-        before = {}
-    try:
-        yield stop
-    finally:
-        for number, handler in before.items():
-            signal.signal(number, handler)

@@ -138,17 +138,18 @@ def _load(folder: str | os.PathLike[str], description: str = "video.json") -> tu
         raise ArtifactError(f"{path} is of another version", str(error), "delete it and run again") from error
 
 
-def load_frames(folder: str | os.PathLike[str]) -> np.ndarray:
+def load_frames(folder: str | os.PathLike[str], *, verify: bool = True) -> np.ndarray:
     """Frames uint8 [T, H, W, 3] RGB, memory-mapped read-only.
 
-    Raises :class:`ArtifactError` if the file is missing or does not match ``video.json`` in shape and hash. The check
-    reads the whole file, about a second per 1.5 GB.
+    Raises :class:`ArtifactError` if the file is missing or does not match ``video.json`` in shape and hash. To
+    ``verify`` the hash reads the whole file, about a second per 1.5 GB.
     """
     meta, digest = _load(folder)
     path = Path(folder) / "frames.npy"
     frames = atomic.load_npy(path, mmap=True)
     if not digest and path.with_name(EXTRACTED).exists():
         digest = _load(folder, EXTRACTED)[1]
-    if frames.dtype != np.uint8 or frames.shape != (meta.frames, *meta.size, 3) or sha256_of(path) != digest:
+    fits = frames.dtype == np.uint8 and frames.shape == (meta.frames, *meta.size, 3)
+    if not fits or (verify and sha256_of(path) != digest):
         raise ArtifactError(f"{path} is damaged", "it does not match video.json", f"delete {folder} and run again")
     return frames

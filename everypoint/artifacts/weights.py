@@ -32,7 +32,8 @@ def load_tensors(path: str | os.PathLike[str]) -> dict[str, Tensor]:
         else:
             content = torch.load(path, map_location="cpu", weights_only=True)
     except Exception as error:  # torch raises many kinds of errors for hostile or damaged files
-        raise AssetError(f"{path} is not a weight file or is damaged", _reason(error), "download it again") from error
+        why = first_sentence(error)
+        raise AssetError(f"{path} is not a weight file or is damaged", why, "download it again") from error
     state = _unwrapped(content)
     if not state or not all(isinstance(value, torch.Tensor) for value in state.values()):
         raise AssetError(f"{path} is not a weight file", "it does not contain named tensors", "download it again")
@@ -61,7 +62,7 @@ def _is_safetensors(path: str | os.PathLike[str]) -> bool:
         return file.read(9)[8:] == b"{"
 
 
-def _reason(error: Exception) -> str:
+def first_sentence(error: Exception) -> str:
     """The first sentence of an error. In the next ones torch recommends unsafe loading."""
     text = str(error).strip().splitlines()[0] if str(error).strip() else type(error).__name__
     return text.split(". ")[0]

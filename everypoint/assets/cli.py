@@ -38,7 +38,7 @@ def register(subparsers: argparse._SubParsersAction) -> None:
     kinetics.set_defaults(run=run_kinetics)
 
 
-def run_list(arguments: argparse.Namespace) -> int:
+def run_list(arguments: argparse.Namespace) -> None:
     """Print the table of assets."""
     from everypoint.assets.cache import cache_folder, cached_file
     from everypoint.assets.registry import registry
@@ -57,7 +57,6 @@ def run_list(arguments: argparse.Namespace) -> int:
     print(f"\nThe cache is {cache_folder(arguments.folder)}.")
     if any(item.needs_acceptance for item in registry().values()):
         print("(ask): the licence limits the use; fetched only with --accept-licence.")
-    return 0
 
 
 def run_fetch(arguments: argparse.Namespace) -> int:

@@ -12,22 +12,22 @@ import csv
 import logging
 import os
 import re
-import subprocess
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
-import imageio_ffmpeg
 import numpy as np
 
 from everypoint.artifacts.atomic import atomic_path, load_npz, save_npz
 from everypoint.errors import ArtifactError, EverypointError, InputError
+from everypoint.video.ffmpeg import QUIET, input_options, probe
+from everypoint.video.packets import frame_index
+from everypoint.video.process import Child, ffmpeg_path
 
 log = logging.getLogger(__name__)
 
 FPS = 25
 MAX_FRAMES = 250
-MAX_PIXELS = 65_000_000  # per frame
 TIMEOUT = 300.0  # seconds for one clip
 ID = re.compile(r"^[A-Za-z0-9_-]{1,32}$")
 
@@ -171,7 +171,10 @@ def _build_clip(clip: KineticsClip, source: Path, output: Path) -> Path:
     if video.is_file() and _finished(annotations):
         return video
     _resample(source, video)
-    frames, (width, height) = _count(video)
+    index = frame_index(stream := probe(video))
+    if index is None:
+        raise InputError(f"{video} has no frames")
+    frames, (height, width) = len(index.stamps), stream.size
     if frames > clip.points.shape[1]:
         raise InputError(f"{source} has {frames} frames at {FPS} fps", f"the table has {clip.points.shape[1]}")
     points = clip.points[:, :frames] - np.array([0.5 / width, 0.5 / height], np.float32)
@@ -188,33 +191,10 @@ def _finished(annotations: Path) -> bool:
 
 def _resample(source: Path, video: Path) -> None:
     """Convert to 25 frames per second and at most 250 frames, without sound and with an even width and height."""
-    filters = f"fps={FPS},scale=trunc(iw/2)*2:trunc(ih/2)*2"
-    arguments = ["-nostdin", "-y", "-loglevel", "error", "-protocol_whitelist", "file"]
-    arguments += ["-format_whitelist", "mov,mp4,m4a,3gp,3g2,mj2", "-max_pixels", str(MAX_PIXELS), "-f", "mov"]
-    arguments += ["-i", f"file:{source.resolve()}", "-map", "0:v:0", "-an", "-sn", "-dn", "-vf", filters]
-    arguments += ["-frames:v", str(MAX_FRAMES), "-c:v", "libx264", "-preset", "veryfast", "-crf", "12"]
-    arguments += ["-pix_fmt", "yuv420p", "-movflags", "+faststart", "-f", "mp4"]
-    with atomic_path(video) as temporary:
-        command = [imageio_ffmpeg.get_ffmpeg_exe(), *arguments, f"file:{temporary.resolve()}"]
-        try:
-            done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=TIMEOUT, check=False)
-        except subprocess.TimeoutExpired as error:
-            raise InputError(f"{source} cannot be decoded", f"ffmpeg did not finish within {TIMEOUT:.0f} s") from error
-        if done.returncode != 0:
-            lines = done.stderr.decode(errors="replace").strip().splitlines()
-            raise InputError(f"{source} cannot be decoded", lines[-1] if lines else "ffmpeg failed")
-
-
-def _count(video: Path) -> tuple[int, tuple[int, int]]:
-    """(frames, (width, height)) of a finished video."""
-    reader = imageio_ffmpeg.read_frames(str(video))
-    try:
-        size = next(reader)["size"]
-    except (OSError, StopIteration) as error:
-        raise InputError(f"{video} cannot be read back", str(error)) from error
-    finally:
-        reader.close()
-    frames, _ = imageio_ffmpeg.count_frames_and_secs(str(video))
-    if frames < 1:
-        raise InputError(f"{video} has no frames")
-    return frames, size
+    command = [ffmpeg_path(), *QUIET, "-y", *input_options(source, "mp4/mov"), "-map", "0:v:0", "-an", "-sn", "-dn"]
+    command += ["-vf", f"fps={FPS},scale=trunc(iw/2)*2:trunc(ih/2)*2", "-frames:v", str(MAX_FRAMES), "-c:v", "libx264"]
+    command += ["-preset", "veryfast", "-crf", "12", "-pix_fmt", "yuv420p", "-movflags", "+faststart", "-f", "mp4"]
+    with atomic_path(video) as temporary, Child([*command, f"file:{temporary.resolve()}"], TIMEOUT) as child:
+        if child.finish():
+            late = f"ffmpeg did not finish within {TIMEOUT:.0f} s"
+            raise InputError(f"{source} cannot be decoded", late if child.timed_out else child.log.reason(""))

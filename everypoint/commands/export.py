@@ -74,12 +74,11 @@ def register(subparsers: argparse._SubParsersAction) -> None:
     parser.set_defaults(run=run)
 
 
-def run(arguments: argparse.Namespace) -> int:
+def run(arguments: argparse.Namespace) -> None:
     """Write the export and print a summary. Raises :class:`everypoint.errors.EverypointError`."""
     _check_options(arguments)
     summary = _export_stmaps(arguments) if arguments.format == STMAP else _export_tracks(arguments)
     print(f"{arguments.out}: {summary}")
-    return 0
 
 
 def _check_options(arguments: argparse.Namespace) -> None:

@@ -71,7 +71,7 @@ def register(subparsers: Any) -> None:
             group.add_argument(f"--{name}", action=argparse.BooleanOptionalAction, help="default: on")
 
 
-def run(arguments: argparse.Namespace) -> int:
+def run(arguments: argparse.Namespace) -> None:
     """Convert the folder. Raises :class:`everypoint.errors.InputError` when it cannot be used."""
     from everypoint.motion.inputs.match.preprocessed import DEPTH, convert
 
@@ -79,7 +79,6 @@ def run(arguments: argparse.Namespace) -> int:
     print(LINES.format(videos=arguments.output, method="cadex" if has_depth else "omnimotion"))
     if has_depth:
         print("    depth: {kind: file}")
-    return 0
 
 
 def _options(arguments: argparse.Namespace) -> Any:
@@ -104,11 +103,9 @@ def run_import(arguments: argparse.Namespace) -> int:
 
 
 def _keys(arguments: argparse.Namespace) -> dict[str, Any]:
-    from everypoint.config.load import deep_merge
     from everypoint.plan.cli import keys_of
 
-    keys = keys_of(arguments) | {"dataset": None}
-    return keys if arguments.max_frames is None else deep_merge(keys, {"frames": {"max_frames": arguments.max_frames}})
+    return keys_of(arguments) | {"dataset": None}
 
 
 def _import_labels(arguments: argparse.Namespace) -> int:

@@ -30,7 +30,7 @@ def parse_config(value: Mapping[str, Any], source: str = "the configuration") ->
         if name not in known:
             raise ConfigError(f"{source}: overrides has the unknown preset {name!r}, {nearest(name, known)}")
         if name != "all" and name not in config.methods:
-            presets.check_preset(name, config.overrides, source)
+            presets.recipe_of(name, config.overrides, source)  # checks it without warning, since it is not in use
     presets.check_overrides_for_all(config.overrides.get("all", {}), source)
     for name, video in config.per_video.items():
         for section in ("frames", "queries", "measure"):

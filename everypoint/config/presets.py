@@ -32,18 +32,13 @@ def load_preset(
     recipe. Raises :class:`ConfigError` for an unknown name, or
     for a key or value that does not fit.
     """
-    preset, former = _recipe(name, overrides, source)
+    preset, former = recipe_of(name, overrides, source)
     if former:
         _warn_once(f"the overrides of {name} are options of its former recipe, {former}, so that one is used")
     return preset
 
 
-def check_preset(name: str, overrides: Mapping[str, Any], source: str) -> None:
-    """Raise what :func:`load_preset` would, without its warning: the preset may not be in use."""
-    _recipe(name, overrides, source)
-
-
-def _recipe(name: str, overrides: Mapping[str, Any] | None, source: str) -> tuple[Preset, str | None]:
+def recipe_of(name: str, overrides: Mapping[str, Any] | None, source: str) -> tuple[Preset, str | None]:
     """The preset, and the name of its former recipe if the overrides select that."""
     name, overrides = successor(name), with_successors({"overrides": overrides or {}})["overrides"]
     names = preset_names()

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from everypoint.errors import InputError
+from everypoint.scenes.cli import frame_size
 
 if TYPE_CHECKING:
     from everypoint.evaluate.files import GroundTruth
@@ -52,7 +53,7 @@ def register(subparsers: argparse._SubParsersAction) -> None:
     parser.set_defaults(run=run)
 
 
-def run(arguments: argparse.Namespace) -> int:
+def run(arguments: argparse.Namespace) -> None:
     """Score and print. Raises :class:`everypoint.errors.EverypointError` if the files do not match."""
     from everypoint.artifacts.atomic import plain
     from everypoint.evaluate.files import load_ground_truth
@@ -64,7 +65,7 @@ def run(arguments: argparse.Namespace) -> int:
     mean, counted = mean_over_videos(result["modes"][mode] for result in results)
     if arguments.json:
         print(json.dumps(plain({"videos": results, "mean": {mode: mean}, "counted": {mode: counted}}), indent=1))
-        return 0
+        return
     for result in results:
         _print_table(result["video"], protocol_line(result["protocol"], mode), result["modes"][mode])
     if len(results) > 1:
@@ -74,7 +75,6 @@ def run(arguments: argparse.Namespace) -> int:
         for name, count in counted.items():
             if count < len(results):
                 print(f"  {name}: {len(results) - count} of {len(results)} videos are left out, as they have no value")
-    return 0
 
 
 def _file_of(arguments: argparse.Namespace, truths: list[GroundTruth], truth: GroundTruth) -> Path:
@@ -97,22 +97,12 @@ def _evaluate(path: Path, truth: GroundTruth, arguments: argparse.Namespace) -> 
 
     mode, stride = arguments.query_mode, arguments.stride
     queries = len(sample_queries(truth.points, truth.occluded, mode, stride).ids)
-    found = load_prediction(
-        path, truth.occluded.shape[1], queries, order=arguments.order, size=_parse_size(arguments.size)
-    )
+    size = None if arguments.size is None else frame_size(arguments.size)
+    found = load_prediction(path, truth.occluded.shape[1], queries, order=arguments.order, size=size)
     result = evaluate_tracks(found.tracks, truth.points, truth.occluded, [mode], stride, rows_by=found.rows_known_by)
     result["protocol"]["rows_matched_by"] = found.rows_known_by
     result["protocol"]["visibility"] = "predicted" if found.has_visibility else "none given: visible inside the frame"
     return {"video": truth.name} | result
-
-
-def _parse_size(text: str | None) -> tuple[int, int] | None:
-    if text is None:
-        return None
-    parts = text.lower().split("x")
-    if len(parts) != 2 or not all(part.isdecimal() and int(part) > 0 for part in parts):
-        raise InputError(f"--size {text} is not a frame size", cure="use HEIGHTxWIDTH, for example 480x854")
-    return int(parts[0]), int(parts[1])
 
 
 def _range(values: Iterable[int]) -> str:

@@ -10,11 +10,10 @@ from typing import Any, Literal
 import numpy as np
 
 from everypoint.artifacts.atomic import load_npz
-from everypoint.artifacts.pickles import load_arrays_pickle
 from everypoint.artifacts.stored_tracks import Tracks, load_tracks
 from everypoint.errors import InputError
 from everypoint.evaluate.protocol import RowsBy
-from everypoint.video.tapvid import check_annotations
+from everypoint.video.tapvid import check_annotations, entries_of
 
 Order = Literal["auto", "tn", "nt"]
 
@@ -52,12 +51,7 @@ def load_ground_truth(path: Path, video: str | None = None) -> list[GroundTruth]
         name = path.name.removesuffix(".npz").removesuffix(".annotations")
         entries: dict[str, Any] = {name: load_npz(path, cure=AGAIN)}
     else:
-        content = load_arrays_pickle(path)
-        if isinstance(content, (list, tuple)):
-            content = {str(n): entry for n, entry in enumerate(content)}
-        if not isinstance(content, dict):
-            raise InputError(f"{path} contains no videos", cure="use a TAP-Vid pickle or NAME.annotations.npz")
-        entries = content
+        entries = entries_of(path)
     if video is not None:
         if video not in entries:
             known = ", ".join(sorted(map(str, entries))[:8])

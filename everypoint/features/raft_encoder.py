@@ -15,11 +15,17 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from everypoint.artifacts.weights import check_fit, load_tensors, rename
+from everypoint.artifacts.weights import load_tensors, rename
 from everypoint.features.base import FeatureBackend
 from everypoint.networks.raft_encoder import STRIDE as CELL
-from everypoint.networks.raft_encoder import encoder_names, feature_encoder, shapes_of, without_values
-from everypoint.numerics.reproducible import replace_pointwise
+from everypoint.networks.raft_encoder import (
+    encoder_names,
+    feature_encoder,
+    loaded,
+    resize_image,
+    to_network_range,
+    without_values,
+)
 
 
 def load_encoder(path: str | os.PathLike[str]) -> nn.Module:
@@ -31,12 +37,7 @@ def load_encoder(path: str | os.PathLike[str]) -> nn.Module:
     theirs, ours = (_part(state, prefix) for prefix in ("fnet.", "feature_encoder."))
     small = any(key.startswith(("layer1.0.conv3", "layer1.0.convnormrelu3")) for key in (*theirs, *ours))
     weights = rename(theirs, dict(encoder_names(small=small))) if theirs else ours
-    encoder = without_values(lambda: feature_encoder(small=small))
-    check_fit(weights, shapes_of(encoder), str(path), "RAFT's feature encoder")
-    encoder.load_state_dict(weights, assign=True)
-    encoder.float()
-    replace_pointwise(encoder)
-    return encoder.requires_grad_(False).eval()
+    return loaded(without_values(lambda: feature_encoder(small=small)), weights, path, "RAFT's feature encoder")
 
 
 def _part(state: dict[str, Tensor], prefix: str) -> dict[str, Tensor]:
@@ -57,15 +58,9 @@ class RaftFeatures(FeatureBackend):
         Maps have at least 8 x 8 cells, because instance normalisation needs enough of them.
         """
         for frame in frames:
-            features = self.encoder(self._image(frame, (h * CELL, w * CELL)))[0]  # [C, h, w]
+            image = resize_image(to_network_range(frame, self._device), (h * CELL, w * CELL))[None]
+            features = self.encoder(image.contiguous(memory_format=torch.channels_last))[0]  # [C, h, w]
             yield F.normalize(features, dim=0).permute(1, 2, 0).cpu().numpy()
-
-    def _image(self, frame: np.ndarray, size: tuple[int, int]) -> Tensor:
-        """Convert a frame uint8 [H, W, 3] to an image [1, 3, h, w] of ``size`` (h, w) in [-1, 1]."""
-        image = torch.from_numpy(np.array(frame)).to(self._device).permute(2, 0, 1)[None].float() / 127.5 - 1
-        if tuple(image.shape[-2:]) != size:
-            image = F.interpolate(image, size=size, mode="bilinear", align_corners=False, antialias=True)
-        return image.contiguous(memory_format=torch.channels_last)
 
 
 BACKEND = RaftFeatures

@@ -15,7 +15,7 @@ from everypoint.config.flow import Dis
 from everypoint.errors import ArtifactError
 from everypoint.flow.coarse import CoarseFlow, unpack
 from everypoint.flow.dis import DisSession
-from everypoint.flow.held import HeldFlows
+from everypoint.flow.flow_cache import FlowCache
 from everypoint.host.progress import Progress
 
 if TYPE_CHECKING:
@@ -64,7 +64,7 @@ class LiveFlows:
         grids = by_network * [network and network.grid] + [
             self._session.grid(_gap(of)) for of in self._pairs[by_network:]
         ]
-        self.held = HeldFlows(self.size, np.array(grids), megabytes, by_network)
+        self.held = FlowCache(self.size, np.array(grids), megabytes, by_network)
 
     def has(self, source: int, target: int) -> bool:
         """Whether the plan contains the flow source -> target."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from types import TracebackType
@@ -114,6 +114,14 @@ class Progress:
         elif kind is None:
             spent = duration(self._clock() - self._started)
             self._logger.info("%s: %d %s in %s", self._label, self.done, self._unit, spent)
+
+
+def counted(items: Sequence[Any], label: str, unit: str, logger: logging.Logger) -> Iterator[Any]:
+    """The items of a loop whose :class:`Progress` is shown."""
+    with Progress(len(items), label, unit=unit, logger=logger) as progress:
+        for item in items:
+            yield item
+            progress.advance()
 
 
 def duration(seconds: float) -> str:

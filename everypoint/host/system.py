@@ -13,8 +13,9 @@ import re
 import signal
 import subprocess
 import sys
+import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 WINDOWS = sys.platform == "win32"
@@ -154,6 +155,15 @@ def speak_utf8() -> None:
 # ------------------------------------------------------------------------------------------------------- processes
 
 
+@contextlib.contextmanager
+def handling(numbers: Iterable[int], handler: Callable[[int, Any], object]) -> Iterator[None]:
+    """Within the block these signals call ``handler``. Only the main thread can do that; others change nothing."""
+    with contextlib.ExitStack() as restoring:
+        for number in numbers if threading.current_thread() is threading.main_thread() else ():
+            restoring.callback(signal.signal, number, signal.signal(number, handler))
+        yield
+
+
 def give_way() -> None:
     """Lower the priority of this process."""
     import psutil
@@ -223,8 +233,7 @@ class _ProcessGroup:
         """End all at once."""
         self._send(signal.SIGKILL)
 
-    @contextlib.contextmanager
-    def pausing(self, prepare: Callable[[], object]) -> Iterator[None]:
+    def pausing(self, prepare: Callable[[], object]) -> contextlib.AbstractContextManager[None]:
         """Within the block Ctrl-Z calls ``prepare``, then stops the group and this process until the shell goes on."""
 
         def pause(*_: object) -> None:
@@ -233,11 +242,7 @@ class _ProcessGroup:
             os.kill(os.getpid(), signal.SIGSTOP)
             self._send(signal.SIGCONT)
 
-        before = signal.signal(signal.SIGTSTP, pause)
-        try:
-            yield
-        finally:
-            signal.signal(signal.SIGTSTP, before)
+        return handling([signal.SIGTSTP], pause)
 
     def _send(self, number: int) -> bool:
         try:

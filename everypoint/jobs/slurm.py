@@ -18,6 +18,7 @@ import sys
 from collections.abc import Iterator
 
 from everypoint.errors import EXIT_TRY_AGAIN
+from everypoint.host.system import handling
 
 JOB_ID = "SLURM_JOB_ID"
 LIMIT = 30  # s for an answer of SLURM: longer than it takes, shorter than what is left to a job
@@ -49,7 +50,7 @@ def back_into_the_queue() -> Iterator[None]:
     if not is_job():
         yield
         return
-    before, process = signal.getsignal(signal.SIGTERM), os.getpid()
+    process = os.getpid()
 
     def end(number: int, _: object) -> None:
         if os.getpid() != process:  # a worker that was forked from here: as if there were no handler
@@ -57,16 +58,14 @@ def back_into_the_queue() -> Iterator[None]:
             os.kill(os.getpid(), number)
         sys.exit(EXIT_TRY_AGAIN)
 
-    signal.signal(signal.SIGTERM, end)
-    try:
-        yield
-    except SystemExit as stop:
-        if stop.code == EXIT_TRY_AGAIN:
-            signal.signal(signal.SIGTERM, signal.SIG_IGN)  # the next one comes from our own request
-            requeue_if_preempted()
-        raise
-    finally:
-        signal.signal(signal.SIGTERM, before)
+    with handling([signal.SIGTERM], end):
+        try:
+            yield
+        except SystemExit as stop:
+            if stop.code == EXIT_TRY_AGAIN:
+                signal.signal(signal.SIGTERM, signal.SIG_IGN)  # the next one comes from our own request
+                requeue_if_preempted()
+            raise
 
 
 def requeue_if_preempted() -> None:

@@ -13,6 +13,7 @@ import torch
 from everypoint.artifacts import atomic
 from everypoint.artifacts.long_tracks import LongTracks, checked
 from everypoint.artifacts.video import VideoMeta
+from everypoint.artifacts.weights import first_sentence
 from everypoint.artifacts.window_models import has_windows
 from everypoint.config.base import method_from
 from everypoint.config.models import ModelMethod
@@ -77,11 +78,6 @@ def _load(file: str | os.PathLike[str] | BinaryIO, path: str | os.PathLike[str],
     except FileNotFoundError as error:
         raise ArtifactError(f"{path} is missing", cure="run the workflow again") from error
     except Exception as error:  # torch raises many types of errors for damaged files
-        raise ArtifactError(f"{path} is not a motion model", _reason(error), "delete it and run again") from error
+        why = f"{type(error).__name__} {first_sentence(error)}"
+        raise ArtifactError(f"{path} is not a motion model", why, "delete it and run again") from error
     return model.to(device).requires_grad_(False).eval()
-
-
-def _reason(error: Exception) -> str:
-    """The first sentence of an error; torch's messages continue with advice to load the file unsafely."""
-    lines = str(error).strip().splitlines() or [""]
-    return f"{type(error).__name__} {lines[0].split('. ')[0]}".strip()

@@ -8,15 +8,21 @@ Source: Teed and Deng, RAFT: Recurrent All-Pairs Field Transforms for Optical Fl
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import TypeVar
 
+import numpy as np
 import torch
+import torch.nn.functional as F
 from torch import Tensor, nn
 from torch.nn.utils.fusion import fuse_conv_bn_eval
 
+from everypoint.artifacts.weights import check_fit
 from everypoint.networks.instance_norm import InstanceNorm
+from everypoint.numerics.reproducible import replace_linear, replace_pointwise
 
 Norm = Callable[[int], nn.Module]
+Network = TypeVar("Network", bound=nn.Module)
 STRIDE = 8  # pixels per cell
 LAYERS = {False: (64, 64, 96, 128), True: (32, 32, 64, 96)}  # small -> channels of the stem and of the three stages
 FEATURES = {False: 256, True: 128}  # small -> channels of the matching features
@@ -113,6 +119,19 @@ def feature_encoder(*, small: bool) -> ResidualEncoder:
     return ResidualEncoder(small=small, outputs=FEATURES[small], norm=lambda _: InstanceNorm())
 
 
+def to_network_range(frame: np.ndarray, device: torch.device | str = "cpu") -> Tensor:
+    """Convert a frame uint8 [H, W, 3] RGB to float32 [3, H, W] in [-1, 1]."""
+    image = torch.from_numpy(np.array(frame)).to(device)  # a copy: memory-mapped frames are read-only
+    return image.permute(2, 0, 1).float() / 127.5 - 1
+
+
+def resize_image(image: Tensor, size: tuple[int, int]) -> Tensor:
+    """Resize an image [C, H, W], with antialiasing if it shrinks."""
+    if tuple(image.shape[-2:]) == tuple(size):
+        return image
+    return F.interpolate(image[None], size=size, mode="bilinear", align_corners=False, antialias=True)[0]
+
+
 def fold_norms(network: nn.Module) -> None:
     """Merge batch norms into the convolutions before them, for inference, in place."""
     for name, child in network.named_children():
@@ -139,6 +158,15 @@ def encoder_names(*, small: bool) -> Iterator[tuple[str, str]]:
 def shapes_of(network: nn.Module) -> dict[str, tuple[int, ...]]:
     """Shape of every tensor in a network's state, by key."""
     return {key: tuple(tensor.shape) for key, tensor in network.state_dict().items()}
+
+
+def loaded(network: Network, state: Mapping[str, Tensor], path: object, name: str) -> Network:
+    """A network with the weights of a file, for inference; raises :class:`AssetError` unless they fit exactly."""
+    check_fit(state, shapes_of(network), str(path), name)
+    network.load_state_dict(state, assign=True)
+    replace_linear(network.float())
+    replace_pointwise(network)
+    return network.requires_grad_(False).eval()
 
 
 def without_values(build: Callable[[], nn.Module]) -> nn.Module:

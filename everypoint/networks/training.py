@@ -12,8 +12,9 @@ import time
 from typing import Any
 
 from everypoint.artifacts import atomic
-from everypoint.artifacts.checkpoint import Checkpoints, stop_signals
+from everypoint.artifacts.checkpoint import Checkpoints
 from everypoint.errors import EXIT_TRY_AGAIN, MissingPackageError, TrainingError, require
+from everypoint.host import system
 
 logger = logging.getLogger(__name__)
 
@@ -47,7 +48,8 @@ class Loop:
 
     def train(self) -> None:
         """Run all steps that are left. A signal to stop ends in a checkpoint and ``SystemExit(EXIT_TRY_AGAIN)``."""
-        with stop_signals() as stop, self.opened:
+        stops: list[int] = []
+        with system.handling(system.SAVES, lambda number, _: stops.append(number)), self.opened:
             state, steps = self.checkpoints.load() or {}, self.options.steps
             if done := state.get("step", 0):
                 self.trainer.load_state(state)
@@ -57,7 +59,7 @@ class Loop:
             saved = time.monotonic()
             self.opened.callback(self._write_rows)
             while done < steps and self.step(done := done + 1):
-                asked = self.anywhere(stop.asked)
+                asked = self.anywhere(bool(stops))
                 if asked or self.anywhere(time.monotonic() - saved > self.options.checkpoint_seconds):
                     self._save(done)
                     saved = time.monotonic()

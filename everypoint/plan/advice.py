@@ -42,7 +42,7 @@ def advice(needs: Needs, outdated: Container[str] = ()) -> Iterator[str]:
     ``outdated`` are results that are there and will be made again.
     """
     plan = needs.plan
-    videos = _videos(plan)
+    videos = plan.videos.all_parts()
     drawn = [video for video, entry in plan.videos.entries.items() if entry.propagate]
     if unused := [v for v in drawn if plan.videos.is_split(v) or all(of.stage != "propagate" for of in plan.made(v))]:
         yield f"nothing is propagated in {some(unused, 2)}: that needs quick or a motion model, and no on_cut: split."
@@ -96,7 +96,7 @@ def refusals(plan: Plan) -> Iterator[str]:
     if many := [name for name, count in used.items() if count > MAX_FRAMES]:
         yield f"More than {MAX_FRAMES} frames of {some(many, 2)} are in use. Add --max-frames {MAX_FRAMES} or --stride."
     for name in plan.presets:
-        if long := [video for video in _videos(plan) if plan.refused(video, name)]:
+        if long := [video for video in plan.videos.all_parts() if plan.refused(video, name)]:
             yield (
                 f"{name} reads your files of tracks or depth, so it covers {MOST_FRAMES} frames, too few for "
                 f"{some(long, 2)}. Add --max-frames {MOST_FRAMES}; --start and --stride choose which."
@@ -109,13 +109,13 @@ def advise(needs: Needs, outdated: Container[str]) -> None:
     for sentence in (*advice(needs, outdated), *refusals(plan)):
         logger.warning("%s", sentence)
     for name in plan.former:
-        for video in _videos(plan):
+        for video in plan.videos.all_parts():
             if plan.keeps_former(video, name):
-                legacy.mark(plan.model_folder(video, name))
+                legacy.mark(plan.model_folder(video, name), legacy.MARK)
     for name, about in plan.report_presets().items():
-        for video in _videos(plan):
+        for video in plan.videos.all_parts():
             if plan.is_long(video, name):
-                legacy.mark_whole(plan.model_folder(video, name), whole=_stays_whole(plan, video, name))
+                legacy.mark(plan.model_folder(video, name), legacy.WHOLE, marked=_stays_whole(plan, video, name))
             if plan.videos.path(video, "optimize", name, file="model.pt") in outdated:
                 _forget_failures(Path(plan.videos.path(video, "logs")), about["logs"])
 
@@ -124,7 +124,3 @@ def _forget_failures(logs: Path, jobs: list[str]) -> None:
     """Remove old failures of a model that is fitted now. With or without windows, other jobs may make it this time."""
     for job in shard_logs(logs, jobs):
         record_path(logs / f"{job}.log").unlink(missing_ok=True)
-
-
-def _videos(plan: Plan) -> list[str]:
-    return [part for video in plan.videos.entries for part in plan.videos.parts(video)]

@@ -36,8 +36,7 @@ def announce_jobs(workflow: Any, needs: Needs) -> None:
     """Pass on what the run will make, and later how its jobs go. A dry run prints what the run will take."""
     if events.wanted():
         plan = needs.plan
-        videos = [part for video in plan.videos.entries for part in plan.videos.parts(video)]
-        events.tell("plan", results=plan.results, videos=videos, presets=list(plan.presets))
+        events.tell("plan", results=plan.results, videos=plan.videos.all_parts(), presets=list(plan.presets))
     logging.getLogger(SNAKEMAKE).addHandler(Jobs(workflow, needs))
 
 

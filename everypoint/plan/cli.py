@@ -148,7 +148,7 @@ def run_keys(keys: dict[str, Any], *, cores: int | None = None, dry_run: bool = 
         return snakemake(file, cores=cores, extra=extra, verbose=verbose or dry_run)
 
 
-def run_estimate(arguments: argparse.Namespace) -> int:
+def run_estimate(arguments: argparse.Namespace) -> None:
     """Print what a run will take."""
     from everypoint.plan.estimate import estimate
     from everypoint.plan.make import CACHE, make_plan
@@ -156,7 +156,6 @@ def run_estimate(arguments: argparse.Namespace) -> int:
 
     plan = make_plan(keys_of(arguments), "the configuration", CACHE)
     print(*estimate(plan).lines, *downloads(plan, every_stage(plan)), sep="\n")
-    return 0
 
 
 def keys_of(arguments: argparse.Namespace) -> dict[str, Any]:
@@ -208,7 +207,7 @@ def prepare_demo(folder: Path) -> None:
 # ---------------------------------------------------------------------------------------- the configuration
 
 
-def config_write(_: argparse.Namespace) -> int:
+def config_write(_: argparse.Namespace) -> None:
     """Write the default configuration; in a checkout also the other files that are made from the option models.
 
     A configuration with other values is kept under another name.
@@ -227,7 +226,6 @@ def config_write(_: argparse.Namespace) -> int:
             print(f"{name} had other values, which are now in {old}")
         atomic.write_text(path, text)
         print(f"wrote {name}")
-    return 0
 
 
 def _in_checkout() -> bool:
@@ -247,9 +245,8 @@ def config_check(arguments: argparse.Namespace) -> int:
     return 1 if difference else 0
 
 
-def config_reference(arguments: argparse.Namespace) -> int:
+def config_reference(arguments: argparse.Namespace) -> None:
     """Print the reference page."""
     from everypoint.config.generate import reference_markdown
 
     print(reference_markdown())
-    return 0

@@ -7,12 +7,11 @@ from __future__ import annotations
 
 import logging
 import os
-import shutil
 from collections import Counter
 from collections.abc import Container, Iterable, Mapping
-from pathlib import Path
 from typing import NamedTuple
 
+from everypoint.artifacts.atomic import free_bytes
 from everypoint.artifacts.result import Result
 from everypoint.config.flow import count_pairs
 from everypoint.jobs.shards import shard_of
@@ -110,7 +109,7 @@ def estimate(plan: Plan, outdated: Container[str] = (), *, cluster: bool = False
     page = costs.report(sum(drawn), 2 * len(drawn))
     whole, rest = total(every), total(job for job in every if not job.done)
     scratch = max((job.scratch for job in every if not job.done), default=0.0)
-    to_come, free = rest.bytes + page + scratch, _free(plan.results)
+    to_come, free = rest.bytes + page + scratch, free_bytes(plan.results)
     lines = _table(plan, jobs, whole)
     if whole.gpu_seconds:
         lines.append("GPU hours are a guess that has not been measured on any GPU: time one video first")
@@ -178,9 +177,3 @@ def hours(one: Work) -> str:
     """``0.42 core hours and 12 GPU hours``."""
     kinds = {"core": one.core_seconds / 3600} | ({"GPU": one.gpu_seconds / 3600} if one.gpu_seconds else {})
     return " and ".join(f"{time:{'.0f' if time >= 10 else '.2g'}} {kind} hours" for kind, time in kinds.items())
-
-
-def _free(folder: str) -> int:
-    """Bytes that a user may still write in a folder that need not be there yet."""
-    there = next(path for path in (Path(folder).absolute(), *Path(folder).absolute().parents) if path.is_dir())
-    return shutil.disk_usage(there).free

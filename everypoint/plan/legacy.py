@@ -27,12 +27,12 @@ def whole_frames(folder: Path) -> float:
     return 0
 
 
-def mark_whole(folder: Path, *, whole: bool) -> None:
-    """Note whether this folder keeps a single model of a long video."""
-    if not whole:
-        (folder / WHOLE).unlink(missing_ok=True)
-    elif not (folder / WHOLE).exists():
-        atomic.write_text(folder / WHOLE, WHOLE_NOTE)
+def mark(folder: Path, name: str, *, marked: bool = True) -> None:
+    """Note whether this folder keeps its recipe (``MARK``), or a single model of a long video (``WHOLE``)."""
+    if not marked:
+        (folder / name).unlink(missing_ok=True)
+    elif not (folder / name).exists():
+        atomic.write_text(folder / name, WHOLE_NOTE if name == WHOLE else NOTE)
 
 
 def has_former_model(folder: Path) -> bool:
@@ -41,9 +41,3 @@ def has_former_model(folder: Path) -> bool:
         return True
     index = torch_index(folder / "model.pt")
     return bool(index) and b"long_tracks" not in index
-
-
-def mark(folder: Path) -> None:
-    """Note that this folder keeps its recipe."""
-    if not (folder / MARK).exists():
-        atomic.write_text(folder / MARK, NOTE)

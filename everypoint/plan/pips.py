@@ -14,7 +14,7 @@ from everypoint.errors import ends_with_a_sentence
 from everypoint.jobs import devices
 from everypoint.plan import costs
 from everypoint.plan.driver import check_folder
-from everypoint.plan.plan import expanded
+from everypoint.plan.plan import expanded, runtime_of
 
 TRAININGS = ("train", "finetune")
 TESTS = ("tapvid", "crohd", "odyssey")
@@ -37,12 +37,7 @@ class TrainingPlan:
     def runtime(self) -> dict[str, Any]:
         """Options that jobs need but results do not depend on; they go into Snakemake's config."""
         rules = {"train": self.config.train, "finetune": self.config.finetune, "measure": self.config.test}
-        return {
-            "device": self.config.device,
-            "per_gpu": self.config.jobs.per_gpu,
-            "assets": expanded(self.config.assets),
-            "options": {rule: options.runtime() for rule, options in rules.items()},
-        }
+        return runtime_of(self.config) | {"options": {rule: options.runtime() for rule, options in rules.items()}}
 
     # -------------------------------------------------------------------------------------------- export
 

@@ -61,7 +61,7 @@ class Plan(Rules):
 
     def all_made(self, wildcards: Any = None) -> Mapping[str, list[Result]]:
         """The report's files by video or shot. No plain dict, which Snakemake would record beside its inputs."""
-        return UserDict({name: self.made(name) for video in self.videos.entries for name in self.videos.parts(video)})
+        return UserDict({name: self.made(name) for name in self.videos.all_parts()})
 
     def streamed_sources(self, wildcards: Any = None) -> Mapping[str, Entry]:
         """The sources of the videos and shots that are read in windows. No plain dict either."""
@@ -88,12 +88,12 @@ class Plan(Rules):
         ``options`` are those of each stage that never affect a result, by key or preset.
         """
         options = {stage: {key: job.runtime for key, job in jobs.items()} for stage, jobs in self.jobs.items()}
-        return {
-            "device": self.config.device,
-            "per_gpu": self.config.jobs.per_gpu,
-            "assets": expanded(self.config.assets),
-            "options": options,
-        }
+        return runtime_of(self.config) | {"options": options}
+
+
+def runtime_of(config: Any) -> dict[str, Any]:
+    """The device, its sharing and the cache of a configuration, as every job gets them."""
+    return {"device": config.device, "per_gpu": config.jobs.per_gpu, "assets": expanded(config.assets)}
 
 
 def expanded(folder: str | None) -> str | None:

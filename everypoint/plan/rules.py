@@ -276,9 +276,6 @@ class Rules:
 
     # ----------------------------------------------------------------------------------------- rules: results
 
-    def overlay_frames(self, wildcards: Any) -> dict[str, str]:
-        return self.windows(wildcards.video)
-
     def overlay_options(self, wildcards: Any) -> dict[str, Any]:
         return self.config.overlay.model_dump(mode="json", exclude={"enabled"})
 

@@ -74,6 +74,10 @@ class Videos:
         count = len(atomic.read_json(listing)["shots"])
         return [f"{video}-shot{number:02d}" for number in range(1, count + 1)]
 
+    def all_parts(self) -> list[str]:
+        """The :meth:`parts` of all videos."""
+        return [part for video in self.entries for part in self.parts(video)]
+
     # ----------------------------------------------------------------------------------------------- options
 
     def frames_of(self, name: str) -> FramesOptions:

@@ -20,6 +20,7 @@ from rich.console import Console
 from everypoint.artifacts import events
 from everypoint.artifacts.result import record_path
 from everypoint.host import system
+from everypoint.host.system import handling
 from everypoint.plan.results import make_folder
 from everypoint.plan.view import View
 
@@ -139,16 +140,6 @@ def _signals() -> Iterator[list[int]]:
     Children start with the default actions, since a handler is not inherited as an ignored signal would be.
     """
     seen: list[int] = []
-    before = {number: signal.getsignal(number) for number in STOPS}
-
-    def note(number: int, _: object) -> None:
-        if before[number] != signal.SIG_IGN:
-            seen.append(number)
-
-    for number in STOPS:
-        signal.signal(number, note)
-    try:
+    ignored = [number for number in STOPS if signal.getsignal(number) == signal.SIG_IGN]
+    with handling(STOPS, lambda number, _: number in ignored or seen.append(number)):
         yield seen
-    finally:
-        for number, handler in before.items():
-            signal.signal(number, handler)

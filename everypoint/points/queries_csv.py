@@ -18,7 +18,7 @@ from typing import NamedTuple
 import numpy as np
 
 from everypoint.artifacts import atomic
-from everypoint.artifacts.points import NO_CORRECTIONS, Corrections, Role
+from everypoint.artifacts.points import Corrections, Role
 from everypoint.artifacts.video import VideoMeta
 from everypoint.errors import InputError
 from everypoint.points.labels import Labels
@@ -46,17 +46,6 @@ class Place(NamedTuple):
 
 
 # ------------------------------------------------------------------------------------------------ reading
-
-
-def read_queries_csv(entry: Entry, meta: VideoMeta) -> tuple[np.ndarray, list[str], Corrections]:
-    """The queries and corrections in the file beside a video, see :func:`queries_of`. There are none without a file.
-
-    Raises:
-        InputError: a row is malformed, or its point lies outside the frame or the video. The message names the line.
-    """
-    if entry.queries is None:
-        return np.zeros((0, 3), np.float32), [], NO_CORRECTIONS
-    return queries_of(read_labels(entry.queries, meta, entry), meta)
 
 
 def queries_of(labels: Labels, meta: VideoMeta) -> tuple[np.ndarray, list[str], Corrections]:

@@ -5,12 +5,11 @@ from __future__ import annotations
 import logging
 import re
 from collections.abc import Collection, Mapping
-from pathlib import Path
 
 from everypoint.artifacts.points import Role
 from everypoint.errors import some
 from everypoint.points.query_rows import rows_of, text_in
-from everypoint.points.table import Table, open_points
+from everypoint.points.table import Table
 
 ROLE_COLUMNS = ("group", "line_to", "colour")
 COLOUR = re.compile("#[0-9a-fA-F]{6}")
@@ -18,13 +17,8 @@ COLOUR = re.compile("#[0-9a-fA-F]{6}")
 log = logging.getLogger(__name__)
 
 
-def read_roles(path: Path | None) -> dict[str, Role]:
-    """The roles of the tracks that have any, by id. Of the rows of a track, the first that fills a cell counts."""
-    return roles_in(open_points(path)) if path and path.is_file() else {}
-
-
 def roles_in(table: Table) -> dict[str, Role]:
-    """The same of an open table."""
+    """The roles of the tracks that have any, by id. Of the rows of a track, the first that fills a cell counts."""
     columns = {name: table.columns[name] for name in ROLE_COLUMNS if name in table.columns}
     texts: dict[str, dict[str, str]] = {}
     for _, name, cells in rows_of(table) if columns else ():

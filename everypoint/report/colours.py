@@ -5,6 +5,7 @@ from __future__ import annotations
 import numpy as np
 
 from everypoint.artifacts.stored_tracks import Tracks
+from everypoint.geometry import farthest_points
 
 
 def track_colours(tracks: Tracks) -> np.ndarray:
@@ -79,15 +80,8 @@ def choose_points(queries: np.ndarray, max_points: int) -> np.ndarray:
     if points <= max_points:
         return np.arange(points)
     xy = np.nan_to_num(queries[:, 1:].astype(np.float32))
-    chosen = np.empty(max_points, np.int64)
-    chosen[0] = np.argmin(((xy - np.median(xy, axis=0)) ** 2).sum(axis=1))
-    distance = np.full(points, np.inf, np.float32)
-    for k in range(1, max_points):
-        last = chosen[k - 1]
-        np.minimum(distance, ((xy - xy[last]) ** 2).sum(axis=1), out=distance)
-        distance[last] = -1  # never choose it again, even if other points are at the same position
-        chosen[k] = np.argmax(distance)
-    return np.sort(chosen)
+    middle = int(np.argmin(((xy - np.median(xy, axis=0)) ** 2).sum(axis=1)))
+    return np.sort(farthest_points(xy, max_points, middle))
 
 
 def depth_colours(nearness: np.ndarray) -> np.ndarray:

@@ -6,7 +6,7 @@ import base64
 import json
 import logging
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, cast
@@ -100,12 +100,11 @@ def plan_players(videos: Sequence[VideoReport], most: float) -> dict[str, Player
     for video in videos:
         if room <= 0 or (frames := _frames(video)) is None:
             continue
-        tracks = {preset: _tracks(result.tracks) for preset, result in video.results.items() if result.tracks}
-        tracks = {preset: found for preset, found in tracks.items() if found and len(found.xy) == len(frames)}
+        tracks = {preset: found for preset, found in _read(video, "tracks", _tracks) if len(found.xy) == len(frames)}
         if not tracks:
             continue
-        depths = {preset: _depths(result.depth) for preset, result in video.results.items() if result.depth}
-        depths = {preset: found for preset, found in depths.items() if len(found) == len(frames)}
+        pictures = _read(video, "depth", lambda path: load_npy(path, mmap=True))
+        depths = {preset: found for preset, found in pictures if len(found) == len(frames)}
         middle = [
             next(iter(_stepped(frames, 1, len(frames) // 2))),
             *(depth_colours(of[len(frames) // 2]) for of in depths.values()),
@@ -130,23 +129,19 @@ def _stepped(frames: np.ndarray | LazyFrames, step: int, first: int = 0) -> np.n
     return frames.every(step, first) if isinstance(frames, LazyFrames) else frames[first::step]
 
 
-def _tracks(path: Path) -> Tracks | None:
-    """Some of the tracks in a file, or None if it is damaged."""
-    try:
-        tracks = load_tracks(path)
-    except ArtifactError as error:
-        logger.warning("%s", error)
-        return None
+def _read(video: VideoReport, kind: str, load: Callable[[Path], Any]) -> Iterator[tuple[str, Any]]:
+    """Each preset with the content of its file of this kind, unless that is missing or damaged."""
+    for preset, result in video.results.items():
+        try:
+            if path := getattr(result, kind):
+                yield preset, load(path)
+        except ArtifactError as error:
+            logger.warning("%s", error)
+
+
+def _tracks(path: Path) -> Tracks:
+    tracks = load_tracks(path)
     return tracks.select(choose_points(tracks.queries, MOST_TRACKS))
-
-
-def _depths(path: Path) -> np.ndarray:
-    """The pictures of a pseudo-depth; none if their file is damaged."""
-    try:
-        return load_npy(path, mmap=True)
-    except ArtifactError as error:
-        logger.warning("%s", error)
-        return np.zeros((0, 1, 1), np.uint8)
 
 
 def _every(tracks: Tracks, step: int) -> Tracks:

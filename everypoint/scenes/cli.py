@@ -13,7 +13,7 @@ from everypoint.host import system
 if TYPE_CHECKING:
     import numpy as np
 
-SMALLEST, LARGEST = 16, 4096  # allowed sides of frames, in pixels
+SIDES = 16, 4096  # least and largest side of frames, in pixels
 NAMES = (
     "two_planes",
     "occluder",
@@ -74,7 +74,7 @@ def _register_data_sets(subparsers: argparse._SubParsersAction) -> None:
     heads.set_defaults(run=run_heads)
 
 
-def run_odyssey(arguments: argparse.Namespace) -> int:
+def run_odyssey(arguments: argparse.Namespace) -> None:
     """Write the data set. Raises :class:`everypoint.errors.InputError` for invalid arguments."""
     from everypoint.scenes.odyssey import write_odyssey
 
@@ -82,40 +82,37 @@ def run_odyssey(arguments: argparse.Namespace) -> int:
         arguments.out,
         arguments.sequences,
         arguments.frames,
-        _size(arguments.size),
+        frame_size(arguments.size, *SIDES),
         points=arguments.points,
         seed=_at_least(arguments.seed, 0, "--seed"),
         layout=arguments.layout,
     )
     print(f"{arguments.out}: " + ", ".join(f"{len(names)} {split}" for split, names in written.items()))
-    return 0
 
 
-def run_heads(arguments: argparse.Namespace) -> int:
+def run_heads(arguments: argparse.Namespace) -> None:
     """Write the data set. Raises :class:`everypoint.errors.InputError` for invalid arguments."""
     from everypoint.scenes.heads import write_heads
 
-    seed, size = _at_least(arguments.seed, 0, "--seed"), _size(arguments.size)
+    seed, size = _at_least(arguments.seed, 0, "--seed"), frame_size(arguments.size, *SIDES)
     write_heads(arguments.out, arguments.sequences, arguments.frames, size, heads=arguments.heads, seed=seed)
     print(f"{arguments.out / 'HT21'}: {arguments.sequences} videos of {arguments.frames} frames")
-    return 0
 
 
-def run(arguments: argparse.Namespace) -> int:
+def run(arguments: argparse.Namespace) -> None:
     """Render and write a scene. Raises :class:`everypoint.errors.EverypointError` for invalid arguments."""
     from everypoint.scenes.presets import preset
     from everypoint.scenes.render import encoded, render
     from everypoint.scenes.truth import annotations
 
     name = arguments.name.replace("-", "_")
-    scene = preset(name, _size(arguments.size), arguments.frames, _at_least(arguments.seed, 0, "--seed"))
+    scene = preset(name, frame_size(arguments.size, *SIDES), arguments.frames, _at_least(arguments.seed, 0, "--seed"))
     points, occluded = annotations(scene, _at_least(arguments.points, 1, "--points"), arguments.seed)
     files = {arguments.out / name / f"{t:05d}.png": encoded(picture, ".png") for t, picture in enumerate(render(scene))}
     _refuse_others(arguments.out / name, {path.name for path in files})
     changed = sum(_write(path, data) for path, data in files.items())
     changed += _write_npz(arguments.out / f"{name}.annotations.npz", points=points, occluded=occluded)
     print(f"{arguments.out / name}: {scene.frames} frames, {len(points)} annotated points, {changed} files written")
-    return 0
 
 
 def _refuse_others(folder: Path, ours: set[str]) -> None:
@@ -153,14 +150,14 @@ def _write_npz(path: Path, **arrays: np.ndarray) -> bool:
     return True
 
 
-def _size(text: str) -> tuple[int, int]:
+def frame_size(text: str, least: int = 1, most: int = 10**9) -> tuple[int, int]:
+    """(H, W) of an option ``--size HxW``, whose sides lie between these limits."""
     match = re.fullmatch(r"([0-9]{1,9})x([0-9]{1,9})", text.lower())
-    if match is None:
+    if match is None or min(size := (int(match[1]), int(match[2]))) == 0:
         raise InputError(f"--size {text} is not a frame size", cure="use HEIGHTxWIDTH, for example 256x256")
-    size = int(match[1]), int(match[2])
-    if not SMALLEST <= min(size) <= max(size) <= LARGEST:
-        what = f"--size {text} is too {'small' if min(size) < SMALLEST else 'large'}"
-        raise InputError(what, cure=f"use sides from {SMALLEST} to {LARGEST} pixels")
+    if not least <= min(size) <= max(size) <= most:
+        what = f"--size {text} is too {'small' if min(size) < least else 'large'}"
+        raise InputError(what, cure=f"use sides from {least} to {most} pixels")
     return size
 
 

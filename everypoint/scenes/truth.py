@@ -74,11 +74,6 @@ def project(scene: Scene, t: int, layer: np.ndarray, uv: np.ndarray) -> tuple[np
     return xy, visible
 
 
-def surfaces(scene: Scene, t: int) -> np.ndarray:
-    """The visible layer at every pixel centre of frame ``t``, int64 [H, W]; -1 where there is none."""
-    return surface_at(scene, t, pixel_centres(scene))[0].reshape(scene.size)
-
-
 def flow(scene: Scene, i: int, j: int) -> tuple[np.ndarray, np.ndarray]:
     """Exact flow from frame i to frame j at the pixel centres of frame i.
 

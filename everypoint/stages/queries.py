@@ -12,7 +12,7 @@ import numpy as np
 
 from everypoint.artifacts import atomic
 from everypoint.artifacts.notes import noted
-from everypoint.artifacts.points import Corrections, Refill, Role, save_queries
+from everypoint.artifacts.points import NO_CORRECTIONS, Corrections, Refill, Role, save_queries
 from everypoint.artifacts.video import VideoMeta, load_meta
 from everypoint.config.sections import EvaluateOptions, QueryOptions
 from everypoint.errors import InputError
@@ -108,14 +108,14 @@ def collect(
     A file without a query is an error, except for a shot, whose frames may have none.
     """
     from everypoint.evaluate.protocol import queries_from_annotations
-    from everypoint.points.queries_csv import queries_of, read_queries_csv
+    from everypoint.points.queries_csv import queries_of
     from everypoint.points.reading import read_labels
     from everypoint.video.calibration import completed
     from everypoint.video.sidecars import read_annotations
 
     truth = read_annotations(entry, meta)
     labels = entry.queries and read_labels(entry.queries, completed(meta, entry), entry)
-    listed, names, corrections = queries_of(labels, meta) if labels else read_queries_csv(entry, meta)
+    listed, names, corrections = queries_of(labels, meta) if labels else (np.zeros((0, 3)), [], NO_CORRECTIONS)
     if entry.queries is not None and not names and not shot:
         raise InputError(
             f"{entry.queries.name} contains no query in the frames in use", cure="check start, stride and max_frames"

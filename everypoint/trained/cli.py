@@ -29,7 +29,7 @@ def register(subparsers: argparse._SubParsersAction) -> None:
     demo.set_defaults(run=run_demo)
 
 
-def run_demo(arguments: argparse.Namespace) -> int:
+def run_demo(arguments: argparse.Namespace) -> None:
     """Track, draw, and say how long it took."""
     height, cross, width = arguments.size.partition("x")
     if not (cross and height.isdigit() and width.isdigit() and min(int(height), int(width)) >= 32):
@@ -43,4 +43,3 @@ def run_demo(arguments: argparse.Namespace) -> int:
     output = arguments.output or Path(f"{arguments.video.stem}-pips.mp4")
     print(demo(arguments, (int(height), int(width)), output))
     print(f"wrote {output}")
-    return 0

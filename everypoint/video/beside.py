@@ -15,7 +15,7 @@ from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 
 from everypoint.errors import MissingPackageError, require
-from everypoint.video.paths import IMAGE_SUFFIXES, is_broken, shown
+from everypoint.video.paths import IMAGE_SUFFIXES, is_broken, names_in, shown
 
 TABLES = (".csv", ".tsv", ".txt")
 WORKBOOKS = (".xlsx", ".xls", ".ods", ".numbers")  # found, so that their reader can tell how to save them
@@ -43,7 +43,7 @@ class Beside:
         self._folder = folder
         self._names: dict[str, list[str]] = defaultdict(list)  # by their plain form
         self._videos: set[str] = set()  # names that other videos may have, with and without a suffix
-        for name in sorted(_listed(folder) if names is None else names):
+        for name in sorted(names_in(folder) if names is None else names):
             self._names[_plain(name)].append(name)
             stem, suffix = os.path.splitext(name)
             if suffix.lower() not in (".npz", SLEAP, *TABLES, *WORKBOOKS, *IMAGE_SUFFIXES):
@@ -115,14 +115,6 @@ def _is_left_alone(path: Path) -> bool:
         return True
     except (OSError, KeyError):  # its reader explains what is wrong
         return False
-
-
-def _listed(folder: Path) -> list[str]:
-    """The names in a folder; none where only its owner may list them, as above the users' folders of a cluster."""
-    try:
-        return os.listdir(folder)
-    except OSError:
-        return []
 
 
 def _plain(name: str) -> str:

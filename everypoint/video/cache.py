@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Callable, Iterable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -14,6 +16,7 @@ from everypoint.errors import EverypointError
 logger = logging.getLogger(__name__)
 
 T = TypeVar("T")
+AT_ONCE = 8  # files read in parallel, which suits network file systems
 
 
 def recall(cache: Path, kind: type[T]) -> T | None:
@@ -32,3 +35,24 @@ def remember(cache: Path, value: Any, what: str) -> bool:
         logger.warning("%s not remembered: %s", what, error)
         return False
     return True
+
+
+def stamp_of(path: Path) -> list[int]:
+    """The size and the times of a file, which change with its content or permissions; empty if it is not there."""
+    try:
+        status = path.stat()
+    except OSError:
+        return []
+    return [status.st_size, status.st_mtime_ns, status.st_ctime_ns]
+
+
+def of_files(paths: Iterable[Path], read: Callable[[Path], T], kind: Any, cache: Path | None) -> dict[Path, T]:
+    """The sizes that ``read`` finds in files, of the type ``kind``. Each is remembered until its file changes."""
+    known = (cache and recall(cache, dict[str, tuple[list[int], kind]])) or {}
+    stamps = {path: stamp_of(path) for path in paths}
+    missing = [path for path, stamp in stamps.items() if known.get(str(path), [None])[0] != stamp]
+    with ThreadPoolExecutor(AT_ONCE) as pool:
+        known |= {str(path): (stamps[path], of) for path, of in zip(missing, pool.map(read, missing), strict=True)}
+    if cache and missing:
+        remember(cache, known, "the sizes of videos are")
+    return {path: known[str(path)][1] for path in stamps}

@@ -19,10 +19,9 @@ from typing import NamedTuple
 from pydantic import BaseModel
 
 from everypoint.host import system
-from everypoint.video.cache import recall, remember
+from everypoint.video.cache import AT_ONCE, recall, remember
 
 CACHE = "content"  # folder with one small file per video
-AT_ONCE = 8  # files read in parallel, which suits network file systems
 PIECES, PIECE = 64, 1 << 16  # files of up to 4 MB are read whole
 YOUNG = 3.0  # s; two writes within one clock tick of a file system (2 s at most, on FAT) have the same time
 

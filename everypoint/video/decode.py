@@ -32,7 +32,7 @@ from everypoint.video.cuts import CutDetector
 from everypoint.video.discover import Entry
 from everypoint.video.ffmpeg import Stream, probe
 from everypoint.video.frame_stream import FrameStream, fits_frames
-from everypoint.video.memory import SHORTEN, GrowingFrames
+from everypoint.video.memory import SHORTEN, GrowingFrames, check_fits
 from everypoint.video.packets import frame_index
 from everypoint.video.paths import shown, source_name
 from everypoint.video.pixels import resize_frame, size_text
@@ -52,20 +52,17 @@ def read_frames(entry: Entry, options: FramesOptions) -> tuple[np.ndarray, Video
         ResourceError: the frames do not fit in memory.
     """
     held = GrowingFrames(entry.name)
-    meta = stream_frames(entry, options, held.add, held.expect)
+    meta = stream_frames(entry, options, held.add, in_memory=True)
     return held.frames(), meta
 
 
 def stream_frames(
-    entry: Entry,
-    options: FramesOptions,
-    keep: Callable[[np.ndarray], None],
-    expect: Callable[[int, tuple[int, int]], None] | None = None,
+    entry: Entry, options: FramesOptions, keep: Callable[[np.ndarray], None], *, in_memory: bool = False
 ) -> VideoMeta:
     """Read the same frames one at a time; ``keep`` gets each, uint8 [H, W, 3] RGB. Memory stays that of a few frames.
 
-    An error may come after some frames, because headers are not trusted. Before a long video is decoded, ``expect``
-    gets the number of its frames and their size, if they are certain.
+    An error may come after some frames, because headers are not trusted. If ``keep`` holds them ``in_memory``, a long
+    video that will surely not fit is refused before it is decoded.
     """
     if is_stills(entry):
         stills = open_stills(entry, options)
@@ -77,8 +74,8 @@ def stream_frames(
         count = len(chosen_frames(len(index.stamps), options))
         if count > MAX_FRAMES:
             raise too_many(entry)
-        if expect:
-            expect(count, working_size(*stream.size, options))
+        if in_memory:
+            check_fits(entry.name, count, working_size(*stream.size, options))
     return _read_video(entry, stream, options, keep)
 
 

@@ -9,9 +9,11 @@ from __future__ import annotations
 import cv2
 import numpy as np
 
+from everypoint.video.array import FrameArray
 
-class EnlargedFrames:
-    """Frames that are enlarged when they are read, with what trackers use of an array uint8 [T, H, W, 3].
+
+class EnlargedFrames(FrameArray):
+    """Frames that are enlarged when they are read.
 
     Args:
         frames: uint8 [T, h, w, 3], may be memory-mapped.
@@ -21,15 +23,5 @@ class EnlargedFrames:
     def __init__(self, frames: np.ndarray, size: tuple[int, int]) -> None:
         self._frames, self.shape = frames, (len(frames), *size, 3)
 
-    def __len__(self) -> int:
-        return len(self._frames)
-
-    def __getitem__(self, index: int | slice | list[int]) -> np.ndarray:
-        """One enlarged frame, or an array of several."""
-        found = self._frames[index]
-        if found.ndim == 3:
-            return cv2.resize(found, self.shape[2:0:-1], interpolation=cv2.INTER_CUBIC)
-        large = np.empty((len(found), *self.shape[1:]), np.uint8)
-        for one, frame in zip(large, found, strict=True):
-            cv2.resize(frame, self.shape[2:0:-1], dst=one, interpolation=cv2.INTER_CUBIC)
-        return large
+    def get(self, t: int) -> np.ndarray:
+        return cv2.resize(self._frames[t], self.shape[2:0:-1], interpolation=cv2.INTER_CUBIC)

@@ -103,23 +103,11 @@ def probe(path: Path) -> Stream:
 
 def _levels_seen(stream: Stream) -> tuple[float, float] | None:
     """The narrow range of a thermal camera or a microscope, from frames all over the video; None for a wide one."""
-    output = [
-        "-map",
-        f"0:{stream.number}",
-        "-frames:v",
-        "1",
-        "-pix_fmt",
-        stream.deep_pixels,
-        "-f",
-        "rawvideo",
-        "pipe:1",
-    ]
+    output = "-map", f"0:{stream.number}", "-frames:v", "1", "-pix_fmt", stream.deep_pixels, "-f", "rawvideo", "pipe:1"
     samples: list[np.ndarray] = []
     last = max(0.0, (stream.duration or 0.0) - 1.5 / (stream.fps or 1))
     for second in np.linspace(0, last, SAMPLES if last else 1):
-        start = ["-ss", f"{second:.6f}"] if second else []
-        command = [ffmpeg_path(), *QUIET, *start, *input_options(stream.path, stream.container), *output]
-        with Child(command, PROBE_SECONDS, memory=4 * _GIB, read=True) as child:
+        with examine(stream.path, stream.container, *output, read=True, second=second) as child:
             data = child.process.stdout.read(6 * MAX_PIXELS)
         if values := len(data) // 2:
             samples.append(np.frombuffer(data, "<u2", values)[:: 1 + values // 10**6, None].copy())
@@ -218,9 +206,10 @@ def _cut_off(path: Path, container: str) -> bool:
         return container == "avi" and int.from_bytes(head[4:], "little") + 8 > os.fstat(file.fileno()).st_size
 
 
-def examine(path: Path, container: str, *outputs: str, read: bool = False) -> Child:
+def examine(path: Path, container: str, *outputs: str, read: bool = False, second: float = 0.0) -> Child:
     """Start ffmpeg on a file with these output options, within the limits of time and memory for probing."""
-    command = [ffmpeg_path(), *QUIET, *input_options(path, container), *outputs]
+    start = ["-ss", f"{second:.6f}"] if second else []
+    command = [ffmpeg_path(), *QUIET, *start, *input_options(path, container), *outputs]
     return Child(command, PROBE_SECONDS, memory=4 * _GIB, read=read)
 
 

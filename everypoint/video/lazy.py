@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import logging
-import os
 import threading
 from collections import OrderedDict
 from collections.abc import Generator, Sequence
@@ -17,6 +16,7 @@ from everypoint.artifacts.video import VideoMeta
 from everypoint.config.sections import STORED_MB, FramesOptions
 from everypoint.errors import InputError
 from everypoint.video.array import FrameArray
+from everypoint.video.cache import stamp_of
 from everypoint.video.decode import read_frames, stream_frames
 from everypoint.video.discover import Entry
 from everypoint.video.ffmpeg import probe
@@ -67,7 +67,8 @@ class LazyFrames(FrameArray):
 
     def __init__(self, entry: Entry, meta: VideoMeta, megabytes: float = CACHE_MB, *, original: bool = False) -> None:
         self._entry = replace(entry, path=entry.path.absolute())  # the working directory may change
-        self._meta, self._original, self._stamp = meta, original, self._file_stamp()
+        self._meta, self._original = meta, original
+        self._stamp = stamp_of(entry.path)[:2] if entry.path.is_file() else []
         height, width = meta.original_size if original else meta.size
         self.shape = meta.frames, height, width, 3
         self._capacity = max(4, int(megabytes * 1e6 / (3 * height * width)))
@@ -157,7 +158,7 @@ class LazyFrames(FrameArray):
         return self._source(jumps=True).key(t) <= decoder.at + decoder.source.jump
 
     def _start(self, t: int) -> _Decoder:
-        if self._file_stamp() != self._stamp:
+        if self._stamp and stamp_of(self._entry.path)[:2] != self._stamp:
             why = "it has been changed, moved or deleted since it was opened"
             raise InputError(f"{shown(self._entry.path)} cannot be read again", why, "open it again")
         return _Decoder(self._source(jumps=t > 0 or self._meta.start > 0), t)
@@ -178,12 +179,6 @@ class LazyFrames(FrameArray):
                         logger.warning(_NO_JUMPS, shown(self._entry.path.name))
                     self._sources[key] = SeekableVideo(stream, options, meta.frames, size, index, rough=self._original)
             return self._sources[key]
-
-    def _file_stamp(self) -> tuple[int, int] | None:
-        if not self._entry.path.is_file():
-            return None
-        status = os.stat(self._entry.path)
-        return status.st_size, status.st_mtime_ns
 
 
 class _Decoder:

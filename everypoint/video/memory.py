@@ -31,10 +31,6 @@ class GrowingFrames:
         self._video, self._count, self._limit = video, 0, 0
         self._array = np.empty((0, 1, 1, 3), np.uint8)
 
-    def expect(self, count: int, size: tuple[int, int]) -> None:
-        """Raise :class:`ResourceError` if so many frames of this size (H, W) do not fit."""
-        check_fits(self._video, count, size)
-
     def add(self, frame: np.ndarray) -> None:
         """Copy the next frame, uint8 [H, W, 3]; raises :class:`ResourceError` if it does not fit."""
         if self._count == 0:

@@ -8,7 +8,7 @@ import re
 import statistics
 from pathlib import Path
 
-from everypoint.errors import InputError, some
+from everypoint.errors import InputError, shown, some
 from everypoint.video.series import decimal_key, decimal_parts, series_of
 
 VIDEO_SUFFIXES = frozenset(  # of the formats in everypoint/video/containers.py
@@ -19,11 +19,6 @@ VIDEO_SUFFIXES = frozenset(  # of the formats in everypoint/video/containers.py
 IMAGE_SUFFIXES = frozenset({".jpg", ".jpeg", ".png", ".bmp", ".tif", ".tiff", ".webp"})
 
 
-def shown(text: object) -> str:
-    """Text that is safe in a one-line message, with control characters and undecodable bytes escaped."""
-    return "".join(c if c.isprintable() else c.encode("unicode_escape", "backslashreplace").decode() for c in str(text))
-
-
 def bytes_of(path: Path, most: int = -1) -> bytes:
     """The content of a file, or its first ``most`` bytes; raises :class:`InputError` if it cannot be read."""
     try:
@@ -31,6 +26,22 @@ def bytes_of(path: Path, most: int = -1) -> bytes:
             return file.read(most)
     except OSError as error:
         raise InputError(f"{shown(path.name)} cannot be opened", error.strerror or str(error)) from error
+
+
+def listed(folder: Path) -> list[os.DirEntry[str]]:
+    """What a folder contains; raises :class:`InputError` if it cannot be read."""
+    try:
+        return list(os.scandir(folder))
+    except OSError as error:
+        raise InputError(f"{shown(folder)} cannot be opened", error.strerror or str(error)) from error
+
+
+def names_in(folder: Path) -> list[str]:
+    """The names in a folder; none where only its owner may list them, as above the users' folders of a cluster."""
+    try:
+        return os.listdir(folder)
+    except OSError:
+        return []
 
 
 def is_image_name(name: str) -> bool:
@@ -76,10 +87,7 @@ def image_files(path: Path) -> list[Path]:
     For an image, they are those of its series (:func:`everypoint.video.series.series_of`).
     """
     folder = path.parent if path.is_file() else path
-    try:
-        names = [item.name for item in os.scandir(folder) if is_image_name(item.name) and not is_special(item)]
-    except OSError as error:
-        raise InputError(f"{shown(folder)} cannot be opened", error.strerror or str(error)) from error
+    names = [item.name for item in listed(folder) if is_image_name(item.name) and not is_special(item)]
     names = sorted(_once(folder, names), key=natural_key)
     if decimals := decimal_parts([os.path.splitext(name)[0] for name in names]):
         names = [name for _, name in sorted(zip(map(decimal_key, decimals), names, strict=True))]
@@ -92,11 +100,7 @@ def image_files(path: Path) -> list[Path]:
 
 def reordered(folder: Path) -> bool:
     """Whether decimal numbers put the images of a folder into another order than earlier releases did."""
-    try:
-        names = [name for name in os.listdir(folder) if is_image_name(name)]
-    except OSError:
-        return False
-    if not decimal_parts([os.path.splitext(name)[0] for name in names]):
+    if not decimal_parts([os.path.splitext(name)[0] for name in names_in(folder) if is_image_name(name)]):
         return False
     names = [file.name for file in image_files(folder)]
     return names != sorted(names, key=natural_key)

@@ -42,7 +42,7 @@ class Child:
 
     A thread reads its messages. Set ``memory`` (bytes) for untrusted input; on Linux the process then cannot write
     files either. ``read`` and ``write`` open pipes from and to it. ``side`` is a file descriptor that it can write to
-    as ``pipe:0``, in place of its standard input: on Windows it can inherit no others, such as those in ``keep``.
+    as ``pipe:0``, in place of its standard input: on Windows it can inherit no others.
     """
 
     def __init__(
@@ -53,7 +53,6 @@ class Child:
         memory: int | None = None,
         read: bool = False,
         write: bool = False,
-        keep: tuple[int, ...] = (),
         side: int = subprocess.DEVNULL,
     ) -> None:
         self.log = Log()
@@ -64,7 +63,6 @@ class Child:
             stdout=subprocess.PIPE if read else subprocess.DEVNULL,
             stderr=subprocess.PIPE,
             bufsize=1 << 20,
-            pass_fds=keep,
             env=environment(),
         )
         self._watched = None if memory is None or system.confine(self.process.pid, memory) else memory

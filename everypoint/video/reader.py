@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Any
 
 import numpy as np
 
@@ -13,12 +13,11 @@ from everypoint.artifacts.memory import free_memory
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.sections import FramesOptions
 from everypoint.video import decode
-from everypoint.video.array import FrameArray
 from everypoint.video.calibration import calibrated, of_stills, of_stream
 from everypoint.video.discover import Entry
 from everypoint.video.ffmpeg import Stream, probe
+from everypoint.video.frame_cache import FrameCache
 from everypoint.video.frame_stream import FrameStream
-from everypoint.video.held import Held
 from everypoint.video.memory import SHARE
 from everypoint.video.packets import FrameIndex, frame_index, index_of
 from everypoint.video.process import Log
@@ -34,7 +33,7 @@ SMALL = 100e6  # in files of up to so many bytes: in larger ones that takes long
 Opened = tuple[VideoMeta, Seekable, np.ndarray | None]  # with the first frames, if opening has decoded them
 
 
-class Reader(Held, FrameArray):
+class Reader(FrameCache):
     """The frames of a video, read where they are asked for.
 
     A thread decodes them: all of them if they fit into memory, else those around the frame that people look at.
@@ -55,17 +54,9 @@ class Reader(Held, FrameArray):
         self, entry: Entry, options: FramesOptions, megabytes: float = 2000, known: VideoMeta | None = None
     ) -> None:
         self._entry, self._options, self._megabytes, self._known = entry, options, megabytes, known
-        self.meta, source, kept = self._open_stills() if is_stills(entry) else self._open_video()
-        memory = self._memory(self.meta.frames, self.meta.size) if kept is None else kept
-        super().__init__(source, self.meta.frames, memory, filled=0 if kept is None else len(kept))
-        self.shape = self.meta.frames, *self.meta.size, 3
-
-    def __getitem__(self, index: Any) -> np.ndarray:
-        if not isinstance(index, slice) or not self.whole:
-            return super().__getitem__(index)
-        for t in range(len(self))[index]:
-            self.get(t)
-        return self.memory[index]  # no copy
+        meta, source, kept = self._open_stills() if is_stills(entry) else self._open_video()
+        memory = self._memory(meta.frames, meta.size) if kept is None else kept
+        super().__init__(meta, source, memory, filled=0 if kept is None else len(kept))
 
     # ------------------------------------------------------------------------------------------------ opening
 
@@ -148,8 +139,6 @@ class _Unhashed(VideoMeta):
         del unhashed.__dict__["source_hash"]
         return unhashed
 
-    def __getattr__(self, name: str) -> Any:
-        if name != "source_hash":
-            raise AttributeError(name)
-        self.__dict__[name] = self.__dict__["_hash_source"]()
-        return self.__dict__[name]
+    @functools.cached_property
+    def source_hash(self) -> str:  # type: ignore[override]
+        return str(self.__dict__["_hash_source"]())

@@ -12,7 +12,7 @@ import numpy as np
 
 from everypoint.artifacts.atomic import load_npz
 from everypoint.artifacts.video import VideoMeta
-from everypoint.errors import ArtifactError, InputError
+from everypoint.errors import InputError
 from everypoint.video.discover import Entry
 from everypoint.video.images import read_image
 from everypoint.video.paths import image_files, shown
@@ -52,11 +52,7 @@ def read_annotations(entry: Entry, meta: VideoMeta) -> tuple[np.ndarray, np.ndar
 
 
 def _load_annotations(path: Path, name: str) -> tuple[np.ndarray, np.ndarray]:
-    try:
-        arrays = load_npz(path)
-    except ArtifactError as error:
-        cure = "write points and occluded with numpy.savez"
-        raise InputError(f"{name} cannot be read", error.why or "it is missing", cure) from error
+    arrays = load_npz(path, cure="write points and occluded with numpy.savez")
     missing = {"points", "occluded"} - arrays.keys()
     if missing:
         raise InputError(f"{name} cannot be used", f"it has no array {' and no array '.join(sorted(missing))}")

@@ -6,33 +6,21 @@ jobs, never the results.
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterable
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-
-from pydantic import BaseModel
 
 from everypoint.config.cost import Size
 from everypoint.config.sections import FramesOptions
 from everypoint.errors import EverypointError
-from everypoint.video.cache import recall, remember
+from everypoint.video.cache import of_files
 from everypoint.video.discover import Entry
 from everypoint.video.image_header import image_size
 from everypoint.video.paths import bytes_of, image_files
 from everypoint.video.tapvid import sizes_of
 
 HEADER = 1 << 18  # bytes of an image file that include its size, even after an EXIF thumbnail
-AT_ONCE = 8  # ffmpeg processes in parallel
 CACHE = "sizes.json"
 MAX_FRAMES = 100_000  # in use, per video
-
-
-class _Probe(BaseModel):
-    """The size of a video file, valid until the file or its permissions change."""
-
-    stamp: list[int]
-    size: Size | None
 
 
 def chosen_frames(count: int, options: FramesOptions) -> range:
@@ -70,7 +58,8 @@ def source_sizes(entries: Iterable[Entry], cache_folder: Path | None = None) -> 
     until the file or its permissions change.
     """
     entries = list(entries)
-    videos = _of_videos([entry.path for entry in entries if entry.kind == "video"], cache_folder)
+    files = [entry.path for entry in entries if entry.kind == "video"]
+    videos = of_files(files, _probed, Size | None, cache_folder and cache_folder / CACHE)
     pickles = {entry.path for entry in entries if entry.kind == "tapvid"}
     items = {path: sizes_of(path, cache_folder) for path in pickles}
 
@@ -78,7 +67,7 @@ def source_sizes(entries: Iterable[Entry], cache_folder: Path | None = None) -> 
         if entry.kind == "tapvid":
             sides = items[entry.path].get(entry.key)
             return Size(*sides) if sides else None
-        return videos[str(entry.path)] if entry.kind == "video" else _of_images(entry.path)
+        return videos[entry.path] if entry.kind == "video" else _of_images(entry.path)
 
     return {entry.name: size(entry) for entry in entries}
 
@@ -92,36 +81,15 @@ def _of_images(folder: Path) -> Size | None:
     return Size(len(files), *size) if size else None
 
 
-def _of_videos(paths: list[Path], cache_folder: Path | None) -> dict[str, Size | None]:
-    cache = cache_folder and cache_folder / CACHE
-    known = (cache and recall(cache, dict[str, _Probe])) or {}
-    stamps = {str(path): _stamp(path) for path in paths}
-    missing = [name for name, stamp in stamps.items() if name not in known or known[name].stamp != stamp]
-    with ThreadPoolExecutor(max_workers=AT_ONCE) as pool:
-        for name, size in zip(missing, pool.map(_probed, missing), strict=True):
-            known[name] = _Probe(stamp=stamps[name], size=size)
-    if cache and missing:
-        remember(cache, {name: probe.model_dump() for name, probe in known.items()}, "the sizes of videos are")
-    return {name: known[name].size for name in stamps}
-
-
-def _stamp(path: Path) -> list[int]:
-    try:
-        status = os.stat(path)
-    except OSError:
-        return []
-    return [status.st_size, status.st_mtime_ns, status.st_ctime_ns]
-
-
-def _probed(name: str) -> Size | None:
+def _probed(path: Path) -> Size | None:
     from everypoint.video import tiff  # only needed for video files
     from everypoint.video.ffmpeg import probe
 
     try:
-        if Path(name).suffix.lower() in tiff.SUFFIXES:
-            pages = tiff.pages_of(Path(name))
+        if path.suffix.lower() in tiff.SUFFIXES:
+            pages = tiff.pages_of(path)
             return Size(len(pages), *pages[0].size)
-        stream = probe(Path(name))
+        stream = probe(path)
     except (EverypointError, OSError):
         return None
     frames = stream.expected_frames

@@ -4,16 +4,14 @@ from __future__ import annotations
 
 import functools
 import hashlib
-import os
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import numpy as np
-from pydantic import BaseModel
 
 from everypoint.artifacts.pickles import load_arrays_pickle
 from everypoint.errors import InputError
-from everypoint.video.cache import recall, remember
+from everypoint.video.cache import of_files, stamp_of
 from everypoint.video.image_header import image_size
 from everypoint.video.paths import shown
 
@@ -38,13 +36,6 @@ class Item(NamedTuple):
         return digest.hexdigest()
 
 
-class _Index(BaseModel):
-    """What is remembered of a pickle: [T, H, W] by key, valid while its bytes and modification time stay the same."""
-
-    stamp: tuple[int, int]
-    sizes: list[tuple[str, list[int] | None]]
-
-
 def pickles_of(dataset: Path) -> list[Path]:
     """The pickle files of a data set in order: one file, or a folder's ``*_of_*.pkl``, or else all its ``*.pkl``."""
     if dataset.is_file():
@@ -61,26 +52,19 @@ def pickles_of(dataset: Path) -> list[Path]:
 def index_of(path: Path, cache_folder: Path | None = None) -> list[str]:
     """The keys of a TAP-Vid pickle: those of a dict in order, or "0", "1", ... for a list.
 
-    Reading them means reading the whole file, so keys and sizes are remembered in ``cache_folder`` until the file's
-    size or modification time changes.
+    Reading them means reading the whole file, so keys and sizes are remembered in ``cache_folder`` until it changes.
     """
     return list(sizes_of(path, cache_folder))
 
 
 def sizes_of(path: Path, cache_folder: Path | None = None) -> dict[str, list[int] | None]:
     """[T, H, W] of every video in a TAP-Vid pickle by key, None if damaged; remembered as in :func:`index_of`."""
-    path = Path(path)
-    stamp = _stamp(path)
-    cache = None
-    if cache_folder is not None:
-        cache = Path(cache_folder) / f"{hashlib.sha256(os.fsencode(path.resolve())).hexdigest()[:16]}.json"
-        known = recall(cache, _Index)
-        if known is not None and known.stamp == stamp:
-            return dict(known.sizes)
-    sizes = {key: _size(entry) for key, entry in _entries(path).items()}
-    if cache is not None:
-        remember(cache, {"stamp": stamp, "sizes": list(sizes.items())}, f"the entries of {shown(path.name)} are")
-    return sizes
+
+    def read(file: Path) -> list[tuple[str, list[int] | None]]:  # a list, because JSON files get sorted keys
+        return [(key, _size(entry)) for key, entry in entries_of(file).items()]
+
+    path, cache = Path(path).absolute(), cache_folder and cache_folder / "pickles.json"
+    return dict(of_files([path], read, list[tuple[str, list[int] | None]], cache)[path])
 
 
 def _size(entry: Any) -> list[int] | None:
@@ -95,26 +79,19 @@ def _size(entry: Any) -> list[int] | None:
 
 def load_item(path: Path, key: str) -> Item:
     """Read one video of a TAP-Vid pickle; raises :class:`InputError` if it is malformed."""
-    return _load_item(path, key, _stamp(path))
+    return _load_item(path, key, tuple(stamp_of(path)))
 
 
 @functools.lru_cache(maxsize=1)  # frames and annotations of an entry are read right after each other
-def _load_item(path: Path, key: str, stamp: tuple[int, int]) -> Item:
-    entries = _entries(path)
+def _load_item(path: Path, key: str, stamp: tuple[int, ...]) -> Item:
+    entries = entries_of(path)
     if key not in entries:
         raise InputError(f"{shown(path.name)} has no entry {shown(key)}")
     return _checked(f"entry {shown(key)} of {shown(path.name)}", entries[key])
 
 
-def _stamp(path: Path) -> tuple[int, int]:
-    try:
-        status = os.stat(path)
-    except OSError as error:
-        raise InputError(f"{shown(path)} cannot be opened", error.strerror or str(error)) from error
-    return status.st_size, status.st_mtime_ns
-
-
-def _entries(path: Path) -> dict[str, Any]:
+def entries_of(path: Path) -> dict[str, Any]:
+    """The videos of a TAP-Vid pickle by key, unchecked."""
     data = load_arrays_pickle(path)
     if isinstance(data, dict) and data and all(isinstance(key, str) for key in data):
         return data

@@ -18,8 +18,8 @@ from everypoint.points.queries_csv import Place
 from everypoint.track_arrays import TrackArrays, TracksWithError, concatenate_tracks, cut, empty_tracks
 from everypoint.tracking.corrections import blended, hidden_from, pin, spans_of
 from everypoint.tracking.draft import Arrived, Draft
+from everypoint.video.frame_cache import FrameCache
 from everypoint.viewer.board import Board, key_of, runs
-from everypoint.viewer.frames import Frames
 
 SLICE = 0.01  # s for which one group of points is followed before others get their turn
 SOON = 0.05  # s between two looks whether frames have come
@@ -67,7 +67,7 @@ class Drafts:
         board: Board,
         size: tuple[int, int],
         original: tuple[int, int],
-        frames: Frames | None = None,
+        frames: FrameCache | None = None,
     ) -> None:
         self._tracker, self._board, self._size, self._original = tracker, board, size, original
         self._frames = frames
@@ -142,7 +142,7 @@ class Drafts:
         while walk := self._wait(ready=True):
             self._advance(walk)
 
-    def _fetch(self, frames: Frames) -> None:
+    def _fetch(self, frames: FrameCache) -> None:
         """Wait for frames, which takes seconds after a jump, while the other groups go on."""
         while walk := self._wait(ready=False):
             t = walk.next

@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable, Sequence
 from multiprocessing.connection import Connection
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple, cast
 
 from everypoint.api import Clip
 from everypoint.artifacts.stored_dense import Dense, save_dense
@@ -22,7 +22,7 @@ from everypoint.host import progress
 from everypoint.live import Rank
 from everypoint.points.queries_csv import arrays_of
 from everypoint.tracking.growing import GrowingPoints
-from everypoint.viewer.frames import as_array, open_frames
+from everypoint.viewer.frames import open_frames
 from everypoint.viewer.kept import PRESET
 from everypoint.viewer.messages import Failed, Left, Tracked, TrackedDense, Wanted, WantedDense
 from everypoint.viewer.videos import Video
@@ -54,7 +54,7 @@ class Improver:
         threading.Thread(target=self._listen, daemon=True).start()
         try:
             frames = open_frames(self._video)
-            clip = Clip(as_array(frames), frames.meta, load_preset(PRESET), PRESET, source=self._video.entry)
+            clip = Clip(cast(Any, frames), frames.meta, load_preset(PRESET), PRESET, source=self._video.entry)
             clip.preparation.kept_flows = KeptFlows(*self._video.cache) if self._video.cache else None
         except EverypointError as error:
             self._tell(Failed(str(error)))

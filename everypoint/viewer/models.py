@@ -6,7 +6,7 @@ import functools
 import threading
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, cast
 
 import cv2
 import numpy as np
@@ -18,8 +18,8 @@ from everypoint.points.queries_csv import Place, arrays_of
 from everypoint.report.colours import depth_colours
 from everypoint.track_arrays import TracksWithError
 from everypoint.tracking.base import TrackInputs
+from everypoint.video.frame_cache import FrameCache
 from everypoint.viewer.board import Board, key_of
-from everypoint.viewer.frames import Frames, as_array
 from everypoint.viewer.videos import Video
 
 if TYPE_CHECKING:
@@ -36,7 +36,7 @@ def models_of(video: Video) -> dict[str, Path]:
 class Answering:
     """One model, which is loaded when it is first needed. Clicks and depth maps wait for each other."""
 
-    def __init__(self, video: Video, frames: Frames, path: Path) -> None:
+    def __init__(self, video: Video, frames: FrameCache, path: Path) -> None:
         self._video, self._frames, self._path = video, frames, path
         self._board, self._lock = Board(len(frames)), threading.Lock()
 
@@ -47,7 +47,11 @@ class Answering:
         from everypoint.motion.files import load_model
         from everypoint.plan.in_process import preset_of
 
-        model, meta, images = load_model(self._path, torch_device("auto")), self._frames.meta, as_array(self._frames)
+        model, meta, images = (
+            load_model(self._path, torch_device("auto")),
+            self._frames.meta,
+            cast(Any, self._frames),
+        )
         if (model.frames, model.frame_size) != (meta.frames, meta.size):
             raise InputError(f"{self._path.parent.name} was fitted to other frames", cure="run the workflow again")
         stored = TrackInputs(images, model=model)

@@ -30,6 +30,7 @@ from everypoint.points.reading import read_labels
 from everypoint.stages.queries import grid_queries
 from everypoint.track_arrays import TracksWithError, concatenate_tracks
 from everypoint.tracking.draft import Draft
+from everypoint.video.frame_cache import FrameCache
 from everypoint.video.paths import shown
 from everypoint.video.sidecars import read_annotations, read_mask, used_frames
 from everypoint.viewer.board import Board
@@ -37,7 +38,7 @@ from everypoint.viewer.carried import keep_saved
 from everypoint.viewer.colours import Colours
 from everypoint.viewer.drafts import Drafts
 from everypoint.viewer.followed import Followed, Start, in_a_process
-from everypoint.viewer.frames import Frames, open_frames, open_originals
+from everypoint.viewer.frames import open_frames, open_originals
 from everypoint.viewer.kept import GIGABYTES, PRESET, Kept, identity
 from everypoint.viewer.models import Answering, models_of
 from everypoint.viewer.videos import Video
@@ -77,7 +78,7 @@ class Opened:
         self._colours: dict[str, tuple[threading.Lock, dict[int, Colours]]] = {}  # by model, of its last two frames
 
     @property
-    def frames(self) -> Frames:
+    def frames(self) -> FrameCache:
         """The frames; raises what opening the video raised."""
         return self._reading.result()
 
@@ -148,7 +149,7 @@ class Opened:
         return cv2.imencode(suffix, picture, options)[1].tobytes()
 
     @functools.cached_property
-    def _originals(self) -> Frames:
+    def _originals(self) -> FrameCache:
         return open_originals(self.video, self.meta) or self.frames
 
     @functools.cached_property

@@ -121,11 +121,14 @@ class Pages:
         self._lock = threading.Lock()
 
     def _video(self, request: Request) -> Opened:
-        """The video with the number in the address, opened if necessary."""
-        number = request.path_params["video"]
-        if number >= len(self._videos):
+        """The video with the number in the address, opened if necessary. It has the frames that the address names."""
+        numbers = request.path_params
+        if numbers["video"] >= len(self._videos):
             raise HTTPException(404)
-        return self.open(number)
+        video = self.open(numbers["video"])
+        if any(numbers[name] >= video.meta.frames for name in ("frame", "t") if name in numbers):
+            raise HTTPException(404)
+        return video
 
     def open(self, number: int) -> Opened:
         """The video with this number, opened if necessary. At most :data:`KEPT` stay open."""
@@ -156,7 +159,7 @@ class Pages:
     def frame(self, request: Request, original: bool = False) -> Response:
         """One frame as an image, at working size or at the video's own."""
         video, t, suffix = self._video(request), request.path_params["t"], request.path_params["suffix"]
-        if t >= video.meta.frames or suffix not in ("jpg", "png"):
+        if suffix not in ("jpg", "png"):
             raise HTTPException(404)
         image = video.frame(t, f".{suffix}", original)
         return Response(image, media_type=f"image/{suffix}".replace("jpg", "jpeg"), headers=KEEP)
@@ -171,8 +174,6 @@ class Pages:
     def depth(self, request: Request) -> Response:
         """The pseudo-depth that the model of a preset gives a frame."""
         video, preset, t = self._video(request), request.path_params["preset"], request.path_params["t"]
-        if t >= video.meta.frames:
-            raise HTTPException(404)
         return Response(video.model(preset).depth_png(t), media_type="image/png", headers=KEEP)
 
     def truth(self, request: Request) -> Response:
@@ -183,7 +184,7 @@ class Pages:
     def masked(self, request: Request) -> Response:
         """A grid of points (x, y) on the mask of a frame."""
         video, t = self._video(request), request.path_params["t"]
-        if t >= video.meta.frames or not video.has_mask:
+        if not video.has_mask:
             raise HTTPException(404)
         return JSONResponse(video.masked(t).tolist())
 
@@ -194,10 +195,7 @@ class Pages:
 
     def colours(self, request: Request) -> Response:
         """The colours of one frame's pixels, where these are in another frame."""
-        colours, t = self._colours(request), request.path_params["t"]
-        if t >= self._video(request).meta.frames:
-            raise HTTPException(404)
-        return Response(colours.png(t), media_type="image/png", headers=KEEP)
+        return Response(self._colours(request).png(request.path_params["t"]), media_type="image/png", headers=KEEP)
 
     def stmaps(self, request: Request) -> Response:
         """STMaps of a frame."""
@@ -211,10 +209,7 @@ class Pages:
 
     def _asked(self, request: Request) -> tuple[Opened, int, str]:
         """The video, the frame and the model in the address; the last may be empty."""
-        video, frame = self._video(request), request.path_params["frame"]
-        if frame >= video.meta.frames:
-            raise HTTPException(404)
-        return video, frame, request.query_params.get("model", "")
+        return self._video(request), request.path_params["frame"], request.query_params.get("model", "")
 
     def points(self, request: Request) -> Response:
         """The points saved beside the video, the ids that are taken, and those of points that presets have tracked."""

@@ -99,5 +99,5 @@ def test_training_on_cuda_makes_the_error_fall(tmp_path, kind):
     matches, images, depth = rays.world()
     chosen = rays.preset(kind, steps=200, log_every=40, nvp={"affine": "none"}, losses=rays.SOFT, **rays.FAST)
     made = run.prepare(matches, chosen, "cuda", 0, images, depth if kind == "pixels" else None)
-    before = made.held_out_error()
+    before = made.held_out_errors()["error"]
     assert rays.trained(made, tmp_path, 200)[-1]["error"] < 0.6 * before

@@ -252,7 +252,7 @@ def test_motion_models(name, tmp_path, caplog, quick_camera):
         assert Pictures(frames, 0.02).make(made.model)  # for TensorBoard
         save_model(tmp_path / "model.pt", made.model)
         tracks = _tracked(name, {}, device, frames, model=tmp_path / "model.pt", flows=flows)
-        return np.array([*(float(loss) for loss in steps), made.held_out_error(), *tracks.ravel()])
+        return np.array([*(float(loss) for loss in steps), made.held_out_errors()["error"], *tracks.ravel()])
 
     with caplog.at_level(logging.WARNING):
         expected, found = on_both(work)

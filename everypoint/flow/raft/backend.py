@@ -35,6 +35,7 @@ from everypoint.flow.raft.network import Context, FrameCode, LookupPlan, RaftNet
 from everypoint.flow.raft.readback import encode, one_ahead, to_host
 from everypoint.flow.raft.weights import load_weights
 from everypoint.flow.sweeps import Pair, calls
+from everypoint.networks.raft_encoder import to_network_range
 from everypoint.numerics.reproducible import full_precision
 
 logger = logging.getLogger(__name__)
@@ -48,24 +49,11 @@ _holding = threading.Lock()
 USED = {"iterations", "warm_start", "precision", "batch", "lookup", "volume_gib"}  # options that may touch the last bit
 
 
-def to_network_range(frame: np.ndarray, device: torch.device | str = "cpu") -> Tensor:
-    """Convert a frame uint8 [H, W, 3] RGB to float32 [3, H, W] in [-1, 1]."""
-    image = torch.from_numpy(np.array(frame)).to(device)  # a copy: memory-mapped frames are read-only
-    return image.permute(2, 0, 1).float() / 127.5 - 1
-
-
 def padding(size: tuple[int, int], multiple: int = 8) -> tuple[int, int, int, int]:
     """Pixels (left, right, top, bottom) to add to (h, w): both become multiples of ``multiple``, at least 128."""
     extra = [max(SMALLEST_SIDE, -(-side // multiple) * multiple) - side for side in size]
     top, left = (pixels // 2 for pixels in extra)
     return left, extra[1] - left, top, extra[0] - top
-
-
-def resize_image(image: Tensor, size: tuple[int, int]) -> Tensor:
-    """Resize an image [C, H, W], with antialiasing if it shrinks."""
-    if tuple(image.shape[-2:]) == tuple(size):
-        return image
-    return F.interpolate(image[None], size=size, mode="bilinear", align_corners=False, antialias=True)[0]
 
 
 def recent(held: OrderedDict[Key, Value], key: Key, make: Callable[[], Value], most: int) -> Value:

@@ -16,12 +16,13 @@ from torch import Tensor
 
 from everypoint.assets.fetch import locate
 from everypoint.config.cost import CONTEXTS_HELD
-from everypoint.flow.raft.backend import recent, resize_image, to_network_range
+from everypoint.flow.raft.backend import recent
 from everypoint.flow.raft.maps import FeatureMaps
 from everypoint.flow.raft.network import VOLUME, Context, FrameCode, LookupPlan, RaftNetwork
 from everypoint.flow.raft.parts import LEVELS
 from everypoint.flow.raft.weights import load_weights
 from everypoint.host.progress import Progress
+from everypoint.networks.raft_encoder import resize_image, to_network_range
 from everypoint.numerics.reproducible import full_precision, side_by_side
 
 CELL = 8  # pixels of the encoded image

@@ -134,10 +134,6 @@ class RaftNetwork(nn.Module):
         self.dtype, self.lookup = PRECISIONS[precision], lookup
         self.requires_grad_(False).eval().to(dtype=self.dtype, memory_format=torch.channels_last)
 
-    def encode(self, image: Tensor) -> FrameCode:
-        """Encode one image [3, H, W] in [-1, 1]. H and W must be multiples of 8 and at least 128."""
-        return FrameCode(self.encode_features(image), self.encode_context(image))
-
     @torch.inference_mode()
     def encode_features(self, image: Tensor) -> Tensor:
         """The matching features [C, H / 8, W / 8] float32 of one image [3, H, W] in [-1, 1]."""

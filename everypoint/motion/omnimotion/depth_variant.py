@@ -20,7 +20,7 @@ from everypoint.motion.omnimotion import losses
 from everypoint.motion.omnimotion.bijection import FrameParts, NvpBijection
 from everypoint.motion.omnimotion.model import BoxModel
 from everypoint.motion.omnimotion.sampler import RaySampler
-from everypoint.motion.omnimotion.training import RayTrainer
+from everypoint.motion.omnimotion.training import RayTrainer, acceleration_of
 from everypoint.motion.training.batches import Batch
 from everypoint.motion.training.schedules import PUBLISHED_STEPS
 from everypoint.motion.training.setup import Setup
@@ -108,7 +108,7 @@ class PixelsTrainer(RayTrainer):
             terms["depth_prior"] = losses.depth_prior(self.model.depth.maps()[frames], self.prior[frames])
         terms["depth_range"] = losses.depth_range(traced.mapped[..., 2], self.model.near, self.model.far)
         if "acceleration" in weights:
-            terms["acceleration"] = self.acceleration(batch, traced.local, traced.canonical, parts)
+            terms["acceleration"] = acceleration_of(self.model, batch.i, traced, parts, shape[0])
         return self.weighted(terms, weights), (traced.xy - batch.xy_j).detach().norm(dim=-1)
 
 

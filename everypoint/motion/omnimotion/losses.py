@@ -110,10 +110,10 @@ def acceleration(before: Tensor, here: Tensor, after: Tensor, neighbours: Tensor
     return _trimmed_mean(residual, neighbours[:, None].expand_as(residual))
 
 
-def first_points(values: Tensor, pairs: int, share: float = ACCELERATION_SHARE) -> Tensor:
+def first_points(values: Tensor, pairs: int) -> Tensor:
     """The first share of the points of each pair, of values [B * P, ...] -> [B * round(P share), ...]; at least one."""
     by_pair = values.reshape(pairs, -1, *values.shape[1:])
-    return by_pair[:, : max(round(by_pair.shape[1] * share), 1)].flatten(0, 1)
+    return by_pair[:, : max(round(by_pair.shape[1] * ACCELERATION_SHARE), 1)].flatten(0, 1)
 
 
 # ------------------------------------------------------------------------------------- one depth per pixel

@@ -141,7 +141,7 @@ class FieldTrackTrainer(TrackTrainer):
             "distortion": weights.distortion * omnimotion_losses.distortion(traced.masked, traced.depths),
         }
         if weights.acceleration:
-            found = acceleration_of(model, batch.i, traced.local, traced.canonical, parts, pairs=1)
+            found = acceleration_of(model, batch.i, traced, parts, pairs=1)
             terms["acceleration"] = weights.acceleration * found
         return terms | self._rendering_terms(batch, traced.weights, traced.depths, traced.colour)
 

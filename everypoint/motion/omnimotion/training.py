@@ -84,14 +84,10 @@ class RayTrainer(Trainer):
         rows = self.sampler.sweep_rows((step + 1) // every % parts, parts)
         self.sampler.note_sweep(rows, self._errors(rows))
 
-    def acceleration(self, batch: Batch, local: Tensor, canonical: Tensor, parts: FrameParts) -> Tensor:
-        """Acceleration of samples [R, K, 3] over three frames, for a quarter of the points."""
-        return acceleration_of(self.model, batch.i, local, canonical, parts, self.sampler.options.pairs)
 
-
-def acceleration_of(model: Any, i: Tensor, local: Tensor, canonical: Tensor, parts: FrameParts, pairs: int) -> Tensor:
-    """See :meth:`RayTrainer.acceleration`; the rays of frames i [R] belong to so many pairs."""
-    frame, here, points = (losses.first_points(values, pairs) for values in (i, local, canonical))
+def acceleration_of(model: Any, i: Tensor, traced: Any, parts: FrameParts, pairs: int) -> Tensor:
+    """Acceleration of the samples ``traced`` from frames i [R], for a quarter of the rays of each of the pairs."""
+    frame, here, points = (losses.first_points(values, pairs) for values in (i, traced.local, traced.canonical))
     last = model.frames - 1
     before, after = (
         model.bijection.local(points, (frame + shift).clamp(0, last), parts).to(here.dtype) for shift in (-1, 1)
@@ -147,7 +143,7 @@ class FieldTrainer(RayTrainer):
         if "distortion" in weights:
             terms["distortion"] = losses.distortion(traced.masked, traced.depths)
         if "acceleration" in weights:
-            terms["acceleration"] = self.acceleration(batch, traced.local, traced.canonical, parts)
+            terms["acceleration"] = acceleration_of(self.model, batch.i, traced, parts, shape[0])
         return self.weighted(terms, weights), (traced.xy - batch.xy_j).detach().norm(dim=-1)
 
     def _places(self, rays: int, step: int) -> Tensor:

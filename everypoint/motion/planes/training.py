@@ -13,7 +13,6 @@ from everypoint.artifacts.matches import Matches
 from everypoint.config.models import PlanesDraws
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.motion.planes.model import PlanesModel
-from everypoint.motion.training import schedules
 from everypoint.motion.training.batches import Batch, Sampler, SamplingRun, between, random_numbers
 from everypoint.motion.training.camera import camera_motion
 from everypoint.motion.training.setup import Setup
@@ -36,10 +35,6 @@ class PlanesTrainer(Trainer):
             (CAMERA_RATE, [model.camera]),
         ]
         super().__init__(model, sampler, options, groups, betas=(0.9, 0.99))
-
-    def plan(self, step: int) -> StepSettings:
-        """Rates; the weights are the same at all steps."""
-        return StepSettings(self._scaled(schedules.cosine(step, self.options.steps)), {})
 
     def clip(self) -> None:
         """Leave the gradients as they are; ``gradient_clip`` does not apply."""

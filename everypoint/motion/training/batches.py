@@ -42,12 +42,29 @@ class Batch(NamedTuple):
     occluded: Tensor  # bool [R], the point is hidden in frame j, or in frame i of a swapped match
 
 
-class Sampler:
+class BaseSampler:
+    """What samplers of matches and of long tracks share."""
+
+    def __init__(self, run: SamplingRun) -> None:
+        self.seed, self.scale, self.device = run.seed, run.scale, torch.device(run.device)
+
+    def _tensor(self, array: np.ndarray) -> Tensor:
+        return torch.from_numpy(np.ascontiguousarray(array)).to(self.device)
+
+    def state(self) -> dict[str, Tensor]:
+        """What draws depend on besides (seed, step); a checkpoint needs it to resume exactly."""
+        return {}
+
+    def load_state(self, state: dict[str, Tensor]) -> None:
+        """Restore a :meth:`state`."""
+
+
+class Sampler(BaseSampler):
     """Holds a table of matches on the device. Subclasses draw batches of the size that ``options`` gives."""
 
     def __init__(self, matches: Matches, options: Any, run: SamplingRun) -> None:
-        self.options, self.seed, self.scale = options, run.seed, run.scale
-        self.device, self.frames = torch.device(run.device), matches.frames
+        super().__init__(run)
+        self.options, self.frames = options, matches.frames
         self.pairs, self.offsets = (self._tensor(of.astype(np.int64)) for of in (matches.pairs, matches.offsets))
         self.xy_i, self.xy_j = self._tensor(matches.xy_i), self._tensor(matches.xy_j)
         self.occluded = self._tensor((matches.flags & OCCLUDED) > 0)
@@ -61,22 +78,12 @@ class Sampler:
         """Affine maps [T, 3, 3] from index points of every frame into one plane."""
         return camera_affines(self._table)
 
-    def _tensor(self, array: np.ndarray) -> Tensor:
-        return torch.from_numpy(array).to(self.device)
-
     def gather(self, rows: Tensor) -> Batch:
         """The matches of given rows [R], none swapped, each with omega 1."""
         pair = torch.searchsorted(self.offsets, rows.contiguous(), right=True) - 1  # skips pairs without rows
         i, j = self.pairs[pair].unbind(-1)
         xy_i, xy_j, occluded = self.xy_i[rows], self.xy_j[rows], self.occluded[rows]
         return Batch(rows, i, j, xy_i, xy_j, torch.ones_like(xy_i[:, 0]), torch.zeros_like(occluded), occluded)
-
-    def state(self) -> dict[str, Tensor]:
-        """What draws depend on besides (seed, step); a checkpoint needs it to resume exactly."""
-        return {}
-
-    def load_state(self, state: dict[str, Tensor]) -> None:
-        """Restore a :meth:`state`."""
 
 
 def mix(seed: int, step: int) -> int:

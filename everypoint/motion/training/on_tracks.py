@@ -17,7 +17,6 @@ from everypoint.motion.inputs.long_tracks.camera import camera_of, depth_paths
 from everypoint.motion.inputs.long_tracks.first_depth import depth_maps, track_depths
 from everypoint.motion.layers.grids import normalise_depth
 from everypoint.motion.model import VideoModel
-from everypoint.motion.training import schedules
 from everypoint.motion.training.batches import Batch
 from everypoint.motion.training.setup import Setup
 from everypoint.motion.training.surface import CELLS, Surface
@@ -61,10 +60,6 @@ class TrackTrainer(Trainer):
         self.surface, self.weights = surface, losses
         near, far = model.depth_range
         self.middle, self.unit = (near + far) / 2, (far - near) / 2
-
-    def plan(self, step: int) -> StepSettings:
-        """Rates; the weights are the same at all steps."""
-        return StepSettings(self._scaled(schedules.cosine(step, self.options.steps)), {})
 
     def losses(self, given: Any, plan: StepSettings) -> tuple[dict[str, Tensor], None]:
         """Weighted loss terms (scalars)."""

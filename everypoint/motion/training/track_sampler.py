@@ -10,12 +10,12 @@ from torch import Tensor
 
 from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.motion.inputs.long_tracks.camera import camera_of
-from everypoint.motion.training.batches import Batch, SamplingRun, between, held_out, random_numbers
+from everypoint.motion.training.batches import BaseSampler, Batch, SamplingRun, between, held_out, random_numbers
 
 GROWING = 1 / 3  # share of the steps in which the largest gap grows from 2 frames to the whole track
 
 
-class TrackSampler:
+class TrackSampler(BaseSampler):
     """A match starts at a visible point of a track, and ends in another frame of that track, visible or not.
 
     A row is a track's number times the span, plus a column. ``count`` matches are drawn per step, and gaps grow over
@@ -23,8 +23,8 @@ class TrackSampler:
     """
 
     def __init__(self, tracks: LongTracks, count: int, run: SamplingRun) -> None:
-        self.count, self.seed, self.scale, self.device = count, run.seed, run.scale, torch.device(run.device)
-        self._steps, self._span = run.steps, tracks.span
+        super().__init__(run)
+        self.count, self._steps, self._span = count, run.steps, tracks.span
         self._xy, self._visible = self._tensor(tracks.xy.reshape(-1, 2)), self._tensor(tracks.visible.ravel())
         self._first = self._tensor(tracks.first)
         usable = tracks.visible & (tracks.visible.sum(1, keepdims=True) > 1)
@@ -38,9 +38,6 @@ class TrackSampler:
     def camera(self) -> np.ndarray:
         """Affine maps [T, 3, 3] from index points of every frame into one plane."""
         return camera_of(self._tracks)
-
-    def _tensor(self, array: np.ndarray) -> Tensor:
-        return torch.from_numpy(np.ascontiguousarray(array)).to(self.device)
 
     def draw(self, step: int, count: int | None = None) -> Batch:
         """The batch of a step."""
@@ -63,10 +60,3 @@ class TrackSampler:
         visible = self._visible.index_select(0, partner)
         i, j = first + rows - track * self._span, first + other
         return Batch(rows, i, j, xy_i, xy_j, visible.float(), torch.zeros_like(visible), ~visible)
-
-    def state(self) -> dict[str, Tensor]:
-        """Nothing, because draws depend only on seed and step."""
-        return {}
-
-    def load_state(self, state: dict[str, Tensor]) -> None:
-        """Restore a :meth:`state`."""

@@ -101,15 +101,15 @@ class Trainer:
 
     # ------------------------------------------------------------------------------- what a trainer must define
 
-    def plan(self, step: int) -> StepSettings:
-        """Learning rates and loss weights of a step."""
-        raise NotImplementedError
-
     def losses(self, given: Any, plan: StepSettings) -> tuple[dict[str, Tensor], Tensor | None]:
         """Weighted loss terms (scalars) and the errors [B] in px, from the result of :meth:`draw`."""
         raise NotImplementedError
 
     # ----------------------------------------------------------------------------------------- and what it may
+
+    def plan(self, step: int) -> StepSettings:
+        """Learning rates and loss weights of a step: by default a cosine, and weights that never change."""
+        return StepSettings(self._scaled(schedules.cosine(step, self.options.steps)), {})
 
     def draw(self, step: int) -> Any:
         """Everything random in a step: a tuple of tensors that depends on (seed, step) and the state."""
@@ -153,13 +153,9 @@ class Trainer:
 
     # --------------------------------------------------------------------------------------------- held-out error
 
-    def held_out_error(self) -> float:
-        """Median error in px over a fixed sample of the held-out matches; NaN if there are none."""
-        return self.held_out_errors()["error"]
-
     @torch.no_grad()
     def held_out_errors(self) -> dict[str, float]:
-        """That median as ``error``, and the same apart for moving and still matches; see :func:`errors_by_motion`."""
+        """The median ``error`` in px of a fixed sample of held-out matches or NaN, and :func:`errors_by_motion`."""
         sampler, rows = self.sampler, self.sampler.held_out
         if not len(rows):
             return {"error": float("nan")}

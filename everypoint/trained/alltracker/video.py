@@ -20,9 +20,10 @@ from torch import Tensor
 from everypoint.artifacts.weights import load_tensors
 from everypoint.assets.fetch import locate
 from everypoint.config.alltracker import AllTrackerOptions
-from everypoint.flow.raft.backend import padding, resize_image
+from everypoint.flow.raft.backend import padding
 from everypoint.geometry import sample_resized
 from everypoint.host.progress import Progress
+from everypoint.networks.raft_encoder import resize_image
 from everypoint.trained.alltracker.network import MULTIPLE, AllTrackerNetwork, State, Window
 from everypoint.trained.alltracker.parts import WINDOW
 from everypoint.trained.point_tracks import PointTracks, untracked

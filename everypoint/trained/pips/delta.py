@@ -83,6 +83,6 @@ class DeltaBlock(nn.Module):
         return self.dense(F.relu(x)).float()
 
 
-def point_bytes(frames: int, element: int = 4) -> int:
+def point_bytes(frames: int) -> int:
     """Estimated peak memory per point: the widest block's input, its transforms, products and output."""
-    return frames * element * 8 * WIDTHS[-1]
+    return frames * 4 * 8 * WIDTHS[-1]

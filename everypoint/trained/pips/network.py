@@ -229,8 +229,6 @@ class PipsInference:
                 pyramid, self._delta, start[:, :, part], iterations, given, beautify=beautify, dtype=self.dtype
             )
             parts.append(found)
-        if len(parts) == 1:
-            return parts[0]
         templates = zip(*(part.templates for part in parts), strict=True)
         predictions = torch.cat([part.predictions for part in parts], 3)
         return Estimates(predictions, Templates(*(torch.cat(each, 1) for each in templates)))

@@ -9,7 +9,6 @@ import logging
 import math
 import time
 from collections.abc import Iterable, Iterator
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +16,7 @@ import numpy as np
 
 from everypoint.assets.datasets import dataset_path
 from everypoint.config.pips_training import PipsTestOptions
+from everypoint.config.sections import FramesOptions
 from everypoint.evaluate.protocol import mean_over_videos
 from everypoint.evaluate.survival import pips_metrics
 from everypoint.geometry import raster_to_index
@@ -25,7 +25,8 @@ from everypoint.trained.pips.data import crohd, odyssey
 from everypoint.trained.pips.driver import Features, Plan, follow, resize_points
 from everypoint.trained.pips.network import PipsInference
 from everypoint.trained.pips.train_log import Pools
-from everypoint.video.images import decode_image
+from everypoint.video.discover import Entry
+from everypoint.video.stills import open_stills
 from everypoint.video.tapvid import index_of, load_item, pickles_of
 
 logger = logging.getLogger(__name__)
@@ -60,7 +61,7 @@ def tapvid_sequences(dataset: Path, *, compat: bool = False) -> Iterator[Sequenc
     for path in pickles_of(dataset):
         for key in index_of(path):
             item = load_item(path, key)
-            load = partial(_frame, item.video, f"{path.name}, {key}")
+            load = open_stills(Entry(key, "tapvid", path, key), FramesOptions()).__getitem__
             height, width = load(0).shape[:2]
             seen = ~item.occluded
             chosen = seen[:, 0]
@@ -74,12 +75,6 @@ def tapvid_sequences(dataset: Path, *, compat: bool = False) -> Iterator[Sequenc
             visibs = seen[chosen].T.astype(np.float32)
             trajs = xy.transpose(1, 0, 2).astype(np.float32)
             yield Sequence(key, load, (height, width), trajs, visibs, visibs)
-
-
-def _frame(video: Any, name: str, number: int) -> np.ndarray:
-    """Frame ``number`` of a TAP-Vid video, uint8 [H, W, 3]. It is stored as pixels or as an encoded image."""
-    frame = video[number]
-    return frame if isinstance(frame, np.ndarray) else decode_image(frame, f"frame {number} of {name}")
 
 
 def measure_sequence(inference: PipsInference, sequence: Sequence, options: PipsTestOptions) -> dict[str, float]:

@@ -13,7 +13,7 @@ import numpy as np
 import pytest
 
 from everypoint.artifacts import atomic
-from everypoint.errors import ArtifactError, ResourceError
+from everypoint.errors import ArtifactError, InputError, ResourceError
 from tests.shared import ROOT
 
 DAY = 24 * 3600
@@ -171,7 +171,7 @@ def test_files_that_the_workflow_has_not_made_have_their_own_cure(tmp_path):
     for name, what in (("absent.npz", "is missing"), ("text.npz", "cannot be read: it is not an npz or npy file")):
         with pytest.raises(ArtifactError, match=rf"{what}.*run the workflow again"):
             atomic.load_npz(tmp_path / name)
-        with pytest.raises(ArtifactError) as error:
+        with pytest.raises(InputError) as error:
             atomic.load_npz(tmp_path / name, cure="write it again")
         assert what in str(error.value)
         assert str(error.value).endswith("; write it again.")

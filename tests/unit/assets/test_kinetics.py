@@ -112,14 +112,14 @@ def test_a_second_run_does_not_decode_again(
     build_kinetics(table, clips, output)
     (clips / "broken00000_000007_000017.mp4").unlink()
     (output / "id-bcdefghijk_000000_000010.annotations.npz").write_bytes(b"damaged")
-    run, decoded = subprocess.run, []
+    run, decoded = subprocess.Popen, []
 
     def count(command: list[str], **options: object) -> object:
         if "libx264" in command:
             decoded.append(command[-1])
         return run(command, **options)
 
-    monkeypatch.setattr(subprocess, "run", count)
+    monkeypatch.setattr(subprocess, "Popen", count)
     assert len(build_kinetics(table, clips, output).videos) == 2
     assert len(decoded) == 1
     assert "id-bcdefghijk" in decoded[0]

@@ -18,12 +18,13 @@ from everypoint.flow import dis
 from everypoint.flow.base import GroupedFlows
 from everypoint.flow.dis import DisBackend
 from everypoint.flow.raft import backend as raft
-from everypoint.flow.raft.backend import USED, RaftBackend, RaftSession, padding, resize_image
+from everypoint.flow.raft.backend import USED, RaftBackend, RaftSession, padding
 from everypoint.flow.raft.network import FrameCode, RaftNetwork
 from everypoint.flow.raft.readback import encode, one_ahead
+from everypoint.networks.raft_encoder import resize_image
 from tests.shared import ROOT, shared
 from tests.unit.flow.scenes import SHIFT, interior, shifted_texture
-from tests.unit.flow.weights import random_network, things
+from tests.unit.flow.weights import code_of, random_network, things
 
 
 def medians(flow: np.ndarray) -> np.ndarray:
@@ -229,7 +230,7 @@ def test_raft_warm_start_goes_outwards_from_the_source():
     cold = raft_session(frames).flows(source, targets)
     network, session = random_network(small=True)[0], raft_session(frames)
     images = [session._image(j) for j in range(8)]
-    code, last = network.encode(images[source]), None
+    code, last = code_of(network, images[source]), None
     for target, before, ratio in ((3, None, 0), (4, 3, 1), (5, 4, 1), (7, 5, 5 / 3), (1, None, 0), (0, 1, 1)):
         start = None if before is None else last * ratio
         features = FrameCode(network.encode_features(images[target]), None)

@@ -12,11 +12,11 @@ from everypoint.flow.coarse import added, pack
 from everypoint.flow.dis import DisBackend, DisSession
 from everypoint.flow.live import LiveFlows
 from everypoint.flow.pairs import plan_pairs
-from everypoint.flow.raft.backend import to_network_range
 from everypoint.flow.raft.composed import ComposedRaft
+from everypoint.networks.raft_encoder import to_network_range
 from tests.unit.flow.scenes import shifted_texture
 from tests.unit.flow.test_raft_points import encoded_by
-from tests.unit.flow.weights import random_network
+from tests.unit.flow.weights import code_of, random_network
 
 SIDE = 128
 
@@ -82,7 +82,7 @@ def test_raft_starts_from_the_sum():
     parts = [pack(uniform(flow, (SIDE // 2, SIDE // 2))) for flow in ((5, 1), (3, -5))]
     found = ComposedRaft(encoded_by(frames, network), 2).flow((0, 2), *parts)
 
-    codes = [network.encode(to_network_range(frame)) for frame in frames]
+    codes = [code_of(network, to_network_range(frame)) for frame in frames]
     start = torch.tensor([1.0, -0.5])[None, :, None, None].expand(1, 2, 16, 16)
     _, flow = network.pair_flows([codes[0]], [codes[2]], 2, start)
     expected = torch.nn.functional.avg_pool2d(flow, 2)[0].permute(1, 2, 0).numpy()

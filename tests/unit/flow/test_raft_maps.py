@@ -7,9 +7,9 @@ import pytest
 import torch
 
 from everypoint.config.presets import load_preset
-from everypoint.flow.raft.backend import to_network_range
 from everypoint.flow.raft.maps import FeatureMaps
 from everypoint.flow.raft.network import RaftNetwork
+from everypoint.networks.raft_encoder import to_network_range
 from tests.unit.flow.weights import random_network
 
 CELLS = (20, 36)  # of frames of 160 x 288 pixels

@@ -7,13 +7,13 @@ import pytest
 import torch
 
 from everypoint.flow.raft import lookup as raft_lookup
-from everypoint.flow.raft.backend import to_network_range
 from everypoint.flow.raft.network import Context, FrameCode, LookupPlan, RaftNetwork, stack_maps
 from everypoint.flow.raft.weights import load_weights, to_torchvision
+from everypoint.networks.raft_encoder import to_network_range
 from everypoint.numerics.reproducible import threads
 from tests.shared import shared
 from tests.unit.flow.peak import PeakBytes
-from tests.unit.flow.weights import formula_weights, random_network, things
+from tests.unit.flow.weights import code_of, formula_weights, random_network, things
 
 REFERENCE = 1e-2  # pixels: what the reference vectors demand
 EQUAL = 1e-3  # pixels: other order of the same float32 sums
@@ -38,7 +38,7 @@ def vectors(request):
     images = [torch.from_numpy(data[name][0]).float() / 127.5 - 1 for name in ("image1", "image2")]
     network = RaftNetwork(state, small=small)
     expected = {key.removeprefix(f"{request.param}/"): data[key] for key in data if key.startswith(request.param)}
-    return [network.encode(image) for image in images], (state, small), int(data["iters"]), expected
+    return [code_of(network, image) for image in images], (state, small), int(data["iters"]), expected
 
 
 def with_lookup(weights: tuple[dict, bool], name: str) -> RaftNetwork:
@@ -73,7 +73,7 @@ def test_the_mixed_look_up_is_one_at_the_size_of_the_vectors():
 
 def frame_codes(network: RaftNetwork, count: int, size: tuple[int, int] = (128, 136)) -> list[FrameCode]:
     images = torch.rand(count, 3, *size, generator=torch.Generator().manual_seed(2)) * 2 - 1
-    return [network.encode(image) for image in images]
+    return [code_of(network, image) for image in images]
 
 
 @pytest.mark.slow
@@ -175,7 +175,7 @@ def test_half_precision_on_a_real_pair(precision, size):
     images, flows = real_pair(size), []
     for name in ("float32", precision):
         network = RaftNetwork(state, small=small, precision=name)
-        codes = [network.encode(image) for image in images]
+        codes = [code_of(network, image) for image in images]
         assert codes[0].features.dtype == torch.float32
         flows.append(network.pair_flows(codes[:1], codes[1:], 8)[1])
         assert flows[-1].dtype == torch.float32
@@ -203,7 +203,7 @@ def test_equals_torchvision_forward(small):
     first, second, third = torch.rand(3, 3, 128, 160, generator=random) * 2 - 1
     with torch.inference_mode():
         expected = [reference(first[None], other[None], num_flow_updates=3)[-1][0] for other in (second, third)]
-    codes = [network.encode(image) for image in (first, second, third)]
+    codes = [code_of(network, image) for image in (first, second, third)]
     flows = network.pair_flows(codes[:1] * 2, codes[1:], 3)[1]
     assert flows.shape == (2, 2, 128, 160)
     for flow, wanted in zip(flows, expected, strict=True):
@@ -214,7 +214,7 @@ def test_equals_torchvision_forward(small):
 def test_a_target_needs_no_context():
     network, _ = random_network(small=True)
     image = torch.rand(3, 128, 128, generator=torch.Generator().manual_seed(0)) * 2 - 1
-    code = network.encode(image)
+    code = code_of(network, image)
     bare = FrameCode(code.features, None)
     whole, lean = (network.pair_flows([code], [target], 1)[1] for target in (code, bare))
     assert torch.equal(whole, lean)
@@ -231,5 +231,5 @@ def test_flows_do_not_depend_on_the_number_of_threads(small, lookup):
     flows = []
     for count in (1, 2):
         with threads(count):
-            flows.append(network.pair_flows([network.encode(first)], [network.encode(second)], 1)[1])
+            flows.append(network.pair_flows([code_of(network, first)], [code_of(network, second)], 1)[1])
     assert torch.equal(*flows)

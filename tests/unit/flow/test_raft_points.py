@@ -9,11 +9,11 @@ import torch
 from everypoint.config.walk import PointOptions
 from everypoint.flow.raft import frames as raft_frames
 from everypoint.flow.raft import points as raft_points
-from everypoint.flow.raft.backend import to_network_range
 from everypoint.flow.raft.frames import EncodedFrames
 from everypoint.flow.raft.network import RaftNetwork
 from everypoint.flow.raft.points import PointMatcher
-from tests.unit.flow.weights import random_network
+from everypoint.networks.raft_encoder import to_network_range
+from tests.unit.flow.weights import code_of, random_network
 
 SIDE = 128  # px: 16 x 16 cells, all of which the network sees at once with 16 cells around a point
 ROUNDED = 0.05  # px that features and contexts in half precision are worth
@@ -41,7 +41,7 @@ def test_a_region_as_large_as_the_frame_gives_the_flow_of_whole_frames(frames, s
     moved = np.array([8.0, -4.0], np.float32)
     found = matcher(frames, network).match(np.zeros(3, int), np.array([1, 2, 1]), xy, xy + moved)
 
-    codes = [network.encode(to_network_range(frame)) for frame in frames]
+    codes = [code_of(network, to_network_range(frame)) for frame in frames]
     start = torch.tensor(moved / 8)[None, :, None, None].expand(1, 2, 16, 16)
     for point, target, there in zip(xy, (1, 2, 1), found, strict=True):
         _, flow = network.pair_flows([codes[0]], [codes[target]], 3, flow_init=start)

@@ -10,7 +10,7 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from everypoint.flow.raft.network import RaftNetwork
+from everypoint.flow.raft.network import FrameCode, RaftNetwork
 from everypoint.flow.raft.weights import expected_shapes, module_names
 from tests.shared import cached
 
@@ -63,3 +63,8 @@ def random_network(small: bool, seed: int = 0) -> tuple[RaftNetwork, dict[str, T
 def things() -> Path:
     """The published raft-things, or a skip that says that it is not cached."""
     return cached("raft-things")
+
+
+def code_of(network: RaftNetwork, image: torch.Tensor) -> FrameCode:
+    """Both codes of one image [3, H, W] in [-1, 1]."""
+    return FrameCode(network.encode_features(image), network.encode_context(image))

@@ -10,7 +10,8 @@ from everypoint.artifacts.points import Role
 from everypoint.artifacts.video import VideoMeta
 from everypoint.errors import InputError
 from everypoint.points.queries_csv import Place, write_tracks
-from everypoint.points.roles import read_roles
+from everypoint.points.roles import roles_in
+from everypoint.points.table import open_points
 from tests.unit.measure.made import tracks_of
 from tests.unit.viewer import made
 
@@ -24,18 +25,18 @@ def test_roles_as_a_spreadsheet_saves_them_and_as_we_do(tmp_path):
     file = tmp_path / "a.csv"
     rows = "0;1;2;a/nose;a;;brown\n0;1;2;a/tail;; nose ;#FF8800\n1;1;2;a/tail;a;;\n0;1;2;b/tail;b;;\n"
     file.write_text("t;x;y;ID;Individual;Line to;Color\n" + rows, "utf-16")
-    assert read_roles(file) == ROLES
+    assert roles_in(open_points(file)) == ROLES
     for path in (file, tmp_path / "new.csv"):
         write_tracks(path, META, dict.fromkeys(ROLES, (Place(3, 4, 5),)), ROLES)
-        assert read_roles(path) == ROLES
+        assert roles_in(open_points(path)) == ROLES
     assert "brown" in file.read_text("utf-16")
     write_tracks(file, META, {"b/tail": [Place(3, 4, 5)]}, {"b/tail": Role()})
-    assert read_roles(file).keys() == {"a/nose", "a/tail"}
+    assert roles_in(open_points(file)).keys() == {"a/nose", "a/tail"}
 
 
 def test_one_id_in_two_groups_stays_one_track_with_a_warning(tmp_path, caplog):
     (tmp_path / "a.csv").write_text("t,x,y,id,group\n0,1,2,nose,a\n1,1,2,nose,b\n")
-    assert read_roles(tmp_path / "a.csv") == {"nose": Role("a")}
+    assert roles_in(open_points(tmp_path / "a.csv")) == {"nose": Role("a")}
     assert "write the id 'b/nose'" in caplog.text
 
 

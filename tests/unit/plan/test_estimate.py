@@ -77,7 +77,7 @@ def test_a_full_disk_is_a_warning(videos, monkeypatch, caplog):
     plan = make_plan(HERE | {"methods": ["chain"]}, "x")
     needed = estimate.estimate(plan).to_come
     for free, warned in ((needed - 1, True), (needed, False)):
-        monkeypatch.setattr(estimate, "_free", lambda folder, free=free: free)
+        monkeypatch.setattr(estimate, "free_bytes", lambda folder, free=free: free)
         lines = estimate.estimate(plan).lines
         assert any(line.startswith("WARNING: ") for line in lines) == warned
         caplog.clear()

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from everypoint.errors import InputError
-from everypoint.points.queries_csv import Place, queries_file, read_queries_csv, write_tracks
+from everypoint.points.queries_csv import Place, queries_file, queries_of, write_tracks
 from everypoint.points.reading import read_labels
 from everypoint.points.table import MOST_MB
 from everypoint.video.discover import Entry, discover
@@ -17,6 +17,10 @@ from tests.unit.video.clips import encode, pattern
 from tests.unit.video.test_sidecars import META, sequence
 
 __all__ = ["sequence"]  # a fixture
+
+
+def read_queries_csv(entry, meta):
+    return queries_of(read_labels(entry.queries, meta, entry), meta)
 
 
 def with_queries(entry, folder, text):
@@ -136,12 +140,6 @@ def test_random_tables_are_read_as_by_a_slow_loop(tmp_path, sequence):
 def test_rows_without_an_id_are_named_by_their_line(tmp_path, sequence):
     _, ids, _ = read_queries_csv(with_queries(sequence, tmp_path, "t,x,y\n2,1,2\n5,1,2\n"), META)
     assert ids == ["2", "3"]
-
-
-def test_no_file_is_no_queries(sequence):
-    queries, ids, _ = read_queries_csv(sequence, META)
-    assert queries.shape == (0, 3)
-    assert ids == []
 
 
 @pytest.mark.parametrize(

@@ -1,38 +1,18 @@
-"""The camera's motion from tracks and from frames."""
+"""The camera's motion from frames."""
 
 from __future__ import annotations
 
 import numpy as np
 
-from everypoint.report.camera import Background, camera_path
+from everypoint.report.camera import Background, dominant_motion
 from tests.unit.report.made import panned
 
 
-def _scene(share_moving: float, rng: np.random.Generator) -> tuple[np.ndarray, np.ndarray]:
-    """Positions [T, N, 2] and the camera's path [T, 2]."""
-    frames, points = 12, 200
-    path = np.cumsum(rng.normal(0, 4, (frames, 2)), axis=0)
-    path -= path[0]
-    start = rng.uniform(0, 400, (points, 2))
-    background = np.arange(points) >= share_moving * points
-    own = np.where(background[None, :, None], 0, np.arange(frames)[:, None, None] * np.array([6.0, -3.0]))
-    return start + path[:, None] + own + rng.normal(0, 0.05, (frames, points, 2)), path
-
-
 def test_the_dominant_motion_is_found() -> None:
-    positions, path = _scene(0.4, np.random.default_rng(1))
-    visible = np.random.default_rng(2).random(positions.shape[:2]) > 0.3
-    found = camera_path(positions, visible)
-    assert np.abs(found - path).max() < 0.15
-    plain = np.cumsum(np.median(np.diff(positions, axis=0), axis=1), axis=0)
-    assert np.abs(plain - path[1:]).max() > 0.3  # what a plain median gives
-
-
-def test_nothing_visible_counts_as_still() -> None:
-    positions = np.random.default_rng(0).uniform(0, 9, (5, 3, 2))
-    assert (camera_path(positions, np.zeros((5, 3), bool)) == 0).all()
-    assert (camera_path(np.zeros((5, 0, 2)), np.zeros((5, 0), bool)) == 0).all()
-    assert (camera_path(np.full((5, 3, 2), np.nan), np.ones((5, 3), bool)) == 0).all()
+    steps = np.random.default_rng(1).normal((4, 2), 0.05, (200, 2))
+    steps[:80] += 6, -3
+    assert np.abs(dominant_motion(steps) - (4, 2)).max() < 0.02
+    assert np.abs(np.median(steps, axis=0) - (4, 2)).max() > 0.04  # what a plain median gives
 
 
 def _followed(frames: np.ndarray, points: np.ndarray) -> np.ndarray:

@@ -10,7 +10,7 @@ import pytest
 
 from everypoint.errors import InputError
 from everypoint.scenes import heads
-from everypoint.scenes.truth import surfaces
+from tests.unit.scenes.layers import surfaces
 
 FRAMES, SIZE, HEADS = 12, (96, 160), 6
 

@@ -13,7 +13,8 @@ from everypoint.scenes.render import SKY, render
 from everypoint.scenes.scene import Camera, Layer, Scene, at, surface_at
 from everypoint.scenes.shapes import Disc, Plane, Polygon, Rectangle, star
 from everypoint.scenes.textures import Texture, make_texture
-from everypoint.scenes.truth import flow, sample_points, surfaces
+from everypoint.scenes.truth import flow, sample_points
+from tests.unit.scenes.layers import surfaces
 
 TEXTURED = [name for name in PRESETS if name != "plain_wall"]
 

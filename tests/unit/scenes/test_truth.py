@@ -15,8 +15,9 @@ from everypoint.scenes.render import render
 from everypoint.scenes.scene import Camera, Layer, Scene, at, box, surface_at
 from everypoint.scenes.shapes import Disc, Plane, Rectangle
 from everypoint.scenes.textures import Texture
-from everypoint.scenes.truth import annotations, flow, ground_truth, sample_points, surfaces
+from everypoint.scenes.truth import annotations, flow, ground_truth, sample_points
 from tests.unit.scenes.casting import cast_track, first_hit, ray
+from tests.unit.scenes.layers import surfaces
 
 FLAT = Texture(np.full((8, 8, 3), 200, np.float32), 1.0)
 WALL = Layer("wall", Plane(), FLAT, Pose(at(0, 0, 4)))

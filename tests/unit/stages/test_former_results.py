@@ -12,11 +12,12 @@ from everypoint.artifacts.video import load_meta
 from everypoint.config.load import load_config
 from everypoint.config.sections import EvaluateOptions, QueryOptions
 from everypoint.plan.make import make_plan
-from everypoint.points.queries_csv import read_queries_csv, write_tracks
+from everypoint.points.queries_csv import write_tracks
 from everypoint.report.collect import collect
 from everypoint.stages import queries as stage
 from everypoint.video.discover import discover
 from tests.shared import shared
+from tests.unit.points.test_queries import read_queries_csv
 from tests.unit.stages.test_queries import meta
 
 TABLE = 't,x,y,id,visible\n0,412.5,210,nose,1\n31,388.25,245.5,nose,1\n40,,,nose,0\n12,100,80.5,"ear, left",1\n'

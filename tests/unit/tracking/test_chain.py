@@ -55,7 +55,7 @@ def test_follows_the_true_tracks_while_they_are_seen(store):
 
 def seen_away_from_outlines(made, tracks: np.ndarray, visible: np.ndarray) -> np.ndarray:
     """Where the bilinear flow around a point belongs to its own surface, at that frame and at all others."""
-    from everypoint.scenes.truth import surfaces
+    from tests.unit.scenes.layers import surfaces
 
     clean = np.ones(tracks.shape[1], bool)
     for t in range(made.frames):

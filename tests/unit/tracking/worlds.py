@@ -10,7 +10,8 @@ import numpy as np
 from everypoint.artifacts.flows import FlowShardWriter, FlowStore
 from everypoint.scenes.presets import preset
 from everypoint.scenes.scene import Scene
-from everypoint.scenes.truth import flow, ground_truth, sample_points, surfaces
+from everypoint.scenes.truth import flow, ground_truth, sample_points
+from tests.unit.scenes.layers import surfaces
 
 FRAMES, SIZE = 8, (64, 64)
 GAPS = (1, 2, 4)

@@ -147,7 +147,7 @@ def test_interlaced_video_shows_things_where_they_are(tmp_path, monkeypatch, fir
         weight = got[t, ..., 0].astype(float) - 20
         assert (weight * x).sum() / weight.sum() == pytest.approx(30 + 8 * t, abs=0.3)
     assert meta.frames == 12
-    monkeypatch.setattr("everypoint.video.held.JUMP", 0)
+    monkeypatch.setattr("everypoint.video.frame_cache.JUMP", 0)
     video = Reader(Entry("v", "video", path), AS_IS)
     for t in (10, 5, 1, 6):
         np.testing.assert_array_equal(video[t], got[t])

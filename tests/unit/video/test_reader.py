@@ -150,7 +150,7 @@ def test_images_and_entries_of_tapvid(tmp_path):
 
 
 def test_the_frame_that_is_looked_at_comes_first(tmp_path, monkeypatch):
-    monkeypatch.setattr("everypoint.video.held.JUMP", 0)
+    monkeypatch.setattr("everypoint.video.frame_cache.JUMP", 0)
     began = []
     frames = seek.SeekableVideo.frames
     monkeypatch.setattr(seek.SeekableVideo, "frames", lambda self, first: began.append(first) or frames(self, first))

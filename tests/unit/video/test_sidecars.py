@@ -78,7 +78,7 @@ def test_annotations_that_are_no_npz_or_hold_objects(tmp_path, sequence):
     with pytest.raises(InputError) as error:
         read_annotations(entry, META)
     why = "it is not an npz or npy file; write points and occluded with numpy.savez"
-    assert str(error.value) == f"a.npz cannot be read: {why}."
+    assert str(error.value) == f"{entry.annotations} cannot be read: {why}."
     np.savez(entry.annotations, points=np.array([{}], dtype=object), occluded=np.zeros((1, 10), bool))
     with pytest.raises(InputError, match="cannot be read: it contains Python objects, which are never read; write"):
         read_annotations(entry, META)

@@ -9,13 +9,13 @@ from PIL import Image
 
 from everypoint.config.sections import FramesOptions
 from everypoint.errors import InputError
-from everypoint.points.queries_csv import read_queries_csv
 from everypoint.video import stills
 from everypoint.video.decode import read_frames
 from everypoint.video.discover import Entry, discover
 from everypoint.video.reader import Reader
 from everypoint.video.sizes import Size, source_sizes
 from everypoint.video.tiff import is_stack, pages_of
+from tests.unit.points.test_queries import read_queries_csv
 from tests.unit.video.clips import pattern
 
 AS_IS = FramesOptions(max_side=None, on_cut="ignore")

@@ -7,7 +7,8 @@ import pytest
 from playwright.sync_api import expect
 
 from everypoint.config.load import read_measure
-from everypoint.points.roles import read_roles
+from everypoint.points.roles import roles_in
+from everypoint.points.table import open_points
 from tests.unit.viewer import made, test_page
 from tests.unit.viewer.test_page_tracks import at, colour, drag
 
@@ -70,7 +71,9 @@ def test_from_body_parts_to_speeds_labels_and_the_next_video(visit, tmp_path, mo
     expect(page.locator("#message")).to_contain_text("12 frames labelled")
     page.click("#save")
     expect(page.locator("#message")).to_contain_text("and clip.measure.yaml")
-    assert read_measure(tmp_path / "clip.measure.yaml")["angles"] == [list(read_roles(tmp_path / "clip.queries.csv"))]
+    assert read_measure(tmp_path / "clip.measure.yaml")["angles"] == [
+        list(roles_in(open_points(tmp_path / "clip.queries.csv")))
+    ]
     page.reload()
     expect(page.locator("#curves output")).to_have_text(values)
     expect(page.locator("#save")).to_be_disabled()
@@ -81,8 +84,8 @@ def test_from_body_parts_to_speeds_labels_and_the_next_video(visit, tmp_path, mo
     answer(page, (20, 10), (10, 20), (10, 30))
     page.click("#save")
     expect(page.locator("#save")).to_be_disabled()
-    roles = read_roles(tmp_path / "next.queries.csv")
-    assert roles == read_roles(tmp_path / "clip.queries.csv")
+    roles = roles_in(open_points(tmp_path / "next.queries.csv"))
+    assert roles == roles_in(open_points(tmp_path / "clip.queries.csv"))
     assert roles[f"mouse/{made.HOSTILE}"] == ("mouse", ("mouse/neck",), "#123456")
 
 

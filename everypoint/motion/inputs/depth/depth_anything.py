@@ -31,7 +31,8 @@ from everypoint.artifacts.weights import load_tensors, rename_keys
 from everypoint.assets.pretrained import Pretrained
 from everypoint.errors import require
 from everypoint.motion.inputs.depth.base import DepthBackend
-from everypoint.motion.inputs.depth.network import ATTENTION, fitted, input_size, to_unit
+from everypoint.motion.inputs.depth.network import ATTENTION, input_size, to_unit
+from everypoint.networks.raft_encoder import loaded
 from everypoint.numerics.reproducible import full_precision
 
 PATCH = 14
@@ -87,7 +88,7 @@ def load_network(path: Path) -> nn.Module:
     Raises :class:`everypoint.errors.AssetError` if they do not fit.
     """
     state = rename_keys(_split(load_tensors(path)), (*ATTENTION, *AUTHORS))
-    return fitted(network(), state, path, "Depth Anything V2 small")
+    return loaded(network(), state, path, "Depth Anything V2 small")
 
 
 def _split(state: Mapping[str, Tensor]) -> dict[str, Tensor]:

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import hashlib
 import logging
-import os
 from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -20,11 +19,11 @@ from everypoint.artifacts import atomic
 from everypoint.artifacts.folder import sha256_of
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config import depth as options_of
-from everypoint.errors import ArtifactError, ConfigError, InputError
+from everypoint.errors import ConfigError, InputError
 from everypoint.geometry import nearest_cells
 from everypoint.motion.inputs.depth.base import DepthBackend
 from everypoint.video.images import read_image
-from everypoint.video.paths import image_files, natural_key, shown
+from everypoint.video.paths import image_files, listed, natural_key, shown
 from everypoint.video.sidecars import used_frames
 
 if TYPE_CHECKING:
@@ -107,10 +106,7 @@ def depth_files(folder: Path, meta: VideoMeta, source_frames: int | None = None)
 
     Raises :class:`InputError` if there are no files, several kinds, or a different number.
     """
-    try:
-        names = [name for name in os.listdir(folder) if not name.startswith(".")]
-    except OSError as error:
-        raise InputError(f"{shown(folder)} cannot be opened", error.strerror or str(error)) from error
+    names = [item.name for item in listed(folder) if not item.name.startswith(".")]
     names = sorted((name for name in names if Path(name).suffix.lower() in SUFFIXES), key=natural_key)
     kinds = sorted({Path(name).suffix.lower() for name in names})
     if len(kinds) != 1:
@@ -150,10 +146,7 @@ def _picture(path: Path) -> np.ndarray:
 
 def _array(path: Path) -> np.ndarray:
     """The values of a .npy or .npz, float32 or float64 [h, w]."""
-    try:
-        loaded = atomic.load_npz(path) if path.suffix.lower() == ".npz" else atomic.load_npy(path)
-    except ArtifactError as error:
-        raise InputError(f"{shown(path)} cannot be read", error.why, "write it again") from error
+    loaded = (atomic.load_npz if path.suffix.lower() == ".npz" else atomic.load_npy)(path, cure="write it again")
     if isinstance(loaded, dict):
         if "depth" not in loaded and len(loaded) != 1:
             names = ", ".join(loaded) or "nothing"

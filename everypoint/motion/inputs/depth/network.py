@@ -3,16 +3,11 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
-from pathlib import Path
 from typing import Literal
 
 import numpy as np
 import torch
-from torch import Tensor, nn
-
-from everypoint.artifacts.weights import check_fit
-from everypoint.numerics.reproducible import replace_linear, replace_pointwise
+from torch import Tensor
 
 ATTENTION = (  # from the keys of files published for transformers to those of the installed package
     (r"\.attention\.attention\.query\.", ".attention.q_proj."),
@@ -20,15 +15,6 @@ ATTENTION = (  # from the keys of files published for transformers to those of t
     (r"\.attention\.attention\.value\.", ".attention.v_proj."),
     (r"\.attention\.output\.dense\.", ".attention.o_proj."),
 )
-
-
-def fitted(network: nn.Module, state: Mapping[str, Tensor], path: Path, name: str) -> nn.Module:
-    """Load ``state`` into ``network`` for inference; raises :class:`AssetError` unless it fits exactly."""
-    check_fit(state, {key: tuple(tensor.shape) for key, tensor in network.state_dict().items()}, str(path), name)
-    network.load_state_dict(state, assign=True)
-    replace_linear(network)
-    replace_pointwise(network)
-    return network.requires_grad_(False).eval()
 
 
 def input_size(

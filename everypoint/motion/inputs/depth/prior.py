@@ -14,7 +14,7 @@ from everypoint.artifacts.folder import sha256_of
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.depth import DepthMethod
 from everypoint.errors import ArtifactError, InputError
-from everypoint.host.progress import Progress
+from everypoint.host.progress import Progress, counted
 
 if TYPE_CHECKING:
     import torch
@@ -108,10 +108,8 @@ def _remove_outliers(depth: np.ndarray, mask: np.ndarray, frame_size: tuple[int,
 
     from everypoint.motion.inputs.depth.outliers import outlier_mask
 
-    with Progress(len(depth), "depth outliers", unit="frames", logger=logger) as progress:
-        for t in range(len(depth)):
-            mask[t] = outlier_mask(depth[t], mask[t], frame_size, workers=torch.get_num_threads())
-            progress.advance()
+    for t in counted(range(len(depth)), "depth outliers", "frames", logger):
+        mask[t] = outlier_mask(depth[t], mask[t], frame_size, workers=torch.get_num_threads())
 
 
 def load_depth(path: str | os.PathLike[str]) -> tuple[np.ndarray, np.ndarray]:

@@ -30,7 +30,8 @@ from everypoint.assets.pretrained import Pretrained
 from everypoint.errors import require
 from everypoint.geometry import pixel_grid, sample_resized
 from everypoint.motion.inputs.depth.base import DepthBackend
-from everypoint.motion.inputs.depth.network import ATTENTION, fitted, input_size, to_unit
+from everypoint.motion.inputs.depth.network import ATTENTION, input_size, to_unit
+from everypoint.networks.raft_encoder import loaded
 from everypoint.numerics.reproducible import full_precision
 
 MULTIPLE = 32
@@ -101,7 +102,7 @@ def load_network(path: Path) -> tuple[nn.Module, str]:
     state = rename_keys(load_tensors(path), RENAMES)
     state = {key: tensor for key, tensor in state.items() if not re.search(TABLES, key)}
     kind = kind_of(state)
-    return fitted(network(kind), state, path, "ZoeDepth K, N or NK"), kind
+    return loaded(network(kind), state, path, "ZoeDepth K, N or NK"), kind
 
 
 def padding(side: int) -> int:

@@ -26,7 +26,7 @@ import numpy as np
 from everypoint.artifacts import atomic
 from everypoint.artifacts.matches import CYCLE, OCCLUDED, Matches, MatchRows, save_matches, to_fixed
 from everypoint.config.matches import MatchOptions
-from everypoint.errors import ArtifactError, InputError
+from everypoint.errors import InputError
 from everypoint.geometry import inside_index, pixel_grid, raster_to_index
 from everypoint.host.progress import Progress
 from everypoint.motion.inputs.match.reservoir import count_weights, draw, rows_per_pair
@@ -181,10 +181,7 @@ def _long_range(folder: Path, names: Sequence[str]) -> MatchRows:
 
 def _array(path: Path, key: str | None = None) -> np.ndarray:
     """The numbers of a .npy, or of one array of a .npz."""
-    try:
-        loaded = atomic.load_npy(path) if key is None else atomic.load_npz(path, [key]).get(key)
-    except ArtifactError as error:
-        raise InputError(f"{shown(path)} cannot be read", error.why, AGAIN) from error
+    loaded = atomic.load_npy(path, cure=AGAIN) if key is None else atomic.load_npz(path, [key], cure=AGAIN).get(key)
     if loaded is None or loaded.dtype.kind not in "fiu":
         raise InputError(f"{shown(path)} cannot be used", f"it contains no numbers {key or ''}".rstrip(), AGAIN)
     return loaded

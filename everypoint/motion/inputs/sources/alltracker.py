@@ -13,37 +13,25 @@ from typing import Any
 import numpy as np
 
 from everypoint.artifacts.folder import sha256_of
-from everypoint.artifacts.matches import MatchRows
 from everypoint.assets.fetch import locate
-from everypoint.motion.inputs.sources.base import SparseSource, SparseVideo
-from everypoint.motion.inputs.sources.track_rows import PairReservoir
+from everypoint.motion.inputs.sources.base import TrackerSource
 from everypoint.trained.alltracker.video import AllTrackerVideo
 from everypoint.trained.point_tracks import PointTracks, query_groups
 
 
-class AllTrackerSource(SparseSource):
-    """Matches from AllTracker's tracks."""
+class AllTrackerSource(TrackerSource):
+    """Matches from AllTracker's tracks, without flags: the way back is not checked."""
 
     def describe(self) -> dict[str, Any]:
         own = self._options.depends() | {"weights": sha256_of(locate(self._options.weights))}
         return {"source": "alltracker", "per_pair": self._per_pair} | own
-
-    def rows(self, video: SparseVideo, seed: int) -> MatchRows:
-        """Rows with frame_i < frame_j, without flags: the way back is not checked. See :class:`SparseSource`."""
-        reservoir = PairReservoir(len(video.frames), self._per_pair, seed)
-        for found, usable in self._groups(video.frames, seed):
-            reservoir.add(found.xy, found.score, usable.astype(np.uint8))
-        return reservoir.rows(0)
-
-    def tracks(self, video: SparseVideo, seed: int) -> Iterator[tuple[np.ndarray, np.ndarray]]:
-        return ((found.xy, usable) for found, usable in self._groups(video.frames, seed))
 
     def _groups(self, frames: np.ndarray, seed: int) -> Iterator[tuple[PointTracks, np.ndarray]]:
         """The tracks of each frame's grid, and where they count."""
         options, size, tracker = self._options, frames.shape[1:3], AllTrackerVideo(frames, self._options, self._device)
         for queries in query_groups(len(frames), size, options.query_stride, options.grid, 1, seed):
             found = tracker.track(queries)
-            yield found, found.usable(size, options.visibility)
+            yield found, found.usable(size, options.visibility).astype(np.uint8)
 
 
 SOURCE = AllTrackerSource

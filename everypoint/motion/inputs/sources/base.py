@@ -15,6 +15,8 @@ import torch
 
 from everypoint.artifacts.matches import MatchRows
 from everypoint.artifacts.video import VideoMeta
+from everypoint.motion.inputs.sources.track_rows import PairReservoir
+from everypoint.trained.point_tracks import PointTracks
 
 
 class SparseVideo(NamedTuple):
@@ -47,4 +49,23 @@ class SparseSource:
 
     def tracks(self, video: SparseVideo, seed: int) -> Iterator[tuple[np.ndarray, np.ndarray]]:
         """Groups of whole tracks, if the source has any: index points [T, N, 2], and where they count, bool [T, N]."""
+        raise NotImplementedError
+
+
+class TrackerSource(SparseSource):
+    """Matches from a tracker that follows groups of queries. Rows have frame_i < frame_j, and ``FLAGS``."""
+
+    FLAGS = 0
+
+    def rows(self, video: SparseVideo, seed: int) -> MatchRows:
+        reservoir = PairReservoir(len(video.frames), self._per_pair, seed)
+        for tracks, sets in self._groups(video.frames, seed):
+            reservoir.add(tracks.xy, tracks.score, sets)
+        return reservoir.rows(self.FLAGS)
+
+    def tracks(self, video: SparseVideo, seed: int) -> Iterator[tuple[np.ndarray, np.ndarray]]:
+        return ((tracks.xy, sets == 1) for tracks, sets in self._groups(video.frames, seed))
+
+    def _groups(self, frames: np.ndarray, seed: int) -> Iterator[tuple[PointTracks, np.ndarray]]:
+        """Each group's tracks and their sets of matching frames, uint8 [T, N]: 0 for none, 1 for the query's."""
         raise NotImplementedError

@@ -20,10 +20,9 @@ from typing import Any
 
 import numpy as np
 
-from everypoint.artifacts.matches import CYCLE, MatchRows
-from everypoint.host.progress import Progress
-from everypoint.motion.inputs.sources.base import SparseSource, SparseVideo
-from everypoint.motion.inputs.sources.track_rows import PairReservoir
+from everypoint.artifacts.matches import CYCLE
+from everypoint.host.progress import counted
+from everypoint.motion.inputs.sources.base import TrackerSource
 from everypoint.trained.cotracker.runner import CotrackerRunner
 from everypoint.trained.point_tracks import PointTracks, query_groups
 
@@ -32,8 +31,10 @@ logger = logging.getLogger(__name__)
 TRUSTED, AFTER, BEFORE = 1, 2, 3  # sets of frames of a track; frames in the same set match with each other
 
 
-class CotrackerSource(SparseSource):
+class CotrackerSource(TrackerSource):
     """Matches from CoTracker's tracks."""
+
+    FLAGS = CYCLE
 
     @functools.cached_property
     def _runner(self) -> CotrackerRunner:
@@ -43,25 +44,13 @@ class CotrackerSource(SparseSource):
         own = self._options.model_dump(exclude={"weights"})
         return {"source": "cotracker", "per_pair": self._per_pair} | own | self._runner.describe()
 
-    def rows(self, video: SparseVideo, seed: int) -> MatchRows:
-        """Rows with frame_i < frame_j; flag CYCLE. See :class:`SparseSource`."""
-        reservoir = PairReservoir(len(video.frames), self._per_pair, seed)
-        for tracks, sets in self._groups(video.frames, seed):
-            reservoir.add(tracks.xy, tracks.score, sets)
-        return reservoir.rows(CYCLE)
-
-    def tracks(self, video: SparseVideo, seed: int) -> Iterator[tuple[np.ndarray, np.ndarray]]:
-        return ((tracks.xy, sets == TRUSTED) for tracks, sets in self._groups(video.frames, seed))
-
     def _groups(self, frames: np.ndarray, seed: int) -> Iterator[tuple[PointTracks, np.ndarray]]:
         """The tracks of each group of queries, with the result of their cycle check."""
         options, count, size = self._options, len(frames), (frames.shape[1], frames.shape[2])
         groups = list(query_groups(count, size, options.query_stride, options.grid, options.points_at_once, seed))
-        with Progress(len(groups), "cotracker", unit="groups of queries", logger=logger) as progress:
-            for queries in groups:
-                tracks = self._runner.track(frames, queries)
-                yield tracks, self._confirmed(frames, queries, tracks)
-                progress.advance()
+        for queries in counted(groups, "cotracker", "groups of queries", logger):
+            tracks = self._runner.track(frames, queries)
+            yield tracks, self._confirmed(frames, queries, tracks)
 
     def _confirmed(self, frames: np.ndarray, queries: np.ndarray, tracks: PointTracks) -> np.ndarray:
         """The cycle check, explained at the top of this file, of the tracks of queries [N, 3] (t, x, y index).

@@ -44,6 +44,7 @@ TRACKS = ("tracks", "pred_tracks")
 VISIBLE = ("visibility", "visibilities", "pred_visibility", "visibles", "visible")
 LOGITS = ("occlusion", "occlusion_logits", "expected_dist")  # TAPIR's raw output
 OWN = {"tracks", "visibility", "confidence", "queries", "query_ids", "frame_size", "schema_version"}
+REFERENCE = "see sparse.tracks in the reference"
 PROBABILITY = "write the visibility as a boolean or a probability (the sigmoid of a logit)"
 
 
@@ -108,21 +109,13 @@ def _placed(
 def _arrays(path: Path) -> dict[str, np.ndarray]:
     """Read the arrays of a file, or of tracks.npz and visibility.npz in a folder; a single array may have any name."""
     if not path.is_dir():
-        return _load(path)
+        return load_npz(path, cure=REFERENCE)
     files = {name: path / f"{name}.npz" for name in ("tracks", "visibility")}
     result = {}
     for name, file in files.items():
-        arrays = _load(file)
+        arrays = load_npz(file, cure=REFERENCE)
         result |= {name: next(iter(arrays.values()))} if len(arrays) == 1 else arrays
     return result
-
-
-def _load(path: Path) -> dict[str, np.ndarray]:
-    try:
-        return load_npz(path)
-    except ArtifactError as error:
-        why = error.why or ("it is missing" if not path.exists() else "")
-        raise InputError(f"the tracks {path} cannot be read", why, "see sparse.tracks in the reference") from error
 
 
 def _tracks_and_visibility(path: Path, arrays: Mapping[str, np.ndarray]) -> tuple[np.ndarray, np.ndarray]:

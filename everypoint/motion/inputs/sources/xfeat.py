@@ -22,7 +22,7 @@ from everypoint.artifacts.folder import sha256_of
 from everypoint.artifacts.matches import MatchRows
 from everypoint.assets.fetch import locate
 from everypoint.geometry import index_to_raster, raster_to_index, sample_resized, scale_raster
-from everypoint.host.progress import Progress
+from everypoint.host.progress import counted
 from everypoint.motion.inputs.match.rows import long_range_rows
 from everypoint.motion.inputs.sources.base import SparseSource, SparseVideo
 from everypoint.motion.inputs.sources.mutual import mutual_nearest, pairs_apart
@@ -117,16 +117,9 @@ class XFeatSource(SparseSource):
         """See :class:`everypoint.motion.inputs.sources.base.SparseSource`. ``seed`` has no effect."""
         pairs = pairs_apart(len(video.frames), self._options.gap, self._options.stride)
         used = sorted({frame for pair in pairs for frame in pair})
-        points = {}
-        with Progress(len(used), "XFeat key points", unit="frames", logger=logger) as progress:
-            for t in used:
-                points[t] = key_points(self.network, video.frames[t], self._options.points, self._device)
-                progress.advance()
-        parts = []
-        with Progress(len(pairs), "XFeat matches", unit="pairs", logger=logger) as progress:
-            for i, j in pairs:
-                parts.append(self._matches(i, points[i], j, points[j]))
-                progress.advance()
+        frames = counted(used, "XFeat key points", "frames", logger)
+        points = {t: key_points(self.network, video.frames[t], self._options.points, self._device) for t in frames}
+        parts = [self._matches(i, points[i], j, points[j]) for i, j in counted(pairs, "XFeat matches", "pairs", logger)]
         return MatchRows.join(parts)
 
     @torch.inference_mode()

@@ -14,8 +14,9 @@ import os
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from everypoint.artifacts.weights import check_fit, load_tensors
-from everypoint.numerics.reproducible import one_thread, replace_pointwise
+from everypoint.artifacts.weights import load_tensors
+from everypoint.networks.raft_encoder import loaded
+from everypoint.numerics.reproducible import one_thread
 
 CELL = 8  # side of a cell in pixels
 MULTIPLE = 32  # the sides of the image must be multiples of this, because the deepest block works at 1/32
@@ -90,9 +91,4 @@ def load_network(path: str | os.PathLike[str]) -> XFeatNetwork:
     Raises :class:`everypoint.errors.AssetError` if the file is unreadable or does not contain the network.
     """
     state = {key: tensor for key, tensor in load_tensors(path).items() if not key.startswith(UNUSED)}
-    network = XFeatNetwork()
-    expected = {key: tuple(tensor.shape) for key, tensor in network.state_dict().items()}
-    check_fit(state, expected, str(path), "XFeat")
-    network.load_state_dict(state)
-    replace_pointwise(network)
-    return network.requires_grad_(False).eval()
+    return loaded(XFeatNetwork(), state, path, "XFeat")

@@ -57,12 +57,7 @@ def read_table(folder: Path) -> np.ndarray:
 
     Clips exported by other programs, which have no ``meta``, can be read as well.
     """
-    try:
-        table = atomic.load_npz(folder / TRACKS, ("track_g",)).get("track_g")
-    except ArtifactError as error:
-        raise InputError(
-            f"clip {folder} cannot be used", f"{TRACKS} is missing or damaged", "export it again"
-        ) from error
+    table = atomic.load_npz(folder / TRACKS, ("track_g",), cure="export it again").get("track_g")
     if table is None or table.ndim != 3 or table.shape[2] != 4 or table.dtype.kind != "f":
         raise InputError(
             f"clip {folder} cannot be used", f"{TRACKS} has no track_g of shape (S, N, 4)", "export it again"

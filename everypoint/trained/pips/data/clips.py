@@ -15,6 +15,7 @@ from everypoint.trained.pips.clip import Sample
 from everypoint.trained.pips.data import clip_files
 from everypoint.trained.pips.data.augment import augment_colours
 from everypoint.trained.pips.data.pipeline import empty_clip, single_threaded, to_clip
+from everypoint.video.paths import listed
 
 NAME = re.compile(r"\d{6,}")
 
@@ -76,9 +77,5 @@ class ClipDataset:
 
 def _finished(folder: Path) -> list[str]:
     """Names of the finished clips, those with a file of tracks; it is written last."""
-    try:
-        with os.scandir(folder) as items:
-            names = [item.name for item in items if NAME.fullmatch(item.name)]
-    except OSError as error:
-        raise InputError(f"the folder of clips {folder} cannot be opened", error.strerror or str(error)) from error
+    names = [item.name for item in listed(folder) if NAME.fullmatch(item.name)]
     return [name for name in names if os.path.exists(folder / name / clip_files.TRACKS)]

@@ -8,7 +8,7 @@ from typing import NamedTuple
 import cv2
 import numpy as np
 
-from everypoint.geometry import inside_index
+from everypoint.geometry import farthest_points, inside_index
 
 BORDER = 1.0  # pixels; points closer to the frame's border are not visible
 BEYOND = 64.0  # pixels; points farther outside are not valid
@@ -119,24 +119,9 @@ def moves_sanely(tracks: Trajectories, size: tuple[int, int]) -> np.ndarray:
 def spread(tracks: Trajectories, count: int, rng: np.random.Generator) -> Trajectories:
     """At most ``count`` tracks, spread evenly over start positions and mean velocities."""
     velocity = np.diff(tracks.xy, axis=0).mean(axis=0)
-    chosen = farthest_points(np.concatenate([tracks.xy[0], velocity], axis=1), count, rng)
-    return tracks.keep(chosen)
-
-
-def farthest_points(points: np.ndarray, count: int, rng: np.random.Generator) -> np.ndarray:
-    """Indices int64 [min(count, N)] of points [N, C]. Each is the farthest from those before, the first random."""
-    count = min(count, len(points))
-    chosen = np.empty(count, np.int64)
-    if count == 0:
-        return chosen
-    points = points.astype(np.float64)
-    chosen[0] = rng.integers(len(points))
-    distance = np.full(len(points), np.inf)
-    for n in range(1, count):
-        np.minimum(distance, ((points - points[chosen[n - 1]]) ** 2).sum(axis=1), out=distance)
-        distance[chosen[n - 1]] = -1.0  # never choose a point twice, even if some are equal
-        chosen[n] = np.argmax(distance)
-    return chosen
+    points = np.concatenate([tracks.xy[0], velocity], axis=1).astype(np.float64)
+    first = int(rng.integers(tracks.count)) if tracks.count else 0
+    return tracks.keep(farthest_points(points, min(count, tracks.count), first))
 
 
 def clamp(xy: np.ndarray, size: tuple[int, int], margin: float = BEYOND) -> np.ndarray:

@@ -9,7 +9,6 @@ import socket
 import subprocess
 import sys
 from collections.abc import Mapping
-from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
@@ -86,10 +85,7 @@ def _launch(spec: Mapping[str, Any], options: PipsTrainOptions) -> None:
         asked.append(number)
         child.send_signal(signal.SIGTERM)
 
-    with child, ExitStack() as handlers:
-        for number in set(system.SAVES) - {signal.SIGINT}:  # Ctrl-C reaches them by itself
-            before = signal.signal(number, forward)
-            handlers.callback(signal.signal, number, before)
+    with child, system.handling(set(system.SAVES) - {signal.SIGINT}, forward):  # Ctrl-C reaches them by itself
         for line in child.stdout or ():
             logger.info("%s", line.rstrip())
         code = child.wait()

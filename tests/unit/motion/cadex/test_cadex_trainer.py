@@ -163,7 +163,7 @@ def test_presets_have_the_published_weights():
 @pytest.mark.slow
 def test_the_error_falls(tmp_path):
     made = trainer(steps=250, log_every=50, decay="cosine", sampler={"points": 64})
-    before = made.held_out_error()
+    before = made.held_out_errors()["error"]
     rows = trained(made, tmp_path, 250)
     assert rows[-1]["error"] < 0.25 * before
     assert all(np.isfinite(value) for row in rows for value in row.values())

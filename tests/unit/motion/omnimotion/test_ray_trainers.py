@@ -15,7 +15,7 @@ from everypoint.errors import TrainingError
 from everypoint.motion import fit as run
 from everypoint.motion.omnimotion import losses as ray_losses
 from everypoint.motion.omnimotion import schedules as omnimotion_schedules
-from everypoint.motion.omnimotion.training import frame_colours
+from everypoint.motion.omnimotion.training import acceleration_of, frame_colours
 from everypoint.motion.training.loop import Fitting
 from tests.unit.motion.training.made import SIZE, camera_matches, jsonl, same_state, square_matches, terms_of
 
@@ -88,7 +88,7 @@ def test_acceleration_carries_the_first_points_into_the_neighbouring_frames():
     made = trainer()
     batch, parts = made.sampler.draw(0), made.model.frame_parameters()
     traced = made.model.trace(batch.xy_i, batch.i, batch.j, parts)
-    found = made.acceleration(batch, traced.local, traced.canonical, parts)
+    found = acceleration_of(made.model, batch.i, traced, parts, 3)
     rows = torch.cat([torch.arange(p * 16, p * 16 + 4) for p in range(3)])
     frame, here = batch.i[rows], traced.local[rows]
     around = []
@@ -141,7 +141,7 @@ SOFT = {"acceleration": 0.01, "distortion": 0.1, "colour": 0.1, "depth_range": 1
 @pytest.mark.parametrize("kind", ["field", "pixels"])
 def test_the_error_falls(tmp_path, kind):
     made = trainer(kind, steps=200, log_every=40, nvp={"affine": "none"}, losses=SOFT, **FAST)
-    before = made.held_out_error()
+    before = made.held_out_errors()["error"]
     rows = trained(made, tmp_path, 200)
     assert rows[-1]["error"] < 0.6 * before  # by seed it falls to 0.2-0.5 of it
     assert rows[-1]["step"] == 200

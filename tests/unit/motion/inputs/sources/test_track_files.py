@@ -266,11 +266,11 @@ def test_what_is_refused_says_why_in_one_sentence(tmp_path, arrays, says):
 
 
 def test_files_that_are_missing_damaged_or_pickled(tmp_path):
-    with pytest.raises(InputError, match=r"nothing.npz cannot be read: it is missing"):
+    with pytest.raises(InputError, match=r"nothing.npz is missing"):
         read(tmp_path / "nothing.npz")
     (tmp_path / "folder").mkdir()
     saved(tmp_path / "folder" / "tracks.npz", tracks=positions())
-    with pytest.raises(InputError, match=r"visibility.npz cannot be read: it is missing"):
+    with pytest.raises(InputError, match=r"visibility.npz is missing"):
         read(tmp_path / "folder")
     (tmp_path / "damaged.npz").write_bytes(b"PK\x03\x04 and then nothing")
     with pytest.raises(InputError, match="cannot be read"):

@@ -128,7 +128,7 @@ def test_a_damaged_track_file_is_named(tmp_path):
     folder = clip_files.clip_folder(tmp_path, 0)
     clip_files.write_clip(folder, pictures(0), table(0), {})
     (folder / "track.npz").write_bytes(b"PK")
-    with pytest.raises(InputError, match=r"000000 cannot be used: track\.npz is missing or damaged"):
+    with pytest.raises(InputError, match=r"000000.track\.npz cannot be read.*export it again"):
         dataset(tmp_path).sample(0)
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
+from everypoint.geometry import farthest_points
 from everypoint.trained.pips.data import sampling
 from everypoint.trained.pips.data.sampling import Trajectories
 
@@ -121,18 +122,14 @@ def farthest_by_hand(points: np.ndarray, first: int, count: int) -> list[int]:
 
 
 def test_farthest_points_are_those_of_the_definition():
-    points = np.random.default_rng(1).normal(size=(40, 4)).astype(np.float32)
-    for seed in range(5):
-        chosen = sampling.farthest_points(points, 12, np.random.default_rng(seed))
-        assert chosen.tolist() == farthest_by_hand(points, int(chosen[0]), 12)
-    starts = {int(sampling.farthest_points(points, 1, np.random.default_rng(seed))[0]) for seed in range(30)}
-    assert len(starts) > 10
+    points = np.random.default_rng(1).normal(size=(40, 4))
+    for first in range(5):
+        assert farthest_points(points, 12, first).tolist() == farthest_by_hand(points, first, 12)
 
 
 def test_farthest_points_repeat_none():
-    same = np.zeros((5, 4))
-    assert sorted(sampling.farthest_points(same, 9, np.random.default_rng(0))) == [0, 1, 2, 3, 4]
-    assert len(sampling.farthest_points(np.zeros((0, 4)), 9, np.random.default_rng(0))) == 0
+    assert sorted(farthest_points(np.zeros((5, 4)), 5, 3)) == [0, 1, 2, 3, 4]
+    assert len(farthest_points(np.zeros((0, 4)), 0, 0)) == 0
 
 
 def test_clamp_and_padding():

@@ -13,7 +13,7 @@ from everypoint.numerics.lookups import flows_at, per_point
 PASSING = 0.25  # share of the memory for flows that do not stay
 
 
-class HeldFlows:
+class FlowCache:
     """Numbered flows, side by side in one array.
 
     Trackers read all flows several times, in the same order. So the first ones stay. If the memory is too small for
@@ -92,3 +92,6 @@ class HeldFlows:
         nodes = self._nodes.view(np.int16).reshape(-1, 2)
         flows_at(nodes, layout, *per_point(number, xy), found)
         return found
+
+
+HeldFlows = FlowCache  # its former name

@@ -5,7 +5,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import numpy as np
 
-from everypoint.video.held import CHUNK, Held
+from everypoint.artifacts.video import VideoMeta
+from everypoint.video.frame_cache import CHUNK, FrameCache
+
+META = VideoMeta("one", "", "", 25.0, 5000, 1, 1, 1, 1)
 
 
 class Counted:
@@ -27,7 +30,7 @@ class Counted:
 
 def test_reading_backwards_jumps_once_per_chunk():
     source, back = Counted(), range(4000, 2000, -1)
-    with contextlib.closing(Held(source, 5000, np.zeros((8 * CHUNK, 1, 1, 3), np.uint8))) as held:
+    with contextlib.closing(FrameCache(META, source, np.zeros((8 * CHUNK, 1, 1, 3), np.uint8))) as held:
         assert [held.get(t)[0, 0, 0] for t in back] == [t % 251 for t in back]
     assert len(source.jumps) < 2 * len(back) / CHUNK
 
@@ -36,7 +39,7 @@ def test_a_pause_holds_back_distant_frames_but_not_those_beside_the_look():
     source = Counted()
     source.key = lambda t: t
     with (
-        contextlib.closing(Held(source, 5000, np.zeros((8 * CHUNK, 1, 1, 3), np.uint8))) as held,
+        contextlib.closing(FrameCache(META, source, np.zeros((8 * CHUNK, 1, 1, 3), np.uint8))) as held,
         ThreadPoolExecutor() as pool,
     ):
         held.pause(3600)

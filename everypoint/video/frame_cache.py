@@ -4,30 +4,36 @@ from __future__ import annotations
 
 import threading
 import time
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from everypoint.video.seek import Seekable
+from everypoint.artifacts.video import VideoMeta
+from everypoint.video.array import FrameArray
+
+if TYPE_CHECKING:
+    from everypoint.video.seek import Seekable
 
 CHUNK = 32  # frames that come and go together; after a jump so many are decoded before less urgent ones
 BESIDE = 8  # frames on each side of the look that people step to next
 JUMP = 0.2  # seconds until ffmpeg has jumped
 
 
-class Held:
+class FrameCache(FrameArray):
     """The frames of a video, as many as fit into ``memory``. The others leave, and are decoded again when needed.
 
     These frames are decoded first: the one that is looked at, then those that somebody waits for, then those around the
     look.
 
     Args:
-        source: gives the frames.
-        count: number of frames.
+        meta: describes the frames.
+        source: gives them; None if all are there already.
         memory: uint8 [capacity, H, W, 3]. If it has space for all frames, frame t lies at ``memory[t]``.
         filled: number of frames at the start of ``memory`` that are there already.
     """
 
-    def __init__(self, source: Seekable, count: int, memory: np.ndarray, filled: int = 0) -> None:
+    def __init__(self, meta: VideoMeta, source: Seekable | None, memory: np.ndarray, filled: int = 0) -> None:
+        self.meta, self.shape, count = meta, (meta.frames, *meta.size, 3), meta.frames
         self._source, self._count, self.memory = source, count, memory
         self.whole = len(memory) >= count  # whether all frames fit
         self._chunk = count if self.whole else max(1, min(CHUNK, len(memory) // 8))
@@ -41,7 +47,15 @@ class Held:
         self._error: Exception | None = None
         self._closed = False
         self._changed = threading.Condition()
-        threading.Thread(target=self._work, daemon=True, name="frames").start()
+        if source:
+            threading.Thread(target=self._work, args=(source,), daemon=True, name="frames").start()
+
+    def __getitem__(self, index: Any) -> np.ndarray:
+        if not isinstance(index, slice) or not self.whole:
+            return super().__getitem__(index)
+        for t in range(len(self))[index]:
+            self.get(t)
+        return self.memory[index]  # no copy
 
     def has(self, t: int) -> bool:
         """Whether frame t is in memory."""
@@ -81,21 +95,22 @@ class Held:
         with self._changed:
             self._closed = True
             self._changed.notify_all()
-        self._source.stop()
+        if self._source:
+            self._source.stop()
 
     # ------------------------------------------------------------------------------------------------ the thread
 
-    def _work(self) -> None:
-        run = self._source.frames(self._count)  # nothing yet
+    def _work(self, source: Seekable) -> None:
+        run = source.frames(self._count)  # nothing yet
         at, left = self._count, 0  # the next frame of the run, and how many it gives before less urgent ones elsewhere
         pace = 0.005  # seconds per frame
         try:
             while (wanted := self._wait(at, left)) is not None:
-                jumps = wanted < at or self._source.key(wanted) > at + JUMP / pace
+                jumps = wanted < at or source.key(wanted) > at + JUMP / pace
                 if jumps:
                     run.close()
-                    at = self._landing(wanted)
-                    run, left = self._source.frames(at), CHUNK
+                    at = max(source.key(wanted), self._landing(wanted))
+                    run, left = source.frames(at), CHUNK
                 began = time.perf_counter()
                 frame = next(run, None)
                 if frame is None:  # stopped
@@ -110,9 +125,9 @@ class Held:
                 self._changed.notify_all()
 
     def _landing(self, t: int) -> int:
-        """Where a jump for frame t ends. The frames before it are decoded anyway; who reads backwards needs many."""
+        """The earliest end of a jump for frame t. Frames before it come anyway; reading backwards needs many."""
         backwards, most = t + 1 < self._count and self._here[t + 1], max(1, len(self.memory) // 8)
-        return max(0, self._source.key(t), t + 1 - (most if backwards else min(most, BESIDE)))
+        return max(0, t + 1 - (most if backwards else min(most, BESIDE)))
 
     def _wait(self, at: int, left: int) -> int | None:
         """The frame to decode next, as soon as there is one; None once closed."""
