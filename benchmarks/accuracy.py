@@ -2,7 +2,8 @@
 
     python benchmarks/accuracy.py [COMMIT]
 
-Rendered scenes, and four short real clips where the shared data exists. Fails if a mean AJ falls by more than 0.5.
+Rendered scenes, one with a long occlusion, and short real clips where the shared data exists. The motion model is
+fitted with fewer steps than by default. Fails if a mean AJ falls by more than 0.5.
 """
 
 import io
@@ -22,7 +23,7 @@ from tracking import CLIPS
 
 from everypoint.scenes.presets import PRESETS as SCENES
 
-PRESETS = ("draft", "quick", "chain")
+TRACKERS, MODEL = ("draft", "quick", "chain"), "motion-model"
 REAL, FRAMES = ("dog", "goat", "horsejump-high", "libby"), 10
 TOLERANCE = 0.5  # points of AJ
 
@@ -45,7 +46,7 @@ def track(folder: Path, sides: dict[str, Path]) -> None:
     """Track the cases of a folder with several checkouts at once."""
     command = [sys.executable, str(Path(__file__).with_name("accuracy_worker.py")), str(folder)]
     workers = [
-        subprocess.Popen([*command, side, *PRESETS], env=os.environ | {"PYTHONPATH": str(root), "OMP_NUM_THREADS": "1"})
+        subprocess.Popen([*command, side], env=os.environ | {"PYTHONPATH": str(root), "OMP_NUM_THREADS": "1"})
         for side, root in sides.items()
     ]
     codes = [worker.wait() for worker in workers]
@@ -66,10 +67,14 @@ def figures(folder: Path, group: dict[str, cases.Case], run: str) -> tuple[float
 def compare(folder: Path, commit: str) -> list[str]:
     """Print the table; returns what has become worse."""
     groups = {"scenes": {name: cases.rendered(name, (128, 128), FRAMES) for name in SCENES}}
+    groups["long occlusion"] = {"covered": cases.covered((128, 128), 36, range(8, 26))}
+    presets = {"scenes": TRACKERS, "long occlusion": ("quick", MODEL), "real clips": TRACKERS, "real clip": (MODEL,)}
     if CLIPS.exists():
         groups["real clips"] = {name: cases.real(name, FRAMES) for name in REAL}
-    for name, case in (item for group in groups.values() for item in group.items()):
-        np.savez(folder / f"{name}.case.npz", frames=case.frames, queries=case.queries)
+        groups["real clip"] = {"fitted": groups["real clips"]["horsejump-high"]}
+    for title, group in groups.items():
+        for name, case in group.items():
+            np.savez(folder / f"{name}.case.npz", frames=case.frames, queries=case.queries, presets=presets[title])
     sides = {"now": ROOT}
     if archive := git("archive", "--format=zip", commit, "everypoint"):
         zipfile.ZipFile(io.BytesIO(archive)).extractall(folder / "before")
@@ -84,7 +89,7 @@ def compare(folder: Path, commit: str) -> list[str]:
     track(folder, sides)
     rows, worse = [], []
     for title, group in groups.items():
-        for preset in PRESETS:
+        for preset in presets[title]:
             table = np.array([figures(folder, group, f"{side}.{preset}") for side in sides]) / [1, 1, pair]
             rows.append([title, preset, *(" -> ".join(f"{value:.2f}" for value in column) for column in table.T)])
             if not table[-1, 0] >= table[0, 0] - TOLERANCE:

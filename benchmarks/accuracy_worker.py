@@ -8,12 +8,18 @@ import numpy as np
 
 import everypoint
 
+FEW_STEPS = {"optimize": {"steps": 300}}
+
 if __name__ == "__main__":
-    folder, side, *presets = sys.argv[1:]
+    folder, side = sys.argv[1:]
     for path in sorted(Path(folder).glob("*.case.npz")):
         case = np.load(path)
-        for preset in presets:
+        for preset in case["presets"].tolist():
             started = time.process_time()
-            found = everypoint.track(case["frames"], case["queries"], preset=preset, device="cpu", on_cut="ignore")
+            if preset == "motion-model":
+                model = everypoint.fit(case["frames"], preset, "cpu", options=FEW_STEPS, on_cut="ignore")
+                found = model.track(case["queries"])
+            else:
+                found = everypoint.track(case["frames"], case["queries"], preset=preset, device="cpu", on_cut="ignore")
             seconds = time.process_time() - started
             np.savez(path.with_suffix(f".{side}.{preset}.npz"), xy=found.xy, visible=found.visible, seconds=seconds)

@@ -27,7 +27,7 @@ import everypoint
 from everypoint.artifacts import atomic
 from everypoint.artifacts.stored_tracks import DOUBTFUL
 from everypoint.confidence import flow_predictors
-from everypoint.confidence.regression import WEIGHTS, Predictors, Weights
+from everypoint.confidence.regression import WEIGHTS, Predictors, Weights, predicted, rated
 from everypoint.config.draft import DraftOptions
 from everypoint.geometry import (
     inside_index,
@@ -40,6 +40,7 @@ from everypoint.geometry import (
 from everypoint.scenes.presets import PRESETS
 from everypoint.scenes.thin import THIN
 from everypoint.track_arrays import TracksWithError, empty_tracks
+from everypoint.tracking import quick_and_best
 from everypoint.tracking.draft import Draft, tracker
 
 KINDS = {"draft": "draft", "quick": "resnet", "best": "joined"}
@@ -74,7 +75,7 @@ class Seen(NamedTuple):
     @property
     def limit(self) -> float:
         """Such px within which a point is right."""
-        return flow_predictors.RIGHT * max(self.size)
+        return flow_predictors.RIGHT_SHARE * max(self.size)
 
     @property
     def right(self) -> np.ndarray:
@@ -98,10 +99,10 @@ def observe(case: cases.Case, preset: str) -> Seen:
         return drafted(case)
     clip = everypoint.open_clip(case.frames, preset, on_cut="ignore")
     clip.prepare()
-    with mock.patch.object(flow_predictors, "rated", wraps=flow_predictors.rated) as rated:
+    with mock.patch.object(quick_and_best, "rated", wraps=rated) as called:
         clip.track(case.queries)
-    xy, queries, signs, _, size = rated.call_args.args
-    return Seen(case, xy, signs, size, lambda weights: flow_predictors.rated(xy, queries, signs, weights, size))
+    (xy, queries, signs, _, *rest), size = called.call_args.args, clip.preset.tracked_size(clip.meta.size)
+    return Seen(case, xy, signs, size, lambda weights: rated(xy, queries, signs, weights, *rest))
 
 
 def drafted(case: cases.Case) -> Seen:
@@ -109,7 +110,7 @@ def drafted(case: cases.Case) -> Seen:
     size, signs = case.frames.shape[1:3], {}
     queries = queries_to_index(case.queries, size, size)
     xy = empty_tracks(len(case.frames), queries).tracks
-    with mock.patch.object(tracker, "rated", lambda predictors, _: (predictors, None)):
+    with mock.patch.object(tracker, "predicted", lambda predictors, _: (predictors, None)):
         for direction in (1, -1):
             for (t, there, _, predictors, _), rows in Draft(case.frames, DraftOptions(), True).sweep(
                 queries, direction
@@ -118,7 +119,7 @@ def drafted(case: cases.Case) -> Seen:
                 for name, values in predictors.items():
                     signs.setdefault(name, np.zeros(xy.shape[:2], np.float32))[t, rows] = values
     return Seen(
-        case, xy, signs, size, lambda weights: TracksWithError(xy, signs["seen"] > 0, *tracker.rated(signs, weights))
+        case, xy, signs, size, lambda weights: TracksWithError(xy, signs["seen"] > 0, *predicted(signs, weights))
     )
 
 
@@ -166,7 +167,7 @@ def fit(seen: list[Seen]) -> Weights:
         _joined(list(map(attrgetter(name), seen)), counts) for name in ("right", "lost", "off", "case.visible")
     )
     visible = table.signs["seen"] > 0
-    alarms = {name: table.signs.pop(name)[right] for name in flow_predictors.ALARMS if name in table.signs}
+    alarms = {name: table.signs.pop(name)[right] for name in flow_predictors.THRESHOLDED if name in table.signs}
     weights = {
         "right": table.logistic(right),
         "error": table.solved(lambda z: (z + off * np.exp(-z), 1 - off * np.exp(-z)), visible & in_sight),

@@ -59,3 +59,11 @@ def rendered(name: str, size: tuple[int, int], frames: int, seed: int = 0) -> Ca
         queries = queries[truth.surface_points(scene, queries)[0] > 0]
     samples = 3 - size[0] // 1080  # large frames are smooth anyway
     return Case(render(scene, samples=samples), queries, *truth.ground_truth(scene, queries))
+
+
+def covered(size: tuple[int, int], frames: int, hidden: range) -> Case:
+    """A scene that another one covers in the ``hidden`` frames."""
+    case = rendered("parallax", size, frames)
+    case.frames[hidden], case.visible[hidden] = render(preset("occluder", size, len(hidden), 1)), False
+    asked = ~np.isin(case.queries[:, 0], hidden)
+    return Case(case.frames, case.queries[asked], case.xy[:, asked], case.visible[:, asked])

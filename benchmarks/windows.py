@@ -16,8 +16,8 @@ from long_clips import ANNOTATED, FULL, NEAR, _first_frames, _visible_first, las
 from runs import ROOT, markdown, provenance
 
 import everypoint
-from everypoint.config.windows import windows_of
 from everypoint.evaluate.protocol import evaluate_tracks
+from everypoint.windows.ranges import windows_of
 
 LENGTH = 42  # frames of a window
 

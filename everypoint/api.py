@@ -39,7 +39,7 @@ from everypoint.plan import costs
 from everypoint.plan.plan import reads_windows
 from everypoint.results import Dense, Tracks, load_dense, load_tracks
 from everypoint.tracking.base import TrackInputs
-from everypoint.tracking.clip import ClipTracker
+from everypoint.tracking.clip import ClipTracker, tracked_windows
 from everypoint.tracking.corrections import with_queries
 from everypoint.tracking.growing import GrowingPoints
 from everypoint.tracking.refill import refilled
@@ -49,7 +49,6 @@ from everypoint.video.ffmpeg import processors
 from everypoint.video.lazy import LazyFrames, open_video
 from everypoint.video.originals import originals_of
 from everypoint.video.sizes import source_sizes, working, working_size
-from everypoint.windows.tracker import parts_of
 
 if TYPE_CHECKING:
     from everypoint.propagate.annotations import Picture
@@ -98,7 +97,7 @@ class Clip(ClipTracker):
         reuse: bool = True,
     ) -> None:
         place = torch_device(device) if preset.needs_device else "cpu"
-        keep = _parts_that_fit(frames, preset) if reuse else 0
+        keep = _windows_that_fit(frames, meta, preset) if reuse else 0
         inputs = stored or TrackInputs(frames, model=checkpoint)
         inputs = replace(inputs, originals=originals_of(source, meta))
         super().__init__(inputs, meta, preset, name, seed=seed, device=place, threads=processors(), keep=keep)
@@ -360,8 +359,8 @@ def read_video(
     return images, meta, None if options.resize else source
 
 
-def _parts_that_fit(frames: np.ndarray, preset: Preset) -> int:
-    """How many parts of a long video can be held in memory, so that further calls there take seconds."""
-    parts = parts_of(len(frames))
-    one = costs.tracks(Size(len(parts[0]), *frames.shape[1:3]), preset, costs.POINTS_AT_ONCE)
-    return min(len(parts), int(free_memory() / (1e6 * one.megabytes)))
+def _windows_that_fit(frames: np.ndarray, meta: VideoMeta, preset: Preset) -> int:
+    """How many windows of a long video can be held in memory, so that further calls there take seconds."""
+    windows = tracked_windows(len(frames), meta.cuts)
+    one = costs.tracks(Size(max(map(len, windows)), *frames.shape[1:3]), preset, costs.POINTS_AT_ONCE)
+    return min(len(windows), int(free_memory() / (1e6 * one.megabytes)))

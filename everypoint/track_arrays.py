@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -66,6 +66,11 @@ def before_and_after(visible: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
     times = np.arange(len(visible))[:, None]
     before = np.maximum.accumulate(np.where(visible, times, -np.inf), axis=0)
     return before, np.minimum.accumulate(np.where(visible, times, np.inf)[::-1], axis=0)[::-1]
+
+
+def in_shots_of(queries: np.ndarray, cuts: Sequence[int] | np.ndarray, frames: int) -> np.ndarray:
+    """Whether no cut lies between each of so many frames and each of the queries [N, 3], bool [T, N]."""
+    return np.searchsorted(cuts, np.arange(frames), "right")[:, None] == np.searchsorted(cuts, queries[:, 0], "right")
 
 
 def empty_tracks(frames: int, queries: np.ndarray) -> TrackArrays:

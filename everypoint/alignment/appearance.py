@@ -15,9 +15,9 @@ from everypoint.track_arrays import TrackArrays
 if TYPE_CHECKING:
     from everypoint.flow.raft.maps import FeatureMaps
 
-SURE = 0.4  # similarity with its query at which a point is surely itself
-ALIKE = 0.6  # ... at which no step before it can have led to another surface
-POINTS_AT_ONCE = 2048  # points whose looks are read at once: more would leave the processor's cache
+SURE_COSINE = 0.4  # similarity with its query at which a point is surely itself
+ALIKE_COSINE = 0.6  # ... at which no step before it can have led to another surface
+POINTS_AT_ONCE = 2048  # points whose features are read at once: more would leave the processor's cache
 SEARCHED_AT_ONCE = 128  # likewise, for points that are compared with every cell of a frame
 
 
@@ -28,12 +28,12 @@ class Compared(NamedTuple):
     """How points [n] look after a step."""
 
     similarity: np.ndarray  # cosine with their queries
-    fall: np.ndarray  # by how much that is less than before the step; 0 for points that are still ``ALIKE``
+    fall: np.ndarray  # by how much that is less than before the step; 0 for points that are still ``ALIKE_COSINE``
     same_surface: np.ndarray  # bool, whether they may still be the same surface
 
 
 class FeatureVolume:
-    """How the surfaces look that the frames of a video show.
+    """The appearance features of all frames of a video.
 
     Args:
         features: float16 [T, h, w, C], or maps that are encoded where they are read. Cells tile the frame.
@@ -78,7 +78,7 @@ class FeatureVolume:
             self._need(t + self._first)
         return self._features[t + self._first]
 
-    def most_alike(self, t: int, looks: np.ndarray, count: int) -> tuple[np.ndarray, np.ndarray]:
+    def most_alike(self, t: int, features: np.ndarray, count: int) -> tuple[np.ndarray, np.ndarray]:
         """The places [n, count, 2] of frame t that are most like unit features [n, C], and their cosines [n, count].
 
         They are the middles of cells, with two cells or more between them.
@@ -87,10 +87,10 @@ class FeatureVolume:
 
         w, h = self._cells
         cells = torch.tensor(self.cells(t)).flatten(0, 1).float().T
-        places, cosines = np.empty((len(looks), count, 2), np.float32), np.empty((len(looks), count), np.float32)
+        places, cosines = np.empty((len(features), count, 2), np.float32), np.empty((len(features), count), np.float32)
         down, across = np.mgrid[-2:3, -2:3].reshape(2, -1, 1)
-        for part in (slice(n, n + SEARCHED_AT_ONCE) for n in range(0, len(looks), SEARCHED_AT_ONCE)):
-            alike = (torch.from_numpy(looks[part]) @ cells).numpy()
+        for part in (slice(n, n + SEARCHED_AT_ONCE) for n in range(0, len(features), SEARCHED_AT_ONCE)):
+            alike = (torch.from_numpy(features[part]) @ cells).numpy()
             rows = np.arange(len(alike))
             for k in range(count):
                 y, x = divmod(alike.argmax(1), w)
@@ -103,22 +103,22 @@ class Appearance:
     """Compares points with their queries' own features. Without features everything is alike.
 
     Args:
-        looks: of the frames, or None.
+        features: of the frames, or None.
         queries: [N, 3] (t, x, y index).
     """
 
-    def __init__(self, looks: FeatureVolume | None, queries: np.ndarray) -> None:
-        self._looks = looks
+    def __init__(self, features: FeatureVolume | None, queries: np.ndarray) -> None:
+        self._features = features
         self._own = self.at(queries[:, 0].astype(int), queries[:, 1:])  # [N, C]
 
     @property
     def knows(self) -> bool:
         """Whether there are features to compare."""
-        return self._looks is not None
+        return self._features is not None
 
     def similarity(self, rows: np.ndarray, xy: np.ndarray, t: int | np.ndarray) -> np.ndarray:
         """Cosine similarity [n] of index points ``xy`` [n, 2] in frame t with the queries ``rows`` [n]; 1 without."""
-        if self._looks is None:
+        if self._features is None:
             return np.ones(len(xy), np.float32)
         return np.vecdot(self._own[rows], self.at(t, xy))
 
@@ -127,56 +127,56 @@ class Appearance:
 
         The region is a square. Without features it is 1.
         """
-        if self._looks is None:
+        if self._features is None:
             return np.ones(len(xy), np.float32)
-        return np.einsum("nkc,nc->nk", self._looks.around(t, xy, radius), self._own[rows]).max(1)
+        return np.einsum("nkc,nc->nk", self._features.around(t, xy, radius), self._own[rows]).max(1)
 
     def typical(self, tracks: TrackArrays) -> np.ndarray:
-        """How the points of the queries' tracks look where they are sure to be seen, unit features [N, C].
+        """The unit features [N, C] of the queries' tracks where they are sure to be seen.
 
         That is the mean over the frames in which a point is visible and like its query. Without features C is 0.
         """
-        if self._looks is None:
+        if self._features is None:
             return np.zeros((tracks.visible.shape[1], 0), np.float32)
         total = self._own.copy()
-        for first, looks in self._along(tracks.tracks):
-            sure = tracks.visible[first : first + len(looks)] & (np.vecdot(looks, self._own) >= SURE)
-            for there, some in zip(looks, sure, strict=True):
+        for first, features in self._along(tracks.tracks):
+            sure = tracks.visible[first : first + len(features)] & (np.vecdot(features, self._own) >= SURE_COSINE)
+            for there, some in zip(features, sure, strict=True):
                 total[some] += there[some]
         return total / np.maximum(np.linalg.norm(total, axis=-1, keepdims=True), 1e-6)
 
     def as_tracked(self, tracks: TrackArrays) -> Appearance:
-        """Compares points with their :meth:`typical` looks instead of their queries'."""
+        """Compares points with their :meth:`typical` features instead of their queries'."""
         other = copy.copy(self)
         other._own = self.typical(tracks)
         return other
 
     def likeness(self, typical: np.ndarray, places: np.ndarray) -> np.ndarray:
-        """Cosine similarity [T, N] of index points [T, N, 2] with :meth:`typical` looks [N, C]; 1 without features."""
-        if self._looks is None:
+        """Cosine similarity [T, N] of index points [T, N, 2] with :meth:`typical` features [N, C]; 1 without any."""
+        if self._features is None:
             return np.ones(places.shape[:2], np.float32)
-        return np.concatenate([np.vecdot(typical, looks) for _, looks in self._along(places)])
+        return np.concatenate([np.vecdot(typical, features) for _, features in self._along(places)])
 
     def like_queries(self, places: np.ndarray) -> np.ndarray:
         """The :meth:`likeness` [T, N] of index points [T, N, 2] with the queries themselves."""
         return self.likeness(self._own, places)
 
     def _along(self, places: np.ndarray) -> Iterator[tuple[int, np.ndarray]]:
-        """Looks [F, N, C] of points [T, N, 2] in the frames from the first of some on, as many as are read at once."""
+        """Features [F, N, C] of points [T, N, 2] in successive frames, each time with the first one's number."""
         frames, count = places.shape[:2]
         at_once = max(1, POINTS_AT_ONCE // max(1, count))
         for first in range(0, frames, at_once):
             part = places[first : first + at_once]
             times = np.arange(first, first + len(part)).repeat(count)
-            looks = self.at(times, part.reshape(-1, 2))
-            yield first, looks.reshape(len(part), count, looks.shape[1])
+            features = self.at(times, part.reshape(-1, 2))
+            yield first, features.reshape(len(part), count, features.shape[1])
 
     def compare(
         self, rows: np.ndarray, before: Places, after: Places, options: WalkOptions, holds: np.ndarray | bool = True
     ) -> Compared:
         """How points look after a step, compared with their queries and with themselves before it.
 
-        A point changes its looks over a video, so one that is unlike its query passes if it is like itself one step
+        A point's appearance changes over a video, so one that is unlike its query passes if it is like itself one step
         before; what is unlike both has stepped onto another surface.
 
         Args:
@@ -185,17 +185,17 @@ class Appearance:
             options: the thresholds.
             holds: bool [n], which steps are asked about; of the others only the similarity is computed.
         """
-        if self._looks is None:
+        if self._features is None:
             return Compared(np.ones(len(rows), np.float32), np.zeros(len(rows), np.float32), np.ones(len(rows), bool))
         there = self.at(*after)
         similarity, fall = np.vecdot(self._own[rows], there), np.zeros(len(rows), np.float32)
         same = similarity >= options.appearance_threshold
-        doubted = np.flatnonzero(holds & (similarity < max(ALIKE, options.appearance_threshold)))
-        here = self.at(*(of[doubted] for of in before))
-        fall[doubted] = np.vecdot(self._own[rows[doubted]], here) - similarity[doubted]
-        same[doubted] |= np.vecdot(here, there[doubted]) >= options.step_appearance_threshold
+        unsure = np.flatnonzero(holds & (similarity < max(ALIKE_COSINE, options.appearance_threshold)))
+        here = self.at(*(of[unsure] for of in before))
+        fall[unsure] = np.vecdot(self._own[rows[unsure]], here) - similarity[unsure]
+        same[unsure] |= np.vecdot(here, there[unsure]) >= options.step_appearance_threshold
         return Compared(similarity, fall, same)
 
     def at(self, t: int | np.ndarray, xy: np.ndarray) -> np.ndarray:
         """Unit features [n, C] at index points of frames, see :meth:`FeatureVolume.at`. Without features C is 0."""
-        return np.zeros((len(xy), 0), np.float32) if self._looks is None else self._looks.at(t, xy)
+        return np.zeros((len(xy), 0), np.float32) if self._features is None else self._features.at(t, xy)

@@ -1,4 +1,4 @@
-"""A last look at the original frames, which brings back the detail that shrinking them has lost.
+"""Full-resolution refinement, which brings back the detail that shrinking the frames has lost.
 
 Each visible point is aligned with its query's patch at the video's own size. Where that no longer fits, it is aligned
 with its patch in the frame before. A track is then the compromise between these measurements and its old places. What
@@ -29,17 +29,22 @@ if TYPE_CHECKING:
     from everypoint.video.originals import Originals
 
 # Lengths are in px of the working frame, unless they say otherwise.
-RADIUS = 14  # samples on each side of a point
-DENSE, SPACING = 1.9, (0.4, 0.6)  # px of the original between them, as far as that is within these lengths
+RADIUS_SAMPLES = 14  # samples on each side of a point
+ORIGINAL_SPACING_PX, SPACING_PX = (
+    1.9,
+    (0.4, 0.6),
+)  # px of the original between them, as far as that is within these lengths
 STEEP = 4.0  # times the usual slope of the point's own surface, at which a pixel's weight is a quarter
-CONFIRMS = 0.35  # largest misfit of a measurement ...
-PLACED = 0.2  # ... its largest deviation ...
-FARTHEST = 2.0  # ... and how far it may move a point
+MAX_MISFIT = 0.35  # largest misfit of a measurement ...
+PLACED_PX = 0.2  # ... its largest deviation ...
+MAX_MOVE_PX = 2.0  # ... and how far it may move a point
 UNDERRATED = 2.0  # mean error of a measurement in deviations, because neighbouring pixels err alike
-STILL_WRONG = 0.5  # share of the doubt about a point that is left once a measurement confirms it
-TRACKED = 0.5  # error of the old places
-TOGETHER = 128  # points that are aligned at once: more would leave the processor's cache
-PER_READING = 1600  # points that share one decoding of the originals: 90 kB each, and 3 kB per frame before a query
+STILL_WRONG_SHARE = 0.5  # of the uncertainty of a point that is left once a measurement confirms it
+TRACK_ERROR_PX = 0.5  # error of the old places
+POINTS_AT_ONCE = 128  # points that are aligned at once: more would leave the processor's cache
+POINTS_PER_DECODING = (
+    1600  # points that share one decoding of the originals: 90 kB each, and 3 kB per frame before a query
+)
 
 logger = logging.getLogger(__name__)
 
@@ -56,7 +61,7 @@ def in_batches(
     finish: Callable[[TrackArrays, np.ndarray], TracksWithError], found: TrackArrays, queries: np.ndarray
 ) -> TracksWithError:
     """``finish`` the tracks of queries [N, 3], as many at a time as share one decoding of the original frames."""
-    batches = rows_of(np.ones(len(queries), bool), PER_READING)
+    batches = rows_of(np.ones(len(queries), bool), POINTS_PER_DECODING)
     return concatenate_tracks(finish(found.columns(rows), queries[rows]) for rows in batches)
 
 
@@ -101,7 +106,7 @@ def align_originals(
         threads: that align groups of points.
     """
     own = queries[:, 0].astype(int)
-    parts = [slice(n, n + TOGETHER) for n in range(0, len(own), TOGETHER)]
+    parts = [slice(n, n + POINTS_AT_ONCE) for n in range(0, len(own), POINTS_AT_ONCE)]
     groups = [_Group(found.columns(part), own[part], shapes[:, part], size) for part in parts]
     frames = np.flatnonzero(found.visible.any(1)).tolist()
     with ThreadPoolExecutor(threads) as pool:
@@ -112,7 +117,7 @@ def align_originals(
 
 def _cut(image: np.ndarray, warp: np.ndarray, kept: np.ndarray | None = None) -> Patches:
     """Patches in which steep edges count little. These are mostly outlines, which may move with another thing."""
-    patches = cut(image, warp, RADIUS, kept)
+    patches = cut(image, warp, RADIUS_SAMPLES, kept)
     slope = np.hypot(patches.changes[:, 2], patches.changes[:, 5])
     steep = slope**2 / ((STEEP * np.vecdot(slope, patches.core)[:, None]) ** 2 + 0.1)
     return patches._replace(weight=patches.weight / (1 + steep) ** 2)
@@ -135,7 +140,7 @@ class _Group:
         visible = self._found.visible
         if len(rows := np.flatnonzero(visible[t] & (self._own > t))):
             start = self._warps(t, rows, image, self._shapes[t, rows])
-            for row, window in zip(rows.tolist(), windows(image, start, RADIUS), strict=True):
+            for row, window in zip(rows.tolist(), windows(image, start, RADIUS_SAMPLES), strict=True):
                 self._waiting[self._own[row]].append((t, row, window))
         if len(rows := np.flatnonzero(self._own == t)):
             self._begin(t, rows, image)
@@ -145,7 +150,7 @@ class _Group:
         if self._before is not None:
             rows, patches = self._before
             self._step[t, rows], self._step_error[t, rows] = self._aligned(patches, image, self._warps(t, rows, image))
-        rows = np.flatnonzero(visible[t] & visible[t + 1 : t + 2].any(0) & (self._move_error[t] > PLACED / 2))
+        rows = np.flatnonzero(visible[t] & visible[t + 1 : t + 2].any(0) & (self._move_error[t] > PLACED_PX / 2))
         self._before = (rows, _cut(image, self._warps(t, rows, image))) if len(rows) else None
 
     def _begin(self, t: int, rows: np.ndarray, image: np.ndarray) -> None:
@@ -154,21 +159,21 @@ class _Group:
         self._queries = self._queries or new.of(np.zeros(len(self._own), int))
         self._queries.put(rows, new)
         waiting = self._waiting.pop(t, [])
-        for first in range(0, len(waiting), TOGETHER):
-            s, n, kept = map(np.array, zip(*waiting[first : first + TOGETHER], strict=True))
+        for first in range(0, len(waiting), POINTS_AT_ONCE):
+            s, n, kept = map(np.array, zip(*waiting[first : first + POINTS_AT_ONCE], strict=True))
             patches = _cut(image, self._warps(s, n, image, self._shapes[s, n]), kept)
             beside_query, self._move_error[s, n] = self._aligned(patches, image, self._warps(t, n, image))
             self._move[s, n] = -np.matvec(self._shapes[s, n], beside_query)
 
     def adjusted(self) -> TracksWithError:
         """The tracks that agree best with all measurements: least squares, one band matrix for all of them."""
-        self._step_error[1:][self._move_error[:-1] <= PLACED / 2] = np.inf  # taken before the query confirmed them
+        self._step_error[1:][self._move_error[:-1] <= PLACED_PX / 2] = np.inf  # taken before the query confirmed them
         placed, linked = (error.T.reshape(-1, 1) ** -2 for error in (self._move_error, self._step_error))
         move, step = (of.swapaxes(0, 1).reshape(-1, 2) for of in (self._move, self._step))
-        diagonal = TRACKED**-2 + placed + linked + np.roll(linked, -1)  # no step leads to a track's first frame
+        diagonal = TRACK_ERROR_PX**-2 + placed + linked + np.roll(linked, -1)  # no step leads to a track's first frame
         target = placed * move + linked * step - np.roll(linked * step, -1, axis=0)
         moved = solveh_banded(np.hstack([-linked, diagonal]).T, target).reshape(len(self._own), -1, 2).swapaxes(0, 1)
-        wrong = STILL_WRONG * (1 - self._found.confidence)
+        wrong = STILL_WRONG_SHARE * (1 - self._found.confidence)
         error = np.minimum(self._found.error, self._move_error + wrong * self._found.error)
         return self._found._replace(
             tracks=(self._found.tracks + moved).astype(np.float32), error=error.astype(np.float32)
@@ -179,7 +184,7 @@ class _Group:
 
     def _spacing(self, image: np.ndarray) -> float:
         """Larger frames get patches that show less of the scene, and so lie on one surface nearer to its edge."""
-        return float(np.clip(DENSE / self._scale(image).max(), *SPACING))
+        return float(np.clip(ORIGINAL_SPACING_PX / self._scale(image).max(), *SPACING_PX))
 
     def _warps(
         self, t: int | np.ndarray, rows: np.ndarray, image: np.ndarray, shapes: np.ndarray | None = None
@@ -193,5 +198,5 @@ class _Group:
         """How far an alignment moves points [n, 2], and its error [n]; inf where it does not confirm them."""
         found = align(patches, image, start)
         moved, deviation = (found.xy - start[..., 2]) / self._scale(image), self._spacing(image) * found.deviation
-        counts = (found.relit < CONFIRMS) & (deviation < PLACED) & (length(moved) < FARTHEST)
+        counts = (found.relit < MAX_MISFIT) & (deviation < PLACED_PX) & (length(moved) < MAX_MOVE_PX)
         return np.where(counts[:, None], moved, 0), np.where(counts, UNDERRATED * deviation, np.inf)

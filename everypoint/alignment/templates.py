@@ -1,9 +1,9 @@
-"""Points held by their own patches, where flows would let them slide off.
+"""Template alignment: points that keep to their own patches, where flows would let them slide off.
 
 The flow on a horn, a finger or a cable is mostly that of the background. So each point's patch is also followed from
 its query outwards. It starts where the flows have the point. Where it does not fit there, it goes on as it moved, and
 then searches around. It goes on turning as it did, so it stays on the spoke of a wheel. On the way it learns which of
-its pixels move with it, and is renewed as its looks change.
+its pixels move with it, and is renewed as its appearance changes.
 
 A patch alone is a worse tracker than the flows. It replaces them only where it shows the query much better.
 """
@@ -24,26 +24,39 @@ from everypoint.alignment.texture import Surfaces
 from everypoint.geometry import inside_index, length
 from everypoint.track_arrays import TrackArrays
 
-RADIUS = 10  # px on each side of the point
-REACH = 16  # px around the expected place that are searched
-CLEAR, GOOD, LOOSE = 0.3, 0.4, 0.65  # misfits: nothing else is tried; the place is confirmed; the patch still holds
-LEAVE, STAY_AWAY = 0.6, 0.9  # share of its misfit on the track at which a patch leaves the track, and stays away
-BETTER = 0.5  # the same with the query's patch over all these frames, at which the track follows the patch
-PLAINLY = 0.2  # ... and at which it does so whatever the looks say: they hardly see thin things
-SAME = 2.0  # px between places that mean the same
-PLACED, VAGUE = 0.22, 0.6  # px of deviation up to which a patch counts; and counts if the looks agree with it
-NEAR = 4.0  # px up to which a patch and the flows measure the same place with their own errors
-ALIKE = 0.05  # by so much (cosine) a place must look more like the query for the looks to agree
-UNLIKE = 0.1  # ... and less, for them to object
-DEFORMED = 0.35  # change of shape from frame to frame, besides a turn, that no surface makes
-TURN, MOST_TURN = 0.4, 0.6  # radians by which a patch that fits nowhere is turned next to its query; and may ever be
-TURNED = 0.8  # share of its misfit that a patch must reach by such a turn
-SPINS = 0.15  # radians per frame from which on a patch is expected to go on turning
-STIFF = 20.0  # resists changes of shape away from the track: a thin thing tells little of its shape
-LEARN = 0.45  # share of a new frame in what is known of a patch
-JOLT, TWIN = 8.0, 0.1  # px from its expected place at which a patch may be on a twin, and by what misfit twins differ
-PATIENCE = 3  # frames for which a lost patch is searched
-TOGETHER = 160  # points of one thread: more would leave the processor's cache
+RADIUS_PX = 10  # on each side of the point
+REACH_PX = 16  # around the expected place that are searched
+CLEAR_MISFIT, GOOD_MISFIT, LOOSE_MISFIT = (
+    0.3,
+    0.4,
+    0.65,
+)  # misfits: nothing else is tried; the place is confirmed; the patch still holds
+LEAVE_SHARE, STAY_AWAY_SHARE = (
+    0.6,
+    0.9,
+)  # share of its misfit on the track at which a patch leaves the track, and stays away
+BETTER_SHARE = 0.5  # the same with the query's patch over all these frames, at which the track follows the patch
+PLAINLY_SHARE = 0.2  # ... and at which it does so whatever the features say: they hardly see thin things
+SAME_PX = 2.0  # between places that mean the same
+PLACED_PX, VAGUE_PX = 0.22, 0.6  # px of deviation up to which a patch counts; and counts if the features agree with it
+NEAR_PX = 4.0  # up to which a patch and the flows measure the same place with their own errors
+ALIKE_COSINE = 0.05  # by so much (cosine) a place must look more like the query for the features to agree
+UNLIKE_COSINE = 0.1  # ... and less, for them to object
+MAX_DEFORMATION = 0.35  # change of shape from frame to frame, besides a turn, that no surface makes
+TURN_RAD, MAX_TURN_RAD = (
+    0.4,
+    0.6,
+)  # radians by which a patch that fits nowhere is turned next to its query; and may ever be
+TURNED_SHARE = 0.8  # share of its misfit that a patch must reach by such a turn
+MIN_SPIN_RAD = 0.15  # radians per frame from which on a patch is expected to go on turning
+STIFFNESS = 20.0  # resists changes of shape away from the track: a thin thing tells little of its shape
+LEARN_SHARE = 0.45  # share of a new frame in what is known of a patch
+JOLT_PX, TWIN_MISFIT = (
+    8.0,
+    0.1,
+)  # px from its expected place at which a patch may be on a twin, and by what misfit twins differ
+PATIENCE_FRAMES = 3  # frames for which a lost patch is searched
+POINTS_AT_ONCE = 160  # points of one thread: more would leave the processor's cache
 
 
 class TemplateFits(NamedTuple):
@@ -59,7 +72,7 @@ class TemplateFits(NamedTuple):
 
 def align_templates(images: np.ndarray, queries: np.ndarray, tracks: np.ndarray, threads: int = 1) -> TemplateFits:
     """Follow the patches of queries [N, 3] (t, x, y index) beside tracks [T, N, 2] through frames [T, H, W, 3]."""
-    groups = np.array_split(np.arange(len(queries)), -(-len(queries) // TOGETHER))
+    groups = np.array_split(np.arange(len(queries)), -(-len(queries) // POINTS_AT_ONCE))
     with ThreadPoolExecutor(threads) as pool:
         parts = pool.map(lambda rows: _aligned(images, queries[rows], tracks[:, rows]), groups)
         return TemplateFits(*map(np.hstack, zip(*parts, strict=True)))
@@ -67,28 +80,28 @@ def align_templates(images: np.ndarray, queries: np.ndarray, tracks: np.ndarray,
 
 def _aligned(images: np.ndarray, queries: np.ndarray, tracks: np.ndarray) -> TemplateFits:
     own = queries[:, 0].astype(int)
-    first = gathered([cut(images[t], warps(queries[own == t, 1:]), RADIUS) for t in np.unique(own)], own)
-    held = TemplateFits(warps(tracks), *np.ones((5, *tracks.shape[:2]), np.float32))
-    for values in held[1:]:
+    first = gathered([cut(images[t], warps(queries[own == t, 1:]), RADIUS_PX) for t in np.unique(own)], own)
+    fits = TemplateFits(warps(tracks), *np.ones((5, *tracks.shape[:2]), np.float32))
+    for values in fits[1:]:
         values[own, np.arange(len(own))] = 0
     near = inside_index(tracks, *images.shape[1:3])
     for direction in (1, -1):
-        holder = _Templates(first, queries[:, 1:])
+        templates = _Templates(first, queries[:, 1:])
         for t in range(len(tracks))[::direction]:
-            rows = np.flatnonzero(((t - own) * direction > 0) & (near[t] | (holder.lost < PATIENCE)))
+            rows = np.flatnonzero(((t - own) * direction > 0) & (near[t] | (templates.lost < PATIENCE_FRAMES)))
             if len(rows):
-                for whole, part in zip(held, holder.step(images[t], rows, tracks[t, rows]), strict=True):
+                for whole, part in zip(fits, templates.step(images[t], rows, tracks[t, rows]), strict=True):
                     whole[t, rows] = part
-    held.deviation[:, first.contrast < PLAIN / 2] = 1  # a plain patch fits anywhere
-    return held
+    fits.deviation[:, first.contrast < PLAIN / 2] = 1  # a plain patch fits anywhere
+    return fits
 
 
 def placed(
-    held: TemplateFits, found: TrackArrays, images: np.ndarray, appearance: Appearance, surfaces: Surfaces
+    fits: TemplateFits, found: TrackArrays, images: np.ndarray, appearance: Appearance, surfaces: Surfaces
 ) -> tuple[TrackArrays, np.ndarray]:
     """The tracks of flows and patches together, and where the patch :func:`wins`."""
-    won = wins(held, found, appearance, surfaces.plain)
-    xy = np.where(won[..., None], held.warp[..., 2], averaged(held, found.tracks))
+    won = wins(fits, found, appearance, surfaces.plain)
+    xy = np.where(won[..., None], fits.warp[..., 2], averaged(fits, found.tracks))
     for t, rows in enumerate(won & surfaces.line):  # a patch finds its line again, but not its place on it
         if rows.any():
             xy[t, rows] = slid(images[t], xy[t, rows], found.tracks[t, rows])
@@ -96,19 +109,21 @@ def placed(
 
 
 def wins(
-    held: TemplateFits, found: TrackArrays, appearance: Appearance, plain: np.ndarray | bool = False
+    fits: TemplateFits, found: TrackArrays, appearance: Appearance, plain: np.ndarray | bool = False
 ) -> np.ndarray:
     """Where the places of the patches replace those of the tracks, bool [T, N].
 
     Successive frames in which the two differ are judged together, so a track does not jump back and forth. Of two
     places that fit, the patch knows better which is the twin, unless the point is ``plain`` [N]: then it has slid.
     """
-    xy = held.warp[..., 2]
-    same = length(xy - found.tracks) <= SAME
+    xy = fits.warp[..., 2]
+    same = length(xy - found.tracks) <= SAME_PX
     confirmed = (
-        (held.misfit < GOOD) & (held.deviation < PLACED) & (same | ((held.on_track < GOOD) & np.logical_not(plain)))
+        (fits.misfit < GOOD_MISFIT)
+        & (fits.deviation < PLACED_PX)
+        & (same | ((fits.on_track < GOOD_MISFIT) & np.logical_not(plain)))
     )
-    away = ~same & (held.step < LOOSE)
+    away = ~same & (fits.step < LOOSE_MISFIT)
     run = ndimage.label(away, [[0, 1, 0]] * 3)[0][away] - 1
 
     def mean(values: np.ndarray) -> np.ndarray:
@@ -117,16 +132,18 @@ def wins(
     if away.any():
         t, n = np.nonzero(away)
         gain = mean(appearance.similarity(n, xy[away], t) - appearance.similarity(n, found.tracks[away], t))
-        share = mean(held.misfit[away]) / np.maximum(mean(held.on_track[away]), 1e-6)
-        placed = mean(held.deviation[away]) < np.where((share < PLAINLY) | (gain > ALIKE), VAGUE, PLACED)
-        confirmed[away] |= placed & (share < np.where(gain < -UNLIKE, PLAINLY, BETTER))
+        share = mean(fits.misfit[away]) / np.maximum(mean(fits.on_track[away]), 1e-6)
+        placed = mean(fits.deviation[away]) < np.where(
+            (share < PLAINLY_SHARE) | (gain > ALIKE_COSINE), VAGUE_PX, PLACED_PX
+        )
+        confirmed[away] |= placed & (share < np.where(gain < -UNLIKE_COSINE, PLAINLY_SHARE, BETTER_SHARE))
     return confirmed
 
 
-def averaged(held: TemplateFits, tracks: np.ndarray) -> np.ndarray:
+def averaged(fits: TemplateFits, tracks: np.ndarray) -> np.ndarray:
     """Tracks [T, N, 2], moved half the way to their patches where these hold nearby."""
-    xy = held.warp[..., 2]
-    near = (length(xy - tracks) < NEAR) & (held.step < LOOSE) & (held.deviation < VAGUE)
+    xy = fits.warp[..., 2]
+    near = (length(xy - tracks) < NEAR_PX) & (fits.step < LOOSE_MISFIT) & (fits.deviation < VAGUE_PX)
     return np.where(near[..., None], (xy + tracks) / 2, tracks)
 
 
@@ -140,7 +157,7 @@ class _Templates:
         self._spin = np.zeros(len(xy), np.float32)  # radians per frame
         self._begun = np.zeros(len(xy), bool)  # whether it has left the frame of its query
         self._away = np.zeros(len(xy), bool)  # from the track
-        self._steady = np.zeros(len(xy), bool)  # whether it has held in the last two frames, so its motion is known
+        self._steady = np.zeros(len(xy), bool)  # whether it has fitted in the last two frames, so its motion is known
         self.lost = np.zeros(len(xy), int)  # for so many frames
 
     def step(self, image: np.ndarray, rows: np.ndarray, tracked: np.ndarray) -> TemplateFits:
@@ -151,16 +168,16 @@ class _Templates:
         patches = patches._replace(weight=patches.weight * belongs**2, core=core / core.sum(1, keepdims=True))
         query = patches._replace(colours=self._first.colours[rows])
         best = align(patches, image, warps(tracked, shape))
-        unshaped = sample(image, warps(tracked), RADIUS)  # the shape is wrong if the patch has gone astray
+        unshaped = sample(image, warps(tracked), RADIUS_PX)  # the shape is wrong if the patch has gone astray
         on_track = np.minimum(query.misfit(best.colours), query.misfit(unshaped))
         hollow = query.hollow(best.colours)
         self._try_elsewhere(patches, image, rows, tracked, best)
         turn = angle(shape, best.warp[..., :2])
-        deformed = np.abs(best.warp[..., :2] - turned(shape, turn)).max((1, 2)) > DEFORMED
-        deformed |= np.abs(turn) > MOST_TURN
-        holds, goes_on = (best.misfit < LOOSE) & ~deformed, self.lost[rows] == 0
-        spin = self._spin[rows] + turn * (holds & (best.misfit < GOOD))
-        self._spin[rows], self._begun[rows] = spin * (goes_on & (np.abs(spin) > SPINS)), True
+        deformed = np.abs(best.warp[..., :2] - turned(shape, turn)).max((1, 2)) > MAX_DEFORMATION
+        deformed |= np.abs(turn) > MAX_TURN_RAD
+        holds, goes_on = (best.misfit < LOOSE_MISFIT) & ~deformed, self.lost[rows] == 0
+        spin = self._spin[rows] + turn * (holds & (best.misfit < GOOD_MISFIT))
+        self._spin[rows], self._begun[rows] = spin * (goes_on & (np.abs(spin) > MIN_SPIN_RAD)), True
         self._warp[rows[~holds], :, 2] += self._motion[rows[~holds]]
         self.lost[rows[~holds]] += 1
         self._steady[rows] = goes_on & holds
@@ -176,25 +193,29 @@ class _Templates:
 
         Among places that fit equally well, such as the fingers of a hand, the one that continues the motion wins.
         """
-        enough = np.where(self._away[rows], STAY_AWAY, LEAVE) * best.misfit
+        enough = np.where(self._away[rows], STAY_AWAY_SHARE, LEAVE_SHARE) * best.misfit
         expected = warps(self._warp[rows, :, 2] + self._motion[rows], self._warp[rows, :, :2])
         apart = length(expected[..., 2] - best.xy)
-        jolted = self._steady[rows] & (apart > JOLT)
-        for searches, turn in ((False, 0), (True, 0), (True, TURN), (True, -TURN)):
-            unclear = (best.misfit > CLEAR) & (self.lost[rows] < PATIENCE) & ((turn == 0) | ~self._begun[rows])
-            some = np.flatnonzero(unclear if searches else jolted | (unclear & (apart > SAME / 2)))
+        jolted = self._steady[rows] & (apart > JOLT_PX)
+        for searches, turn in ((False, 0), (True, 0), (True, TURN_RAD), (True, -TURN_RAD)):
+            unclear = (
+                (best.misfit > CLEAR_MISFIT) & (self.lost[rows] < PATIENCE_FRAMES) & ((turn == 0) | ~self._begun[rows])
+            )
+            some = np.flatnonzero(unclear if searches else jolted | (unclear & (apart > SAME_PX / 2)))
             if not len(some):
                 continue
             own = patches.of(some)
             start = warps(expected[some, :, 2], turned(expected[some, :, :2], turn))
-            other = align(own, image, search(own, image, start, REACH) if searches else start, STIFF)
-            same = length(other.xy - tracked[some]) < SAME
+            other = align(own, image, search(own, image, start, REACH_PX) if searches else start, STIFFNESS)
+            same = length(other.xy - tracked[some]) < SAME_PX
             better = (other.misfit < best.misfit[some]) & (same | (other.misfit < enough[some]))
             if turn:
-                better &= other.misfit < TURNED * best.misfit[some]
+                better &= other.misfit < TURNED_SHARE * best.misfit[some]
             if not searches:
-                smooth = (length(other.xy - expected[some, :, 2]) < NEAR) & (other.deviation < PLACED)
-                better |= jolted[some] & smooth & (other.misfit < np.minimum(best.misfit[some] + TWIN, CLEAR))
+                smooth = (length(other.xy - expected[some, :, 2]) < NEAR_PX) & (other.deviation < PLACED_PX)
+                better |= (
+                    jolted[some] & smooth & (other.misfit < np.minimum(best.misfit[some] + TWIN_MISFIT, CLEAR_MISFIT))
+                )
             for old, new in zip(best, other, strict=True):
                 old[some[better]] = new[better]
 
@@ -203,10 +224,10 @@ class _Templates:
         steady = self._steady[rows]
         self._motion[rows[steady]] = (found.xy - self._warp[rows, :, 2])[steady]
         self._warp[rows], self.lost[rows] = found.warp, 0
-        self._away[rows] = length(found.xy - tracked) > 1.5 * SAME
-        self._belongs[rows] += LEARN * (found.fits - self._belongs[rows])
-        changed = rows[found.misfit > GOOD / 2]  # the others stay as they are, and so cannot drift
+        self._away[rows] = length(found.xy - tracked) > 1.5 * SAME_PX
+        self._belongs[rows] += LEARN_SHARE * (found.fits - self._belongs[rows])
+        changed = rows[found.misfit > GOOD_MISFIT / 2]  # the others stay as they are, and so cannot drift
         if len(changed):
-            new = cut(image, self._warp[changed], RADIUS)
+            new = cut(image, self._warp[changed], RADIUS_PX)
             for old, now in ((self._renewed.colours, new.colours), (self._renewed.changes, new.changes)):
-                old[changed] += LEARN * (now - old[changed])
+                old[changed] += LEARN_SHARE * (now - old[changed])

@@ -17,13 +17,13 @@ import numpy as np
 from everypoint.artifacts.flows import FlowStore, runs
 from everypoint.geometry import length
 
-HALF = 3  # px, half the side of a patch
-SIGMA = 2.0  # px of the weight over a patch
-LEAST_SPREAD = 1.5  # px by which flows have to differ to be told apart
+HALF_PX = 3  # half the side of a patch
+SIGMA_PX = 2.0  # of the weight over a patch
+MIN_SPREAD_PX = 1.5  # by which flows have to differ to be told apart
 
-_RANGE = np.arange(-HALF, HALF + 1, dtype=np.float32)
+_RANGE = np.arange(-HALF_PX, HALF_PX + 1, dtype=np.float32)
 _OFFSETS = np.stack(np.meshgrid(_RANGE, _RANGE), -1).reshape(-1, 2)  # [P, 2] (x, y)
-_WEIGHTS = np.exp(-(_OFFSETS**2).sum(-1) / (2 * SIGMA**2))
+_WEIGHTS = np.exp(-(_OFFSETS**2).sum(-1) / (2 * SIGMA_PX**2))
 _WEIGHTS /= _WEIGHTS.sum()
 _FIRST, _LATER = np.arange(0, 8, 2), np.array([1, 3, 5, 7, 8, 9, 10, 11])  # rows of :func:`circles`
 _BY_CHANNEL = np.repeat(_WEIGHTS, 3).astype(np.float32)
@@ -68,14 +68,14 @@ def alternatives(
     """
     around, (i, j) = circles(radius), (t if np.ndim(t) else np.full(len(xy), t) for t in (i, j))
     flows, spread = _competing(store, i, j, xy, there, around)
-    rows = np.flatnonzero(spread.max(0) > LEAST_SPREAD)
+    rows = np.flatnonzero(spread.max(0) > MIN_SPREAD_PX)
     nothing = Alternatives(rows[:0], xy[:0], np.zeros(0, np.float32))
     if not len(rows):
         return nothing
     own = patches(images, i[rows], xy[rows])
     first = difference(own, patches(images, j[rows], there[rows]))
     landing = (xy + flows)[:, rows].swapaxes(0, 1)  # [n, K, 2]
-    point, k = np.nonzero(np.isfinite(landing).all(-1) & (spread[:, rows].T > LEAST_SPREAD))
+    point, k = np.nonzero(np.isfinite(landing).all(-1) & (spread[:, rows].T > MIN_SPREAD_PX))
     score = np.full(landing.shape[:2], np.inf, np.float32)
     score[point, k] = difference(own[point], patches(images, j[rows][point], landing[point, k]))
     best, choice = score.min(1), score.argmin(1)
@@ -103,7 +103,7 @@ def _competing(
         at = np.ix_(some, part)
         flows[at] = _around(store, i[part], j[part], xy[part], around[some])
         spread[at] = np.nan_to_num(length(flows[at] - (there - xy)[part]))
-        part = np.flatnonzero(spread.max(0) > LEAST_SPREAD / 2)
+        part = np.flatnonzero(spread.max(0) > MIN_SPREAD_PX / 2)
     return flows, spread
 
 
@@ -113,7 +113,7 @@ def patches(images: np.ndarray, t: int | np.ndarray, xy: np.ndarray) -> np.ndarr
 
     (t, xy), found = per_point(t, xy), np.empty((len(xy), len(_OFFSETS), 3), np.uint8)
     if isinstance(images, np.ndarray) and images.flags.c_contiguous:
-        squares_at(readable(images), np.arange(len(images))[t], xy, HALF, found)
+        squares_at(readable(images), np.arange(len(images))[t], xy, HALF_PX, found)
         return found
     for image, _, rows in runs(t, 0, len(xy)):  # frames that are decoded or enlarged when they are read
         found[rows] = patches(np.ascontiguousarray(images[image])[None], 0, xy[rows])

@@ -1,4 +1,4 @@
-"""Steps that slip: a point at an occluder's edge is carried on with the occluder.
+"""Drift: a point at an occluder's edge is carried on with the occluder.
 
 Near an edge a flow network gives what is about to be covered the motion of what covers it. There and back it agrees
 with itself, since what moves so is the occluder, and from then on the track follows that. Only its looks tell: they
@@ -12,8 +12,8 @@ import numpy as np
 
 from everypoint.chaining.boundary import contrast, difference, patches
 
-OF_CONTRAST = 0.5  # share of a patch's own contrast by which the landing's differs, at least ...
-NOISE = 15.0  # ... with so much added to that contrast, for patches that have hardly any
+CONTRAST_SHARE = 0.5  # share of a patch's own contrast by which the landing's differs, at least ...
+NOISE_LEVELS = 15.0  # ... with so much added to that contrast, for patches that have hardly any
 
 
 def drifted(
@@ -39,5 +39,5 @@ def drifted(
         i, j = (np.broadcast_to(t, len(before))[rows] for t in frames)
         start = patches(images, i, before[rows])
         differs = difference(start, patches(images, j, after[rows]))
-        found[rows] = differs > OF_CONTRAST * (contrast(start) + NOISE)
+        found[rows] = differs > CONTRAST_SHARE * (contrast(start) + NOISE_LEVELS)
     return found

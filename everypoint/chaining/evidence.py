@@ -56,7 +56,7 @@ class Evidence:
             raise ValueError("competing flows and the drift check need the frames")
         self.store, self.options, self.images = store, options, images
         self.size: tuple[int, int] = store.size
-        self.looks = (
+        self.features = (
             features if features is None or isinstance(features, FeatureVolume) else FeatureVolume(features, self.size)
         )
         self._known: np.ndarray | None = None  # bool [T, gaps]
@@ -91,9 +91,9 @@ class Evidence:
     def between(self, first: int, last: int) -> Evidence:
         """What is said of the frames ``first`` to ``last`` (exclusive) alone, counted from the first."""
         images = None if self.images is None else self.images[first:last]
-        looks = None if self.looks is None else self.looks.since(first)
+        features = None if self.features is None else self.features.since(first)
         rival = None if self.rival is None else Cut(self.rival.store, first)
-        return Evidence(Cut(self.store, first), self.options, looks, images, rival)
+        return Evidence(Cut(self.store, first), self.options, features, images, rival)
 
     def both_ways(self, i: int, j: int) -> bool:
         """Whether there are flows i -> j and j -> i."""
@@ -121,4 +121,4 @@ class Evidence:
 
     def appearance(self, queries: np.ndarray) -> Appearance:
         """Compares points with queries [N, 3] (t, x, y index)."""
-        return Appearance(self.looks, queries)
+        return Appearance(self.features, queries)

@@ -24,9 +24,9 @@ from everypoint.geometry import inside_index, length
 from everypoint.track_arrays import TrackArrays, empty_tracks
 
 NEVER = 1e9  # more than any cost: an arrival that holds comes before one that does not
-LARGEST_ERROR = 20.0  # px at which the cost of one step saturates
+MAX_ERROR_PX = 20.0  # at which the cost of one step saturates
 ROWS_AT_ONCE = 512  # queries whose arrivals are judged at once: more would leave the processor's cache
-ALIKE = 0.1  # cosine with the query from which on a place where a trained tracker sees a point may show it
+ALIKE_COSINE = 0.1  # cosine with the query from which on a place where a trained tracker sees a point may show it
 
 
 class Arrivals(NamedTuple):
@@ -137,7 +137,7 @@ def _by_flows(
     if options.refuse_leaps:
         way = 2 * rows + (target > source)  # each query walks in both directions at once
         holds &= ~mismatched(evidence, way, (source, before), (target, xy), holds, looks.similarity)
-    price = cost[source, rows] + options.step_cost + np.minimum(error, LARGEST_ERROR) ** 2
+    price = cost[source, rows] + options.step_cost + np.minimum(error, MAX_ERROR_PX) ** 2
     return Arrivals(xy, price.astype(np.float32), options.appearance_cost * (1 - looks.similarity), holds)
 
 
@@ -147,7 +147,7 @@ def _directly(
     """Where the trained tracker sees queries [n] in frames [n], in one step from their own frames."""
     options, xy = evidence.options, direct.tracks.tracks[t, rows]
     similarity = appearance.similarity(rows, xy, t)
-    holds = direct.tracks.visible[t, rows] & inside_index(xy, *evidence.size) & (similarity >= ALIKE)
+    holds = direct.tracks.visible[t, rows] & inside_index(xy, *evidence.size) & (similarity >= ALIKE_COSINE)
     price = options.step_cost + direct.error[rows] ** 2  # flows carry a point better as long as they hold
     return Arrivals(xy, price, options.appearance_cost * (1 - similarity), holds)
 

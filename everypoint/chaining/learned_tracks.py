@@ -15,9 +15,9 @@ from everypoint.chaining.evidence import Evidence
 from everypoint.geometry import length
 from everypoint.track_arrays import TrackArrays
 
-LEAST_ERROR = 1.0  # px by which a good tracker is off, far from the query
-LARGEST_ERROR = 2.5  # px from which on a track does not count
-RETURNS = 1.0  # px of forward-backward error up to which a flow can judge a step
+MIN_ERROR_PX = 1.0  # by which a good tracker is off, far from the query
+MAX_ERROR_PX = 2.5  # from which on a track does not count
+MAX_CYCLE_PX = 1.0  # of forward-backward error up to which a flow can judge a step
 OF_STEP, OF_BEND = 1.67, 2.88  # median length that noise of 1 px has in a step, and in the bend of three places
 
 
@@ -30,7 +30,7 @@ class LearnedTracks(NamedTuple):
     @property
     def suits(self) -> np.ndarray:
         """Whether each track counts, bool [N]."""
-        return self.error <= LARGEST_ERROR
+        return self.error <= MAX_ERROR_PX
 
 
 def rate_learned_tracks(tracks: TrackArrays, evidence: Evidence) -> LearnedTracks:
@@ -44,12 +44,12 @@ def rate_learned_tracks(tracks: TrackArrays, evidence: Evidence) -> LearnedTrack
         rows = np.flatnonzero(seen[t] & seen[t + 1])
         if len(rows) and evidence.both_ways(t, t + 1):
             there, error = evidence.step(t, t + 1, xy[t, rows])
-            apart[t, rows] = np.where(error <= RETURNS, length(there - xy[t + 1, rows]), np.nan)
+            apart[t, rows] = np.where(error <= MAX_CYCLE_PX, length(there - xy[t + 1, rows]), np.nan)
     bend = length(xy[2:] - 2 * xy[1:-1] + xy[:-2])
     bend = np.where(seen[2:] & seen[1:-1] & seen[:-2], bend, np.nan)
     error = np.fmin(_median(apart) / OF_STEP, _median(bend) / OF_BEND)
-    error = np.maximum(np.nan_to_num(error, nan=LEAST_ERROR), LEAST_ERROR).astype(np.float32)
-    return LearnedTracks(tracks._replace(visible=seen & (error <= LARGEST_ERROR)), error)
+    error = np.maximum(np.nan_to_num(error, nan=MIN_ERROR_PX), MIN_ERROR_PX).astype(np.float32)
+    return LearnedTracks(tracks._replace(visible=seen & (error <= MAX_ERROR_PX)), error)
 
 
 def _median(values: np.ndarray) -> np.ndarray:

@@ -1,4 +1,4 @@
-"""Steps that leap: a flow over many frames carries a point to its twin, or to the background that it has left.
+"""Mismatches: a flow over many frames carries a point to its twin, or to the background that it has left.
 
 Such a flow agrees with itself there and back, and the twin looks like the query. The flows from frame to frame know
 better: they still hold the point elsewhere, or they show that the twin has been another thing all along.
@@ -13,10 +13,12 @@ from everypoint.chaining.cycle import step
 from everypoint.chaining.evidence import Evidence
 from everypoint.geometry import inside_index, length
 
-LEAP = 8.0  # px from where the step over one frame ends
-BETTER = 0.1  # by so much (cosine) a leap must look more like the query than a step over one frame that holds
-TRACED = 4  # frames from which on a step is traced back
-ELSEWHERE = 16.0  # px from the start of a step at which the trace must end to refute it
+MISMATCH_PX = 8.0  # from where the step over one frame ends
+BETTER_COSINE = (
+    0.1  # by so much (cosine) such a step must look more like the query than a step over one frame that holds
+)
+TRACED_FRAMES = 4  # frames from which on a step is traced back
+ELSEWHERE_PX = 16.0  # from the start of a step at which the trace must end to refute it
 
 
 def mismatched(
@@ -35,11 +37,11 @@ def mismatched(
     shortest = np.full(point.max(initial=0) + 1, -1)
     shortest[point[gap == 1]] = np.flatnonzero(gap == 1)
     short = shortest[point]  # -1 in presets without flows over one frame
-    asked, leaps = holds & (short >= 0), length(xy - xy[short]) > LEAP
-    found = asked & leaps & holds[short] & (similarity < similarity[short] + BETTER)
-    rows = np.flatnonzero(asked & (leaps | ~holds[short]) & ~found & (gap >= TRACED))
+    asked, leaps = holds & (short >= 0), length(xy - xy[short]) > MISMATCH_PX
+    found = asked & leaps & holds[short] & (similarity < similarity[short] + BETTER_COSINE)
+    rows = np.flatnonzero(asked & (leaps | ~holds[short]) & ~found & (gap >= TRACED_FRAMES))
     origin = _traced(evidence, after[0][rows], before[0][rows], xy[rows])
-    found[rows] = length(origin - before[1][rows]) > ELSEWHERE
+    found[rows] = length(origin - before[1][rows]) > ELSEWHERE_PX
     return found
 
 

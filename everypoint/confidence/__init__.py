@@ -1,0 +1,4 @@
+"""Visibility, confidence and expected error: one ``regression``, on predictors that each method collects.
+
+Those of ``quick`` and ``best`` are in ``flow_predictors``. ``draft`` has its own, and so has ``motion.inference``.
+"""

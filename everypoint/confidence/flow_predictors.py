@@ -1,42 +1,33 @@
-"""How far tracks can be trusted: the probability that a point is in sight and in its place, and its expected error.
+"""The predictors of the confidence of ``quick`` and ``best``, from flows, templates and appearance features.
 
-The probability is a weighted sum of a few signs through a logistic function, and the error is one through an
-exponential function. A point that is lost, that is far off, does more harm than one that is slightly off or wrongly
-shown. So a third sum estimates that risk alone, and a point is never certain while the risk is considerable.
-
-Sums know only the kinds of loss that they were fitted to, and let good signs outweigh a very bad one. So a point is
-not certain either while the flows or its own patch contradict it, or it has hopped, more than nearly all right points.
-Nor is a point on a bare cable once that has moved against the rest of the frame.
-
-``benchmarks/calibration.py`` fits the weights in ``weights.json`` and checks them on clips that it leaves out.
+Those with a threshold say that the flows or its own template contradict a point, or that it has hopped, more than
+nearly all right points; or that it lies on a bare cable that has moved against the rest of the frame.
+``benchmarks/calibration.py`` fits the weights and checks them on clips that it leaves out.
 """
 
 from __future__ import annotations
 
 import numpy as np
 from scipy.ndimage import median_filter, uniform_filter1d
-from scipy.special import expit
 
 from everypoint.alignment.patches import NOISE, pixels, warps
 from everypoint.alignment.templates import TemplateFits
-from everypoint.artifacts.stored_tracks import DOUBTFUL
 from everypoint.chaining.boundary import circles
 from everypoint.chaining.evidence import Evidence
-from everypoint.confidence.regression import Predictors, Weights, weighted
-from everypoint.geometry import inside_index, length
-from everypoint.track_arrays import TrackArrays, TracksWithError
+from everypoint.confidence.regression import Predictors
+from everypoint.geometry import length
+from everypoint.track_arrays import TrackArrays
 
-RIGHT = 8 / 854  # of the frame's longer side: a point that is nearer to its place is right
-RING = 16.0  # px to the places from which a point should stand out, and whose motion it should share
-DISTINCT = 0.1  # by so much (cosine) it should look more like its query than they do
-AROUND = 8.0  # px to the flows that show whether a point lies at the edge of something that moves
-AGREE = 1.5  # px between a flow and a track at which they half agree
-JOLT = 9.0  # px by which the motion of a point may change from frame to frame
-HOP, STEPS = 14.0, 7  # px by which a step is a hop if it differs from the median of so many steps around it
-RISKY = 0.015  # chance of being lost from which on a point is doubtful
-ALARMS = "flows object", "patch objects", "has hopped", "may have slid"  # signs with a limit instead of a weight
-SHOWN, HIDDEN = 0.5, 0.2  # confidence from which an occluded point is visible, and below which a visible one is not
-SMOOTH = 5  # frames over which noisy signs are averaged
+RIGHT_SHARE = 8 / 854  # of the frame's longer side: a point that is nearer to its place is right
+RING_PX = 16.0  # to the places from which a point should stand out, and whose motion it should share
+DISTINCT_COSINE = 0.1  # by which it should be more similar to its query than they are
+AROUND_PX = 8.0  # to the flows that show whether a point lies at the edge of something that moves
+AGREE_PX = 1.5  # between a flow and a track at which they half agree
+JOLT_PX = 9.0  # by which the motion of a point may change from frame to frame
+HOP_PX, HOP_FRAMES = 14.0, 7  # a step is a hop if it differs so much from the median of so many steps around it
+THRESHOLDED = "flows object", "patch objects", "has hopped", "may have slid"
+BECOMES_VISIBLE_ABOVE, STAYS_VISIBLE_ABOVE = 0.5, 0.2  # confidence
+SMOOTH_FRAMES = 5  # over which noisy predictors are averaged
 
 
 def predictors_of(
@@ -44,79 +35,65 @@ def predictors_of(
     queries: np.ndarray,
     images: np.ndarray,
     evidence: Evidence,
-    held: TemplateFits,
+    fits: TemplateFits,
     won: np.ndarray,
     line: np.ndarray | bool = False,
 ) -> Predictors:
     """What speaks for and against the tracks [T, N] of queries [N, 3].
 
-    Their patches placed them where they ``won``. Nothing tells how far those on a ``line`` [N] have gone along it.
+    Their templates placed them where they ``won``. Nothing tells how far those on a ``line`` [N] have gone along it.
     """
     xy, own = found.tracks, queries[:, 0].astype(int)
     appearance, asked = evidence.appearance(queries), (own, np.arange(len(own)))
     query = appearance.at(own, queries[:, 1:])
-    ring = np.max([appearance.likeness(query, xy + offset) for offset in circles(RING)[:8]], axis=0)
-    agrees = np.pad(1 / (1 + (_misses(evidence, xy) / AGREE) ** 2), ((1, 1), (0, 0)), "edge")
+    ring = np.max([appearance.likeness(query, xy + offset) for offset in circles(RING_PX)[:8]], axis=0)
+    agrees = np.pad(1 / (1 + (_misses(evidence, xy) / AGREE_PX) ** 2), ((1, 1), (0, 0)), "edge")
     agrees = (agrees[1:] + agrees[:-1]) / 2
     edge = np.log(0.1 + _spread(evidence, xy))
     by_flows = {
         "flows agree": agrees,
-        "flows object": uniform_filter1d(1 - agrees, SMOOTH, 0),
+        "flows object": uniform_filter1d(1 - agrees, SMOOTH_FRAMES, 0),
         "at an edge": edge,
-        "left an edge": np.maximum(edge[asked] - uniform_filter1d(edge, SMOOTH, 0), 0),
+        "left an edge": np.maximum(edge[asked] - uniform_filter1d(edge, SMOOTH_FRAMES, 0), 0),
     }
     by_patch = {
         "held": np.ones(won.shape),
-        "misfit": np.log(0.02 + held.misfit),
-        "deviation": np.log(0.02 + held.deviation),
+        "misfit": np.log(0.02 + fits.misfit),
+        "deviation": np.log(0.02 + fits.deviation),
     }
-    like, hollow = appearance.likeness(query, xy), np.log(np.maximum(held.hollow, 1))
+    like, hollow = appearance.likeness(query, xy), np.log(np.maximum(fits.hollow, 1))
     away = np.abs(np.arange(len(xy))[:, None] - own).clip(min=1)
     jolt = length(np.diff(np.pad(xy, ((1, 1), (0, 0), (0, 0)), "reflect", reflect_type="odd"), 2, 0))
     moves, adrift, beside = _own_motion(evidence, xy, own)
-    stands_out = uniform_filter1d(like - ring, SMOOTH, 0)
+    stands_out = uniform_filter1d(like - ring, SMOOTH_FRAMES, 0)
     colours = np.array([pixels(images[t], warps(at), 1).mean(1) for t, at in enumerate(xy)])
-    signs = {
+    common = {
         "always": np.ones(won.shape),
         "time": np.log1p(away),
         "seen": found.visible.astype(float),
         "cost of the walk": np.log(1.01 - found.confidence),
         "like itself": appearance.likeness(appearance.typical(found), xy),
         "stands out": stands_out,
-        "blends in": np.maximum(DISTINCT - stands_out, 0),
-        "patch objects": np.log(0.02 + np.where(won, held.misfit, held.on_track)),
-        "jolts": np.log(np.maximum(jolt / JOLT, 1)),
-        "has hopped": np.log1p(hopped(xy, found.visible, own) / HOP),
+        "blends in": np.maximum(DISTINCT_COSINE - stands_out, 0),
+        "patch objects": np.log(0.02 + np.where(won, fits.misfit, fits.on_track)),
+        "jolts": np.log(np.maximum(jolt / JOLT_PX, 1)),
+        "has hopped": np.log1p(hopped(xy, found.visible, own) / HOP_PX),
         "moves by itself": np.log(0.5 + moves),
-        "may have slid": line * np.maximum(adrift / (RIGHT * max(evidence.size)) - 1, 0),
+        "may have slid": line * np.maximum(adrift / (RIGHT_SHARE * max(evidence.size)) - 1, 0),
         "outrun at the query": np.broadcast_to(np.log((1 + beside) / (1 + moves[asked])).clip(min=0), won.shape),
         "other colour": np.log(2 * NOISE + np.linalg.norm(colours - colours[asked], axis=-1)),
-        "changes": np.log(0.02 + held.step),
-        "left behind": uniform_filter1d(hollow, SMOOTH, 0),
+        "changes": np.log(0.02 + fits.step),
+        "left behind": uniform_filter1d(hollow, SMOOTH_FRAMES, 0),
         "left behind on the way": on_the_way(np.add, hollow, own) / away,
         "most unlike on the way": on_the_way(np.maximum, 1 - like, own),
     }
-    signs |= {name: sign * ~won for name, sign in by_flows.items()}
-    return signs | {name: sign * won for name, sign in by_patch.items()}
+    common |= {name: value * ~won for name, value in by_flows.items()}
+    return common | {name: value * won for name, value in by_patch.items()}
 
 
-def rated(
-    xy: np.ndarray, queries: np.ndarray, signs: Predictors, weights: Weights, size: tuple[int, int]
-) -> TracksWithError:
-    """Tracks [T, N, 2] in frames of ``size`` (H, W) with the confidence, error and visibility that their signs give."""
-    (confidence, error), given = predicted(signs, weights), np.arange(len(xy))[:, None] == queries[:, 0]
-    confidence, error = np.where(given, 1, confidence * inside_index(xy, *size)), np.where(given, 0, error)
-    xy = np.where(given[..., None], queries[:, 1:], xy).astype(np.float32)
-    return TracksWithError(xy, confidence > np.where(signs["seen"] > 0, HIDDEN, SHOWN), confidence, error)
-
-
-def predicted(signs: Predictors, weights: Weights) -> tuple[np.ndarray, np.ndarray]:
-    """The confidence [T, N], and the expected error [T, N] in px."""
-    right, lost, off = (weighted(signs, weights[what]) for what in ("right", "lost", "error"))
-    risk = expit(lost)
-    alarmed = np.any([signs[name] > limit for name, limit in weights["limits"].items()], axis=0)
-    most = np.where(alarmed | (risk > RISKY), DOUBTFUL * (1 - risk / 4), 1)  # the greater the risk, the more doubtful
-    return np.minimum(expit(right), most).astype(np.float32), np.exp(off).astype(np.float32)
+def visible_above(predictors: Predictors) -> np.ndarray:
+    """The confidence [T, N] above which a point is visible. It is lower where the flows have seen it."""
+    return np.where(predictors["seen"] > 0, STAYS_VISIBLE_ABOVE, BECOMES_VISIBLE_ABOVE)
 
 
 def on_the_way(join: np.ufunc, values: np.ndarray, own: np.ndarray) -> np.ndarray:
@@ -137,8 +114,8 @@ def hopped(xy: np.ndarray, visible: np.ndarray, own: np.ndarray) -> np.ndarray:
     array([ 0.,  0.,  0., 20., 20., 20.,  0.,  0.,  0.,  0.])
     """
     steps = np.diff(xy, axis=0)
-    hops = steps - median_filter(steps, (STEPS, 1, 1))
-    hops *= ((length(hops) > HOP) & visible[1:] & visible[:-1])[..., None]
+    hops = steps - median_filter(steps, (HOP_FRAMES, 1, 1))
+    hops *= ((length(hops) > HOP_PX) & visible[1:] & visible[:-1])[..., None]
     total = np.cumsum(np.pad(hops, ((1, 0), (0, 0), (0, 0))), axis=0)
     return length(total - total[own, np.arange(len(own))])
 
@@ -159,7 +136,7 @@ def _misses(evidence: Evidence, xy: np.ndarray) -> np.ndarray:
 def _spread(evidence: Evidence, xy: np.ndarray) -> np.ndarray:
     """By how many px [T, N] the flows to a neighbouring frame differ around tracks."""
     t = np.arange(len(xy))
-    flows = np.array([_flow(evidence, t, np.abs(t - 1), xy + offset) for offset in circles(AROUND)[:8]])
+    flows = np.array([_flow(evidence, t, np.abs(t - 1), xy + offset) for offset in circles(AROUND_PX)[:8]])
     return length(flows - flows.mean(0)).mean(0)
 
 
@@ -171,7 +148,7 @@ def _own_motion(evidence: Evidence, xy: np.ndarray, own: np.ndarray) -> tuple[np
     t, (height, width) = np.arange(len(xy)), evidence.size
     other, grid = np.abs(t - 1), (np.indices((12, 8)).reshape(2, -1).T + 0.5) * [width / 12, height / 8]
     common = np.median(_flow(evidence, t, other, np.tile(grid.astype(np.float32), (len(t), 1, 1))), axis=1)[:, None]
-    around = _flow(evidence, own, other[own], xy[own, np.arange(len(own)), None] + circles(RING)[:8])
+    around = _flow(evidence, own, other[own], xy[own, np.arange(len(own)), None] + circles(RING_PX)[:8])
     place = xy + np.cumsum(common * (t > 0)[:, None, None], axis=0)
     ways = xy[other] - xy - common, place - place[own, np.arange(len(own))], around - common[own]
     moves, adrift, beside = (length(way) for way in ways)

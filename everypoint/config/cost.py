@@ -10,8 +10,8 @@ PLAIN_MB, TORCH_MB, CUDA_MB = 150, 750, 3500  # of a process, with torch, and of
 NOTES = 1500  # bytes of the description of one result
 
 # Limits that the trackers keep and the estimates assume.
-PART = 96  # frames of a temporal window; videos of up to so many are tracked whole
-SHARED = 32  # frames of two neighbouring windows, as many as the longest flow spans
+WINDOW_FRAMES = 96  # of a tracker's temporal window; shots of up to so many are tracked whole
+OVERLAP_FRAMES = 32  # of two neighbouring windows, as many as the longest flow spans
 POINTS_AT_ONCE = 16384  # 800 MB in a window
 HELD_MB = 3300.0  # of flows in memory: all pairs of the default plan for 256 frames at 854x854
 CONTEXTS_HELD = 100  # frames with queries: RAFT's context takes half a second to make, and 3 MB at 854x480

@@ -9,7 +9,6 @@ cadex-fast           ours, after Song et al.           cadex        training.on_
 motion-model         ours                              lattice      training.on_tracks
 planes               ours                              planes       planes.training
 
-``model`` is the interface of all, ``fit`` trains one, ``readout`` and ``tracker`` query it, and ``files`` stores it.
-``confidence`` rates its tracks, and ``fusion`` and ``redetect`` refine them.
-A long video has one model per temporal window: see ``windows`` and ``across_windows``.
+``model`` is the interface of all, ``fit`` trains one, ``inference`` queries it, and ``files`` stores it. A long video
+has one model per temporal window; see ``windows``.
 """

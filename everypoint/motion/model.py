@@ -38,9 +38,7 @@ class VideoModel(nn.Module):
     has_rays = False  # whether a pixel costs a whole ray
     frames_at_once = 2**16  # of a read-out, at most
     long_tracks: LongTracks | None = None  # from which it has learned, if any
-    calibrated = (
-        False  # whether :mod:`everypoint.motion.inference.confidence` rates its tracks; older files keep their rule
-    )
+    calibrated = False  # whether ``inference.confidence`` rates its tracks; older files keep their rule
     video: VideoMeta | None = None  # that it was fitted to; unknown in older files
     preset = ""  # the name that it was fitted under; unknown in older files
     point_bytes: int  # of one hidden layer for one point, which determines how many a read-out handles at once

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import bisect
 import functools
-import itertools
 import os
 from collections.abc import Callable
 from dataclasses import replace
@@ -19,6 +17,7 @@ from everypoint.errors import ArtifactError
 from everypoint.geometry import queries_to_index, raster_to_index, scale_raster
 from everypoint.motion.inference.readout import Nearness, model_depths
 from everypoint.motion.model import VideoModel
+from everypoint.windows.ranges import Windows
 
 LOADED = 2  # windows that stay in memory
 Found = TypeVar("Found", bound=Tracks)
@@ -33,9 +32,8 @@ class WindowedModel:
 
     def __init__(self, path: str | os.PathLike[str], load: Callable[[BinaryIO], VideoModel]) -> None:
         self.path, self._load, self._index = Path(path).absolute(), load, load_index(path)
-        self.video, self.features, self.windows = self._index[:3]
+        self.video, self.features, self.windows = self._index.video, self._index.features, Windows(self._index.windows)
         self.frames, self.frame_size = self.video.frames, self.video.size
-        self.seams = [(after.start + before.stop) // 2 for before, after in itertools.pairwise(self.windows)]
         self.window = functools.lru_cache(LOADED)(self._window)
 
     def _window(self, number: int) -> VideoModel:
@@ -46,21 +44,20 @@ class WindowedModel:
 
     def at(self, frame: int) -> tuple[VideoModel, int]:
         """The model that answers for a frame, and the frame's number in its window."""
-        number = bisect.bisect_right(self.seams, frame)
+        number = int(self.windows.at(frame))
         return self.window(number), frame - self.windows[number].start
 
     def depths(self, queries: np.ndarray, tracks: np.ndarray, visible: np.ndarray) -> np.ndarray:
         """The depths float32 [T, N] along tracks [T, N, 2] of queries [N, 3]; NaN in windows that never show them."""
         found = np.full(visible.shape, np.nan, np.float32)
-        for number, (first, end) in enumerate(itertools.pairwise([0, *self.seams, self.frames])):
-            window = self.windows[number]
-            seen = visible[window.start : window.stop]
+        for number, window in enumerate(self.windows):
+            seen, own = visible[window.start : window.stop], self.windows.own(number)
             if not len(rows := np.flatnonzero(seen.any(0))):
                 continue
             away = np.abs(np.array(window)[:, None] - queries[rows, 0])
             t = np.where(seen[:, rows], away, np.inf).argmin(0)
             depths = model_depths(self.window(number), np.column_stack([t, tracks[window.start + t, rows]]))
-            found[first:end, rows] = depths[first - window.start : end - window.start]
+            found[own.start : own.stop, rows] = depths[own.start - window.start : own.stop - window.start]
         return found
 
 

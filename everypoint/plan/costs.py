@@ -17,13 +17,13 @@ from everypoint.config.cost import (
     CUDA_MB,
     HELD_MB,
     NOTES,
-    PART,
+    OVERLAP_FRAMES,
     PLAIN_MB,
     POINTS_AT_ONCE,
-    SHARED,
     START,
     START_TORCH,
     TORCH_MB,
+    WINDOW_FRAMES,
     Cost,
     Size,
 )
@@ -31,7 +31,7 @@ from everypoint.config.flow import Dis, count_pairs
 from everypoint.config.long_tracks import JOINED_ABOVE
 from everypoint.config.matches import SparseOptions
 from everypoint.config.trackers import DraftPreset, ModelPreset, Preset, WalkPreset
-from everypoint.config.windows import windows_of
+from everypoint.windows.ranges import windows_of
 
 TIME_SLACK, MEMORY_SLACK = 3.0, 1.5
 LEAST_MINUTES, LEAST_MB = 10, 500
@@ -235,9 +235,9 @@ def tracks(size: Size, preset: Preset, points: int) -> Cost:
 
 
 def _tracking(size: Size, preset: Preset, points: int) -> Cost:
-    if isinstance(preset, WalkPreset) and preset.live_flow is not None and size.frames > PART:
-        parts = (size.frames - SHARED) / (PART - SHARED)
-        one = _tracking(size._replace(frames=PART), preset, points)
+    if isinstance(preset, WalkPreset) and preset.live_flow is not None and size.frames > WINDOW_FRAMES:
+        parts = (size.frames - OVERLAP_FRAMES) / (WINDOW_FRAMES - OVERLAP_FRAMES)
+        one = _tracking(size._replace(frames=WINDOW_FRAMES), preset, points)
         two = 2 * one.megabytes - TORCH_MB  # the next part takes over flows of the one before
         whole = two + 60e-6 * size.frames * points  # with the tracks themselves
         return one._replace(seconds=parts * one.seconds, single=parts * one.single, megabytes=whole)

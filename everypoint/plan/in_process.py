@@ -22,7 +22,6 @@ from everypoint.config.features import FeatureMethod
 from everypoint.config.long_tracks import LongTrackOptions, too_long
 from everypoint.config.presets import load_preset, preset_names
 from everypoint.config.trackers import ModelPreset
-from everypoint.config.windows import windows_of
 from everypoint.errors import ArtifactError
 from everypoint.features.stored import load_features
 from everypoint.jobs.device import torch_device
@@ -39,6 +38,7 @@ from everypoint.tracking.base import TrackInputs
 from everypoint.video.decode import STILL_FPS
 from everypoint.video.discover import Entry
 from everypoint.video.ffmpeg import processors
+from everypoint.windows.ranges import windows_of
 
 logger = logging.getLogger(__name__)
 

@@ -5,7 +5,6 @@ A long video is crossed in temporal windows. Each looks back to its first frame,
 
 from __future__ import annotations
 
-import bisect
 import functools
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
@@ -78,12 +77,12 @@ def windows(clip: ClipTracker, model: VideoModel | WindowedModel | None, frames:
     while frames:
         start = frames[0] - frames.step
         if isinstance(model, WindowedModel):
-            number = bisect.bisect_right(model.seams, frames[0])
-            own, ends = model.windows[number], [-1, *model.seams, model.frames]
-            if start not in own:  # a cut
+            number = int(model.windows.at(frames[0]))
+            whole, own = model.windows[number], model.windows.own(number)
+            if start not in whole:  # a cut
                 return
-            reach = ends[number + 1] - frames[0] if frames.step > 0 else start - max(0, ends[number])
-            window = _of_model(model.window(number), own.start, start, frames[:reach])
+            reach = own.stop - frames[0] if frames.step > 0 else start - own.start
+            window = _of_model(model.window(number), whole.start, start, frames[:reach])
         else:
             window = _of_dense(clip, start, frames[:FAST]) if model is None else _of_model(model, 0, start, frames)
         yield window

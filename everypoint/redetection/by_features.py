@@ -1,101 +1,115 @@
-"""Points that the flows have lost for good, found by their looks.
+"""Points that the flows have lost for good, found by their appearance features.
 
-The cells of each frame that look most like a point are joined over time into a path with few jumps. Where that path
-leaves the track, the point is followed from its most alike place, both ways in time. Each frame then takes the track
-on which the point looks more like itself, again with few jumps. So looks only propose: flows must confirm the place.
+The cells of each frame that are most similar to a point are joined over time into a path with few jumps. Where that
+path leaves the track, the point is tracked from its most similar place. Each frame then takes the track on which the
+point is more similar to itself, again with few jumps. So features only propose: flows must confirm the place.
 """
 
 from __future__ import annotations
+
+from collections.abc import Callable
 
 import numpy as np
 from scipy.ndimage import uniform_filter1d
 
 from everypoint.alignment.appearance import Appearance, FeatureVolume
 from everypoint.geometry import inside_index, length
+from everypoint.redetection.loop import REDETECTED_CONFIDENCE, redetect
 from everypoint.redetection.matcher import Matcher
-from everypoint.track_arrays import Follow, TrackArrays, cheapest_path
+from everypoint.track_arrays import TrackArrays, cheapest_path
 
 ROUNDS = 3  # each finds one more stretch of a track
-CELLS = 6  # of a frame that may show the point
-SURE = 0.7  # likeness (cosine) from which on a visible point is not looked for
-ABSENT = 0.3  # a cell must be more alike than this to lead the path away from the track ...
-HIDDEN = 0.5  # ... and a new track more than this to show a point that was hidden
-KEEP = 0.06  # likeness by which the track that is there is preferred
-JUMP, FAR = 0.6, 60.0  # the price in likeness of a jump over so many px or more; shorter ones cost their share
-ELSEWHERE = 7.0  # px between places that differ by more than the size of cells explains
+CANDIDATE_CELLS = 6  # per frame
+SURE_COSINE = 0.7  # from which a visible point is not searched
+MIN_COSINE = 0.3  # of a cell that leads the path away from the track
+SHOWN_COSINE = 0.5  # of a new track that shows an occluded point
+KEEP_COSINE = 0.06  # by which the old track is preferred
+JUMP_COSINE, JUMP_PX = 0.6, 60.0  # the price of a jump of this length or more; shorter ones cost their share
+ELSEWHERE_PX = 7.0  # between places that differ by more than the size of cells explains
 
 
 def redetect_by_features(
     found: TrackArrays,
     queries: np.ndarray,
-    looks: FeatureVolume,
+    features: FeatureVolume,
     matcher: Matcher,
-    follow: Follow,
-    plain: np.ndarray | None = None,
+    follow: Callable[[np.ndarray], TrackArrays],
+    textureless: np.ndarray | None = None,
 ) -> TrackArrays:
-    """The tracks [T, N] of queries [N, 3] (t, x, y index), with what their looks find again.
+    """The tracks [T, N] of queries [N, 3] (t, x, y index), with what their features find again.
 
-    Args:
-        found: the tracks so far.
-        queries: their points.
-        looks: of all frames.
-        matcher: places a point within its cell.
-        follow: tracks points from where they are found.
-        plain: bool [N], points that are not looked for: their features describe what is around them, or the border.
+    ``textureless`` points, bool [N], are not searched: their features describe what is around them, or the border.
     """
-    out = TrackArrays(*(of.copy() for of in found))
-    rows = np.arange(len(queries)) if plain is None else np.flatnonzero(~plain)
+    rows = np.arange(len(queries)) if textureless is None else np.flatnonzero(~textureless)
     tried = np.zeros(found.visible.shape, bool)
-    for _ in range(ROUNDS if len(rows) else 0):
-        old, own = out.columns(rows), queries[rows, 0].astype(int)
-        appearance = Appearance(looks, queries[rows])
-        typical = appearance.typical(old)
-        alike = appearance.likeness(typical, old.tracks)
-        alike[own, np.arange(len(rows))] = len(alike)  # no path passes the query by
-        path, worth = _proposed(old, alike, typical, looks)
-        worth[tried[:, rows]] = 0
-        some = np.flatnonzero(worth.any(0))
-        if not len(some):
-            break
-        t, rows = worth[:, some].argmax(0), rows[some]
-        cell = path[t, some]
-        matched = matcher.match(own[some], t, queries[rows, 1:], cell)
-        agrees = (length(matched - cell) < ELSEWHERE) & inside_index(matched, *matcher.size)
-        new = follow(np.column_stack([t, np.where(agrees[:, None], matched, cell)]).astype(np.float32))
-        new = new._replace(confidence=np.minimum(new.confidence, 0.5))
-        tried[:, rows] |= length(new.tracks - path[:, some]) < ELSEWHERE
-        visible = np.stack([old.visible[:, some], new.visible], 2)
-        both = np.stack([alike[:, some], appearance.likeness(typical[some], new.tracks)], 2)
-        places = np.stack([old.tracks[:, some], new.tracks], 2)
-        t, n = np.nonzero(best_path(places, np.where(visible, both, HIDDEN), visible))
-        for whole, part in zip(out, new, strict=True):
-            whole[t, rows[n]] = part[t, n]
-    return out
+    for _ in range(ROUNDS):
+        if len(rows):
+            search = _ByFeatures(found, queries, rows, tried, features, matcher)
+            found, rows = redetect(search, follow), search.rows[search.best.any(0)]
+    return found
 
 
-def _proposed(
-    found: TrackArrays, alike: np.ndarray, typical: np.ndarray, looks: FeatureVolume
+class _ByFeatures:
+    """One round for the points ``rows``. It notes in ``tried`` [T, N] where a new track has followed the path."""
+
+    def __init__(
+        self,
+        found: TrackArrays,
+        queries: np.ndarray,
+        rows: np.ndarray,
+        tried: np.ndarray,
+        features: FeatureVolume,
+        matcher: Matcher,
+    ) -> None:
+        self.found, self.rows, self._queries, self._tried, self._matcher = found, rows, queries[rows], tried, matcher
+        self._old, self._appearance = found.columns(rows), Appearance(features, self._queries)
+        self._typical = self._appearance.typical(self._old)
+        self._cosine = self._appearance.likeness(self._typical, self._old.tracks)
+        self._cosine[self._queries[:, 0].astype(int), np.arange(len(rows))] = len(tried)  # no path misses the query
+        self._path, self.best = _most_similar_path(self._old, self._cosine, self._typical, features)
+        self.best[tried[:, rows]] = 0
+
+    def propose(self) -> np.ndarray:
+        places, some = np.full(self._queries.shape, np.nan, np.float32), np.flatnonzero(self.best.any(0))
+        t, queries = self.best[:, some].argmax(0), self._queries[some]
+        cell = self._path[t, some]
+        matched = self._matcher.match(queries[:, 0].astype(int), t, queries[:, 1:], cell)
+        agrees = (length(matched - cell) < ELSEWHERE_PX) & inside_index(matched, *self._matcher.size)
+        places[some] = np.column_stack([t, np.where(agrees[:, None], matched, cell)])
+        return places
+
+    def verify(self, gaps: np.ndarray, again: TrackArrays) -> tuple[TrackArrays, np.ndarray]:
+        self._tried[:, self.rows[gaps]] |= length(again.tracks - self._path[:, gaps]) < ELSEWHERE_PX
+        places, visible, _ = (np.stack(of, 2) for of in zip(self._old.columns(gaps), again, strict=True))
+        cosines = np.stack([self._cosine[:, gaps], self._appearance.likeness(self._typical[gaps], again.tracks)], 2)
+        accepted = best_path(places, np.where(visible, cosines, SHOWN_COSINE), visible)
+        return again._replace(confidence=np.minimum(again.confidence, REDETECTED_CONFIDENCE)), accepted
+
+
+def _most_similar_path(
+    found: TrackArrays, cosine: np.ndarray, typical: np.ndarray, features: FeatureVolume
 ) -> tuple[np.ndarray, np.ndarray]:
-    """The path [T, N, 2] that looks most like each point, and what its places [T, N] are worth: 0 on the track."""
-    places, likeness = found.tracks[:, :, None].repeat(1 + CELLS, 2), np.full((*alike.shape, 1 + CELLS), -1.0)
-    likeness[..., 0] = np.maximum(alike, ABSENT)
-    for t, doubted in enumerate(~found.visible | (alike < SURE)):
-        if doubted.any():
-            places[t, doubted, 1:], likeness[t, doubted, 1:] = looks.most_alike(t, typical[doubted], CELLS)
-    chosen = *np.indices(alike.shape), best_path(places, likeness, np.ones(likeness.shape, bool))
-    away = length(places[chosen] - found.tracks) > ELSEWHERE
-    worth = likeness[chosen] * (away | ~found.visible) * (likeness[chosen] > HIDDEN)
+    """The path [T, N, 2] that is most similar to each point, and the cosines [T, N] of its places; 0 on the track."""
+    places = found.tracks[:, :, None].repeat(1 + CANDIDATE_CELLS, 2)
+    cosines = np.full(places.shape[:3], -1.0)
+    cosines[..., 0] = np.maximum(cosine, MIN_COSINE)
+    for t, unsure in enumerate(~found.visible | (cosine < SURE_COSINE)):
+        if unsure.any():
+            places[t, unsure, 1:], cosines[t, unsure, 1:] = features.most_alike(t, typical[unsure], CANDIDATE_CELLS)
+    chosen = *np.indices(cosine.shape), best_path(places, cosines, np.ones(cosines.shape, bool))
+    away = length(places[chosen] - found.tracks) > ELSEWHERE_PX
+    worth = cosines[chosen] * (away | ~found.visible) * (cosines[chosen] > SHOWN_COSINE)
     return places[chosen], np.where(worth > 0, uniform_filter1d(worth, 3, 0), 0)
 
 
-def best_path(places: np.ndarray, likeness: np.ndarray, visible: np.ndarray) -> np.ndarray:
-    """Which of K places [T, N, K, 2] to take, int [T, N]: the largest sum of likeness [T, N, K] less the jumps.
+def best_path(places: np.ndarray, cosines: np.ndarray, visible: np.ndarray) -> np.ndarray:
+    """Which of K places [T, N, K, 2] to take, int [T, N]: the largest sum of cosines [T, N, K] less the jumps.
 
     The first one is preferred. A jump from or to a place that is not ``visible`` [T, N, K] costs half.
     """
 
     def jumps(t: int) -> np.ndarray:
-        jump = np.minimum(length(places[t - 1, :, :, None] - places[t, :, None]) / FAR, 1)
-        return JUMP * np.where(visible[t - 1, :, :, None] & visible[t, :, None], jump, jump / 2)
+        jump = np.minimum(length(places[t - 1, :, :, None] - places[t, :, None]) / JUMP_PX, 1)
+        return JUMP_COSINE * np.where(visible[t - 1, :, :, None] & visible[t, :, None], jump, jump / 2)
 
-    return cheapest_path(-likeness - KEEP * (np.arange(places.shape[2]) == 0), jumps)
+    return cheapest_path(-cosines - KEEP_COSINE * (np.arange(places.shape[2]) == 0), jumps)

@@ -8,12 +8,13 @@ from everypoint.alignment.patch_loops import align, search
 from everypoint.alignment.patches import cut, turned, warps
 from everypoint.geometry import length
 
-RADIUS, CLEAR, REGAIN_CORRECTED, VAGUE = 10, 0.9, 10.0, 0.3
+RADIUS_SAMPLES = 10  # on each side of the point
 TURNS, STIFFNESS = 12, 2.0  # turns that are tried, and what resists the alignment of the rest
-UPRIGHT = 0.02  # correlation by which a template that has not turned is preferred
-WIDE, REACH = 3, 8  # px between the samples of a template with its surroundings, and samples that are searched
-FARTHEST = 1.2 * WIDE * REACH  # px by which it may move a point
-CLEAR_WIDE, FAR = 0.85, 0.001  # the correlation that it needs, and how much more per px
+UPRIGHT_BONUS = 0.02  # correlation by which a template that has not turned is preferred
+MIN_CORRELATION, MAX_PX, MAX_DEVIATION_PX = 0.9, 10.0, 0.3  # of a template, of the move, and of the place
+WIDE_SPACING_PX, REACH_SAMPLES = 3, 8  # of a template with its surroundings, and of its search
+WIDE_MAX_PX = 1.2 * WIDE_SPACING_PX * REACH_SAMPLES  # by which it may move a point
+WIDE_MIN_CORRELATION, CORRELATION_PER_PX = 0.85, 0.001  # that it needs, and how much more for a move
 
 
 def recognised(images: np.ndarray, queries: np.ndarray, tracked: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
@@ -21,7 +22,7 @@ def recognised(images: np.ndarray, queries: np.ndarray, tracked: np.ndarray) -> 
 
     Both are (t, x, y index) in frames uint8 [T, H, W, 3]. A template that does not fit at once is searched with its
     surroundings, since tracks slide on smooth things that turn. Where only these fit, the place [N, 2] is off by up
-    to ``WIDE`` px and does not count as known. A point that is not found at all keeps its place.
+    to ``WIDE_SPACING_PX`` and does not count as known. A point that is not found at all keeps its place.
     """
     xy, known = tracked[:, 1:].copy(), np.zeros(len(queries), bool)
     pairs = np.column_stack([queries[:, 0], tracked[:, 0]]).astype(int)
@@ -42,14 +43,16 @@ def _fitted(
     xy, known = start.copy(), np.zeros(len(start), bool)
     if not len(start):
         return xy, known
-    spacing, farthest, least = (WIDE, FARTHEST, CLEAR_WIDE) if wide else (1, REGAIN_CORRECTED, CLEAR)
+    spacing, farthest, least = (
+        (WIDE_SPACING_PX, WIDE_MAX_PX, WIDE_MIN_CORRELATION) if wide else (1, MAX_PX, MIN_CORRELATION)
+    )
     upright, best = spacing * np.eye(2, dtype=np.float32), np.full(len(start), least)
-    own = cut(frames[0], warps(points, upright), RADIUS)
+    own = cut(frames[0], warps(points, upright), RADIUS_SAMPLES)
     for turn, shape in enumerate(turned(upright, 2 * np.pi * np.arange(TURNS) / TURNS)):
         warp = warps(start, shape)
-        found = align(own, frames[1], search(own, frames[1], warp, REACH) if wide else warp, STIFFNESS)
+        found = align(own, frames[1], search(own, frames[1], warp, REACH_SAMPLES) if wide else warp, STIFFNESS)
         away = length(found.xy - start)
-        alike = own.correlation(found.colours) - UPRIGHT * (turn > 0) - wide * FAR * away
-        better = (alike > best) & (found.deviation < VAGUE) & (away < farthest)
+        alike = own.correlation(found.colours) - UPRIGHT_BONUS * (turn > 0) - wide * CORRELATION_PER_PX * away
+        better = (alike > best) & (found.deviation < MAX_DEVIATION_PX) & (away < farthest)
         xy[better], known[better], best[better] = found.xy[better], True, alike[better]
     return xy, known

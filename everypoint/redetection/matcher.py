@@ -10,12 +10,12 @@ from everypoint.alignment.appearance import FeatureVolume
 from everypoint.alignment.patches import grid
 from everypoint.geometry import length
 
-REACH, CELL = 48, 8  # px around the expected place that are searched, and between the places that are tried first
-FAR = 0.1  # cosine by which a place at that reach must be more alike
+REACH_PX, CELL_PX = 48, 8  # around the expected place that are searched, and between the places that are tried first
+FAR_COSINE = 0.1  # by which a place at that reach must be more similar
 CANDIDATES = 4  # of these places, whose surroundings are compared too
 POINTS_AT_ONCE = 64  # more would leave the processor's cache
 
-_CROSS = CELL * np.array([[0, 0], [1, 0], [0, 1], [-1, 0], [0, -1]], np.float32)  # a point and its surroundings ...
+_CROSS = CELL_PX * np.array([[0, 0], [1, 0], [0, 1], [-1, 0], [0, -1]], np.float32)  # a point and its surroundings ...
 _WEIGHTS = np.array([1, 0.125, 0.125, 0.125, 0.125], np.float32)[:, None]  # ... and how much they count
 
 
@@ -39,10 +39,10 @@ class Matcher(Protocol):
 class FeatureMatcher:
     """The :class:`Matcher` that takes the place whose features are most like the point's."""
 
-    error, alike, certain = CELL / 2, 0.5, 0.7  # the most alike of many places always resembles the point a little
+    error, alike, certain = CELL_PX / 2, 0.5, 0.7  # the most alike of many places always resembles the point a little
 
-    def __init__(self, looks: FeatureVolume) -> None:
-        self._looks, self.size = looks, looks.size
+    def __init__(self, features: FeatureVolume) -> None:
+        self._features, self.size = features, features.size
 
     def match(
         self, i: np.ndarray, j: np.ndarray, xy: np.ndarray, expected: np.ndarray, updates: int | None = None
@@ -55,18 +55,18 @@ class FeatureMatcher:
 
     def _match(self, own: np.ndarray, t: np.ndarray, expected: np.ndarray) -> np.ndarray:
         """The same for points with these weighted features [n, 5, C]: the best cells, then ever smaller steps."""
-        rows, offsets = np.arange(len(own)), CELL * _square(REACH // CELL)
-        price = FAR * length(offsets) / REACH
+        rows, offsets = np.arange(len(own)), CELL_PX * _square(REACH_PX // CELL_PX)
+        price = FAR_COSINE * length(offsets) / REACH_PX
         best = np.argsort(price - np.matvec(self._at(t, expected[:, None] + offsets), own[:, 0]), 1)[:, :CANDIDATES]
         places, price = expected[:, None] + offsets[best], price[best]
-        for step in (CELL / 2, CELL / 4, CELL / 8, 0):
+        for step in (CELL_PX / 2, CELL_PX / 4, CELL_PX / 8, 0):
             alike = np.einsum("nkoc,noc->nk", self._at(t, places[:, :, None] + _CROSS), own)
             places, price = places[rows, (alike - price).argmax(1), None] + step * _square(1), np.zeros(1)
         return places[:, 0]
 
     def _at(self, t: np.ndarray, xy: np.ndarray) -> np.ndarray:
         """Features [n, ..., C] at points [n, ..., 2] of frames [n]."""
-        return self._looks.at(t.repeat(xy[0].size // 2), xy.reshape(-1, 2)).reshape(*xy.shape[:-1], -1)
+        return self._features.at(t.repeat(xy[0].size // 2), xy.reshape(-1, 2)).reshape(*xy.shape[:-1], -1)
 
 
 def _square(radius: int) -> np.ndarray:

@@ -69,10 +69,10 @@ def run(
         model=fitted,
         originals=originals_of(original, video),
     )
-    if video.cuts:
-        logger.warning("%s has a cut at frame %s; tracks cross it", video.name, ", ".join(map(str, video.cuts)))
     unfinished = Path(output).with_name(f"unfinished-{VERSION}")
     clip = ClipTracker(stored, video, chosen, preset, seed=seed, device=place, threads=threads, unfinished=unfinished)
+    if video.cuts and not clip.ends_at_cuts:
+        logger.warning("%s has a cut at frame %s; tracks cross it", video.name, ", ".join(map(str, video.cuts)))
     result = clip.track(*load_queries(queries)).with_roles(load_roles(queries))
     if refill := load_refill(queries):
         result = refilled(result, refill, clip.track)

@@ -20,13 +20,13 @@ from everypoint.artifacts.folder import fingerprint_of
 from everypoint.artifacts.video import VideoMeta, load_meta
 from everypoint.artifacts.window_models import name_of
 from everypoint.assets.hub import link_or_copy
-from everypoint.config.windows import share_of, windows_of
 from everypoint.host.progress import Progress
 from everypoint.jobs.shards import shard_of
 from everypoint.stages import depth, features, flow, long_tracks, matches, optimize, sparse
 from everypoint.stages.frames import frames_for
 from everypoint.stages.sequence import Job, Stages
 from everypoint.video.discover import Entry
+from everypoint.windows.ranges import windows_of
 
 VERSION = 1 + sum(stage.VERSION for stage in (depth, features, flow, long_tracks, matches, optimize, sparse))
 
@@ -52,7 +52,7 @@ def run(
     killed continues in the stage that it had reached.
     """
     video, images, work = load_meta(Path(meta).parent), frames_for(meta, frames, entry), Path(f"{output}.unfinished")
-    windows = share_of(windows_of(video.frames, options["frames"], video.cuts), *shard_of(shard))
+    windows = windows_of(video.frames, options["frames"], video.cuts).of_job(*shard_of(shard))
     folder = work / fingerprint_of([options, dataclasses.asdict(video), seed, VERSION])[:12]
     models = fit_windows(job, images, video, windows, folder, Path(output).with_name("events"), device, threads, seed)
     shutil.rmtree(output, ignore_errors=True)

@@ -18,23 +18,31 @@ from everypoint.artifacts.points import NO_CORRECTIONS, Corrections
 from everypoint.artifacts.stored_dense import Dense
 from everypoint.artifacts.stored_tracks import Tracks, describe
 from everypoint.artifacts.video import VideoMeta
+from everypoint.config.cost import OVERLAP_FRAMES, WINDOW_FRAMES
 from everypoint.config.trackers import Preset
 from everypoint.errors import InputError, TrainingError
 from everypoint.geometry import queries_to_index, tracks_to_original
-from everypoint.track_arrays import Follow, TracksWithError, cut
+from everypoint.track_arrays import Follow, TracksWithError
 from everypoint.tracking.base import TrackInputs
 from everypoint.tracking.corrections import correct, pin, with_queries
 from everypoint.tracking.dense import dense_tracks, followed
 from everypoint.tracking.growing import GrowingPoints
 from everypoint.tracking.preparation import Preparation
+from everypoint.windows.checkpoint import Checkpoint
 from everypoint.windows.frames import window
-from everypoint.windows.tracker import Checkpoint, WindowedTracker
+from everypoint.windows.ranges import Windows, windows_of
+from everypoint.windows.tracker import WindowedTracker
 
 if TYPE_CHECKING:
     import torch
 
 DENSE = 256  # frames through which every pixel can be tracked: their flows fit in memory
-FEW = 8  # points that may need neither all frames nor companions
+FEW = 8  # points that may need neither all frames nor support points
+
+
+def tracked_windows(frames: int, cuts: Sequence[int] = ()) -> Windows:
+    """The temporal windows of the presets that compute their flows on the way."""
+    return windows_of(frames, WINDOW_FRAMES, cuts, OVERLAP_FRAMES)
 
 
 class ClipTracker:
@@ -50,7 +58,7 @@ class ClipTracker:
         threads: of the flows that are computed here.
         unfinished: folder in which the tracks of a long video are kept until all is done, so that another process can
             continue; None: nowhere.
-        keep: how many parts of a long video stay in memory, with all that is prepared of them, for further calls.
+        keep: how many windows of a long video stay in memory, with all that is prepared of them, for further calls.
     """
 
     def __init__(
@@ -94,7 +102,7 @@ class ClipTracker:
         self.preparation.at_once = self.preparation.in_advance = True
         _ = self._follow
         if self.grows:
-            self._parts.prepare()
+            self._windowed.prepare()
 
     def track(self, queries: np.ndarray, ids: Sequence[str], corrections: Corrections | None = None) -> Tracks:
         """Follow queries [N, 3] (t, x, y), each named by an id, through all frames, both ways in time.
@@ -111,7 +119,7 @@ class ClipTracker:
         asked, corrected = self._to_index(queries, corrections)
         found = self._follow(asked)
         if len(corrections.column):
-            windows = self.preparation.streams or (self.grows and len(self._parts.parts) > 1)
+            windows = self.preparation.streams or (self.grows and len(self._windowed.windows) > 1)
             within = self._follow_within if windows else getattr(self._follow, "within", None)
             found = correct(found, asked, corrected, self._follow, self.preparation.images, within)
         positions, visible, confidence, error = found = self.in_original(TracksWithError.of(found))
@@ -131,15 +139,20 @@ class ClipTracker:
         )
 
     def grow(self, queries: np.ndarray, corrections: Corrections = NO_CORRECTIONS) -> GrowingPoints:
-        """The same tracks, part by part, for presets that compute cheap flows."""
+        """The same tracks, window by window, for presets that compute cheap flows."""
         if not self.grows:
             raise InputError(f"the preset {self.name} cannot track in temporal windows", cure="use quick")
-        return GrowingPoints(self._parts, self.preparation.images, *self._to_index(queries, corrections))
+        return GrowingPoints(self._windowed, self.preparation.images, *self._to_index(queries, corrections))
 
     @property
     def grows(self) -> bool:
-        """Whether the preset can track part by part: it follows points along several flows, computed on the way."""
+        """Whether the preset can track window by window: it follows points along several flows, computed on the way."""
         return self.preparation.grows
+
+    @property
+    def ends_at_cuts(self) -> bool:
+        """Whether a point is occluded beyond a cut, unless it is found again."""
+        return self.grows or hasattr(self._inputs.model, "windows") or getattr(self._inputs.model, "calibrated", False)
 
     def to_original(self, positions: np.ndarray) -> np.ndarray:
         """Positions [..., 2] of :meth:`grow` in raster pixels of the original frames."""
@@ -194,25 +207,27 @@ class ClipTracker:
     @functools.cached_property
     def _follow(self) -> Follow:
         """The tracker of the whole video."""
-        return self._parts.track if self.grows else self.preparation.open(self.preparation.images, 0)
+        return self._windowed if self.grows else self.preparation.open(self.preparation.images, 0)
 
     def _follow_within(self, queries: np.ndarray, frames: range) -> TracksWithError:
         """The tracks of queries in some frames around them, which takes less time than all."""
         if len(frames) == len(self.frames):
             return TracksWithError.of(self._follow(queries))
         if self.grows:
-            return cut(self._parts.track(queries, frames), frames, np.arange(len(queries)))
+            return self._windowed.within(queries, frames)
         follow = self.preparation.open(window(self.preparation.images, frames), frames.start)
         return TracksWithError.of(follow(queries - np.float32([frames.start, 0, 0])))
 
     @functools.cached_property
-    def _parts(self) -> WindowedTracker:
-        """The tracker of a preset that grows. A short video is one part."""
-        notes = self._unfinished and Checkpoint(
-            self._unfinished, fingerprint_of(self._made | {"frames": len(self.frames)})
+    def _windowed(self) -> WindowedTracker:
+        """The tracker of a preset that grows. A short video without cuts is one window."""
+        video, windows = self.preparation, tracked_windows(len(self.frames), self.meta.cuts)
+        key = fingerprint_of(self._made | {"frames": len(self.frames), "seams": windows.seams})
+        checkpoint = Checkpoint(self._unfinished, key) if self._unfinished else None
+        search = video.search()
+        return WindowedTracker(
+            video.images, windows, video.open, search, checkpoint, keep=self._keep, lazy=video.focuses
         )
-        video = self.preparation
-        return WindowedTracker(video.images, video.open, video.search(), notes, keep=self._keep, lazy=video.focuses)
 
 
 Clip = ClipTracker  # its former name

@@ -20,13 +20,13 @@ from scipy.spatial import cKDTree
 
 from everypoint import geometry
 from everypoint.alignment.texture import PLAIN, POINT_WINDOW, grey_of, noise_of, texture
-from everypoint.chaining.drift import NOISE, OF_CONTRAST
-from everypoint.chaining.intervals import LARGEST_ERROR, NEVER, consistent
+from everypoint.chaining.drift import CONTRAST_SHARE, NOISE_LEVELS
+from everypoint.chaining.intervals import MAX_ERROR_PX, NEVER, consistent
 from everypoint.config.walk import WalkOptions
 from everypoint.flow.live import LiveFlows
 from everypoint.numerics import bilinear
 from everypoint.track_arrays import Follow, TrackArrays
-from everypoint.tracking.refinement.plain import COMPANION_WINDOW
+from everypoint.tracking.refinement.plain import SUPPORT_WINDOW_PX
 
 CELL = 2  # px, side of a cell
 WINDOW = (5, 5)  # cells whose colours are compared together
@@ -92,7 +92,7 @@ def walk(flows: LiveFlows, images: np.ndarray, start: int, options: WalkOptions)
                 there = places[s] + _read(flows.field(s, t), places[s], size)
                 error = np.linalg.norm(there + _read(flows.field(t, s), there, size) - places[s], axis=-1)
                 holds = visible[s] & consistent(places[s], there, error, options) & geometry.inside_index(there, *size)
-                price = cost[s] + options.step_cost + np.minimum(error, LARGEST_ERROR) ** 2
+                price = cost[s] + options.step_cost + np.minimum(error, MAX_ERROR_PX) ** 2
                 better = np.where(holds, price, price + NEVER) < rank
                 rank[better] = np.where(holds, price, price + NEVER)[better]
                 places[t][better], visible[t][better] = there[better], holds[better]
@@ -114,7 +114,7 @@ class Looks:
         self._own = self._colours(image, places)
         mean, square = (cv2.blur(of, WINDOW) for of in (self._own, self._own**2))
         contrast = 3 * np.sqrt(np.maximum(square - mean**2, 0)).mean(-1)
-        self._most = OF_CONTRAST * (contrast + NOISE)
+        self._most = CONTRAST_SHARE * (contrast + NOISE_LEVELS)
 
     def stay(self, image: np.ndarray, places: np.ndarray) -> np.ndarray:
         """Whether cells look the same at other places [h, w, 2] of another frame, bool [h, w]."""
@@ -173,7 +173,7 @@ def smooth(found: Field, image: np.ndarray, start: int) -> Field:
     noise, grid = noise_of(grey), found.visible.shape[:0:-1]
     wide, narrow = (
         cv2.resize(texture(grey, noise, window), grid, interpolation=cv2.INTER_AREA)
-        for window in (POINT_WINDOW, COMPANION_WINDOW)
+        for window in (POINT_WINDOW, SUPPORT_WINDOW_PX)
     )
     plain = (1 / (1 + (wide / PLAIN) ** 2))[..., None]
     if plain.max() < LEAST:

@@ -1,7 +1,7 @@
-"""Tracks that become final part by part, from where a person looks outwards.
+"""Tracks that become final window by window, from where a person looks outwards.
 
-The result is that of :meth:`everypoint.windows.tracker.WindowedTracker.track`: a point passes from part to part in
-the same way, whatever the order in which parts are tracked.
+The result is that of :meth:`everypoint.windows.tracker.WindowedTracker`: a point passes from window to window in
+the same way, whatever the order in which windows are tracked.
 """
 
 from __future__ import annotations
@@ -19,13 +19,13 @@ from everypoint.windows.tracker import WindowedTracker
 
 @dataclass
 class Group:
-    """Places that are tracked together because they begin in the same part."""
+    """Places that are tracked together because they begin in the same window."""
 
     rows: np.ndarray  # int [n], which places
-    home: int  # the number of that part
+    home: int  # the number of that window
     reach: range  # frames through which they are tracked
     tracks: TracksWithError  # [T, n]
-    done: range = range(0)  # the numbers of the parts that have been tracked
+    done: range = range(0)  # the numbers of the windows that have been tracked
 
 
 class Piece(NamedTuple):
@@ -41,19 +41,19 @@ class GrowingPoints:
     """The tracks of some points with their corrections while they grow; the result is that of ``Clip.track``.
 
     Args:
-        parts: of the video.
+        tracker: of the video.
         images: uint8 [T, H, W, 3].
         queries: [N, 3] (t, x, y index).
         corrections: of these points, in the same coordinates.
     """
 
     def __init__(
-        self, parts: WindowedTracker, images: np.ndarray, queries: np.ndarray, corrections: Corrections
+        self, tracker: WindowedTracker, images: np.ndarray, queries: np.ndarray, corrections: Corrections
     ) -> None:
-        self._parts, self._images, self._queries = parts, images, queries
+        self._tracker, self._windows, self._images, self._queries = tracker, tracker.windows, images, queries
         self._given = given = Places(queries, corrections, len(images))
         needed = np.flatnonzero(np.diff(given.spans))
-        home, self._groups = parts.home(given.places[needed]), list[Group]()
+        home, self._groups = self._windows.at(given.places[needed, 0]), list[Group]()
         for number in np.unique(home).tolist():
             rows = needed[home == number]
             reach = range(given.spans[rows, 0].min(), given.spans[rows, 1].max())
@@ -63,54 +63,54 @@ class GrowingPoints:
         self._joined = range(0)  # frames in which corrected points are final
 
     def distance(self, look: int, within: range) -> int | None:
-        """How many frames the next part is away from the frame ``look``; None: all is done."""
+        """How many frames the next window is away from the frame ``look``; None: all is done."""
         if steps := self._steps(look, within):
             return min(steps)[0]
         return 0 if self._given.corrected and self._joined != self._common(within) else None
 
-    def parts_left(self, within: range) -> int:
-        """How many parts must still be tracked."""
+    def windows_left(self, within: range) -> int:
+        """How many windows must still be tracked."""
         left = [len(set(self._needed(group, within)).difference(group.done)) for group in self._groups]
         return sum(left) if any(len(of.reach) < len(self._images) for of in self._groups) else max(left, default=0)
 
     def extend(self, look: int, within: range) -> list[Piece]:
-        """Track the nearest part to the frame ``look`` that leads to the frames ``within``, and return what is new."""
+        """Track the nearest window to the frame ``look`` that leads to the frames ``within``; return what is new."""
         if not (steps := self._steps(look, within)):
             return [self._corrected(within)]
         _, nearest, number = min(steps)
         group = self._groups[nearest]
         before, rows, direction = self._final(group), group.rows, 1 if number >= group.home else -1
-        self._parts.extend(group.tracks, self._given.places[rows], number, np.full(len(rows), group.home), direction)
+        self._tracker.extend(group.tracks, self._given.places[rows], number, direction)
         group.done = range(min([number, *group.done]), max([number, *group.done]) + 1)
         after, own = self._final(group), (rows < len(self._queries)) & ~np.isin(rows, list(self._given.corrected))
         final = [range(after.start, before.start), range(before.stop, after.stop)] if before else [after]
         return [
             Piece(rows[own], frames.start, cut(group.tracks, frames, own), final=k > 0)
-            for k, frames in enumerate([self._parts.parts[number], *final])
+            for k, frames in enumerate([self._windows[number], *final])
             if frames and own.any()
         ]
 
     def _needed(self, group: Group, within: range) -> range:
-        """The numbers of the parts that lead a group to the frames ``within``; none if it does not reach them."""
+        """The numbers of the windows that lead a group to the frames ``within``; none if it does not reach them."""
         frames = range(max(within.start, group.reach.start), min(within.stop, group.reach.stop))
-        parts = self._parts.covering(frames)
-        return range(min(parts.start, group.home), max(parts.stop, group.home + 1)) if frames else range(0)
+        windows = self._windows.covering(frames)
+        return range(min(windows.start, group.home), max(windows.stop, group.home + 1)) if frames else range(0)
 
     def _steps(self, look: int, within: range) -> list[tuple[int, int, int]]:
-        """What can be tracked next: its distance from the frame ``look``, and the numbers of the group and the part."""
-        parts = self._parts.parts
+        """What can be tracked next: its distance from the frame ``look``, and the numbers of group and window."""
+        windows = self._windows
         return [
-            (max(parts[number].start - look, look - parts[number][-1], 0), k, number)
+            (max(windows[number].start - look, look - windows[number][-1], 0), k, number)
             for k, group in enumerate(self._groups)
             for number in ([group.done.start - 1, group.done.stop] if group.done else [group.home])
             if number in self._needed(group, within)
         ]
 
     def _final(self, group: Group) -> range:
-        """The frames in which no further part changes the tracks of a group."""
-        parts, done = self._parts.parts, group.done
-        first = 0 if done.start == 0 else parts[done.start - 1].stop
-        return range(first, len(self._images) if done.stop == len(parts) else parts[done.stop].start)
+        """The frames in which no further window changes the tracks of a group."""
+        windows, done = self._windows, group.done
+        first = 0 if done.start == 0 else windows[done.start - 1].stop
+        return range(first, len(self._images) if done.stop == len(windows) else windows[done.stop].start)
 
     def _common(self, within: range) -> range:
         """The frames around ``within`` in which all tracks are final."""

@@ -17,13 +17,14 @@ from everypoint.config.trackers import Preset, WalkPreset
 from everypoint.flow.live import LiveFlows
 from everypoint.flow.pairs import plan_pairs
 from everypoint.host import progress
+from everypoint.redetection.at_seam import redetect_at_seam
 from everypoint.redetection.by_surroundings import Redetector
 from everypoint.track_arrays import Follow
 from everypoint.tracking.base import TrackInputs, open_tracker
 from everypoint.tracking.focus import Focused
 from everypoint.tracking.quick_and_best import redetector_of
 from everypoint.video.enlarged import EnlargedFrames
-from everypoint.windows.tracker import Search, compare, in_blocks
+from everypoint.windows.tracker import Search, in_blocks
 
 if TYPE_CHECKING:
     import torch
@@ -82,21 +83,21 @@ class Preparation:
         """What the tracker reads of the whole video."""
         return self._prepared(self._all, 0)
 
-    def search(self) -> Search | None:
-        """Compares the points of a long video with their queries; None for presets without appearance features."""
+    def search(self) -> Search:
+        """Compares the points of a long video with their queries, where they enter a temporal window."""
 
         @functools.lru_cache(SEARCHED)
         def maps(t: int) -> np.ndarray:
             return self._backend(self._walk.features).features(self.images[[t]])  # type: ignore[arg-type]
 
-        def open_seeker(numbers: list[int]) -> Redetector:
+        def open_redetector(numbers: list[int]) -> Redetector:
             inputs = self._encoded(TrackInputs(self.images[numbers], at_once=False))
             if self._walk.points is None:
                 inputs = replace(inputs, features=_whitened(np.concatenate([maps(t) for t in numbers])))
             return redetector_of(self._walk, inputs)  # type: ignore[return-value]
 
         compares = self._walk.points or self._walk.features
-        return functools.partial(compare, open_seeker, self.images) if compares else None
+        return functools.partial(redetect_at_seam, open_redetector if compares else None, self.images)
 
     @functools.cached_property
     def _all(self) -> TrackInputs:

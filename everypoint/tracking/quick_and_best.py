@@ -16,20 +16,23 @@ from everypoint.alignment.texture import surfaces_of
 from everypoint.chaining.evidence import Evidence
 from everypoint.chaining.intervals import walk_tracks
 from everypoint.chaining.learned_tracks import rate_learned_tracks
-from everypoint.confidence import flow_predictors
-from everypoint.confidence.regression import weights_of
+from everypoint.confidence.flow_predictors import predictors_of, visible_above
+from everypoint.confidence.regression import rated, weights_of
 from everypoint.config.trackers import AllTrackerPreset, ModelPreset, WalkPreset
 from everypoint.config.walk import CompanionOptions
+from everypoint.geometry import inside_index
 from everypoint.host.progress import Progress
 from everypoint.redetection.by_features import redetect_by_features
-from everypoint.redetection.by_surroundings import Redetector, redetect_globally
+from everypoint.redetection.by_surroundings import BySurroundings, Redetector
+from everypoint.redetection.loop import redetect
 from everypoint.redetection.matcher import FeatureMatcher, Matcher
 from everypoint.track_arrays import Follow, TrackArrays, TracksWithError
 from everypoint.tracking import base
 from everypoint.tracking.base import TrackInputs, needed
 from everypoint.tracking.refinement.steps import refine_tracks
-from everypoint.tracking.refinement.support_points import Block, Later, blocks, starts
+from everypoint.tracking.refinement.support_points import Block, Later, starts
 from everypoint.video.originals import started
+from everypoint.windows.ranges import windows_around
 
 if TYPE_CHECKING:
     import torch
@@ -57,26 +60,26 @@ class FlowTracker:
     """The tracker of one video. docs/methods.md describes its steps under the same names."""
 
     def __init__(self, preset: WalkPreset, inputs: TrackInputs, device: torch.device | str) -> None:
-        self._seeker, self._preset, self._trained = redetector_of(preset, inputs), preset, None
+        self._redetector, self._preset, self._trained = redetector_of(preset, inputs), preset, None
         if inputs.features is None and inputs.encoded is not None:
             inputs = replace(inputs, features=inputs.encoded.maps)
-        self._walk, self._inputs = Walk(preset, inputs, self._seeker and self._seeker.matcher), inputs
+        self._walk, self._inputs = FlowChains(preset, inputs, self._redetector and self._redetector.matcher), inputs
         if preset.alltracker is not None:
             self._trained = base.open_tracker(AllTrackerPreset(**preset.alltracker.model_dump()), inputs, device)
 
     def track(self, queries: np.ndarray) -> TrackArrays | TracksWithError:
         """Follow queries [N, 3] (t, x, y index)."""
-        walk, seeker, images = self._walk, self._seeker, self._inputs.frames
-        aligns = self._preset.patches and seeker is not None and len(queries) > 0
+        walk, redetector, images = self._walk, self._redetector, self._inputs.frames
+        aligns = self._preset.patches and redetector is not None and len(queries) > 0
         source = self._inputs.originals if aligns else None
         with contextlib.nullcontext() if source is None else started(source, len(images)) as originals:
             direct = self._trained and TrackArrays(*self._trained(queries)[:3])
-            found = walk.track(queries, direct=direct)  # flow chaining, then the steps of `fuse`
-            if seeker is not None:
-                found = redetect_globally(found, queries, seeker, walk.track)  # global re-detection
-            if seeker is not None and self._preset.looks is not None:  # feature matching
-                plain, looks = surfaces_of(images, queries).plain, needed(walk.evidence.looks, "features")
-                found = redetect_by_features(found, queries, looks, seeker.matcher, walk.track, plain)
+            found = walk.track(queries, direct=direct)  # flow chaining, then `refine_tracks`
+            if redetector is not None:
+                found = redetect(BySurroundings(found, queries, redetector), walk.track)
+            if redetector is not None and self._preset.looks is not None:  # feature matching
+                plain, looks = surfaces_of(images, queries).plain, needed(walk.evidence.features, "features")
+                found = redetect_by_features(found, queries, looks, redetector.matcher, walk.track, plain)
             finish = functools.partial(self._finished, replace(self._inputs, originals=originals))
             return in_batches(finish, found, queries) if aligns else found
 
@@ -85,15 +88,16 @@ class FlowTracker:
         images, evidence, preset = inputs.frames, self._walk.evidence, self._preset
         weights = weights_of("joined" if preset.looks else "resnet" if preset.features else "raft")
         surfaces = surfaces_of(images, queries)
-        held = align_templates(images, queries, found.tracks, inputs.threads)  # template alignment
-        found, won = placed(held, found, images, evidence.appearance(queries), surfaces)
-        signs = flow_predictors.predictors_of(found, queries, images, evidence, held, won, surfaces.line)  # confidence
-        rated = flow_predictors.rated(found.tracks, queries, signs, weights, evidence.size)
-        return at_full_resolution(rated, queries, held.warp[..., :2], inputs)  # full resolution
+        fits = align_templates(images, queries, found.tracks, inputs.threads)
+        found, won = placed(fits, found, images, evidence.appearance(queries), surfaces)
+        predictors = predictors_of(found, queries, images, evidence, fits, won, surfaces.line)
+        inside = inside_index(found.tracks, *evidence.size)
+        tracks = rated(found.tracks, queries, predictors, weights, inside, visible_above(predictors))
+        return at_full_resolution(tracks, queries, fits.warp[..., :2], inputs)
 
 
-class Walk:
-    """Walks along the flows of one video, joined with companions, where the preset has some.
+class FlowChains:
+    """Walks along the flows of one video, joined with support, where the preset has some.
 
     Args:
         preset: its options.
@@ -105,12 +109,14 @@ class Walk:
         self._frames, self._readout, self._matcher = len(inputs.frames), preset.readout, matcher
         given = inputs.features, inputs.frames, inputs.rival
         self.evidence = Evidence(needed(inputs.flows, "flows"), preset.walk, *given)
-        self.companions: Later | None = None
+        self.support: Later | None = None
         if preset.readout.companions.every:
             plain = Evidence(self.evidence.store, preset.walk.model_copy(update={"boundary_radius": 0.0}), *given)
-            self.companions = Later(functools.partial(walk_companions, plain, self._frames, preset.readout.companions))
+            self.support = Later(
+                functools.partial(track_support_points, plain, self._frames, preset.readout.companions)
+            )
             if inputs.at_once:
-                iter(self.companions)
+                iter(self.support)
 
     def track(
         self, queries: np.ndarray, proposed: TrackArrays | None = None, direct: TrackArrays | None = None
@@ -125,17 +131,16 @@ class Walk:
         judged = None if direct is None else rate_learned_tracks(direct, self.evidence)
         walked = walk_tracks(self.evidence, queries, self._frames, judged)
         return refine_tracks(
-            walked, proposed, self.evidence, queries, self._readout, self.companions, self._matcher, judged
+            walked, proposed, self.evidence, queries, self._readout, self.support, self._matcher, judged
         )
 
 
-def walk_companions(evidence: Evidence, frames: int, options: CompanionOptions) -> list[Block]:
-    """Companions of a video of so many frames, walked as queries are, block by block."""
-    queries, found = starts(evidence.store, frames, options), []
+def track_support_points(evidence: Evidence, frames: int, options: CompanionOptions) -> list[Block]:
+    """The support points of a video of so many frames. Each is tracked in one window, so their cost is linear."""
+    queries, windows, found = starts(evidence.store, frames, options), windows_around(frames, options.span), []
     with Progress(len(queries), "support points", unit="points") as progress:
-        for begins, followed in blocks(frames, options):
-            own = queries[(queries[:, 0] >= begins.start) & (queries[:, 0] < begins.stop)]
-            if len(own):
+        for number, followed in enumerate(windows):
+            if len(own := queries[windows.at(queries[:, 0]) == number]):
                 part = evidence.between(followed.start, followed.stop)
                 moved = own - np.array([followed.start, 0, 0], np.float32)
                 walked, appearance = walk_tracks(part, moved, len(followed)), part.appearance(moved)

@@ -113,7 +113,7 @@ class Improver:
                 self._growing[tuple(new)] = clip.grow(*arrays_of([wanted.points[key] for key in new]))
             keys = min(self._unfinished(wanted))[1]
             self._started = time.monotonic()
-            self._parts = self._growing[keys].parts_left(wanted.within)
+            self._parts = self._growing[keys].windows_left(wanted.within)
             for columns, first, tracks, final in self._growing[keys].extend(wanted.look, wanted.within):
                 rank = Rank.FINAL if final else Rank.BETTER
                 self._tell(Tracked([keys[n] for n in columns], first, clip.in_original(tracks), rank))

@@ -12,6 +12,7 @@ from functools import cache
 import pytest
 
 from tests.guards import Finding, layers, texts, writes
+from tests.guards.names import imported_names
 from tests.shared import ROOT
 
 # Files that may write without everypoint.artifacts: (file, finding) -> reason.
@@ -75,6 +76,12 @@ def test_packages_import_only_from_lower_layers():
 
 def test_no_files_import_each_other_in_a_circle():
     assert layers.circle({name: tree_of(name) for name in modules("everypoint/")}) == []
+
+
+def test_models_import_no_step_of_a_tracker():
+    whole = {"base", "preparation", "quick_and_best"}  # how trackers are opened, and one that refines a model's tracks
+    names = [name for path in modules("everypoint/motion/") for name in imported_names(tree_of(path)).values()]
+    assert {name.split(".")[2] for name in names if name.startswith("everypoint.tracking.")} <= whole
 
 
 def test_files_are_written_through_artifacts():

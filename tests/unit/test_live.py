@@ -16,7 +16,6 @@ from everypoint.live import FIELDS, LiveTracks, Rank
 from everypoint.scenes import presets
 from everypoint.scenes.render import render
 from everypoint.track_arrays import TracksWithError
-from everypoint.windows import tracker
 from tests.unit.test_examples import CHEAP
 
 GIVEN = Corrections(np.array([1, 1]), np.float32([[1, 50, 60], [5, np.nan, np.nan]]), np.array([True, False]))
@@ -53,8 +52,8 @@ def test_final_frames_go_through_what_was_given():
 
 
 def test_follow_begins_with_the_draft_and_ends_with_the_tracks(monkeypatch):
-    monkeypatch.setattr(tracker, "PART", 6)
-    monkeypatch.setattr(tracker, "SHARED", 2)
+    monkeypatch.setattr("everypoint.tracking.clip.WINDOW_FRAMES", 6)
+    monkeypatch.setattr("everypoint.tracking.clip.OVERLAP_FRAMES", 2)
     monkeypatch.setattr(WalkPreset, "tracked_size", lambda _, size: size)
     monkeypatch.setattr(api, "load_preset", lambda name, source: load_preset(name, {"quick": CHEAP}))
     frames = render(presets.preset("two_planes", (64, 64), 12), samples=1)

@@ -7,49 +7,47 @@ features, and the long tracks nearby. ``benchmarks/model_calibration.py`` fits t
 from __future__ import annotations
 
 import numpy as np
-from scipy.special import expit
 
 from everypoint.alignment.appearance import Appearance, FeatureVolume
 from everypoint.artifacts.long_tracks import LongTracks
-from everypoint.confidence.regression import Predictors, Weights, weighted, weights_of
+from everypoint.confidence.regression import MODEL_VISIBLE_ABOVE, Predictors, Weights, rated, weights_of
 from everypoint.features.compact import as_features
 from everypoint.geometry import inside_index, length
 from everypoint.motion.inference.readout import depths_at, map_points
 from everypoint.motion.inputs.long_tracks.consensus import Consensus, consensus
 from everypoint.motion.model import VideoModel
 from everypoint.redetection.by_mutual_match import median_track_similarity
-from everypoint.track_arrays import TracksWithError, concatenate_tracks, rows_of
+from everypoint.track_arrays import TracksWithError, concatenate_tracks, in_shots_of, rows_of
 
-SIDE = 854  # in frames with a longer side than this, all lengths in px grow in proportion
-AROUND = np.array([(r * np.cos(a), r * np.sin(a)) for r in (8, 20) for a in np.arange(8) * np.pi / 4])
+SIDE_PX = 854  # in frames with a longer side than this, all lengths grow in proportion
+AROUND_PX = np.array([(r * np.cos(a), r * np.sin(a)) for r in (8, 20) for a in np.arange(8) * np.pi / 4])
 QUANTILES = (0.0, 0.25, 0.75, 1.0)  # of the depths around a query, which are tried besides its own
-AGREE = 4.0  # px between a track and its neighbours' consensus at which they half agree
-OWN = 0.04  # mean agreement by which another depth must beat a query's own
-RING = 16 * np.array([(1, 0), (0, 1), (-1, 0), (0, -1)])  # places from which a point should stand out
+AGREE_PX = 4.0  # between a track and its neighbours' consensus at which they half agree
+MIN_AGREEMENT_GAIN = 0.04  # by which another depth must beat a query's own
+RING_PX = 16 * np.array([(1, 0), (0, 1), (-1, 0), (0, -1)])  # places from which a point should stand out
 NEIGHBOURS = 16  # long tracks that vote
-SHOWN = 0.25  # confidence from which a point is visible; it is then more often slightly off than occluded
-AT_ONCE = 2**17  # positions whose predictors are in memory
+POSITIONS_AT_ONCE = 2**17  # whose predictors are in memory
 
 
 class ConfidenceEstimator:
     """Follows points through a model, and collects the evidence for and against them.
 
-    ``usual`` is the usual cosine along a track, if the judge of the whole video has found it.
+    ``median`` is the video's :func:`median_track_similarity`, if it is known.
     """
 
-    def __init__(self, model: VideoModel, tracks: LongTracks, usual: float | None = None) -> None:
-        self._model, self._tracks, self._px = model, tracks, max(1.0, max(tracks.size) / SIDE)
-        features = as_features(tracks.appearance if tracks.taught is None else tracks.taught)
-        self.looks = None if features is None else FeatureVolume(features, tracks.size)
-        self.usual = usual or (1.0 if self.looks is None else median_track_similarity(self.looks, tracks))
+    def __init__(self, model: VideoModel, tracks: LongTracks, median: float | None = None) -> None:
+        self._model, self._tracks, self._px = model, tracks, max(1.0, max(tracks.size) / SIDE_PX)
+        maps = as_features(tracks.appearance if tracks.taught is None else tracks.taught)
+        self.features = None if maps is None else FeatureVolume(maps, tracks.size)
+        self.median = median or (1.0 if self.features is None else median_track_similarity(self.features, tracks))
 
     def track(self, queries: np.ndarray) -> TracksWithError:
         """The model's own tracks of queries [N, 3] (t, x, y index), at least one."""
         found = []
-        for rows in rows_of(np.ones(len(queries), bool), max(1, AT_ONCE // self._tracks.frames)):
+        for rows in rows_of(np.ones(len(queries), bool), max(1, POSITIONS_AT_ONCE // self._tracks.frames)):
             votes = self.votes(some := queries[rows])
             xy, z = self.follow(some, votes)
-            found.append(self.rated(some, xy, self.signs(some, xy, z, votes)))
+            found.append(self.rated(some, xy, self.predictors(some, xy, z, votes)))
         return concatenate_tracks(found)
 
     def votes(self, queries: np.ndarray) -> Consensus:
@@ -63,16 +61,16 @@ class ConfidenceEstimator:
         agrees best with its neighbours.
         """
         own, xy, columns = queries[:, 0].astype(int), queries[:, 1:], np.arange(len(queries))
-        around = np.quantile(depths_at(self._model, xy + self._px * AROUND[:, None], own), QUANTILES, axis=0)
+        around = np.quantile(depths_at(self._model, xy + self._px * AROUND_PX[:, None], own), QUANTILES, axis=0)
         depths = np.concatenate([depths_at(self._model, xy, own)[None], around])
         frames = np.arange(self._tracks.frames)[:, None, None]
         places, z = map_points(self._model, xy, depths, own, frames)  # [T, K, N, ...]
-        apart = np.nan_to_num(length(votes.xy.swapaxes(0, 1)[:, None] - places)) / (AGREE * self._px)
+        apart = np.nan_to_num(length(votes.xy.swapaxes(0, 1)[:, None] - places)) / (AGREE_PX * self._px)
         score = (votes.support.T[:, None] / (1 + apart**2)).mean(0)
-        best = (score + OWN * (np.arange(len(depths)) == 0)[:, None]).argmax(0)
+        best = (score + MIN_AGREEMENT_GAIN * (np.arange(len(depths)) == 0)[:, None]).argmax(0)
         return places[:, best, columns], z[:, best, columns]
 
-    def signs(self, queries: np.ndarray, xy: np.ndarray, z: np.ndarray, votes: Consensus) -> Predictors:
+    def predictors(self, queries: np.ndarray, xy: np.ndarray, z: np.ndarray, votes: Consensus) -> Predictors:
         """The predictors [T, N] of queries [N, 3] at positions [T, N, 2] and depths [T, N]."""
         own, frames = queries[:, 0].astype(int), np.arange(len(xy))[:, None]
         near, far = self._model.depth_range
@@ -81,7 +79,7 @@ class ConfidenceEstimator:
         inside = inside_index(xy, *self._tracks.size)
         apart = np.log1p(np.nan_to_num(length(votes.xy.swapaxes(0, 1) - xy)) / self._px)
         trip = np.log1p(length(back - queries[:, 1:]) / self._px)
-        signs = {
+        predictors = {
             "always": np.ones(z.shape),
             "time": np.log1p(np.abs(frames - own)),
             "behind the surface": behind.clip(0, 0.2),
@@ -90,13 +88,13 @@ class ConfidenceEstimator:
             "apart from neighbours": apart,
             "apart in all frames": np.broadcast_to(_mean(apart, votes.support.T), z.shape),
         }
-        if self.looks is None:
-            return signs
-        appearance = Appearance(self.looks, queries)
-        like, *ring = (  # about 0 for strangers, and 1 as along a usual track
-            appearance.like_queries(at) / self.usual for at in (xy, *(xy + self._px * offset for offset in RING))
+        if self.features is None:
+            return predictors
+        appearance = Appearance(self.features, queries)
+        like, *ring = (  # about 0 for strangers, and 1 as along a median track
+            appearance.like_queries(at) / self.median for at in (xy, *(xy + self._px * offset for offset in RING_PX))
         )
-        return signs | {
+        return predictors | {
             "like the query": like,
             "like it in all frames": np.broadcast_to(_mean(like, inside), z.shape),
             "stands out": like - np.max(ring, axis=0),
@@ -104,24 +102,19 @@ class ConfidenceEstimator:
 
     def possible(self, queries: np.ndarray, xy: np.ndarray) -> np.ndarray:
         """Whether positions [T, N, 2] are inside the frame, and in the shots of their queries [N, 3]."""
-        video = self._model.video
-        shot = np.searchsorted(video.cuts if video else [], np.arange(self._tracks.frames), "right")
-        return inside_index(xy, *self._tracks.size) & (shot[:, None] == shot[queries[:, 0].astype(int)])
+        cuts = self._model.video.cuts if self._model.video else []
+        return inside_index(xy, *self._tracks.size) & in_shots_of(queries, cuts, len(xy))
 
     def weights(self, kind: str) -> Weights:
         """Those of the ``model`` alone or of the ``refined model``, for the features that there are."""
-        return weights_of(kind if self.looks else f"{kind} without features")
+        return weights_of(kind if self.features else f"{kind} without features")
 
-    def rated(self, queries: np.ndarray, xy: np.ndarray, signs: Predictors, kind: str = "model") -> TracksWithError:
+    def rated(
+        self, queries: np.ndarray, xy: np.ndarray, predictors: Predictors, kind: str = "model"
+    ) -> TracksWithError:
         """Tracks [T, N, 2] with what their predictors give. Nothing is visible outside the frame or across a cut."""
-        weights = self.weights(kind)
-        own, possible = queries[:, 0].astype(int), self.possible(queries, xy)
-        confidence = (possible * expit(weighted(signs, weights["right"]))).astype(np.float32)
-        error = (self._px * np.exp(weighted(signs, weights["error"]))).astype(np.float32)
-        found = TracksWithError(xy.astype(np.float32), confidence > SHOWN, confidence, error)
-        for values, given in zip(found, (queries[:, 1:], True, 1, 0), strict=True):
-            values[own, np.arange(len(own))] = given
-        return found
+        found = rated(xy, queries, predictors, self.weights(kind), self.possible(queries, xy), MODEL_VISIBLE_ABOVE)
+        return found._replace(error=self._px * found.error)
 
 
 def _mean(values: np.ndarray, weights: np.ndarray) -> np.ndarray:

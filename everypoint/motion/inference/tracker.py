@@ -5,10 +5,9 @@ from __future__ import annotations
 import numpy as np
 import torch
 
-from everypoint.config.trackers import ModelPreset
+from everypoint.config.trackers import ModelPreset, WalkPreset
 from everypoint.errors import ArtifactError
 from everypoint.motion.files import load_model
-from everypoint.motion.inference.across_windows import AcrossWindows
 from everypoint.motion.inference.confidence import ConfidenceEstimator
 from everypoint.motion.inference.excerpt import Excerpt
 from everypoint.motion.inference.fusion import RefinedModelTracker
@@ -19,8 +18,10 @@ from everypoint.motion.windows import WindowedModel
 from everypoint.numerics.reproducible import products_in
 from everypoint.track_arrays import Follow, TrackArrays, TracksWithError, cut
 from everypoint.tracking.base import TrackInputs, needed
-from everypoint.tracking.quick_and_best import Walk
+from everypoint.tracking.preparation import Preparation
+from everypoint.tracking.quick_and_best import FlowChains
 from everypoint.windows.frames import window
+from everypoint.windows.tracker import WindowedTracker
 
 
 def open_tracker(preset: ModelPreset, inputs: TrackInputs, device: torch.device | str) -> Follow:
@@ -35,23 +36,35 @@ def open_tracker(preset: ModelPreset, inputs: TrackInputs, device: torch.device 
             "delete it and run again",
         )
     if isinstance(model, WindowedModel):
-        return AcrossWindows(model, preset, inputs, device)
+        return _in_windows(model, preset, inputs, device)
     return OneModel(model, preset, inputs)
 
 
-class OneModel:
-    """The tracker of a model without windows. ``usual`` is for its :class:`ConfidenceEstimator`."""
+def _in_windows(model: WindowedModel, preset: ModelPreset, inputs: TrackInputs, device: torch.device | str) -> Follow:
+    def open_window(frames: np.ndarray, first: int) -> Follow:
+        single = model.window([of.start for of in model.windows].index(first))
+        return OneModel(single, preset, inputs.of_frames(frames[:] if preset.refine else frames, first))
 
-    def __init__(self, model: VideoModel, preset: ModelPreset, inputs: TrackInputs, usual: float | None = None) -> None:
-        self._model, self._preset, self._inputs, tracks = model, preset, inputs, model.long_tracks
-        self._judge: ConfidenceEstimator | None = None
+    features = WalkPreset(features=preset.features)
+    search = Preparation(inputs, model.frame_size, features, device).search() if preset.windows.align else None
+    return WindowedTracker(inputs.frames, model.windows, open_window, search, undo_drift=True)
+
+
+class OneModel:
+    """The tracker of a model without windows. ``median`` is for its :class:`ConfidenceEstimator`."""
+
+    def __init__(
+        self, model: VideoModel, preset: ModelPreset, inputs: TrackInputs, median: float | None = None
+    ) -> None:
+        self._model, self._preset, self._inputs, self._median, tracks = model, preset, inputs, median, model.long_tracks
         self._calibrated: ConfidenceEstimator | RefinedModelTracker | None = None
-        self._refine: Walk | Refinement | None = None
+        self._refine: FlowChains | Refinement | None = None
         if tracks is not None and model.calibrated:
-            self._judge = ConfidenceEstimator(model, tracks, usual)
-            self._calibrated = RefinedModelTracker(self._judge, tracks, inputs) if preset.refine else self._judge
+            alone = ConfidenceEstimator(model, tracks, median)
+            self._calibrated = RefinedModelTracker(alone, tracks, inputs) if preset.refine else alone
+            self._median = alone.median
         elif preset.refine:
-            self._refine = Walk(preset, inputs) if tracks is None else Refinement(model, tracks, inputs)
+            self._refine = FlowChains(preset, inputs) if tracks is None else Refinement(model, tracks, inputs)
 
     def __call__(self, queries: np.ndarray) -> TrackArrays | TracksWithError:
         with products_in(self._preset.optimize.matmul, next(self._model.parameters()).device):
@@ -62,8 +75,8 @@ class OneModel:
 
     def within(self, queries: np.ndarray, frames: range) -> TrackArrays | TracksWithError:
         """The tracks of queries [N, 3] in some frames around them, which takes less time than all."""
-        if isinstance(self._refine, Walk):  # whose stored flows are those of the whole video
+        if isinstance(self._refine, FlowChains):  # whose stored flows are those of the whole video
             return cut(TracksWithError.of(self(queries)), frames, np.arange(len(queries)))
         inputs = self._inputs.of_frames(window(self._inputs.frames, frames), frames.start)
-        part = OneModel(Excerpt(self._model, frames), self._preset, inputs, self._judge.usual if self._judge else None)
-        return part(queries - np.array([frames.start, 0, 0], np.float32))
+        excerpt = OneModel(Excerpt(self._model, frames), self._preset, inputs, self._median)
+        return excerpt(queries - np.array([frames.start, 0, 0], np.float32))

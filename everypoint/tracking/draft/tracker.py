@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, NamedTuple
 import numpy as np
 
 from everypoint.alignment import patches
-from everypoint.confidence.regression import Predictors, Weights, weighted, weights_of
+from everypoint.confidence.regression import predicted, weights_of
+from everypoint.track_arrays import TracksWithError, empty_tracks
 from everypoint.tracking.draft.frames import Pyramids
 from everypoint.tracking.draft.points import Align, Points
 
 if TYPE_CHECKING:
     from everypoint.config.draft import DraftOptions
-    from everypoint.track_arrays import TracksWithError
     from everypoint.tracking.base import TrackInputs
 
 POINTS_AT_ONCE = 1024  # of open_tracker: each takes about 150 kB
@@ -67,7 +67,7 @@ class Draft:
             if last > first:
                 points.begin(order[first:last], here, queries[order[first:last], 1:].astype(np.float32))
             points.carry(rows, here, there, self._options.similarity)
-            rating = rated(points.predictors(rows), weights_of("draft"))
+            rating = predicted(points.predictors(rows), weights_of("draft"))
             yield Arrived(abs(t + 1), points.xy[rows], points.hidden[rows] == 0, *rating), rows
 
     def _aligner(self, count: int) -> Align:
@@ -78,18 +78,10 @@ class Draft:
         return align
 
 
-def rated(predictors: Predictors, weights: Weights) -> tuple[np.ndarray, np.ndarray]:
-    """The probability [n] that points are in sight and in their places, and their expected errors [n]."""
-    right, off = (weighted(predictors, weights[what]).clip(-30, 30) for what in ("right", "error"))
-    return 1 / (1 + np.exp(-right)), np.exp(off)
-
-
 def open_tracker(
     preset: DraftOptions, inputs: TrackInputs, device: object = "cpu"
 ) -> Callable[[np.ndarray], TracksWithError]:
     """See :func:`everypoint.tracking.base.open_tracker`. Points do not influence each other."""
-    from everypoint.track_arrays import TracksWithError, empty_tracks  # a page cannot wait for its option classes
-
     draft = Draft(inputs.frames, preset, compiled=True)
 
     def follow(queries: np.ndarray) -> TracksWithError:

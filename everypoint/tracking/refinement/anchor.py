@@ -14,11 +14,11 @@ import numpy as np
 from everypoint.geometry import length
 from everypoint.track_arrays import TrackArrays
 
-NEAR = 3  # visible frames next to a hidden one whose median shift is taken
-WIDE = 8  # visible frames over which that shift should stay
-LEAST = 3  # of them, for a model that is to be sure
-SURE = 1.0  # px that it changes there at most, for a model that is to be sure
-APART = 10.0  # px between the shifts before and after a gap, for a model that is to be sure
+NEAR_FRAMES = 3  # visible frames next to a hidden one whose median shift is taken
+WIDE_FRAMES = 8  # visible frames over which that shift should stay
+LEAST_FRAMES = 3  # of them, for a model that is to be sure
+SURE_PX = 1.0  # that it changes there at most, for a model that is to be sure
+APART_PX = 10.0  # between the shifts before and after a gap, for a model that is to be sure
 COLUMNS_AT_ONCE = 256  # tracks; bounds the memory
 
 
@@ -63,10 +63,10 @@ def _part(shift: np.ndarray, visible: np.ndarray, agreement: float) -> tuple[np.
     moved = (weights[0][..., None] * before.shift + weights[1][..., None] * after.shift) / total
     both = (before.count > 0) & (after.count > 0)
     apart = np.where(both, length(after.shift - before.shift), 0)
-    steady = [(side.count >= LEAST) & (side.change <= SURE) for side in (before, after)]
+    steady = [(side.count >= LEAST_FRAMES) & (side.change <= SURE_PX) for side in (before, after)]
     change = np.where(before.count > 0, before.change, after.change)
     usable = np.where(both, apart, change) <= agreement
-    return moved.astype(np.float32), (steady[0] | steady[1]) & (apart <= APART), usable
+    return moved.astype(np.float32), (steady[0] | steady[1]) & (apart <= APART_PX), usable
 
 
 def _side(shift: np.ndarray, visible: np.ndarray) -> _Side:
@@ -74,11 +74,11 @@ def _side(shift: np.ndarray, visible: np.ndarray) -> _Side:
     column, frame = np.nonzero(visible.T)  # visible places, track by track
     seen = np.cumsum(visible, axis=0)  # [T, N]
     rank = seen[frame, column] - 1  # of each place in its track
-    back = np.arange(WIDE)[:, None]
+    back = np.arange(WIDE_FRAMES)[:, None]
     places = np.maximum(np.arange(len(frame)) - back, 0)  # [WIDE, V], itself and those before it
-    own = np.minimum(rank + 1, WIDE)  # of these belong to its track
+    own = np.minimum(rank + 1, WIDE_FRAMES)  # of these belong to its track
     values = np.where((back < own)[..., None], shift[frame, column][places], np.nan)  # [WIDE, V, 2]
-    middle = _median(values[:NEAR], np.minimum(own, NEAR)[:, None])  # [V, 2]
+    middle = _median(values[:NEAR_FRAMES], np.minimum(own, NEAR_FRAMES)[:, None])  # [V, 2]
     change = _median(length(values - middle), own)  # [V]
     starts = np.cumsum(seen[-1]) - seen[-1]
     last = np.where(seen > 0, starts + seen - 1, len(frame))  # [T, N], a row behind all others where there are none

@@ -18,9 +18,11 @@ from everypoint.geometry import inside_index, length
 from everypoint.redetection.matcher import Matcher
 from everypoint.track_arrays import TrackArrays
 
-AROUND = 32.0  # px around the expected place in which something must be alike, or no match is tried
-EVERY = 4  # matches start in the queries' frames and in every so many others: the network encodes these once more
-AGREE = 8.0  # px between two matches of a point that mean the same place
+AROUND_PX = 32.0  # around the expected place in which something must be alike, or no match is tried
+EVERY_FRAMES = (
+    4  # matches start in the queries' frames and in every so many others: the network encodes these once more
+)
+AGREE_PX = 8.0  # between two matches of a point that mean the same place
 SLOWER = 0.9  # a hidden point is expected to keep this share of its motion from frame to frame
 
 
@@ -62,7 +64,7 @@ class _Search(NamedTuple):
             steady = seen & visible[before, passed]
             moved = tracks[t, passed] - tracks[before, passed]
             motion[passed] = np.where(steady[:, None], moved, SLOWER * motion[passed])
-            if t % EVERY == 0:
+            if t % EVERY_FRAMES == 0:
                 last[passed[seen]] = t
         places = np.where(visible[..., None], tracks, found.tracks)
         return TrackArrays(places, visible, confidence)
@@ -81,14 +83,14 @@ class _Search(NamedTuple):
         do not drift, so they win where both agree.
         """
         near = inside_index(expected, *self.evidence.size)
-        near[near] = self.appearance.best_around(rows[near], expected[near], t, AROUND) > self.matcher.alike
+        near[near] = self.appearance.best_around(rows[near], expected[near], t, AROUND_PX) > self.matcher.alike
         rows, expected = rows[near], expected[near]
         there, looks = self._match(t, rows, last[rows], tracks[last[rows], rows], expected)
         own = self.queries[rows, 0].astype(int)
         other = np.flatnonzero(last[rows] != own)
         start = np.where(looks[other, None] > self.matcher.alike, there[other], expected[other])
         direct, direct_looks = self._match(t, rows[other], own[other], self.queries[rows[other], 1:], start)
-        agree = (direct_looks > self.matcher.alike) & (length(direct - there[other]) < AGREE)
+        agree = (direct_looks > self.matcher.alike) & (length(direct - there[other]) < AGREE_PX)
         better = agree | (direct_looks > looks[other])
         there[other[better]], looks[other[better]] = direct[better], direct_looks[better]
         return rows[looks > self.matcher.alike], there[looks > self.matcher.alike]

@@ -1,11 +1,11 @@
 """Points on surfaces without texture, such as a painted wall or a cable: they move as the region around them moves.
 
-On bare paint flows follow the camera's noise, or a thing that passes nearby. Companions in a wide region know better:
+On bare paint flows follow the camera's noise, or a thing that passes nearby. Support points around know better:
 all that move like the point, or those of them on texture, which fast motion does not shake off, or those that move as
 most of the frame does. The faint shading of the surface refines each of these motions, and decides between them.
 
 On an edge or a cable the flows are right across it, but follow the jags of its pixels along it. Such a point stays on
-its line, and goes as far along it as the companions on texture do that move across it as it does.
+its line, and goes as far along it as the support points on texture do that move across it as it does.
 """
 
 from __future__ import annotations
@@ -24,33 +24,33 @@ from everypoint.tracking.refinement.coherent_neighbours import motions
 from everypoint.tracking.refinement.shading import BLUR, align
 from everypoint.tracking.refinement.support_points import Block, seen_in, spread
 
-COMPANION_WINDOW = 11  # px, side of the window in which the texture of a support point is measured
+SUPPORT_WINDOW_PX = 11  # side of the window in which the texture of a support point is measured
 FEIGNED = 0.01  # share of the texture across an edge that its jags feign along it in such a window
-COMPANIONS = 500  # support points of a frame that are considered, so that the nearest reach far
+SUPPORT_POINTS = 500  # of a frame, that are considered, so that the nearest reach far
 VOTERS = 32  # more than for a lost point, because each is less exact on a plain surface
 
 CLEARLY = 0.02  # share of the surface by which another motion must fit better ...
 SURELY, FITS = 0.1, 0.45  # ... and that of the frame, which may leave so much of it unexplained at most
-SAME = 2.0  # px from a track within which the motion of the frame says nothing new
+SAME_PX = 2.0  # from a track within which the motion of the frame says nothing new
 
 
-def steady(found: TrackArrays, images: np.ndarray, queries: np.ndarray, companions: Iterable[Block]) -> TrackArrays:
+def steady(found: TrackArrays, images: np.ndarray, queries: np.ndarray, support: Iterable[Block]) -> TrackArrays:
     """Correct the visible positions of points that start on plain surfaces. Other points stay as they are.
 
     Args:
         found: tracks of the queries.
         images: uint8 [T, H, W, 3].
         queries: [N, 3] (t, x, y index).
-        companions: points all over the video.
+        support: points all over the video.
     """
     start, surfaces = queries[:, 0].astype(int), surfaces_of(images, queries)
     tracks, goals = found.tracks.copy(), np.full_like(found.tracks, np.nan)
     misfit, side = np.full(found.visible.shape, np.inf), max(images.shape[1:3])
     smooth = functools.cache(lambda t: cv2.GaussianBlur(images[t], (0, 0), BLUR))
     for r in np.unique(start[surfaces.plain]).tolist():
-        grey, seen = grey_of(images[r]), seen_in(companions, r)
+        grey, seen = grey_of(images[r]), seen_in(support, r)
         noise = noise_of(grey)
-        ratio = texture(grey, noise, COMPANION_WINDOW, FEIGNED)
+        ratio = texture(grey, noise, SUPPORT_WINDOW_PX, FEIGNED)
         (every, textured), plain = _groups(seen, r, ratio), (ratio < PLAIN).astype(np.float32)
         asked = found.visible & surfaces.plain & (start == r) & (np.arange(len(tracks)) != r)[:, None]
         lines, paint = asked & surfaces.line, asked & ~surfaces.line
@@ -60,7 +60,7 @@ def steady(found: TrackArrays, images: np.ndarray, queries: np.ndarray, companio
         tried = (found.tracks, every, False), (found.tracks, textured, False), (with_frame, every, True)
         for like, group, blind in tried:
             motion = motions(like, found.visible, paint, r, group, side, VOTERS)
-            new = length(motion[:, 0] - tracks[paint]) >= SAME * blind  # not where the motion is unknown
+            new = length(motion[:, 0] - tracks[paint]) >= SAME_PX * blind  # not where the motion is unknown
             for t in np.unique(times[new]).tolist():
                 rows, own = points[new & (times == t)], motion[new & (times == t)]
                 there, differs = align((smooth(r), smooth(t), plain), queries[rows, 1:], (own[:, 0], own[:, 1:]), noise)
@@ -80,7 +80,7 @@ def _groups(seen: Block, r: int, ratio: np.ndarray) -> list[list[Block]]:
     x, y = np.rint(seen.tracks.tracks[r - seen.first]).astype(int).clip(0, np.array(ratio.shape[::-1]) - 1).T
     textured = np.flatnonzero(ratio[y, x] >= PLAIN)
     stronger = np.sort(textured[np.argsort(ratio[y, x][textured], kind="stable")[len(textured) // 2 :]])
-    groups = spread(np.arange(len(x)), 2 * COMPANIONS), spread(stronger, COMPANIONS)
+    groups = spread(np.arange(len(x)), 2 * SUPPORT_POINTS), spread(stronger, SUPPORT_POINTS)
     return [[Block(seen.first, seen.tracks.columns(chosen))] for chosen in groups]
 
 

@@ -13,21 +13,23 @@ from everypoint.alignment.appearance import Appearance
 from everypoint.chaining.evidence import Evidence
 from everypoint.track_arrays import TrackArrays
 
-REACH = 4.0  # px to each side of a point over which flows are compared
-SQUEEZED = 0.15  # share of its width that is left of a point's surroundings, in the direction in which least is left
-UNLIKE = 0.3  # cosine with its typical looks under which a squeezed point is covered
+REACH_PX = 4.0  # to each side of a point over which flows are compared
+SQUEEZED_SHARE = (
+    0.15  # share of its width that is left of a point's surroundings, in the direction in which least is left
+)
+UNLIKE_COSINE = 0.3  # cosine with its typical looks under which a squeezed point is covered
 
-_SIDES = np.float32([[REACH, 0], [-REACH, 0], [0, REACH], [0, -REACH]])
+_SIDES = np.float32([[REACH_PX, 0], [-REACH_PX, 0], [0, REACH_PX], [0, -REACH_PX]])
 
 
 def dragged_by_occluder(
     found: TrackArrays, queries: np.ndarray, evidence: Evidence, appearance: Appearance
 ) -> np.ndarray:
     """Visible points bool [T, N] of queries [N, 3] (t, x, y index) that ride on the edge of what covers them."""
-    covered = found.visible & (appearance.likeness(appearance.typical(found), found.tracks) < UNLIKE)
+    covered = found.visible & (appearance.likeness(appearance.typical(found), found.tracks) < UNLIKE_COSINE)
     rows = np.flatnonzero(covered.any(0))  # most points look like themselves all the time
     some = found.columns(rows)
-    covered[:, rows] &= widths(some, queries[rows, 0].astype(int), evidence) < SQUEEZED
+    covered[:, rows] &= widths(some, queries[rows, 0].astype(int), evidence) < SQUEEZED_SHARE
     return covered
 
 
@@ -55,4 +57,4 @@ def _change(evidence: Evidence, i: int, j: int, xy: np.ndarray) -> np.ndarray:
     """The linear map [n, 2, 2] by which the surroundings of points [n, 2] change from frame i to frame j."""
     flow = evidence.store.sample(i, j, (xy[:, None] + _SIDES).reshape(-1, 2)).reshape(-1, 4, 2)
     across, down = flow[:, 0] - flow[:, 1], flow[:, 2] - flow[:, 3]
-    return np.nan_to_num(np.stack([across, down], axis=-1) / (2 * REACH)) + np.eye(2)
+    return np.nan_to_num(np.stack([across, down], axis=-1) / (2 * REACH_PX)) + np.eye(2)

@@ -23,8 +23,8 @@ from everypoint.tracking.refinement.plain import steady
 from everypoint.tracking.refinement.squeeze import dragged_by_occluder
 from everypoint.tracking.refinement.support_points import Block
 
-KNOWN_SHARE, KNOWN = 0.3, 0.5  # a model knows a track if it is this many px off at most in this share of its frames
-ELSEWHERE = 2.0  # px from where such a model has a point, from which on the point cannot be there
+KNOWN_SHARE, KNOWN_PX = 0.3, 0.5  # a model knows a track if it is this many px off at most in this share of its frames
+ELSEWHERE_PX = 2.0  # from where such a model has a point, from which on the point cannot be there
 
 
 class Proposal(NamedTuple):
@@ -40,23 +40,23 @@ def refine_tracks(
     evidence: Evidence,
     queries: np.ndarray,
     options: ReadoutOptions,
-    companions: Iterable[Block] | None = None,
+    support: Iterable[Block] | None = None,
     matcher: Matcher | None = None,
     direct: LearnedTracks | None = None,
 ) -> TrackArrays:
-    """Join the walk's tracks, a model's proposal and companions, for the same queries [N, 3] (t, x, y index).
+    """Join the walk's tracks, a model's proposal and support points, for queries [N, 3] (t, x, y index).
 
     Args:
         walked: tracks made of flows alone.
         proposal: read out of a model, or None.
         evidence: the flows, and what judges them.
         options: how.
-        companions: points all over the video, or None.
+        support: points all over the video, or None.
         matcher: finds single points, or None.
         direct: tracks of a trained tracker, or None.
     """
-    around = _Around(evidence, queries, evidence.appearance(queries), options, proposal, companions, direct)
-    found = walked if companions is None else around.with_companions(walked)
+    around = _Around(evidence, queries, evidence.appearance(queries), options, proposal, support, direct)
+    found = walked if support is None else around.with_support_points(walked)
     if matcher is None:
         found = around.recovery(found)
     else:
@@ -64,8 +64,8 @@ def refine_tracks(
     if proposal is not None:
         found = _hiding(found, covered(found, proposal))  # the depth order of a model
     found = adjust(found, evidence, queries, options, direct, matcher)
-    if companions is not None and proposal is None and evidence.images is not None:
-        found = steady(found, evidence.images, queries, companions)  # plain surfaces
+    if support is not None and proposal is None and evidence.images is not None:
+        found = steady(found, evidence.images, queries, support)  # plain surfaces
         found = _hiding(found, dragged_by_occluder(found, queries, evidence, around.appearance))  # squeezed points
     return around.hidden_places(found)
 
@@ -82,7 +82,7 @@ class _Around(NamedTuple):
     appearance: Appearance
     options: ReadoutOptions
     proposal: TrackArrays | None
-    companions: Iterable[Block] | None
+    support: Iterable[Block] | None
     direct: LearnedTracks | None
 
     def recovery(self, found: TrackArrays) -> TrackArrays:
@@ -91,17 +91,17 @@ class _Around(NamedTuple):
             found, self._expected(found, self._proposed(found)), self.evidence, self.options, self.appearance
         )
 
-    def with_companions(self, found: TrackArrays) -> TrackArrays:
-        """Look for hidden and doubted points where their companions went."""
+    def with_support_points(self, found: TrackArrays) -> TrackArrays:
+        """Look for hidden and suspect points where their support points went."""
         looks, options = self.appearance, self.options.companions
         if not looks.knows:
             return found
         typical = looks.typical(found)
         here = looks.likeness(typical, found.tracks)  # [T, N]
-        doubted = suspects(found, self.queries, here, options.doubt)
-        there = self._proposed(_hiding(found, doubted))
+        suspect = suspects(found, self.queries, here, options.doubt)
+        there = self._proposed(_hiding(found, suspect))
         return redetect_by_support_points(
-            found, doubted, there, (here, looks.likeness(typical, there.xy)), self.evidence.size, options
+            found, suspect, there, (here, looks.likeness(typical, there.xy)), self.evidence.size, options
         )
 
     def hidden_places(self, found: TrackArrays) -> TrackArrays:
@@ -112,18 +112,18 @@ class _Around(NamedTuple):
         return TrackArrays(tracks.astype(np.float32), visible, confidence.astype(np.float32))
 
     def _proposed(self, found: TrackArrays) -> Proposal | None:
-        if self.companions is None:
+        if self.support is None:
             return None
         options, side = self.options.companions, max(self.evidence.size)
         xy = places_by_neighbours(
-            found.tracks, found.visible, ~found.visible, self.companions, options.radius * side, options.neighbours
+            found.tracks, found.visible, ~found.visible, self.support, options.radius * side, options.neighbours
         )
         return Proposal(np.nan_to_num(xy), np.isfinite(xy[..., 0]))
 
     def _expected(self, found: TrackArrays, there: Proposal | None) -> np.ndarray:
         """Where hidden points are expected [T, N, 2].
 
-        By a trained tracker that suits the flows, else by a model that is sure, else by companions, else by a model
+        By a trained tracker that suits the flows, else by a model that is sure, else by support points, else by a model
         that is of use, else where they are.
         """
         expected, proposal, direct = found.tracks, self.proposal, self.direct
@@ -140,10 +140,10 @@ class _Around(NamedTuple):
 
 
 def suspects(found: TrackArrays, queries: np.ndarray, likeness: np.ndarray, least: float) -> np.ndarray:
-    """Visible points [T, N] that look unlike themselves; queries [N, 3] are beyond doubt."""
-    doubted = found.visible & (likeness < least)
-    doubted[queries[:, 0].astype(int), np.arange(len(queries))] = False
-    return doubted
+    """Visible points [T, N] that look unlike themselves; queries [N, 3] are never suspect."""
+    suspect = found.visible & (likeness < least)
+    suspect[queries[:, 0].astype(int), np.arange(len(queries))] = False
+    return suspect
 
 
 def covered(found: TrackArrays, proposal: TrackArrays) -> np.ndarray:
@@ -152,26 +152,26 @@ def covered(found: TrackArrays, proposal: TrackArrays) -> np.ndarray:
     Neither its depth order nor its places alone say so in real videos, where models know little of what articulates.
     """
     away = length(found.tracks - proposal.tracks)  # [T, N]
-    known = np.nanquantile(np.where(found.visible, away, np.nan), KNOWN_SHARE, axis=0) <= KNOWN
-    return found.visible & ~proposal.visible & (away > ELSEWHERE) & known
+    known = np.nanquantile(np.where(found.visible, away, np.nan), KNOWN_SHARE, axis=0) <= KNOWN_PX
+    return found.visible & ~proposal.visible & (away > ELSEWHERE_PX) & known
 
 
 def redetect_by_support_points(
     found: TrackArrays,
-    doubted: np.ndarray,
+    suspect: np.ndarray,
     there: Proposal,
     likeness: tuple[np.ndarray, np.ndarray],
     size: tuple[int, int],
     options: CompanionOptions,
 ) -> TrackArrays:
-    """Hidden points seen again, and doubted ones put right, where companions expect them.
+    """Hidden points seen again, and suspect ones put right, where support points expect them.
 
     ``likeness`` [T, N] says how much the points look like themselves where they are, and where they are expected.
     """
     here, looks = likeness
     usable = there.known & inside_index(there.xy, *size) & (looks >= options.similarity)
     again = usable & ~found.visible
-    changed = again | (usable & doubted & (looks >= here + options.margin))
+    changed = again | (usable & suspect & (looks >= here + options.margin))
     tracks = np.where(changed[..., None], there.xy, found.tracks)
     confidence = np.where(changed, 0.5, found.confidence)
     return TrackArrays(tracks, found.visible | again, confidence.astype(np.float32))

@@ -1,4 +1,4 @@
-"""Companions: points all over the video, tracked too, that say where a hidden point has gone with its surroundings.
+"""Support points: tracked all over the video, they tell where an occluded point has gone with its surroundings.
 
 A point that the flows have lost keeps moving with what is around it; see :mod:`.coherent_neighbours`.
 """
@@ -17,13 +17,13 @@ from everypoint.config.walk import CompanionOptions
 from everypoint.geometry import length
 from everypoint.track_arrays import TrackArrays
 
-CELL = 8  # px between places where a companion may start
-MOVING = 1.0  # px a frame against the camera, from which a place counts as moving
+CELL_PX = 8  # between places where a support point may start
+MOVING_PX = 1.0  # px a frame against the camera, from which a place counts as moving
 LEAST_VOTES = 3
 
 
 class Block(NamedTuple):
-    """Companions that start near each other in time, in the frames through which they were followed."""
+    """Support points that start near each other in time, in the frames through which they were followed."""
 
     first: int  # frame
     tracks: TrackArrays  # [F, M] from that frame on; their confidence is how much they look like their starts
@@ -44,55 +44,46 @@ class Later(Iterable[Block]):
 
 
 def starts(store: Flows, frames: int, options: CompanionOptions) -> np.ndarray:
-    """Queries float32 [M, 3] (t, x, y index) of companions: half evenly spread, half where things move on their own."""
+    """Queries float32 [M, 3] (t, x, y index) of support points: half spread evenly, half on things that move."""
     height, width = store.size
-    grid = np.stack(np.meshgrid(np.arange(CELL / 2, width, CELL), np.arange(CELL / 2, height, CELL)), -1).reshape(-1, 2)
+    grid = np.stack(
+        np.meshgrid(np.arange(CELL_PX / 2, width, CELL_PX), np.arange(CELL_PX / 2, height, CELL_PX)), -1
+    ).reshape(-1, 2)
     found = [np.zeros((0, 3))]
     for t in range(0, frames, options.every):
         other = next((s for s in (t + 1, t - 1) if store.has(t, s)), None)
         if other is None:
             continue
-        moving = np.flatnonzero(_against_camera(grid, store.sample(t, other, grid)) > MOVING)
+        moving = np.flatnonzero(_against_camera(grid, store.sample(t, other, grid)) > MOVING_PX)
         half = options.points // 2
         rows = np.union1d(spread(np.arange(len(grid)), half), spread(moving, options.points - half))
         found.append(np.column_stack([np.full(len(rows), t), grid[rows]]))
     return np.concatenate(found).astype(np.float32)
 
 
-def blocks(frames: int, options: CompanionOptions) -> list[tuple[range, range]]:
-    """Frames in which the companions of a block start, and frames through which these are followed.
-
-    So each is followed through ``options.span`` frames on both sides at least, and what all of them cost grows with the
-    length of the video, not with its square. Up to twice the span all are followed through the whole video.
-    """
-    span = options.span
-    parts = [range(first, min(first + span, frames)) for first in range(0, frames, span)]
-    return [(part, range(max(0, part.start - span), min(frames, part.start + 2 * span))) for part in parts]
-
-
 def nearest_seen(
-    companions: Iterable[Block], r: int, xy: np.ndarray, most: int, radius: float
+    support: Iterable[Block], r: int, xy: np.ndarray, most: int, radius: float
 ) -> tuple[Block, np.ndarray, np.ndarray] | None:
-    """The companions nearest to points [n, 2] of frame r, those [n, K] of each point, and their distances.
+    """The support points nearest to points [n, 2] of frame r, those [n, K] of each point, and their distances.
 
     Distances beyond the radius are inf. None if the frame shows too few.
     """
-    parts = [block.tracks.tracks[r - block.first, shown] for block, shown in _shown(companions, r)]
+    parts = [block.tracks.tracks[r - block.first, shown] for block, shown in _shown(support, r)]
     if (count := sum(map(len, parts))) < LEAST_VOTES:
         return None
     distance, index = cKDTree(np.concatenate(parts)).query(xy, k=min(most, count), distance_upper_bound=radius)
     chosen, members = np.unique(np.minimum(index, count - 1), return_inverse=True)
-    return seen_in(companions, r, chosen), members.reshape(index.shape), distance
+    return seen_in(support, r, chosen), members.reshape(index.shape), distance
 
 
-def _shown(companions: Iterable[Block], r: int) -> list[tuple[Block, np.ndarray]]:
-    """The blocks that reach frame r, each with those of its companions that the frame shows."""
-    return [(of, np.flatnonzero(of.tracks.visible[r - of.first])) for of in companions if of.first <= r < of.stop]
+def _shown(support: Iterable[Block], r: int) -> list[tuple[Block, np.ndarray]]:
+    """The blocks that reach frame r, each with those of its support points that the frame shows."""
+    return [(of, np.flatnonzero(of.tracks.visible[r - of.first])) for of in support if of.first <= r < of.stop]
 
 
-def seen_in(companions: Iterable[Block], r: int, chosen: np.ndarray | None = None) -> Block:
-    """The companions that frame r shows as one block, all or those of the sorted numbers ``chosen`` among them."""
-    shown = _shown(companions, r)
+def seen_in(support: Iterable[Block], r: int, chosen: np.ndarray | None = None) -> Block:
+    """The support points that frame r shows as one block, all or those of the sorted numbers ``chosen`` among them."""
+    shown = _shown(support, r)
     first = min((block.first for block, _ in shown), default=r)
     last = max((block.stop for block, _ in shown), default=r + 1)
     starts = np.cumsum([0, *(len(rows) for _, rows in shown)])  # the number of each block's first one
@@ -124,5 +115,5 @@ def _against_camera(xy: np.ndarray, flow: np.ndarray) -> np.ndarray:
         root = np.sqrt(weight)[:, None]
         fit = np.linalg.lstsq(root * places, root * target, rcond=None)[0]
         residual = length(places @ fit - target)
-        weight = known / (1 + (residual / MOVING) ** 2)
+        weight = known / (1 + (residual / MOVING_PX) ** 2)
     return np.where(known, residual, 0)

@@ -38,8 +38,13 @@ def test_occluded_points_are_hidden_and_errors_are_filled(model, refine):
     assert (found.visible == visible.T).mean() > 0.9 > visible.mean()
     assert not found.visible[6, 1]
     assert not found.confidence[~inside_index(found.tracks, *SIZE)].any()
-    assert np.abs(found.tracks - xy.swapaxes(0, 1))[found.confidence > 0.9].max() < 1
-    assert ((found.error >= 0) & (found.error < 8))[visible.T].all()
+    off, asked = np.linalg.norm(found.tracks - xy.swapaxes(0, 1), axis=-1), np.arange(FRAMES)[:, None] != QUERIES[:, 0]
+    sure = asked & (found.confidence > 0.9)
+    assert sure.sum() > 0.5 * (asked & visible.T).sum()
+    assert np.mean(off[sure] < 1) > 0.95
+    assert not found.error[~asked].any()
+    assert off[sure].mean() / 3 < found.error[sure].mean() < 3  # fitted on real clips, which are harder
+    assert found.error[asked & ~visible.T].mean() > found.error[sure].mean()
 
 
 @pytest.mark.parametrize("refine", [False, True])

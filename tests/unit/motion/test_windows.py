@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 import zipfile
 from types import SimpleNamespace
 
@@ -13,12 +12,12 @@ import everypoint
 from everypoint.artifacts.long_tracks import save_long_tracks
 from everypoint.artifacts.points import Corrections
 from everypoint.config.presets import load_preset
-from everypoint.config.windows import share_of, windows_of
 from everypoint.errors import ArtifactError
-from everypoint.motion.inference import across_windows
+from everypoint.motion.inference import tracker as model_tracker
 from everypoint.motion.training.on_tracks import TrackTrainer
 from everypoint.track_arrays import TrackArrays
 from everypoint.tracking.base import TrackInputs
+from everypoint.windows.ranges import Windows, windows_of
 from tests.unit.motion.inputs.long_tracks import made
 
 COUNT = 20
@@ -28,32 +27,15 @@ INDEX = np.float32([[0, 27, 31], [10, 47, 28], [19, 60, 55], [7, 70, 8]])
 POINTS = INDEX + np.float32([0, 0.5, 0.5])
 
 
-@pytest.mark.parametrize("length", [8, 13, 96])
-def test_windows_cover_every_shot_and_each_is_fitted_once(length):
-    for frames, cuts in itertools.product(range(2, 300, 7), ([], [1, 40, 41, 90])):
-        windows = windows_of(frames, length, cuts)
-        assert sorted({t for window in windows for t in window}) == list(range(frames))
-        assert all(2 <= len(window) <= length for window in windows)
-        for before, after in itertools.pairwise(windows):
-            assert before.stop - after.start == (
-                0 if after.start in cuts and before.stop in cuts else max(2, length // 6)
-            )
-        assert not (cuts and frames > 50 and any(39 in window and 40 in window for window in windows))
-        for jobs in (1, 3, len(windows), 50):
-            shares = [share_of(windows, job, jobs) for job in range(jobs)]
-            assert [window for share in shares for window in share] == windows
-            assert cuts or jobs != len(windows) or {len(share) for share in shares} == {1}
-
-
 # ------------------------------------------------------------------------------- the seams, with mock models
 
 
-def tracker(monkeypatch, windows, drift=0.0, align=True):
+def tracker(monkeypatch, windows, drift=0.0, align=True, **options):
     """Each window's model follows the background, with a drift in px per frame. ``opened`` lists the windows."""
     opened = []
 
-    def open_tracker(preset, inputs, device):
-        opened.append(inputs.model)
+    def open_window(number, preset, inputs):
+        opened.append(number)
 
         def follow(queries):
             steps = np.arange(len(inputs.frames))[:, None, None] - queries[:, :1]
@@ -62,19 +44,21 @@ def tracker(monkeypatch, windows, drift=0.0, align=True):
 
         return follow
 
-    monkeypatch.setattr(across_windows, "open_tracker", open_tracker)
-    seams = [(after.start + before.stop) // 2 for before, after in itertools.pairwise(windows)]
-    model = SimpleNamespace(windows=windows, seams=seams, frame_size=made.SIZE, window=lambda number: number)
-    preset = load_preset("cadex-fast", {"cadex-fast": {"features": None, "windows": {"align": align}}})
+    monkeypatch.setattr(model_tracker, "OneModel", open_window)
+    model = SimpleNamespace(windows=Windows(windows), frame_size=made.SIZE, window=lambda number: number)
+    preset = load_preset("cadex-fast", {"cadex-fast": {"windows": {"align": align}} | options})
     images = made.images([made.BACKGROUND], windows[-1].stop)
-    return across_windows.AcrossWindows(model, preset, TrackInputs(images), "cpu"), opened
+    return model_tracker._in_windows(model, preset, TrackInputs(images), "cpu"), opened
 
 
-@pytest.mark.parametrize("drift", [0.12, 0.8])
-def test_a_drift_is_undone_between_seams_without_a_jump(monkeypatch, drift):
+@pytest.mark.parametrize(("drift", "options"), [(0.12, {"features": None}), (0.8, {"features": None}), (0.8, {})])
+def test_a_drift_is_undone_between_seams_without_a_jump(monkeypatch, drift, options):
     windows, queries = [range(first, first + 18) for first in (0, 10, 20, 30)], np.float32([[0, 70, 15], [47, 20, 45]])
     true = made.truth(queries, [made.BACKGROUND], 48)[0].swapaxes(0, 1)
-    off = {align: tracker(monkeypatch, windows, drift, align)[0](queries).tracks - true for align in (False, True)}
+    off = {
+        align: tracker(monkeypatch, windows, drift, align, **options)[0](queries).tracks - true
+        for align in (False, True)
+    }
     assert np.abs(off[False]).max() == pytest.approx(47 * drift, abs=0.01)
     assert np.abs(off[True]).max() < 2.0 * drift / 0.12  # the 14 frames beyond the last seam
     assert np.abs(off[True][:35, 0]).max() < 0.2  # up to the last seam
@@ -83,15 +67,24 @@ def test_a_drift_is_undone_between_seams_without_a_jump(monkeypatch, drift):
 
 
 def test_no_track_crosses_a_cut(monkeypatch):
-    follow, _ = tracker(monkeypatch, [range(20), range(20, 24), range(24, 30)])
+    follow, _ = tracker(monkeypatch, [range(20), range(20, 24), range(24, 30)], features=None)
     found = follow(np.float32([[19, 50, 20], [20, 50, 20]]))
     assert [np.flatnonzero(seen).tolist() for seen in found.visible.T] == [list(range(20)), list(range(20, 24))]
     assert (found.tracks[20:, 0] == [50, 20]).all()
     assert (found.tracks[:20, 1] == [50, 20]).all()
 
 
+def test_the_default_features_find_a_point_again_after_a_cut(monkeypatch):
+    follow, _ = tracker(monkeypatch, [range(10), range(10, 30)])
+    queries = np.float32([[2, x, y] for x in (50, 60, 70) for y in (20, 30)])
+    found, true = follow(queries), made.truth(queries, [made.BACKGROUND], 30)[0].swapaxes(0, 1)
+    assert found.visible[10:].mean() > 0.6
+    assert np.abs(found.tracks - true)[found.visible].max() < 4  # half a cell of the features
+    assert found.confidence[10:].max() <= 0.5
+
+
 def test_a_label_opens_only_the_windows_up_to_its_neighbours(monkeypatch):
-    follow, opened = tracker(monkeypatch, windows_of(40, 12))
+    follow, opened = tracker(monkeypatch, windows_of(40, 12), features=None)
     queries = np.float32([[14, 50, 20]])
     found = follow.within(queries, range(12, 24))
     assert opened == [1, 2]

@@ -7,7 +7,7 @@ import pytest
 
 from everypoint.track_arrays import TrackArrays
 from everypoint.tracking.refinement import anchor as module
-from everypoint.tracking.refinement.anchor import APART, LEAST, NEAR, SURE, WIDE, anchor
+from everypoint.tracking.refinement.anchor import APART_PX, LEAST_FRAMES, NEAR_FRAMES, SURE_PX, WIDE_FRAMES, anchor
 
 FRAMES = 24
 PATH = np.stack([4.0 + 2 * np.arange(FRAMES), np.full(FRAMES, 6.0)], -1)[:, None].astype(np.float32)  # [T, 1, 2]
@@ -28,16 +28,18 @@ def plainly(found: TrackArrays, proposal: TrackArrays, agreement: float) -> tupl
         seen = np.flatnonzero(found.visible[:, n])
         for t in range(frames):
             sides = [side for side in (seen[seen <= t][::-1], seen[seen >= t]) if len(side)]
-            middles = [np.median(shift[side[:NEAR]], axis=0) for side in sides]
+            middles = [np.median(shift[side[:NEAR_FRAMES]], axis=0) for side in sides]
             changes = [
-                np.median(np.linalg.norm(shift[side[:WIDE]] - middle, axis=-1))
+                np.median(np.linalg.norm(shift[side[:WIDE_FRAMES]] - middle, axis=-1))
                 for side, middle in zip(sides, middles, strict=True)
             ]
             weights = np.array([1 / (1e-3 + abs(side[0] - t)) for side in sides])
             xy[t, n] += (weights[:, None] * middles).sum(0) / weights.sum()
             apart = np.linalg.norm(middles[0] - middles[-1])
-            steady = [len(side) >= LEAST and change <= SURE for side, change in zip(sides, changes, strict=True)]
-            sure[t, n] = any(steady) and apart <= APART
+            steady = [
+                len(side) >= LEAST_FRAMES and change <= SURE_PX for side, change in zip(sides, changes, strict=True)
+            ]
+            sure[t, n] = any(steady) and apart <= APART_PX
             usable[t, n] = (apart if len(sides) == 2 else changes[0]) <= agreement
     return xy, sure, usable
 

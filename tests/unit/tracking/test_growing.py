@@ -10,7 +10,7 @@ from everypoint.track_arrays import TracksWithError
 from everypoint.tracking.corrections import correct
 from everypoint.tracking.growing import GrowingPoints
 from everypoint.windows.tracker import WindowedTracker
-from tests.unit.tracking.test_parts import FRAMES, numbered, open_exact, short_parts, some_queries  # noqa: F401
+from tests.unit.windows.test_tracker import FRAMES, WINDOWS, numbered, open_exact, some_queries
 
 WHOLE = range(FRAMES)
 
@@ -40,17 +40,17 @@ def test_the_order_of_parts_changes_nothing(seed):
     """Points are hidden for some frames, so they pass from part to part at different times."""
     rng = np.random.default_rng(seed)
     queries = some_queries(rng.integers(0, FRAMES, 4))
-    parts = WindowedTracker(numbered(), open_exact(range(18, 22)), keep=8)
-    found, final = grown(GrowingPoints(parts, numbered(), queries, NO_CORRECTIONS), rng.integers(0, FRAMES, 100))
+    tracker = WindowedTracker(numbered(), WINDOWS, open_exact(range(18, 22)), keep=8)
+    found, final = grown(GrowingPoints(tracker, numbered(), queries, NO_CORRECTIONS), rng.integers(0, FRAMES, 100))
     assert final.all()
-    for mine, theirs in zip(found, parts.track(queries), strict=True):
+    for mine, theirs in zip(found, tracker(queries), strict=True):
         np.testing.assert_allclose(mine, theirs, atol=1e-4)
 
 
 def test_parts_beyond_the_out_point_are_not_tracked():
     opened: list[range] = []
-    parts = WindowedTracker(numbered(), open_exact(opened=opened), keep=8)
-    growing = GrowingPoints(parts, numbered(), some_queries([0, 1, 2, 3]), NO_CORRECTIONS)
+    tracker = WindowedTracker(numbered(), WINDOWS, open_exact(opened=opened), keep=8)
+    growing = GrowingPoints(tracker, numbered(), some_queries([0, 1, 2, 3]), NO_CORRECTIONS)
     _, final = grown(growing, [0] * 100, range(12))
     assert final[:12].all()
     assert max(part.stop for part in opened) < FRAMES
@@ -60,7 +60,7 @@ def test_parts_beyond_the_out_point_are_not_tracked():
 
 def test_the_part_on_screen_comes_first():
     growing = GrowingPoints(
-        WindowedTracker(numbered(), open_exact()), numbered(), some_queries([25] * 4), NO_CORRECTIONS
+        WindowedTracker(numbered(), WINDOWS, open_exact()), numbered(), some_queries([25] * 4), NO_CORRECTIONS
     )
     growing.extend(25, WHOLE)
     before = growing.extend(0, WHOLE)
@@ -72,9 +72,9 @@ def test_corrected_points_are_joined_when_all_their_places_are_tracked():
     queries = some_queries([2, 20, 30, 48])
     places = some_queries([45, 5])
     corrections = Corrections(np.array([1, 1]), places, np.array([True, True]))
-    parts = WindowedTracker(numbered(), open_exact(), keep=8)
-    found, final = grown(GrowingPoints(parts, numbered(), queries, corrections), [25] * 100)
-    expected = correct(parts.track(queries), queries, corrections, parts.track, numbered())
+    tracker = WindowedTracker(numbered(), WINDOWS, open_exact(), keep=8)
+    found, final = grown(GrowingPoints(tracker, numbered(), queries, corrections), [25] * 100)
+    expected = correct(tracker(queries), queries, corrections, tracker, numbered())
     assert final.all()
     np.testing.assert_allclose(found.tracks, expected.tracks, atol=1e-4)
     np.testing.assert_array_equal(found.visible, expected.visible)
@@ -84,11 +84,11 @@ def test_corrected_points_are_joined_when_all_their_places_are_tracked():
 def test_many_labels_are_tracked_only_to_their_neighbours(within):
     queries, places = some_queries([2, 20, 30, 48]), some_queries([*range(1, FRAMES, 6), 8, 9])
     corrections = Corrections(np.ones(len(places), int), places, np.ones(len(places), bool))
-    parts = WindowedTracker(numbered(), open_exact(), keep=8)
-    found, final = grown(GrowingPoints(parts, numbered(), queries, corrections), [25] * 100, within)
-    expected = correct(parts.track(queries), queries, corrections, parts.track, numbered())
+    tracker = WindowedTracker(numbered(), WINDOWS, open_exact(), keep=8)
+    found, final = grown(GrowingPoints(tracker, numbered(), queries, corrections), [25] * 100, within)
+    expected = correct(tracker(queries), queries, corrections, tracker, numbered())
     assert final[within].all()
     np.testing.assert_allclose(found.tracks[within], expected.tracks[within], atol=1e-4)
     last = some_queries([FRAMES - 1])
-    np.testing.assert_array_equal(parts.track(last, range(40, FRAMES)).tracks[40:], parts.track(last).tracks[40:])
-    assert not parts.track(last, range(40, FRAMES)).visible[0]
+    np.testing.assert_array_equal(tracker(last, range(40, FRAMES)).tracks[40:], tracker(last).tracks[40:])
+    assert not tracker(last, range(40, FRAMES)).visible[0]

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from everypoint.track_arrays import TrackArrays
-from everypoint.tracking.refinement.squeeze import UNLIKE, dragged_by_occluder, widths
+from everypoint.tracking.refinement.squeeze import UNLIKE_COSINE, dragged_by_occluder, widths
 
 FRAMES, OWN = 6, 2
 CENTRE = np.float32([50, 40])
@@ -58,7 +58,7 @@ def test_nothing_is_known_of_hidden_frames():
 
 def test_only_squeezed_points_that_look_otherwise_are_covered():
     """Thin things are squeezed in the flows too, and stay as they look."""
-    likeness = np.tile(np.float32([UNLIKE - 0.1, UNLIKE + 0.1]), (FRAMES, 1))
+    likeness = np.tile(np.float32([UNLIKE_COSINE - 0.1, UNLIKE_COSINE + 0.1]), (FRAMES, 1))
     appearance = SimpleNamespace(typical=lambda found: None, likeness=lambda typical, places: likeness)
     evidence = SimpleNamespace(store=Linear(np.diag([0.3, 1.0])))
     queries = np.column_stack([np.full(2, OWN), np.tile(CENTRE, (2, 1))])

@@ -22,7 +22,7 @@ from everypoint.motion.planes.model import PlanesModel
 from everypoint.scenes.render import render
 from everypoint.tracking.base import TrackInputs, track
 from everypoint.tracking.chain import chain_tracks
-from everypoint.tracking.quick_and_best import walk_companions
+from everypoint.tracking.quick_and_best import track_support_points
 from everypoint.tracking.refinement.steps import refine_tracks
 from everypoint.tracking.refinement.support_points import Later, starts
 from tests.fakes import cotracker_weights, install_cotracker
@@ -211,7 +211,7 @@ def long_video(tmp_path_factory):
 @pytest.mark.slow
 def test_companions_of_a_long_video_are_walked_as_in_one_piece(long_video):
     options = CompanionOptions(every=3, points=12, span=5)
-    blocks = walk_companions(long_video, 30, options)
+    blocks = track_support_points(long_video, 30, options)
     assert len(blocks) == 6
     queries = starts(long_video.store, 30, options)
     whole, looks = walk_tracks(long_video, queries, 30), long_video.appearance(queries)

@@ -23,6 +23,7 @@ from everypoint.geometry import inside_index, scale_index
 from everypoint.host.progress import Progress
 from everypoint.motion.inputs.long_tracks.consensus import Consensus, consensus
 from everypoint.video.enlarged import EnlargedFrames
+from everypoint.windows.ranges import sliding_windows
 
 EVERY = 2  # frames between those in which tracks start
 SPACING = 4  # px between the places where they may start
@@ -30,19 +31,6 @@ FAST = 4.0  # px per frame against the camera; faster places are not preferred a
 NEIGHBOURS = 32  # that correct a track
 AGREEMENT = 3.0  # px from the consensus within which a track keeps its own position
 FOUND = 0.7  # evidence from which the consensus replaces a track's own position
-
-
-def windows(frames: int, span: int) -> list[tuple[range, range]]:
-    """The frames through which tracks are followed together, each with the frames in which these tracks start.
-
-    >>> windows(5, 6), windows(9, 6)
-    ([(range(0, 5), range(0, 5))], [(range(0, 6), range(0, 4)), (range(2, 8), range(4, 6)), (range(3, 9), range(6, 9))])
-    """
-    if frames <= span:
-        return [(range(frames), range(frames))]
-    firsts = [*range(0, frames - span, span // 3), frames - span]
-    starts = [0, *(first + 2 * span // 3 for first in firsts[:-1]), frames]
-    return [(range(first, first + span), range(*starts[k : k + 2])) for k, first in enumerate(firsts)]
 
 
 def chained_tracks(
@@ -58,12 +46,12 @@ def chained_tracks(
     ``appearance`` is as in :class:`LongTracks`.
     """
     size, parts, random = (frames.shape[1], frames.shape[2]), [], np.random.default_rng(seed)
-    cut = windows(len(frames), options.span)
-    with Progress(len(cut), "long tracks", unit="windows") as progress:
-        sources = _flows(frames, flow, [followed for followed, _ in cut], threads)
-        for followed, starting in cut:
+    windows = sliding_windows(len(frames), options.span)
+    with Progress(len(windows), "long tracks", unit="windows") as progress:
+        sources = _flows(frames, flow, windows, threads)
+        for number, followed in enumerate(windows):
             with progress.item():
-                store, images = next(sources)
+                (store, images), starting = next(sources), windows.own(number)
                 features = as_features(appearance[followed.start : followed.stop])
                 evidence = Evidence(store, options.chaining, features, images)  # type: ignore[arg-type]
                 times = [t - followed.start for t in starting if t % EVERY == 1] or [starting.start - followed.start]

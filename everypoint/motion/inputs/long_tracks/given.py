@@ -7,7 +7,7 @@ import numpy as np
 from everypoint.alignment.appearance import FeatureVolume
 from everypoint.artifacts.long_tracks import LongTracks, joined
 from everypoint.features.compact import as_features
-from everypoint.motion.inputs.long_tracks.chained import windows
+from everypoint.windows.ranges import sliding_windows
 
 
 def given_tracks(
@@ -23,7 +23,7 @@ def given_tracks(
         own = looks.at(first, xy[first, np.arange(len(first))])
         visible = visible & [(looks.at(t, at) * own).sum(-1) >= least_similarity for t, at in enumerate(xy)]
     parts = []
-    for followed, _ in windows(len(xy), like.span):
+    for followed in sliding_windows(len(xy), like.span):
         times = slice(followed.start, followed.stop)
         kept = visible[times].sum(0) >= 2
         pieces = (np.ascontiguousarray(of[times, kept].swapaxes(0, 1)) for of in (xy, visible))

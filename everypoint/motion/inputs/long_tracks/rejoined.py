@@ -1,11 +1,11 @@
 """Continues long tracks beyond the occlusions that ended them, so that a model learns what comes out on the other side.
 
-A track is searched before and after its visible frames, by the features that the video has taught. From its best mutual
-match on, it follows the long tracks that are there.
+A track is searched before and after its visible frames. From its best mutual match on, it follows the tracks there.
 """
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Sequence
 from dataclasses import replace
 
@@ -18,61 +18,57 @@ from everypoint.config.long_tracks import JOINED_ABOVE
 from everypoint.features.compact import as_features
 from everypoint.geometry import inside_index, length
 from everypoint.motion.inputs.long_tracks.consensus import consensus
-from everypoint.redetection.by_mutual_match import ALIKE, LOST, MUTUAL, far_matches, median_track_similarity
-from everypoint.track_arrays import before_and_after
+from everypoint.redetection.by_mutual_match import MUTUAL_PX, SMOOTH_FRAMES, ByMutualMatch, median_track_similarity
+from everypoint.redetection.loop import redetect
+from everypoint.track_arrays import TracksWithError, before_and_after, in_shots_of, rows_of
 
-SHORTEST = 3  # visible frames of a track that is searched
-NEIGHBOURS = 32  # long tracks that a match follows
-EVIDENCE = 0.7  # of their consensus, from which it is visible
-LIKE, SMOOTH = 0.8, 5  # share of the usual cosine that a new position needs, in the mean of so many frames
-APART = 3  # frames that show a match away from its track, from which it is a look-alike
+MIN_VISIBLE_FRAMES = 3  # of a track that is searched
+NEIGHBOURS, MIN_EVIDENCE = 32, 0.7  # long tracks that a match follows, and their evidence from which it is visible
+MIN_RELATIVE_COSINE = 0.8  # of a new position
+LOOK_ALIKE_FRAMES = 3  # that show a match away from its track, from which it is a look-alike
 AT_ONCE = 8192  # tracks
 
 
 def rejoined(tracks: LongTracks, count: int, cuts: Sequence[int] = ()) -> LongTracks:
-    """The tracks, of which the first ``count`` are continued within their shots. Without taught features none is."""
-    if tracks.frames <= JOINED_ABOVE or tracks.taught is None or (features := as_features(tracks.taught)) is None:
+    """The tracks, of which the first ``count`` are continued within their shots. That needs discriminant features."""
+    if tracks.frames <= JOINED_ABOVE or tracks.taught is None or (maps := as_features(tracks.taught)) is None:
         return tracks
-    looks, shot = FeatureVolume(features, tracks.size), np.searchsorted(cuts, np.arange(tracks.frames), "right")
-    usual, out = (
-        median_track_similarity(looks, tracks),
-        replace(tracks, xy=tracks.xy.copy(), visible=tracks.visible.copy()),
-    )
-    rows = np.flatnonzero(tracks.visible[:count].sum(1) >= SHORTEST)
-    queries = _middles(tracks, rows)
-    order = np.argsort(queries[:, 0], kind="stable")  # a batch then reads few frames
-    for start in range(0, len(rows), AT_ONCE):
-        some = order[start : start + AT_ONCE]
-        found, columns, xy = _continued(tracks, rows[some], queries[some], looks, usual, shot)
-        out.xy[found, columns], out.visible[found, columns] = xy, True
+    features = FeatureVolume(maps, tracks.size)
+    out = replace(tracks, xy=tracks.xy.copy(), visible=tracks.visible.copy())
+    median, seen = median_track_similarity(features, tracks), tracks.visible[:count].cumsum(1, dtype=np.int16)
+    middle = (2 * seen >= seen[:, -1:]).argmax(1)  # of the visible frames; a batch with few of these reads few frames
+    order = np.argsort(middle, kind="stable")
+    for first in np.unique(tracks.first[:count]).tolist():
+        for some in rows_of(((seen[:, -1] >= MIN_VISIBLE_FRAMES) & (tracks.first[:count] == first))[order], AT_ONCE):
+            rows = order[some]
+            found = _unrated(tracks.xy[rows].swapaxes(0, 1), tracks.visible[rows].T)
+            queries = np.column_stack([middle[rows], tracks.xy[rows, middle[rows]]]).astype(np.float32)
+            in_shot = in_shots_of(queries, np.subtract(cuts, first), tracks.span)
+            lost = np.isinf(before_and_after(found.visible)).any(0) & in_shot
+            search = _BeyondEnds(found, queries, lost, features.since(first), median)
+            found = redetect(search, functools.partial(_with_neighbours, tracks, first))
+            out.xy[rows], out.visible[rows] = found.tracks.swapaxes(0, 1), found.visible.T
     return out
 
 
-def _middles(tracks: LongTracks, rows: np.ndarray) -> np.ndarray:
-    """The middle one [n, 3] (t, x, y index) of each track's visible points."""
-    seen = tracks.visible[rows].cumsum(1, dtype=np.int16)
-    column = (2 * seen >= seen[:, -1:]).argmax(1)
-    return np.column_stack([tracks.first[rows] + column, tracks.xy[rows, column]]).astype(np.float32)
+def _unrated(xy: np.ndarray, visible: np.ndarray) -> TracksWithError:
+    return TracksWithError(xy, visible, *np.zeros((2, *visible.shape), np.float32))
 
 
-def _continued(
-    tracks: LongTracks, rows: np.ndarray, queries: np.ndarray, looks: FeatureVolume, usual: float, shot: np.ndarray
-) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
-    """Tracks [m], their columns [m] and the points [m, 2] at which they are seen again."""
-    asked = np.isinf(np.hstack(before_and_after(tracks.visible[rows].T))).T  # a row for each side of a track
-    rows, queries = np.tile(rows, 2), np.tile(queries, (2, 1))
-    frames = tracks.first[rows, None] + np.arange(tracks.span)
-    asked &= shot[frames] == shot[queries[:, :1].astype(int)]
-    rows, asked, queries, frames = (of[asked.sum(1) >= LOST] for of in (rows, asked, queries, frames))
-    in_video = np.zeros((tracks.frames, len(rows)), bool)
-    np.put_along_axis(in_video, frames.T, asked.T, 0)
-    matches = far_matches(looks, queries, in_video, ALIKE * usual)
-    known = np.isfinite(matches[:, 0])
-    rows, asked, queries, frames, matches = (of[known] for of in (rows, asked, queries, frames, matches))
-    votes = consensus(tracks, matches, tracks.first[rows], tracks.span, NEIGHBOURS)
-    xy, each = np.nan_to_num(votes.xy), np.arange(len(rows)).repeat(tracks.span)
-    like = Appearance(looks, queries).similarity(each, xy.reshape(-1, 2), frames.ravel()).reshape(frames.shape)
-    shown = (votes.evidence > EVIDENCE) & inside_index(xy, *tracks.size)
-    twin = (shown & tracks.visible[rows] & (length(xy - tracks.xy[rows]) > MUTUAL)).sum(1, keepdims=True) >= APART
-    n, columns = np.nonzero(asked & shown & ~twin & (uniform_filter1d(like, SMOOTH, 1) > LIKE * usual))
-    return rows[n], columns, xy[n, columns]
+def _with_neighbours(tracks: LongTracks, first: int, matches: np.ndarray) -> TracksWithError:
+    """The consensus of the long tracks around matches [k, 3], whose frames are counted from ``first``."""
+    places = matches + np.array([first, 0, 0], np.float32)
+    votes = consensus(tracks, places, np.full(len(places), first), tracks.span, NEIGHBOURS)
+    xy = np.nan_to_num(votes.xy).swapaxes(0, 1)
+    return _unrated(xy, (votes.evidence.T > MIN_EVIDENCE) & inside_index(xy, *tracks.size))
+
+
+class _BeyondEnds(ByMutualMatch):
+    """A long track has no positions where it is lost, so a new one cannot be compared with it there."""
+
+    def verify(self, gaps: np.ndarray, again: TracksWithError) -> tuple[TracksWithError, np.ndarray]:
+        old = self.found.columns(self.rows[gaps])
+        apart = again.visible & old.visible & (length(again.tracks - old.tracks) > MUTUAL_PX)
+        cosine = Appearance(self.features, self.queries[gaps]).like_queries(again.tracks)
+        similar = uniform_filter1d(cosine, SMOOTH_FRAMES, 0) > MIN_RELATIVE_COSINE * self.median
+        return again, self.lost[:, gaps] & again.visible & similar & (apart.sum(0) < LOOK_ALIKE_FRAMES)

@@ -16,7 +16,7 @@ from everypoint.errors import ArtifactError
 from everypoint.features.compact import compact
 from everypoint.motion.inputs.long_tracks import consensus as votes
 from everypoint.motion.inputs.long_tracks.camera import camera_of
-from everypoint.motion.inputs.long_tracks.chained import chained_tracks, corrected, windows
+from everypoint.motion.inputs.long_tracks.chained import chained_tracks, corrected
 from everypoint.motion.inputs.long_tracks.first_depth import depth_maps, track_depths
 from everypoint.motion.inputs.long_tracks.given import given_tracks
 from tests.unit.motion.inputs.long_tracks import made
@@ -28,15 +28,6 @@ FLOW = Dis(quality="lean", gaps=(1, 2))
 
 def no_features(frames):
     return np.zeros((frames, 1, 1, 0), np.int8)
-
-
-@pytest.mark.parametrize("span", [4, 7, 96])
-def test_every_frame_starts_tracks_once_and_inside_their_window(span):
-    for frames in range(1, 300):
-        cut = windows(frames, span)
-        assert [t for _, starting in cut for t in starting] == list(range(frames))
-        assert all(starting and set(starting) <= set(followed) for followed, starting in cut)
-        assert {len(followed) for followed, _ in cut} == {min(span, frames)}
 
 
 @pytest.mark.slow

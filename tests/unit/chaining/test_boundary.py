@@ -7,7 +7,7 @@ import pytest
 from scipy.ndimage import map_coordinates
 
 from everypoint.artifacts.flows import FlowShardWriter, FlowStore
-from everypoint.chaining.boundary import HALF, alternatives, circles, contrast, difference, patches
+from everypoint.chaining.boundary import HALF_PX, alternatives, circles, contrast, difference, patches
 from everypoint.chaining.cycle import step
 from everypoint.chaining.evidence import Evidence
 from everypoint.config.walk import WalkOptions
@@ -89,17 +89,19 @@ def test_evidence_takes_the_better_flow_only_when_asked(store, images):
 def test_patches_and_their_difference_against_loops(images):
     xy = np.float32([[20.25, 17.5], [0.0, 0.0], [63.0, 47.0]])
     found = patches(images, 0, xy)
-    assert found.shape == (3, (2 * HALF + 1) ** 2, 3)
+    assert found.shape == (3, (2 * HALF_PX + 1) ** 2, 3)
     for n, (x, y) in enumerate(xy):
         place = 0
-        for dy in range(-HALF, HALF + 1):
-            for dx in range(-HALF, HALF + 1):
+        for dy in range(-HALF_PX, HALF_PX + 1):
+            for dx in range(-HALF_PX, HALF_PX + 1):
                 at = [[np.clip(y + dy, 0, SIZE[0] - 1)], [np.clip(x + dx, 0, SIZE[1] - 1)]]
                 for channel in range(3):
                     true = map_coordinates(images[0][..., channel].astype(float), at, order=1)[0]
                     assert abs(float(found[n, place, channel]) - true) <= 4  # cv2 rounds places to 1/32 px
                 place += 1
-    weights = [np.exp(-(dx**2 + dy**2) / 8) for dy in range(-HALF, HALF + 1) for dx in range(-HALF, HALF + 1)]
+    weights = [
+        np.exp(-(dx**2 + dy**2) / 8) for dy in range(-HALF_PX, HALF_PX + 1) for dx in range(-HALF_PX, HALF_PX + 1)
+    ]
     other = found[::-1]
     apart = [
         sum(w * np.abs(a.astype(float) - b.astype(float)).sum() for w, a, b in zip(weights, p, q, strict=True))
@@ -120,7 +122,7 @@ def test_circles_stay_within_their_radius():
 
 
 def test_the_contrast_of_a_patch_is_its_weighted_deviation_in_the_units_of_differences():
-    flat = np.full((2, (2 * HALF + 1) ** 2, 3), 77, np.uint8)
+    flat = np.full((2, (2 * HALF_PX + 1) ** 2, 3), 77, np.uint8)
     np.testing.assert_allclose(contrast(flat), 0, atol=0.1)
     halves = flat.copy()
     halves[0, ::2] = 97  # a chessboard: every value is 10 from their mean ...

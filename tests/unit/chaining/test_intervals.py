@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 from scipy.ndimage import map_coordinates
 
-from everypoint.alignment.appearance import ALIKE, Appearance, FeatureVolume
+from everypoint.alignment.appearance import ALIKE_COSINE, Appearance, FeatureVolume
 from everypoint.artifacts.flows import FlowShardWriter, FlowStore
 from everypoint.chaining.evidence import Evidence
 from everypoint.chaining.intervals import consistent, walk_tracks
@@ -265,7 +265,9 @@ def test_a_point_that_is_unlike_its_query_and_itself_before_is_on_another_surfac
     assert (unasked.similarity, unasked.fall) == (compared.similarity, 0)
 
 
-@pytest.mark.parametrize(("similarity", "fall"), [(ALIKE + 0.1, 0), (ALIKE - 0.1, 1 - (ALIKE - 0.1))])
+@pytest.mark.parametrize(
+    ("similarity", "fall"), [(ALIKE_COSINE + 0.1, 0), (ALIKE_COSINE - 0.1, 1 - (ALIKE_COSINE - 0.1))]
+)
 def test_only_points_that_no_longer_look_like_their_query_can_have_slipped(similarity, fall):
     after = similarity, np.sqrt(1 - similarity**2)
     features = np.array([[1, 0], [1, 0], after], np.float16).reshape(3, 1, 1, 2)

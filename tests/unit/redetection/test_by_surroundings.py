@@ -13,7 +13,8 @@ from everypoint.config.presets import load_preset
 from everypoint.flow.live import LiveFlows
 from everypoint.flow.pairs import plan_pairs
 from everypoint.flow.raft.frames import EncodedFrames
-from everypoint.redetection.by_surroundings import ABSENT, Redetector, absences, joined, redetect_globally, to_nearest
+from everypoint.redetection.by_surroundings import MIN_ABSENT_FRAMES, BySurroundings, Redetector, absences, to_nearest
+from everypoint.redetection.loop import redetect
 from everypoint.track_arrays import TrackArrays
 from everypoint.tracking.base import TrackInputs, track
 from tests.unit.flow.weights import things
@@ -95,7 +96,7 @@ def test_absences_are_long_runs_of_hidden_frames():
     expected = []
     for n in range(40):
         runs = np.split(np.arange(90), np.flatnonzero(np.diff(visible[:, n].astype(int))) + 1)
-        expected += [(n, *run) for run in runs if not visible[run[0], n] and len(run) >= ABSENT]
+        expected += [(n, *run) for run in runs if not visible[run[0], n] and len(run) >= MIN_ABSENT_FRAMES]
     assert [(n, *np.flatnonzero(frames)) for n, frames in zip(row, absent.T, strict=True)] == expected
     for t, n in np.ndindex(visible.shape):
         shown = np.flatnonzero(visible[:, n])
@@ -119,7 +120,7 @@ def test_a_point_that_is_found_is_followed_in_its_absence_alone():
         return np.float32([[40, 20, 20], [np.nan] * 3])
 
     seeker = SimpleNamespace(find=find, sure=lambda found, _: found.visible)
-    found = redetect_globally(follow(queries), queries, seeker, follow)
+    found = redetect(BySurroundings(follow(queries), queries, seeker), follow)
     np.testing.assert_array_equal(found.visible, np.column_stack([first | later, first]))
     np.testing.assert_array_equal(found.tracks[:10, 0], np.full((10, 2), 5))
     np.testing.assert_array_equal(found.tracks[20:, 0], np.full((40, 2), 20))  # half the way back, and to the end
@@ -128,12 +129,12 @@ def test_a_point_that_is_found_is_followed_in_its_absence_alone():
 
 
 def test_tracks_are_joined_in_the_middle_of_a_gap():
-    found = TrackArrays(np.zeros((9, 2, 2)), np.zeros((9, 2), bool), np.zeros((9, 2)))
+    found = TrackArrays(np.zeros((19, 2, 2)), np.zeros((19, 2), bool), np.zeros((19, 2)))
     found.visible[0] = True
-    again = TrackArrays(np.ones((9, 1, 2)), np.zeros((9, 1), bool), np.ones((9, 1)))
-    again.visible[6:] = True
-    out = joined(found, again, found.visible, np.array([1]), np.arange(9)[:, None] > 0)
-    np.testing.assert_array_equal(out.tracks[:, 1, 0], [0, 0, 0, 1, 1, 1, 1, 1, 1])
+    again = TrackArrays(np.ones((19, 1, 2)), np.arange(19)[:, None] >= 6, np.ones((19, 1)))
+    second = SimpleNamespace(find=lambda *_: np.float32([[np.nan] * 3, [16, 1, 1]]), sure=lambda of, _: of.visible)
+    out = redetect(BySurroundings(found, np.zeros((2, 3)), second), lambda _: again)
+    np.testing.assert_array_equal(out.tracks[:, 1, 0], np.arange(19) >= 3)
     assert not out.tracks[:, 0].any()
     assert not found.tracks.any()
 

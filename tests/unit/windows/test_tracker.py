@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 import weakref
 
 import numpy as np
@@ -13,19 +12,19 @@ from everypoint.config.walk import PointOptions
 from everypoint.flow.raft.frames import EncodedFrames
 from everypoint.flow.raft.points import PointMatcher
 from everypoint.host import progress
+from everypoint.redetection.at_seam import redetect_at_seam
 from everypoint.redetection.by_surroundings import Redetector
 from everypoint.track_arrays import TrackArrays, TracksWithError, empty_tracks
 from everypoint.windows import tracker
-from everypoint.windows.tracker import Checkpoint, WindowedTracker, compare, in_blocks, parts_of
+from everypoint.windows.checkpoint import Checkpoint
+from everypoint.windows.ranges import Windows
+from everypoint.windows.tracker import WindowedTracker, in_blocks
 from tests.unit.flow.weights import things
 
 FRAMES, SIZE = 50, (40, 60)
 
 
-@pytest.fixture(autouse=True)
-def short_parts(monkeypatch):
-    monkeypatch.setattr(tracker, "PART", 16)
-    monkeypatch.setattr(tracker, "SHARED", 6)
+WINDOWS = Windows(range(first, first + 15) for first in (0, 9, 18, 27, 35))
 
 
 def numbered() -> np.ndarray:
@@ -50,7 +49,7 @@ def truth(queries: np.ndarray, hidden: range = range(0)) -> TrackArrays:
 def open_exact(hidden: range = range(0), opened: list | None = None):
     """Opens trackers that know the truth of the frames they get, and nothing of others."""
 
-    def open_part(images: np.ndarray, _: int):
+    def open_window(images: np.ndarray, _: int):
         first = int(images[0, 0, 0, 0])
         if opened is not None:
             opened.append(range(first, first + len(images)))
@@ -62,7 +61,7 @@ def open_exact(hidden: range = range(0), opened: list | None = None):
 
         return follow
 
-    return open_part
+    return open_window
 
 
 def some_queries(frames) -> np.ndarray:
@@ -70,42 +69,34 @@ def some_queries(frames) -> np.ndarray:
     return np.column_stack([frames, rng.uniform(15, 30, (len(frames), 2))]).astype(np.float32)
 
 
-def test_parts_cover_the_video_and_overlap():
-    for frames in range(2, 200):
-        found = parts_of(frames)
-        assert (found[0].start, found[-1].stop) == (0, frames)
-        assert max(map(len, found)) <= 16
-        assert all(a.stop - b.start >= 6 and a.start < b.start for a, b in itertools.pairwise(found))
-
-
 def test_tracks_are_those_of_the_whole_video():
     queries = some_queries([0, 49, 25, 7, 0, 33, 13, 14])
-    found = WindowedTracker(numbered(), open_exact()).track(queries)
+    found = WindowedTracker(numbered(), WINDOWS, open_exact())(queries)
     for mine, theirs in zip(found, TracksWithError.of(truth(queries)), strict=True):
         np.testing.assert_allclose(mine, theirs, atol=1e-4)
 
 
-def test_every_part_is_opened_once_where_all_queries_are_in_the_first_frame():
+def test_every_window_is_opened_once_where_all_queries_are_in_the_first_frame():
     opened = []
-    WindowedTracker(numbered(), open_exact(opened=opened)).track(some_queries([0, 0]))
-    assert opened == parts_of(FRAMES)
+    WindowedTracker(numbered(), WINDOWS, open_exact(opened=opened))(some_queries([0, 0]))
+    assert opened == WINDOWS
 
 
-def test_parts_that_are_kept_are_opened_once():
+def test_windows_that_are_kept_are_opened_once():
     opened, queries = [], some_queries([0, 49])
-    kept = WindowedTracker(numbered(), open_exact(opened=opened), keep=len(parts_of(FRAMES)))
+    kept = WindowedTracker(numbered(), WINDOWS, open_exact(opened=opened), keep=len(WINDOWS))
     kept.prepare()
-    assert opened == parts_of(FRAMES)
-    for mine, theirs in zip(kept.track(queries), TracksWithError.of(truth(queries)), strict=True):
+    assert opened == WINDOWS
+    for mine, theirs in zip(kept(queries), TracksWithError.of(truth(queries)), strict=True):
         np.testing.assert_allclose(mine, theirs, atol=1e-4)
-    assert opened == parts_of(FRAMES)
+    assert opened == WINDOWS
 
 
 @pytest.mark.parametrize("lazy", [False, True])
-def test_the_part_before_is_open_while_the_next_one_is_prepared_and_no_other(lazy):
+def test_the_window_before_is_open_while_the_next_one_is_prepared_and_no_other(lazy):
     exact, alive, counts = open_exact(), weakref.WeakSet(), []
 
-    def open_part(*part):
+    def open_window(*part):
         def follow(queries):
             counts.extend([len(alive) - 1] * lazy)
             return exact(*part)(queries)
@@ -114,8 +105,8 @@ def test_the_part_before_is_open_while_the_next_one_is_prepared_and_no_other(laz
         alive.add(follow)
         return follow
 
-    WindowedTracker(numbered(), open_part, lazy=lazy).track(some_queries([0]))
-    assert counts == [0] + [1] * (len(parts_of(FRAMES)) - 1)
+    WindowedTracker(numbered(), WINDOWS, open_window, lazy=lazy)(some_queries([0]))
+    assert counts == [0] + [1] * (len(WINDOWS) - 1)
 
 
 def test_no_track_is_surer_than_where_it_comes_from():
@@ -132,13 +123,13 @@ def test_no_track_is_surer_than_where_it_comes_from():
 
         return half
 
-    confidence = WindowedTracker(numbered(), unsure).track(some_queries([0, 25])).confidence
+    confidence = WindowedTracker(numbered(), WINDOWS, unsure)(some_queries([0, 25])).confidence
     assert (confidence == 1).sum(0).tolist() == [1, 1]
 
 
-def test_a_point_that_is_hidden_between_two_parts_is_searched_for():
+def test_a_point_that_is_hidden_between_two_windows_is_searched_for():
     hidden, queries = range(9, 21), some_queries([0, 0, 49])
-    lost = WindowedTracker(numbered(), open_exact(hidden)).track(queries)
+    lost = WindowedTracker(numbered(), WINDOWS, open_exact(hidden))(queries)
     assert not lost.visible[21:, :2].any()
     assert np.isfinite(lost.tracks).all()
     asked = []
@@ -150,7 +141,7 @@ def test_a_point_that_is_hidden_between_two_parts_is_searched_for():
         again = np.column_stack([np.full(len(given), 30), truth(given).tracks[30]]).astype(np.float32)
         return np.where(np.isfinite(tracked), tracked, again)
 
-    found = WindowedTracker(numbered(), open_exact(hidden), search).track(queries)
+    found = WindowedTracker(numbered(), WINDOWS, open_exact(hidden), search)(queries)
     expected = truth(queries, hidden)
     np.testing.assert_allclose(found.tracks[22:], expected.tracks[22:], atol=1e-4)  # the parts meet in frame 21
     assert found.visible[22:].all()
@@ -158,7 +149,24 @@ def test_a_point_that_is_hidden_between_two_parts_is_searched_for():
     assert all(np.isin(given, queries).all() for given in asked)  # always the user's own queries
 
 
-def test_a_stopped_job_continues_after_its_last_part(tmp_path):
+def test_a_track_fades_from_one_window_into_the_next():
+    """The second window moves points by half a pixel more per frame."""
+    exact, queries = open_exact(), some_queries([0])
+
+    def faster(images: np.ndarray, first: int):
+        def follow(some: np.ndarray) -> TrackArrays:
+            found = exact(images, first)(some)
+            found.tracks[..., 0] += 0.5 * (first > 0) * (np.arange(len(images))[:, None] - some[:, 0])
+            return found
+
+        return follow
+
+    found = WindowedTracker(numbered(), Windows([range(30), range(20, 50)]), faster)(queries)
+    off = (found.tracks - truth(queries).tracks)[24:32, 0, 0]
+    np.testing.assert_allclose(off, 0.5 * np.array([0, 0, 1 / 5, 4 / 5, 9 / 5, 16 / 5, 5, 6]), atol=1e-4)
+
+
+def test_a_stopped_job_continues_after_its_last_window(tmp_path):
     queries, opened = some_queries([0, 49]), []
     exact = open_exact(opened=opened)
 
@@ -168,30 +176,30 @@ def test_a_stopped_job_continues_after_its_last_part(tmp_path):
         return exact(*part)
 
     with pytest.raises(KeyboardInterrupt):
-        WindowedTracker(numbered(), stopped, notes=Checkpoint(tmp_path, "a")).track(queries)
-    found = WindowedTracker(numbered(), exact, notes=Checkpoint(tmp_path, "a")).track(queries)
-    steps = 2 * len(parts_of(FRAMES)) - 1  # both ways in time
+        WindowedTracker(numbered(), WINDOWS, stopped, checkpoint=Checkpoint(tmp_path, "a"))(queries)
+    found = WindowedTracker(numbered(), WINDOWS, exact, checkpoint=Checkpoint(tmp_path, "a"))(queries)
+    steps = 2 * len(WINDOWS) - 1  # both ways in time
     assert len(opened) == steps
     for mine, theirs in zip(found, TracksWithError.of(truth(queries)), strict=True):
         np.testing.assert_allclose(mine, theirs, atol=1e-4)
-    WindowedTracker(numbered(), exact, notes=Checkpoint(tmp_path, "b")).track(queries)  # of other options
+    WindowedTracker(numbered(), WINDOWS, exact, checkpoint=Checkpoint(tmp_path, "b"))(queries)  # of other options
     assert len(opened) == 2 * steps
     for path in tmp_path.iterdir():
         path.write_bytes(b"damaged")
-    assert WindowedTracker(numbered(), exact, notes=Checkpoint(tmp_path, "a")).track(queries).visible.all()
+    assert WindowedTracker(numbered(), WINDOWS, exact, checkpoint=Checkpoint(tmp_path, "a"))(queries).visible.all()
 
 
-def test_progress_grows_steadily_from_part_to_part(monkeypatch):
+def test_progress_grows_steadily_from_window_to_window(monkeypatch):
     told, exact = [], open_exact()
     monkeypatch.setattr(progress, "listeners", [told.append])
 
-    def open_part(images: np.ndarray, _: int):
+    def open_window(images: np.ndarray, _: int):
         with progress.within(0, 0.5), progress.Progress(2, "flows") as flows:
             flows.advance(), flows.advance()
         return exact(images, 0)
 
-    WindowedTracker(numbered(), open_part).track(some_queries([0, 49]))
-    steps = 2 * len(parts_of(FRAMES)) - 1
+    WindowedTracker(numbered(), WINDOWS, open_window)(some_queries([0, 49]))
+    steps = 2 * len(WINDOWS) - 1
     assert told == sorted(told)
     assert told[-1] == 1
     assert max(np.diff(told)) < 1 / steps
@@ -219,22 +227,22 @@ def test_points_are_compared_with_their_queries_by_the_network():
     images[0], images[40:] = texture[:128, :192], texture[8:136, 16:208]
     queries, weights = np.float32([[0, 60, 50], [0, 100, 80]]), str(things())
 
-    def open_seeker(numbers: list[int]) -> Redetector:
+    def open_redetector(numbers: list[int]) -> Redetector:
         encoded = EncodedFrames(images[numbers], weights)
         return Redetector(FeatureVolume(encoded.maps, encoded.size), PointMatcher(encoded, PointOptions()))
 
     lost, there = np.full((2, 3), np.nan, np.float32), queries[:, 1:] - np.float32([16, 8])
-    assert np.isnan(compare(open_seeker, images, range(10, 26), queries, lost)).all()
-    found = compare(open_seeker, images, range(34, 50), queries, lost)
+    assert np.isnan(redetect_at_seam(open_redetector, images, range(10, 26), queries, lost)).all()
+    found = redetect_at_seam(open_redetector, images, range(34, 50), queries, lost)
     assert (found[:, 0] >= 40).all()
     np.testing.assert_allclose(found[:, 1:], there, atol=1.0)
 
     def come_in(away: list) -> np.ndarray:
         """Where points come into a part whose tracks are so far from the truth in frame 41."""
         tracked = np.column_stack([[41, 41], there + away]).astype(np.float32)
-        return compare(open_seeker, images, range(34, 50), queries, tracked)
+        return redetect_at_seam(open_redetector, images, range(34, 50), queries, tracked)
 
     np.testing.assert_allclose(come_in([4, -3])[:, 1:], there, atol=1.0)  # drift
     np.testing.assert_allclose(come_in([60, 30])[:, 1:], there, atol=1.0)  # something else
     tracked = np.column_stack([[20, 20], there]).astype(np.float32)  # where nothing can be compared
-    np.testing.assert_array_equal(compare(open_seeker, images, range(10, 26), queries, tracked), tracked)
+    np.testing.assert_array_equal(redetect_at_seam(open_redetector, images, range(10, 26), queries, tracked), tracked)

@@ -60,8 +60,10 @@ def test_the_best_path_is_the_best_of_all():
     places, likeness = rng.uniform(0, 80, (5, 4, 3, 2)), rng.uniform(size=(5, 4, 3))
 
     def worth(n, path):
-        jumps = np.minimum(np.linalg.norm(np.diff(places[t, n, path], axis=0), axis=1) / by_features.FAR, 1)
-        return likeness[t, n, path].sum() + by_features.KEEP * path.count(0) - by_features.JUMP * jumps.sum()
+        jumps = np.minimum(np.linalg.norm(np.diff(places[t, n, path], axis=0), axis=1) / by_features.JUMP_PX, 1)
+        return (
+            likeness[t, n, path].sum() + by_features.KEEP_COSINE * path.count(0) - by_features.JUMP_COSINE * jumps.sum()
+        )
 
     best = [max((worth(n, path), path) for path in itertools.product(range(3), repeat=5))[1] for n in range(4)]
     np.testing.assert_array_equal(by_features.best_path(places, likeness, likeness > 0).T, best)

@@ -5,7 +5,7 @@ import numpy as np
 
 from everypoint.alignment.appearance import FeatureVolume
 from everypoint.redetection.by_template import recognised
-from everypoint.redetection.matcher import REACH, FeatureMatcher
+from everypoint.redetection.matcher import REACH_PX, FeatureMatcher
 from tests.unit.tracking.draft.test_patches import IMAGE, POINTS
 
 PICTURE = cv2.GaussianBlur(np.random.default_rng(0).normal(size=(240, 320, 32)), (0, 0), 5)
@@ -31,7 +31,7 @@ def test_points_are_found_between_the_cells():
 
 def test_nothing_is_found_beyond_the_reach():
     xy, expected = np.float32([[50, 80]]), np.float32([[180, 80]])
-    assert np.abs(matcher().match(np.zeros(1, int), np.ones(1, int), xy, expected) - expected).max() < REACH + 8
+    assert np.abs(matcher().match(np.zeros(1, int), np.ones(1, int), xy, expected) - expected).max() < REACH_PX + 8
 
 
 def test_a_template_recognises_its_point_upside_down_and_nothing_else():

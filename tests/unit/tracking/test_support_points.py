@@ -10,7 +10,7 @@ from everypoint.config.walk import CompanionOptions
 from everypoint.track_arrays import TrackArrays
 from everypoint.tracking.refinement.coherent_neighbours import places_by_neighbours
 from everypoint.tracking.refinement.steps import Proposal
-from everypoint.tracking.refinement.support_points import Block, blocks, starts
+from everypoint.tracking.refinement.support_points import Block, starts
 
 OPTIONS = CompanionOptions(every=4, points=40)
 FRAMES, RADIUS = 12, 30.0
@@ -112,22 +112,6 @@ def test_no_companion_starts_without_flows(tmp_path):
     writer.write(0, [5], np.zeros((1, 16, 16, 2), np.float32))
     writer.publish()
     assert starts(FlowStore([tmp_path / "flow"]), 6, OPTIONS).shape == (0, 3)
-
-
-@pytest.mark.parametrize("frames", [1, 2, 8, 9, 16, 17, 40])
-def test_blocks_cover_every_start_once_and_follow_it_far_enough(frames):
-    options = CompanionOptions(every=4, span=8)
-    found = blocks(frames, options)
-    assert [t for begins, _ in found for t in begins] == list(range(frames))
-    for begins, followed in found:
-        assert 0 <= followed.start <= begins.start
-        assert begins.stop <= followed.stop <= frames
-        assert len(followed) <= 3 * options.span
-        for t in begins:
-            assert followed.start <= max(0, t - options.span)
-            assert min(frames, t + options.span + 1) <= followed.stop
-    if frames <= 2 * options.span:
-        assert all(followed == range(frames) for _, followed in found)
 
 
 def test_blocks_say_what_their_companions_say_together():

@@ -1,13 +1,12 @@
 """Lost points that are found again, in features that slide by one cell per frame."""
 
-from types import SimpleNamespace
-
 import numpy as np
 import pytest
 
 from everypoint.alignment.appearance import FeatureVolume
 from everypoint.geometry import inside_index
-from everypoint.motion.inference.redetect import redetected
+from everypoint.redetection.by_mutual_match import ByMutualMatch
+from everypoint.redetection.loop import redetect
 from everypoint.track_arrays import TracksWithError
 
 FRAMES, SIZE, CELL = 16, (64, 256), 8
@@ -15,8 +14,12 @@ TIMES = np.arange(FRAMES)[:, None]
 WALL = np.random.default_rng(0).normal(size=(8, 48, 64))
 WALL[1, 22] = WALL[6, 30]  # a look-alike of the point (115.5, 51.5) of frame 0
 WALL /= np.linalg.norm(WALL, axis=-1, keepdims=True)
-LOOKS = FeatureVolume(np.float16([WALL[:, 16 - t : 48 - t] for t in range(FRAMES)]), SIZE)
-JUDGE = SimpleNamespace(looks=LOOKS, usual=0.8, possible=lambda _, xy: inside_index(xy, *SIZE))
+FEATURES = FeatureVolume(np.float16([WALL[:, 16 - t : 48 - t] for t in range(FRAMES)]), SIZE)
+
+
+def redetected(found, queries, follow):
+    lost = ~found.visible & inside_index(found.tracks, *SIZE)
+    return redetect(ByMutualMatch(found, queries, lost, FEATURES, 0.8), follow)
 
 
 def true(queries):
@@ -33,7 +36,7 @@ def broken(queries, after, at):
 
 def test_a_lost_point_goes_on_where_it_is_found_but_is_never_certain():
     queries = np.float32([[0, 35.5, 27.5], [15, 203.5, 43.5]])
-    found = redetected(old := broken(queries, 4, (9, 9)), queries, JUDGE, true)
+    found = redetected(old := broken(queries, 4, (9, 9)), queries, true)
     np.testing.assert_allclose(found.tracks, true(queries).tracks, atol=0.1)
     assert found.visible.all()
     assert found.confidence[~old.visible].max() <= 0.5
@@ -48,7 +51,7 @@ def test_a_lost_point_goes_on_where_it_is_found_but_is_never_certain():
 def test_a_point_is_not_searched_if(query, after, at):
     queries = np.float32([query])
     old = broken(queries, after, at)
-    np.testing.assert_equal(redetected(old, queries, JUDGE, true), old)
+    np.testing.assert_equal(redetected(old, queries, true), old)
 
 
 def test_a_match_whose_own_track_leads_elsewhere_is_another_point():
@@ -59,4 +62,4 @@ def test_a_match_whose_own_track_leads_elsewhere_is_another_point():
 
     queries = np.float32([[0, 35.5, 27.5]])
     old = broken(queries, 4, (9, 9))
-    np.testing.assert_equal(redetected(old, queries, JUDGE, elsewhere), old)
+    np.testing.assert_equal(redetected(old, queries, elsewhere), old)

@@ -1,0 +1,29 @@
+"""What the stage tracks does at a cut, and what it says."""
+
+import cv2
+import numpy as np
+import pytest
+
+from everypoint.artifacts.points import NO_CORRECTIONS, save_queries
+from everypoint.artifacts.stored_tracks import load_tracks
+from everypoint.config.presets import load_preset
+from everypoint.stages import frames, tracks
+from everypoint.video.discover import discover
+from tests.unit.motion.inputs.long_tracks import made
+
+
+@pytest.mark.parametrize("preset", ["draft", "quick"])
+def test_only_tracks_that_cross_a_cut_are_said_to(preset, tmp_path, caplog):
+    (folder := tmp_path / "videos" / "clip").mkdir(parents=True)
+    for t, image in enumerate(made.images([made.BACKGROUND], 10)):
+        cv2.imwrite(str(folder / f"{t}.png"), image if t < 5 else image[::-1] // 2 + np.uint8([0, 0, 120]))
+    stored, output = str(tmp_path / "frames" / "frames.npy"), tmp_path / "tracks.npz"
+    frames.run(entry=discover(folder.parent)[0], options={}, output=stored)
+    ids = np.array(["a", "b"])
+    save_queries(tmp_path / "queries.npz", np.float32([[0, 48, 32], [9, 48, 32]]), ids, ids, NO_CORRECTIONS)
+    options = load_preset(preset, {"quick": {"features": None}}).model_dump()
+    files = {"queries": str(tmp_path / "queries.npz"), "output": str(output), "table": str(tmp_path / "tracks.csv")}
+    tracks.run(frames=stored, options=options, preset=preset, seed=0, device="cpu", threads=1, **files)
+    assert ("has a cut at frame 5; tracks cross it" in caplog.text) == (preset == "draft")
+    if preset == "quick":
+        assert load_tracks(output).visible.tolist() == [[True, False]] * 5 + [[False, True]] * 5
