@@ -31,11 +31,12 @@ class TracksWithError(NamedTuple):
     @classmethod
     def of(cls, found: TrackArrays | TracksWithError) -> TracksWithError:
         """The result of any tracker."""
-        return (
-            found
-            if isinstance(found, TracksWithError)
-            else cls(*found, np.full(found.visible.shape, np.nan, np.float32))
-        )
+        return found if isinstance(found, cls) else cls(*found[:3], np.full(found.visible.shape, np.nan, np.float32))
+
+    @classmethod
+    def empty(cls, frames: int, queries: np.ndarray) -> TracksWithError:
+        """See :func:`empty_tracks`."""
+        return cls.of(empty_tracks(frames, queries))
 
     def columns(self, chosen: np.ndarray | slice) -> TracksWithError:
         """The tracks of some points."""
@@ -55,10 +56,15 @@ def concatenate_tracks(parts: Iterable[TrackArrays | TracksWithError]) -> Tracks
     return TracksWithError(*(np.concatenate(of, axis=1) for of in zip(*map(TracksWithError.of, parts), strict=True)))
 
 
+def batches(count: int, most: int) -> list[slice]:
+    """Slices of so many rows, with at ``most`` so many in each."""
+    return [slice(first, first + most) for first in range(0, count, most)]
+
+
 def rows_of(chosen: np.ndarray, most: int) -> list[np.ndarray]:
     """The numbers of the ``chosen`` points, bool [N], at ``most`` so many at a time."""
     rows = np.flatnonzero(chosen)
-    return [rows[first : first + most] for first in range(0, len(rows), most)]
+    return [rows[some] for some in batches(len(rows), most)]
 
 
 def before_and_after(visible: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
@@ -75,14 +81,9 @@ def in_shots_of(queries: np.ndarray, cuts: Sequence[int] | np.ndarray, frames: i
 
 def empty_tracks(frames: int, queries: np.ndarray) -> TrackArrays:
     """Arrays for ``queries`` [N, 3] (t, x, y index), with each query's own position, visible, at its frame."""
-    count = len(queries)
-    tracks = np.repeat(queries[None, :, 1:].astype(np.float32), frames, axis=0)
-    visible = np.zeros((frames, count), bool)
-    confidence = np.zeros((frames, count), np.float32)
-    rows = queries[:, 0].astype(int)
-    visible[rows, np.arange(count)] = True
-    confidence[rows, np.arange(count)] = 1.0
-    return TrackArrays(tracks, visible, confidence)
+    visible = np.zeros((frames, len(queries)), bool)
+    visible[queries[:, 0].astype(int), np.arange(len(queries))] = True
+    return TrackArrays(queries[None, :, 1:].astype(np.float32).repeat(frames, 0), visible, visible.astype(np.float32))
 
 
 def cut(tracks: TracksWithError, frames: range, columns: np.ndarray | list[int]) -> TracksWithError:

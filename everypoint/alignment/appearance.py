@@ -10,7 +10,7 @@ import numpy as np
 
 from everypoint.config.walk import WalkOptions
 from everypoint.numerics.lookups import features_at, per_point, readable
-from everypoint.track_arrays import TrackArrays
+from everypoint.track_arrays import TrackArrays, batches
 
 if TYPE_CHECKING:
     from everypoint.flow.raft.maps import FeatureMaps
@@ -89,7 +89,7 @@ class FeatureVolume:
         cells = torch.tensor(self.cells(t)).flatten(0, 1).float().T
         places, cosines = np.empty((len(features), count, 2), np.float32), np.empty((len(features), count), np.float32)
         down, across = np.mgrid[-2:3, -2:3].reshape(2, -1, 1)
-        for part in (slice(n, n + SEARCHED_AT_ONCE) for n in range(0, len(features), SEARCHED_AT_ONCE)):
+        for part in batches(len(features), SEARCHED_AT_ONCE):
             alike = (torch.from_numpy(features[part]) @ cells).numpy()
             rows = np.arange(len(alike))
             for k in range(count):

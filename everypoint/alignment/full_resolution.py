@@ -23,28 +23,21 @@ from everypoint.alignment.patch_loops import align
 from everypoint.alignment.patches import Patches, cut, warps, windows
 from everypoint.errors import InputError
 from everypoint.geometry import index_to_raster, inside_index, length, raster_to_index
-from everypoint.track_arrays import TrackArrays, TracksWithError, concatenate_tracks, rows_of
+from everypoint.track_arrays import TrackArrays, TracksWithError, batches, concatenate_tracks
 
 if TYPE_CHECKING:
     from everypoint.video.originals import Originals
 
 # Lengths are in px of the working frame, unless they say otherwise.
-RADIUS_SAMPLES = 14  # samples on each side of a point
-ORIGINAL_SPACING_PX, SPACING_PX = (
-    1.9,
-    (0.4, 0.6),
-)  # px of the original between them, as far as that is within these lengths
+RADIUS_SAMPLES = 14  # on each side of a point
+ORIGINAL_SPACING_PX, SPACING_PX = 1.9, (0.4, 0.6)  # between them in the original, as far as that is within these
 STEEP = 4.0  # times the usual slope of the point's own surface, at which a pixel's weight is a quarter
-MAX_MISFIT = 0.35  # largest misfit of a measurement ...
-PLACED_PX = 0.2  # ... its largest deviation ...
-MAX_MOVE_PX = 2.0  # ... and how far it may move a point
+MAX_MISFIT, PLACED_PX, MAX_MOVE_PX = 0.35, 0.2, 2.0  # of a measurement that counts; the second is its deviation
 UNDERRATED = 2.0  # mean error of a measurement in deviations, because neighbouring pixels err alike
 STILL_WRONG_SHARE = 0.5  # of the uncertainty of a point that is left once a measurement confirms it
-TRACK_ERROR_PX = 0.5  # error of the old places
-POINTS_AT_ONCE = 128  # points that are aligned at once: more would leave the processor's cache
-POINTS_PER_DECODING = (
-    1600  # points that share one decoding of the originals: 90 kB each, and 3 kB per frame before a query
-)
+TRACK_ERROR_PX = 0.5  # of the old places
+POINTS_AT_ONCE = 128  # that are aligned: more would leave the processor's cache
+POINTS_PER_DECODING = 1600  # of the originals: 90 kB each, and 3 kB per frame before a query
 
 logger = logging.getLogger(__name__)
 
@@ -57,12 +50,10 @@ class Video(Protocol):
     threads: int
 
 
-def in_batches(
-    finish: Callable[[TrackArrays, np.ndarray], TracksWithError], found: TrackArrays, queries: np.ndarray
-) -> TracksWithError:
+def in_batches(finish: Callable[..., TracksWithError], found: TrackArrays, queries: np.ndarray) -> TracksWithError:
     """``finish`` the tracks of queries [N, 3], as many at a time as share one decoding of the original frames."""
-    batches = rows_of(np.ones(len(queries), bool), POINTS_PER_DECODING)
-    return concatenate_tracks(finish(found.columns(rows), queries[rows]) for rows in batches)
+    parts = batches(len(queries), POINTS_PER_DECODING)
+    return concatenate_tracks(finish(found.columns(rows), queries[rows]) for rows in parts)
 
 
 @contextlib.contextmanager
@@ -75,44 +66,24 @@ def unless_moved() -> Iterator[None]:
 
 
 def at_full_resolution(
-    found: TracksWithError, queries: np.ndarray, shapes: np.ndarray | None, inputs: Video
-) -> TracksWithError:
-    """:func:`align_originals` if the frames were shrunk and the video can still be read; else the same tracks."""
-    size = inputs.frames.shape[1], inputs.frames.shape[2]
-    if inputs.originals is not None:
-        shapes = np.broadcast_to(np.eye(2), (*found.tracks.shape, 2)) if shapes is None else shapes
-        with unless_moved():
-            exact = align_originals(found, queries, shapes, size, inputs.originals, inputs.threads)
-            return exact._replace(visible=exact.visible & inside_index(exact.tracks, *size))
-    return found
-
-
-def align_originals(
-    found: TracksWithError,
-    queries: np.ndarray,
-    shapes: np.ndarray,
-    size: tuple[int, int],
-    originals: Originals,
-    threads: int = 1,
+    found: TracksWithError, queries: np.ndarray, shapes: np.ndarray | None, video: Video
 ) -> TracksWithError:
     """Tracks [T, N] of queries [N, 3] (t, x, y index), as exact as the original frames allow.
 
-    Args:
-        found: the tracks, in frames of ``size`` (H, W).
-        queries: their points.
-        shapes: [T, N, 2, 2], how the patches of the queries are deformed.
-        size: of the working frames.
-        originals: reads the same frames at their own size.
-        threads: that align groups of points.
+    ``shapes`` [T, N, 2, 2] deform the patches of the queries. The tracks stay as they are if the frames were not
+    shrunk, or if the video can no longer be read.
     """
-    own = queries[:, 0].astype(int)
-    parts = [slice(n, n + POINTS_AT_ONCE) for n in range(0, len(own), POINTS_AT_ONCE)]
-    groups = [_Group(found.columns(part), own[part], shapes[:, part], size) for part in parts]
+    if video.originals is None:
+        return found
+    size, own = (video.frames.shape[1], video.frames.shape[2]), queries[:, 0].astype(int)
+    shapes = np.broadcast_to(np.eye(2), (*found.tracks.shape, 2)) if shapes is None else shapes
+    groups = [_Group(found.columns(of), own[of], shapes[:, of], size) for of in batches(len(own), POINTS_AT_ONCE)]
     frames = np.flatnonzero(found.visible.any(1)).tolist()
-    with ThreadPoolExecutor(threads) as pool:
-        for t, image in zip(frames, originals(frames), strict=True):
+    with unless_moved(), ThreadPoolExecutor(video.threads) as pool:
+        for t, image in zip(frames, video.originals(frames), strict=True):
             list(pool.map(_Group.measure, groups, [t] * len(groups), [image] * len(groups)))
-    return concatenate_tracks(group.adjusted() for group in groups)
+        found = concatenate_tracks(group.adjusted() for group in groups)
+    return found._replace(visible=found.visible & inside_index(found.tracks, *size))
 
 
 def _cut(image: np.ndarray, warp: np.ndarray, kept: np.ndarray | None = None) -> Patches:
@@ -159,8 +130,8 @@ class _Group:
         self._queries = self._queries or new.of(np.zeros(len(self._own), int))
         self._queries.put(rows, new)
         waiting = self._waiting.pop(t, [])
-        for first in range(0, len(waiting), POINTS_AT_ONCE):
-            s, n, kept = map(np.array, zip(*waiting[first : first + POINTS_AT_ONCE], strict=True))
+        for some in batches(len(waiting), POINTS_AT_ONCE):
+            s, n, kept = map(np.array, zip(*waiting[some], strict=True))
             patches = _cut(image, self._warps(s, n, image, self._shapes[s, n]), kept)
             beside_query, self._move_error[s, n] = self._aligned(patches, image, self._warps(t, n, image))
             self._move[s, n] = -np.matvec(self._shapes[s, n], beside_query)

@@ -24,39 +24,23 @@ from everypoint.alignment.texture import Surfaces
 from everypoint.geometry import inside_index, length
 from everypoint.track_arrays import TrackArrays
 
-RADIUS_PX = 10  # on each side of the point
-REACH_PX = 16  # around the expected place that are searched
-CLEAR_MISFIT, GOOD_MISFIT, LOOSE_MISFIT = (
-    0.3,
-    0.4,
-    0.65,
-)  # misfits: nothing else is tried; the place is confirmed; the patch still holds
-LEAVE_SHARE, STAY_AWAY_SHARE = (
-    0.6,
-    0.9,
-)  # share of its misfit on the track at which a patch leaves the track, and stays away
+RADIUS_PX, REACH_PX = 10, 16  # of a patch, and of the search around its expected place
+CLEAR_MISFIT, GOOD_MISFIT, LOOSE_MISFIT = 0.3, 0.4, 0.65  # nothing else is tried; it is confirmed; it still holds
+LEAVE_SHARE, STAY_AWAY_SHARE = 0.6, 0.9  # of its misfit on the track, at which a patch leaves it, and stays away
 BETTER_SHARE = 0.5  # the same with the query's patch over all these frames, at which the track follows the patch
 PLAINLY_SHARE = 0.2  # ... and at which it does so whatever the features say: they hardly see thin things
-SAME_PX = 2.0  # between places that mean the same
-PLACED_PX, VAGUE_PX = 0.22, 0.6  # px of deviation up to which a patch counts; and counts if the features agree with it
-NEAR_PX = 4.0  # up to which a patch and the flows measure the same place with their own errors
-ALIKE_COSINE = 0.05  # by so much (cosine) a place must look more like the query for the features to agree
-UNLIKE_COSINE = 0.1  # ... and less, for them to object
+SAME_PX, NEAR_PX = 2.0, 4.0  # between places that are the same, and that are the same but for the errors of both
+PLACED_PX, VAGUE_PX = 0.22, 0.6  # of deviation up to which a patch counts; and counts if the features agree with it
+ALIKE_COSINE, UNLIKE_COSINE = 0.05, 0.1  # gain in similarity at which the features agree; loss at which they object
 MAX_DEFORMATION = 0.35  # change of shape from frame to frame, besides a turn, that no surface makes
-TURN_RAD, MAX_TURN_RAD = (
-    0.4,
-    0.6,
-)  # radians by which a patch that fits nowhere is turned next to its query; and may ever be
-TURNED_SHARE = 0.8  # share of its misfit that a patch must reach by such a turn
-MIN_SPIN_RAD = 0.15  # radians per frame from which on a patch is expected to go on turning
+TURN_RAD, MAX_TURN_RAD = 0.4, 0.6  # of a patch that fits nowhere next to its query; and of any patch
+TURNED_SHARE = 0.8  # of its misfit that a patch must reach by such a turn
+MIN_SPIN_RAD = 0.15  # per frame, from which a patch is expected to go on turning
 STIFFNESS = 20.0  # resists changes of shape away from the track: a thin thing tells little of its shape
-LEARN_SHARE = 0.45  # share of a new frame in what is known of a patch
-JOLT_PX, TWIN_MISFIT = (
-    8.0,
-    0.1,
-)  # px from its expected place at which a patch may be on a twin, and by what misfit twins differ
-PATIENCE_FRAMES = 3  # frames for which a lost patch is searched
-POINTS_AT_ONCE = 160  # points of one thread: more would leave the processor's cache
+LEARN_SHARE = 0.45  # of a new frame in what is known of a patch
+JOLT_PX, TWIN_MISFIT = 8.0, 0.1  # from its expected place, at which a patch may be on a twin; by which twins differ
+PATIENCE_FRAMES = 3  # for which a lost patch is searched
+POINTS_AT_ONCE = 160  # of one thread: more would leave the processor's cache
 
 
 class TemplateFits(NamedTuple):
@@ -68,6 +52,11 @@ class TemplateFits(NamedTuple):
     on_track: np.ndarray  # [T, N], of the query's patch where the flows have the point
     deviation: np.ndarray  # [T, N], px
     hollow: np.ndarray  # [T, N], on the track: large where the surroundings are there and the point has left them
+
+    @property
+    def good(self) -> np.ndarray:
+        """Where the query's patch fits and has enough texture to place the point, bool [T, N]."""
+        return (self.misfit < GOOD_MISFIT) & (self.deviation < PLACED_PX)
 
 
 def align_templates(images: np.ndarray, queries: np.ndarray, tracks: np.ndarray, threads: int = 1) -> TemplateFits:
@@ -118,11 +107,7 @@ def wins(
     """
     xy = fits.warp[..., 2]
     same = length(xy - found.tracks) <= SAME_PX
-    confirmed = (
-        (fits.misfit < GOOD_MISFIT)
-        & (fits.deviation < PLACED_PX)
-        & (same | ((fits.on_track < GOOD_MISFIT) & np.logical_not(plain)))
-    )
+    confirmed = fits.good & (same | ((fits.on_track < GOOD_MISFIT) & np.logical_not(plain)))
     away = ~same & (fits.step < LOOSE_MISFIT)
     run = ndimage.label(away, [[0, 1, 0]] * 3)[0][away] - 1
 
@@ -133,9 +118,8 @@ def wins(
         t, n = np.nonzero(away)
         gain = mean(appearance.similarity(n, xy[away], t) - appearance.similarity(n, found.tracks[away], t))
         share = mean(fits.misfit[away]) / np.maximum(mean(fits.on_track[away]), 1e-6)
-        placed = mean(fits.deviation[away]) < np.where(
-            (share < PLAINLY_SHARE) | (gain > ALIKE_COSINE), VAGUE_PX, PLACED_PX
-        )
+        supported = (share < PLAINLY_SHARE) | (gain > ALIKE_COSINE)
+        placed = mean(fits.deviation[away]) < np.where(supported, VAGUE_PX, PLACED_PX)
         confirmed[away] |= placed & (share < np.where(gain < -UNLIKE_COSINE, PLAINLY_SHARE, BETTER_SHARE))
     return confirmed
 
@@ -182,9 +166,8 @@ class _Templates:
         self.lost[rows[~holds]] += 1
         self._steady[rows] = goes_on & holds
         self._learn(image, rows[holds], tracked[holds], Aligned(*(of[holds] for of in best)))
-        return TemplateFits(
-            best.warp, best.misfit + deformed, query.misfit(best.colours), on_track, best.deviation, hollow
-        )
+        misfits = best.misfit + deformed, query.misfit(best.colours), on_track
+        return TemplateFits(best.warp, *misfits, best.deviation, hollow)
 
     def _try_elsewhere(
         self, patches: Patches, image: np.ndarray, rows: np.ndarray, tracked: np.ndarray, best: Aligned
@@ -196,11 +179,9 @@ class _Templates:
         enough = np.where(self._away[rows], STAY_AWAY_SHARE, LEAVE_SHARE) * best.misfit
         expected = warps(self._warp[rows, :, 2] + self._motion[rows], self._warp[rows, :, :2])
         apart = length(expected[..., 2] - best.xy)
-        jolted = self._steady[rows] & (apart > JOLT_PX)
+        jolted, patient = self._steady[rows] & (apart > JOLT_PX), self.lost[rows] < PATIENCE_FRAMES
         for searches, turn in ((False, 0), (True, 0), (True, TURN_RAD), (True, -TURN_RAD)):
-            unclear = (
-                (best.misfit > CLEAR_MISFIT) & (self.lost[rows] < PATIENCE_FRAMES) & ((turn == 0) | ~self._begun[rows])
-            )
+            unclear = (best.misfit > CLEAR_MISFIT) & patient & ((turn == 0) | ~self._begun[rows])
             some = np.flatnonzero(unclear if searches else jolted | (unclear & (apart > SAME_PX / 2)))
             if not len(some):
                 continue
@@ -213,9 +194,8 @@ class _Templates:
                 better &= other.misfit < TURNED_SHARE * best.misfit[some]
             if not searches:
                 smooth = (length(other.xy - expected[some, :, 2]) < NEAR_PX) & (other.deviation < PLACED_PX)
-                better |= (
-                    jolted[some] & smooth & (other.misfit < np.minimum(best.misfit[some] + TWIN_MISFIT, CLEAR_MISFIT))
-                )
+                twin = other.misfit < np.minimum(best.misfit[some] + TWIN_MISFIT, CLEAR_MISFIT)
+                better |= jolted[some] & smooth & twin
             for old, new in zip(best, other, strict=True):
                 old[some[better]] = new[better]
 

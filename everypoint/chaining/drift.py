@@ -1,8 +1,8 @@
 """Drift: a point at an occluder's edge is carried on with the occluder.
 
 Near an edge a flow network gives what is about to be covered the motion of what covers it. There and back it agrees
-with itself, since what moves so is the occluder, and from then on the track follows that. Only its looks tell: they
-fall away from those of the query in one step, in the features and in the pixels. Either alone also happens to points
+with itself, since what moves so is the occluder, and from then on the track follows that. Only its appearance tells: it
+falls away from the query's in one step, in the features and in the pixels. Either alone also happens to points
 that are seen (features to thin and turning parts, pixels to fine texture half a pixel off), so both are asked.
 """
 
@@ -12,7 +12,7 @@ import numpy as np
 
 from everypoint.chaining.boundary import contrast, difference, patches
 
-CONTRAST_SHARE = 0.5  # share of a patch's own contrast by which the landing's differs, at least ...
+CONTRAST_SHARE = 0.5  # of a patch's own contrast by which the landing's differs, at least ...
 NOISE_LEVELS = 15.0  # ... with so much added to that contrast, for patches that have hardly any
 
 

@@ -56,9 +56,7 @@ class Evidence:
             raise ValueError("competing flows and the drift check need the frames")
         self.store, self.options, self.images = store, options, images
         self.size: tuple[int, int] = store.size
-        self.features = (
-            features if features is None or isinstance(features, FeatureVolume) else FeatureVolume(features, self.size)
-        )
+        self.features = features if isinstance(features, FeatureVolume | None) else FeatureVolume(features, self.size)
         self._known: np.ndarray | None = None  # bool [T, gaps]
         self._pairs: dict[int, tuple[np.ndarray, np.ndarray]] = {}
         self.rival = None if rival is None else Evidence(rival, options, None, images)

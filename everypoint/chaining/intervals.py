@@ -21,12 +21,12 @@ from everypoint.chaining.learned_tracks import LearnedTracks
 from everypoint.chaining.mismatch import mismatched
 from everypoint.config.walk import WalkOptions
 from everypoint.geometry import inside_index, length
-from everypoint.track_arrays import TrackArrays, empty_tracks
+from everypoint.track_arrays import TrackArrays, batches, empty_tracks
 
 NEVER = 1e9  # more than any cost: an arrival that holds comes before one that does not
 MAX_ERROR_PX = 20.0  # at which the cost of one step saturates
 ROWS_AT_ONCE = 512  # queries whose arrivals are judged at once: more would leave the processor's cache
-ALIKE_COSINE = 0.1  # cosine with the query from which on a place where a trained tracker sees a point may show it
+ALIKE_COSINE = 0.1  # with the query from which on a place where a trained tracker sees a point may show it
 
 
 class Arrivals(NamedTuple):
@@ -55,7 +55,7 @@ def walk_tracks(
         ahead, back = np.flatnonzero(start + away < frames), np.flatnonzero(start >= away)
         rows = np.concatenate([ahead, back])
         direction = np.repeat([1, -1], [len(ahead), len(back)])
-        for part in (slice(n, n + ROWS_AT_ONCE) for n in range(0, len(rows), ROWS_AT_ONCE)):
+        for part in batches(len(rows), ROWS_AT_ONCE):
             step = _Step(rows[part], start[rows[part]], direction[part], away)
             _arrive(evidence, out, cost, step, appearance, direct)
     return out
@@ -78,7 +78,7 @@ class _Step(NamedTuple):
 def consistent(before: np.ndarray, after: np.ndarray, error: np.ndarray, options: WalkOptions) -> np.ndarray:
     """Whether steps [n, 2] -> [n, 2] with these forward-backward errors [n] pass the cycle check.
 
-    A fast point may err more: the threshold grows by ``cycle_relative`` px a px of motion.
+    A fast point may err more: the threshold grows by ``cycle_relative`` px per px of motion.
     """
     motion = length(after - before)
     return error <= options.cycle_threshold + options.cycle_relative * motion

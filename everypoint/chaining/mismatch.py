@@ -14,10 +14,8 @@ from everypoint.chaining.evidence import Evidence
 from everypoint.geometry import inside_index, length
 
 MISMATCH_PX = 8.0  # from where the step over one frame ends
-BETTER_COSINE = (
-    0.1  # by so much (cosine) such a step must look more like the query than a step over one frame that holds
-)
-TRACED_FRAMES = 4  # frames from which on a step is traced back
+BETTER_COSINE = 0.1  # by which such a step must be more similar to the query than a valid step over one frame
+TRACED_FRAMES = 4  # from which a step is traced back
 ELSEWHERE_PX = 16.0  # from the start of a step at which the trace must end to refute it
 
 
@@ -37,9 +35,9 @@ def mismatched(
     shortest = np.full(point.max(initial=0) + 1, -1)
     shortest[point[gap == 1]] = np.flatnonzero(gap == 1)
     short = shortest[point]  # -1 in presets without flows over one frame
-    asked, leaps = holds & (short >= 0), length(xy - xy[short]) > MISMATCH_PX
-    found = asked & leaps & holds[short] & (similarity < similarity[short] + BETTER_COSINE)
-    rows = np.flatnonzero(asked & (leaps | ~holds[short]) & ~found & (gap >= TRACED_FRAMES))
+    asked, departs = holds & (short >= 0), length(xy - xy[short]) > MISMATCH_PX
+    found = asked & departs & holds[short] & (similarity < similarity[short] + BETTER_COSINE)
+    rows = np.flatnonzero(asked & (departs | ~holds[short]) & ~found & (gap >= TRACED_FRAMES))
     origin = _traced(evidence, after[0][rows], before[0][rows], xy[rows])
     found[rows] = length(origin - before[1][rows]) > ELSEWHERE_PX
     return found

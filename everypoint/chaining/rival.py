@@ -11,7 +11,7 @@ import numpy as np
 
 from everypoint.chaining.boundary import difference, patches
 
-CLEARLY = 0.8  # share of the first's difference of patches below which the second's landing looks clearly better
+CLEARLY_SHARE = 0.8  # of the first's difference of patches below which the second's landing looks clearly better
 
 Step = tuple[np.ndarray, np.ndarray]  # finite points float32 [N, 2], forward-backward error float32 [N] (inf: none)
 
@@ -31,5 +31,5 @@ def the_better(
     looks = [difference(start, patches(images, frames[1], there)) for there, _ in (first, second)]
     (one, error), (other, rival_error) = first, second
     known, rival_known = np.isfinite(error), np.isfinite(rival_error)  # without a flow a point stays where it is
-    take = rival_known & (~known | (looks[1] < CLEARLY * looks[0]))
+    take = rival_known & (~known | (looks[1] < CLEARLY_SHARE * looks[0]))
     return np.where(take[:, None], other, one), np.where(take, rival_error, error)

@@ -9,6 +9,7 @@ import numpy as np
 from everypoint.geometry import length
 from everypoint.redetection.by_surroundings import SEARCH_EVERY_FRAMES, Redetector
 from everypoint.redetection.by_template import WIDE_SPACING_PX, recognised
+from everypoint.track_arrays import batches
 
 QUERY_FRAMES_AT_ONCE = 32  # that are encoded together
 MAX_QUERY_FRAMES = 128  # with the most queries; those of others are not compared, since each frame takes a second
@@ -48,7 +49,7 @@ def redetect_at_seam(
     entries = np.unique(tracked[asked & np.isfinite(tracked[:, 0]), 0]).astype(int)  # frames in which points come in
     searched = np.array([*entries, *window[SEARCH_EVERY_FRAMES // 2 :: SEARCH_EVERY_FRAMES]], int)
     frames = np.unique(own[asked])
-    for some in (frames[n : n + QUERY_FRAMES_AT_ONCE] for n in range(0, len(frames), QUERY_FRAMES_AT_ONCE)):
+    for some in (frames[of] for of in batches(len(frames), QUERY_FRAMES_AT_ONCE)):
         rows = np.flatnonzero(asked & np.isin(own, some))
         finder = open_redetector([*some.tolist(), *searched.tolist()])
         given = np.column_stack([np.searchsorted(some, own[rows]), queries[rows, 1:]]).astype(np.float32)

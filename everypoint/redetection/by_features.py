@@ -8,6 +8,7 @@ point is more similar to itself, again with few jumps. So features only propose:
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 
 import numpy as np
 from scipy.ndimage import uniform_filter1d
@@ -44,30 +45,29 @@ def redetect_by_features(
     tried = np.zeros(found.visible.shape, bool)
     for _ in range(ROUNDS):
         if len(rows):
-            search = _ByFeatures(found, queries, rows, tried, features, matcher)
+            search = _ByFeatures(found, rows, queries[rows], tried, features, matcher)
             found, rows = redetect(search, follow), search.rows[search.best.any(0)]
     return found
 
 
+@dataclass
 class _ByFeatures:
     """One round for the points ``rows``. It notes in ``tried`` [T, N] where a new track has followed the path."""
 
-    def __init__(
-        self,
-        found: TrackArrays,
-        queries: np.ndarray,
-        rows: np.ndarray,
-        tried: np.ndarray,
-        features: FeatureVolume,
-        matcher: Matcher,
-    ) -> None:
-        self.found, self.rows, self._queries, self._tried, self._matcher = found, rows, queries[rows], tried, matcher
-        self._old, self._appearance = found.columns(rows), Appearance(features, self._queries)
+    found: TrackArrays
+    rows: np.ndarray
+    _queries: np.ndarray  # of these rows
+    _tried: np.ndarray
+    _features: FeatureVolume
+    _matcher: Matcher
+
+    def __post_init__(self) -> None:
+        self._old, self._appearance = self.found.columns(self.rows), Appearance(self._features, self._queries)
         self._typical = self._appearance.typical(self._old)
         self._cosine = self._appearance.likeness(self._typical, self._old.tracks)
-        self._cosine[self._queries[:, 0].astype(int), np.arange(len(rows))] = len(tried)  # no path misses the query
-        self._path, self.best = _most_similar_path(self._old, self._cosine, self._typical, features)
-        self.best[tried[:, rows]] = 0
+        self._cosine[self._queries[:, 0].astype(int), np.arange(len(self.rows))] = len(self._tried)  # keeps the query
+        self._path, self.best = _most_similar_path(self._old, self._cosine, self._typical, self._features)
+        self.best[self._tried[:, self.rows]] = 0
 
     def propose(self) -> np.ndarray:
         places, some = np.full(self._queries.shape, np.nan, np.float32), np.flatnonzero(self.best.any(0))

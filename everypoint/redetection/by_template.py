@@ -43,9 +43,8 @@ def _fitted(
     xy, known = start.copy(), np.zeros(len(start), bool)
     if not len(start):
         return xy, known
-    spacing, farthest, least = (
-        (WIDE_SPACING_PX, WIDE_MAX_PX, WIDE_MIN_CORRELATION) if wide else (1, MAX_PX, MIN_CORRELATION)
-    )
+    spacing, farthest = (WIDE_SPACING_PX, WIDE_MAX_PX) if wide else (1, MAX_PX)
+    least = WIDE_MIN_CORRELATION if wide else MIN_CORRELATION
     upright, best = spacing * np.eye(2, dtype=np.float32), np.full(len(start), least)
     own = cut(frames[0], warps(points, upright), RADIUS_SAMPLES)
     for turn, shape in enumerate(turned(upright, 2 * np.pi * np.arange(TURNS) / TURNS)):

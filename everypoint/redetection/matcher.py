@@ -9,6 +9,7 @@ import numpy as np
 from everypoint.alignment.appearance import FeatureVolume
 from everypoint.alignment.patches import grid
 from everypoint.geometry import length
+from everypoint.track_arrays import batches
 
 REACH_PX, CELL_PX = 48, 8  # around the expected place that are searched, and between the places that are tried first
 FAR_COSINE = 0.1  # by which a place at that reach must be more similar
@@ -49,7 +50,7 @@ class FeatureMatcher:
     ) -> np.ndarray:
         """See :class:`Matcher`."""
         found = np.empty((len(xy), 2), np.float32)
-        for part in (slice(n, n + POINTS_AT_ONCE) for n in range(0, len(xy), POINTS_AT_ONCE)):
+        for part in batches(len(xy), POINTS_AT_ONCE):
             found[part] = self._match(_WEIGHTS * self._at(i[part], xy[part, None] + _CROSS), j[part], expected[part])
         return found
 

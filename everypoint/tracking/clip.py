@@ -224,10 +224,8 @@ class ClipTracker:
         video, windows = self.preparation, tracked_windows(len(self.frames), self.meta.cuts)
         key = fingerprint_of(self._made | {"frames": len(self.frames), "seams": windows.seams})
         checkpoint = Checkpoint(self._unfinished, key) if self._unfinished else None
-        search = video.search()
-        return WindowedTracker(
-            video.images, windows, video.open, search, checkpoint, keep=self._keep, lazy=video.focuses
-        )
+        keep, lazy = self._keep, video.focuses
+        return WindowedTracker(video.images, windows, video.open, video.search(), checkpoint, keep=keep, lazy=lazy)
 
 
 Clip = ClipTracker  # its former name

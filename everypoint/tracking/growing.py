@@ -12,7 +12,7 @@ from typing import NamedTuple
 import numpy as np
 
 from everypoint.artifacts.points import Corrections
-from everypoint.track_arrays import TracksWithError, cut, empty_tracks
+from everypoint.track_arrays import TracksWithError, cut
 from everypoint.tracking.corrections import Places, joined
 from everypoint.windows.tracker import WindowedTracker
 
@@ -57,9 +57,7 @@ class GrowingPoints:
         for number in np.unique(home).tolist():
             rows = needed[home == number]
             reach = range(given.spans[rows, 0].min(), given.spans[rows, 1].max())
-            self._groups.append(
-                Group(rows, number, reach, TracksWithError.of(empty_tracks(len(images), given.places[rows])))
-            )
+            self._groups.append(Group(rows, number, reach, TracksWithError.empty(len(images), given.places[rows])))
         self._joined = range(0)  # frames in which corrected points are final
 
     def distance(self, look: int, within: range) -> int | None:
@@ -129,8 +127,6 @@ class GrowingPoints:
             for group in self._groups
             for k, row in enumerate(group.rows.tolist())
         }
-        found = joined(
-            TracksWithError.of(empty_tracks(len(self._images), self._queries)), self._given, paths, self._images
-        )
+        found = joined(TracksWithError.empty(len(self._images), self._queries), self._given, paths, self._images)
         self._joined, columns = self._common(within), np.array(list(self._given.corrected))
         return Piece(columns, self._joined.start, cut(found, self._joined, columns), final=True)

@@ -97,13 +97,7 @@ class FlowTracker:
 
 
 class FlowChains:
-    """Walks along the flows of one video, joined with support, where the preset has some.
-
-    Args:
-        preset: its options.
-        inputs: the flows, and what judges them.
-        matcher: finds single points, or None.
-    """
+    """Chains the flows of one video and refines the tracks, with support points and a ``matcher`` if there are any."""
 
     def __init__(self, preset: WalkPreset | ModelPreset, inputs: TrackInputs, matcher: Matcher | None = None) -> None:
         self._frames, self._readout, self._matcher = len(inputs.frames), preset.readout, matcher
@@ -112,27 +106,18 @@ class FlowChains:
         self.support: Later | None = None
         if preset.readout.companions.every:
             plain = Evidence(self.evidence.store, preset.walk.model_copy(update={"boundary_radius": 0.0}), *given)
-            self.support = Later(
-                functools.partial(track_support_points, plain, self._frames, preset.readout.companions)
-            )
+            self.support = Later(lambda: track_support_points(plain, len(inputs.frames), preset.readout.companions))
             if inputs.at_once:
                 iter(self.support)
 
     def track(
         self, queries: np.ndarray, proposed: TrackArrays | None = None, direct: TrackArrays | None = None
     ) -> TrackArrays:
-        """Follow queries [N, 3] (t, x, y index).
-
-        Args:
-            queries: the points.
-            proposed: their tracks by a motion model, or None.
-            direct: their tracks by a trained tracker, or None.
-        """
-        judged = None if direct is None else rate_learned_tracks(direct, self.evidence)
-        walked = walk_tracks(self.evidence, queries, self._frames, judged)
-        return refine_tracks(
-            walked, proposed, self.evidence, queries, self._readout, self.support, self._matcher, judged
-        )
+        """Follow queries [N, 3] (t, x, y index), given their tracks by a model or by a trained tracker, if any."""
+        learned = None if direct is None else rate_learned_tracks(direct, self.evidence)
+        found = walk_tracks(self.evidence, queries, self._frames, learned)
+        given = self.evidence, queries, self._readout, self.support, self._matcher, learned
+        return refine_tracks(found, proposed, *given)
 
 
 def track_support_points(evidence: Evidence, frames: int, options: CompanionOptions) -> list[Block]:

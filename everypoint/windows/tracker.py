@@ -21,7 +21,7 @@ from everypoint.host.progress import Progress, within
 from everypoint.redetection.at_seam import DRIFT_PX
 from everypoint.redetection.by_template import WIDE_MAX_PX
 from everypoint.redetection.loop import REDETECTED_CONFIDENCE
-from everypoint.track_arrays import Follow, TrackArrays, TracksWithError, concatenate_tracks, cut, empty_tracks
+from everypoint.track_arrays import Follow, TrackArrays, TracksWithError, batches, concatenate_tracks, cut
 from everypoint.windows.checkpoint import Checkpoint
 from everypoint.windows.frames import window
 from everypoint.windows.ranges import Windows
@@ -40,10 +40,10 @@ def in_blocks(follow: Follow) -> Follow:
     def blocks(queries: np.ndarray) -> TrackArrays:
         if len(queries) <= POINTS_AT_ONCE:
             return follow(queries)  # without a bar: clicks come this way
-        starts, found = range(0, len(queries), POINTS_AT_ONCE), []
-        with Progress(len(starts), "points", unit="blocks", logger=logger) as progress:
-            for start in starts:
-                found.append(follow(queries[start : start + POINTS_AT_ONCE]))
+        parts, found = batches(len(queries), POINTS_AT_ONCE), []
+        with Progress(len(parts), "points", unit="blocks", logger=logger) as progress:
+            for some in parts:
+                found.append(follow(queries[some]))
                 progress.advance()
         return concatenate_tracks(found)
 
@@ -114,7 +114,7 @@ class WindowedTracker:
         home, numbers = self.windows.at(queries[:, 0]), self.windows.covering(frames or range(len(self._images)))
         steps = [(number, 1) for number in numbers if (home <= number).any()]
         steps += [(number, -1) for number in numbers[::-1] if (home > number).any()]
-        out, done = TracksWithError.of(empty_tracks(len(self._images), queries)), 0
+        out, done = TracksWithError.empty(len(self._images), queries), 0
         if self._checkpoint is not None:
             out, done = self._checkpoint.load(queries, out)
         with Progress(len(steps), "tracks", unit="windows", skipped=done, logger=logger) as progress:

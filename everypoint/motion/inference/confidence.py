@@ -13,15 +13,14 @@ from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.confidence.regression import MODEL_VISIBLE_ABOVE, Predictors, Weights, rated, weights_of
 from everypoint.features.compact import as_features
 from everypoint.geometry import inside_index, length
-from everypoint.motion.inference.readout import depths_at, map_points
+from everypoint.motion.inference.readout import depths_around, depths_at, map_points
 from everypoint.motion.inputs.long_tracks.consensus import Consensus, consensus
 from everypoint.motion.model import VideoModel
 from everypoint.redetection.by_mutual_match import median_track_similarity
-from everypoint.track_arrays import TracksWithError, concatenate_tracks, in_shots_of, rows_of
+from everypoint.track_arrays import TracksWithError, batches, concatenate_tracks, in_shots_of
 
 SIDE_PX = 854  # in frames with a longer side than this, all lengths grow in proportion
 AROUND_PX = np.array([(r * np.cos(a), r * np.sin(a)) for r in (8, 20) for a in np.arange(8) * np.pi / 4])
-QUANTILES = (0.0, 0.25, 0.75, 1.0)  # of the depths around a query, which are tried besides its own
 AGREE_PX = 4.0  # between a track and its neighbours' consensus at which they half agree
 MIN_AGREEMENT_GAIN = 0.04  # by which another depth must beat a query's own
 RING_PX = 16 * np.array([(1, 0), (0, 1), (-1, 0), (0, -1)])  # places from which a point should stand out
@@ -44,7 +43,7 @@ class ConfidenceEstimator:
     def track(self, queries: np.ndarray) -> TracksWithError:
         """The model's own tracks of queries [N, 3] (t, x, y index), at least one."""
         found = []
-        for rows in rows_of(np.ones(len(queries), bool), max(1, POSITIONS_AT_ONCE // self._tracks.frames)):
+        for rows in batches(len(queries), max(1, POSITIONS_AT_ONCE // self._tracks.frames)):
             votes = self.votes(some := queries[rows])
             xy, z = self.follow(some, votes)
             found.append(self.rated(some, xy, self.predictors(some, xy, z, votes)))
@@ -61,8 +60,7 @@ class ConfidenceEstimator:
         agrees best with its neighbours.
         """
         own, xy, columns = queries[:, 0].astype(int), queries[:, 1:], np.arange(len(queries))
-        around = np.quantile(depths_at(self._model, xy + self._px * AROUND_PX[:, None], own), QUANTILES, axis=0)
-        depths = np.concatenate([depths_at(self._model, xy, own)[None], around])
+        depths = depths_around(self._model, xy, own, self._px * AROUND_PX)
         frames = np.arange(self._tracks.frames)[:, None, None]
         places, z = map_points(self._model, xy, depths, own, frames)  # [T, K, N, ...]
         apart = np.nan_to_num(length(votes.xy.swapaxes(0, 1)[:, None] - places)) / (AGREE_PX * self._px)

@@ -13,7 +13,7 @@ from scipy.special import softmax
 
 from everypoint.alignment.appearance import Appearance, FeatureVolume
 from everypoint.alignment.full_resolution import POINTS_PER_DECODING, at_full_resolution
-from everypoint.alignment.templates import GOOD_MISFIT, PLACED_PX, SAME_PX, align_templates
+from everypoint.alignment.templates import SAME_PX, align_templates
 from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.confidence.regression import Predictors, weighted
 from everypoint.features.compact import as_features
@@ -21,7 +21,7 @@ from everypoint.geometry import length
 from everypoint.motion.inference.confidence import ConfidenceEstimator
 from everypoint.redetection.by_mutual_match import ByMutualMatch
 from everypoint.redetection.loop import redetect
-from everypoint.track_arrays import TracksWithError, concatenate_tracks, rows_of
+from everypoint.track_arrays import TracksWithError, batches, concatenate_tracks
 from everypoint.tracking.base import TrackInputs
 
 SMOOTH_FRAMES = 7  # over which predictors are averaged, so that a track does not flicker between its sources
@@ -37,8 +37,7 @@ class RefinedModelTracker:
 
     def track(self, queries: np.ndarray) -> TracksWithError:
         """The tracks of queries [N, 3] (t, x, y index), at least one."""
-        batches = (queries[rows] for rows in rows_of(np.ones(len(queries), bool), POINTS_PER_DECODING))
-        return concatenate_tracks(map(self._redetected, batches))
+        return concatenate_tracks(self._redetected(queries[of]) for of in batches(len(queries), POINTS_PER_DECODING))
 
     def _redetected(self, queries: np.ndarray) -> TracksWithError:
         found, estimator = self._fused(queries), self._estimator
@@ -54,34 +53,21 @@ class RefinedModelTracker:
         always = np.ones(z.shape)
         predictors = [self._likeness(queries, places[0]) | {"model": always}, self._likeness(queries, places[1])]
         start = fused(places, predictors, self._weights)
-        template = align_templates(self._inputs.frames, queries, start, self._inputs.threads)
-        fits = {
-            "misfit": template.misfit,
-            "misfit at the start": template.on_track,
-            "deviation": template.deviation.clip(max=2),
-        }
-        fits = {name: _smoothed(np.log(0.02 + of)) for name, of in fits.items()}
-        places.append(template.warp[..., 2])
-        predictors.append(self._likeness(queries, places[2]) | fits | {"template": always})
+        fits = align_templates(self._inputs.frames, queries, start, self._inputs.threads)
+        misfits = {"misfit": fits.misfit, "misfit at the start": fits.on_track, "deviation": fits.deviation.clip(max=2)}
+        misfits = {name: _smoothed(np.log(0.02 + of)) for name, of in misfits.items()}
+        places.append(fits.warp[..., 2])
+        predictors.append(self._likeness(queries, places[2]) | misfits | {"template": always})
         xy = fused(places, predictors, self._weights)
-        confirmed = (
-            (length(places[2] - xy) <= SAME_PX) & (template.misfit < GOOD_MISFIT) & (template.deviation < PLACED_PX)
-        )
-        evidence = estimator.predictors(queries, xy, z, votes) | {
-            "held": confirmed,
-            "misfit": np.log(0.02 + template.on_track),
-        }
-        return at_full_resolution(
-            estimator.rated(queries, xy, evidence, "refined model"), queries, template.warp[..., :2], self._inputs
-        )
+        evidence = {"held": (length(places[2] - xy) <= SAME_PX) & fits.good, "misfit": np.log(0.02 + fits.on_track)}
+        found = estimator.rated(queries, xy, estimator.predictors(queries, xy, z, votes) | evidence, "refined model")
+        return at_full_resolution(found, queries, fits.warp[..., :2], self._inputs)
 
     def _likeness(self, queries: np.ndarray, xy: np.ndarray) -> Predictors:
         """The similarity of places [T, N, 2] to their queries, in the discriminant and the sharper raw features."""
-        if self._estimator.features is None or self._raw is None:
+        if self._raw is None:
             return {}
-        lda, raw = (
-            Appearance(features, queries).like_queries(xy) for features in (self._estimator.features, self._raw)
-        )
+        lda, raw = (Appearance(of, queries).like_queries(xy) for of in (self._estimator.features, self._raw))
         return {"like the query": _smoothed(lda / self._estimator.median), "plainly like it": _smoothed(raw)}
 
 

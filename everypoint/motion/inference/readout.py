@@ -12,7 +12,7 @@ import torch
 from everypoint.geometry import inside_index
 from everypoint.motion.layers.grids import cell_centres
 from everypoint.motion.model import Anchor, VideoModel
-from everypoint.track_arrays import TrackArrays, empty_tracks
+from everypoint.track_arrays import TrackArrays, batches, empty_tracks
 
 MEMORY = {"cpu": 2**28, "cuda": 2**32}  # bytes of hidden layers in one pass; see :func:`retried`
 LEAST_MEMORY = 2**24
@@ -57,8 +57,7 @@ def model_tracks(model: VideoModel, queries: np.ndarray, frames: range | None = 
     out = empty_tracks(model.frames, queries)
     parts, frames = model.frame_parameters(), frames or range(model.frames)
     limit = points_at_once(model, device)
-    for first in range(0, len(queries), limit):
-        rows = slice(first, first + limit)
+    for rows in batches(len(queries), limit):
         frame = torch.from_numpy(queries[rows, 0].astype(np.int64)).to(device)
         xy = torch.from_numpy(queries[rows, 1:].astype(np.float32)).to(device)
         anchor = model.anchor(xy, frame, parts)
@@ -106,6 +105,12 @@ def model_depths(model: VideoModel, queries: np.ndarray) -> np.ndarray:
 def depths_at(model: VideoModel, xy: np.ndarray, frame: np.ndarray) -> np.ndarray:
     """The depths [...] at index points [..., 2] of frames, which broadcast."""
     return torch.cat([model.depth(*given) for given in _passes(model, xy, frame)]).cpu().numpy().reshape(xy.shape[:-1])
+
+
+def depths_around(model: VideoModel, xy: np.ndarray, frame: np.ndarray, offsets: np.ndarray) -> np.ndarray:
+    """Depths [5, N] that points [N, 2] may have: their own, and quantiles of those at ``offsets`` [K, 2] from them."""
+    around = np.quantile(depths_at(model, xy + offsets[:, None], frame), (0.0, 0.25, 0.75, 1.0), axis=0)
+    return np.concatenate([depths_at(model, xy, frame)[None], around])
 
 
 @retried

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
 from everypoint.alignment import patches
 from everypoint.confidence.regression import predicted, weights_of
-from everypoint.track_arrays import TracksWithError, empty_tracks
+from everypoint.track_arrays import Follow, TracksWithError, batches
 from everypoint.tracking.draft.frames import Pyramids
 from everypoint.tracking.draft.points import Align, Points
 
@@ -78,21 +78,18 @@ class Draft:
         return align
 
 
-def open_tracker(
-    preset: DraftOptions, inputs: TrackInputs, device: object = "cpu"
-) -> Callable[[np.ndarray], TracksWithError]:
+def open_tracker(preset: DraftOptions, inputs: TrackInputs, device: object = "cpu") -> Follow:
     """See :func:`everypoint.tracking.base.open_tracker`. Points do not influence each other."""
     draft = Draft(inputs.frames, preset, compiled=True)
 
     def follow(queries: np.ndarray) -> TracksWithError:
-        found = TracksWithError.of(empty_tracks(len(inputs.frames), queries))
+        found = TracksWithError.empty(len(inputs.frames), queries)
         found.error[:] = 0
-        for first in range(0, len(queries), POINTS_AT_ONCE):
-            some = queries[first : first + POINTS_AT_ONCE]
+        for some in batches(len(queries), POINTS_AT_ONCE):
             for direction in (1, -1):
-                for arrived, rows in draft.sweep(some, direction):
+                for arrived, rows in draft.sweep(queries[some], direction):
                     for of, new in zip(found, arrived[1:], strict=True):
-                        of[arrived.t, first + rows] = new
+                        of[arrived.t, some.start + rows] = new
         return found
 
     return follow

@@ -15,7 +15,7 @@ from everypoint.alignment.appearance import Appearance
 from everypoint.chaining.evidence import Evidence
 from everypoint.config.walk import ReadoutOptions
 from everypoint.geometry import inside_index, length
-from everypoint.track_arrays import TrackArrays
+from everypoint.track_arrays import TrackArrays, batches
 
 STEPS_AT_ONCE = 4096  # more would leave the processor's cache
 
@@ -78,7 +78,7 @@ def arrivals(
         appearance: of the queries.
     """
     (i, j), (every, row) = pairs, np.nonzero(asked)
-    for part in (slice(n, n + STEPS_AT_ONCE) for n in range(0, len(every), STEPS_AT_ONCE)):
+    for part in batches(len(every), STEPS_AT_ONCE):
         pair, point = every[part], row[part]
         source, target = i[pair], j[pair]
         before = tracks[source, point]

@@ -19,9 +19,7 @@ from everypoint.redetection.matcher import Matcher
 from everypoint.track_arrays import TrackArrays
 
 AROUND_PX = 32.0  # around the expected place in which something must be alike, or no match is tried
-EVERY_FRAMES = (
-    4  # matches start in the queries' frames and in every so many others: the network encodes these once more
-)
+EVERY_FRAMES = 4  # matches start in the queries' frames and in every so many others, which a network encodes again
 AGREE_PX = 8.0  # between two matches of a point that mean the same place
 SLOWER = 0.9  # a hidden point is expected to keep this share of its motion from frame to frame
 

@@ -14,9 +14,7 @@ from everypoint.chaining.evidence import Evidence
 from everypoint.track_arrays import TrackArrays
 
 REACH_PX = 4.0  # to each side of a point over which flows are compared
-SQUEEZED_SHARE = (
-    0.15  # share of its width that is left of a point's surroundings, in the direction in which least is left
-)
+SQUEEZED_SHARE = 0.15  # of its width that is left of a point's surroundings, in the direction in which least is left
 UNLIKE_COSINE = 0.3  # cosine with its typical looks under which a squeezed point is covered
 
 _SIDES = np.float32([[REACH_PX, 0], [-REACH_PX, 0], [0, REACH_PX], [0, -REACH_PX]])

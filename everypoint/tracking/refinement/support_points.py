@@ -45,10 +45,7 @@ class Later(Iterable[Block]):
 
 def starts(store: Flows, frames: int, options: CompanionOptions) -> np.ndarray:
     """Queries float32 [M, 3] (t, x, y index) of support points: half spread evenly, half on things that move."""
-    height, width = store.size
-    grid = np.stack(
-        np.meshgrid(np.arange(CELL_PX / 2, width, CELL_PX), np.arange(CELL_PX / 2, height, CELL_PX)), -1
-    ).reshape(-1, 2)
+    grid = np.stack(np.meshgrid(*(np.arange(CELL_PX / 2, of, CELL_PX) for of in store.size[::-1])), -1).reshape(-1, 2)
     found = [np.zeros((0, 3))]
     for t in range(0, frames, options.every):
         other = next((s for s in (t + 1, t - 1) if store.has(t, s)), None)

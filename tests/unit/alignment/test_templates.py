@@ -9,13 +9,14 @@ import numpy as np
 import pytest
 
 from everypoint.alignment.appearance import Appearance
-from everypoint.alignment.full_resolution import align_originals
+from everypoint.alignment.full_resolution import at_full_resolution
 from everypoint.alignment.templates import align_templates, wins
 from everypoint.scenes import truth
 from everypoint.scenes.presets import preset
 from everypoint.scenes.render import render
 from everypoint.scenes.thin import PIXEL
 from everypoint.track_arrays import TrackArrays, TracksWithError
+from everypoint.tracking.base import TrackInputs
 
 
 @functools.cache
@@ -103,7 +104,8 @@ def looked(frames, own):
     found = TracksWithError(np.float32(xy), np.ones((12, count), bool), *np.ones((2, 12, count), np.float32))
     found.visible[3, 0] = False
     queries, shapes = np.column_stack([own, true[own, range(count)]]), np.tile(np.eye(2), (12, count, 1, 1))
-    return found, align_originals(found, queries, shapes, (80, 80), lambda numbers: iter(frames[numbers])), true
+    video = TrackInputs(np.empty((len(frames), 80, 80, 3)), originals=lambda numbers: iter(frames[numbers]))
+    return found, at_full_resolution(found, queries, shapes, video), true
 
 
 def test_the_last_look_places_visible_points_and_knows_how_well():

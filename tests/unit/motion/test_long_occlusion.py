@@ -1,4 +1,4 @@
-"""A fitted model of a wall that a board covers for 12 of 36 frames. Meanwhile the wall jumps, so no motion bridges it."""
+"""A model of a wall that a board covers for 12 of 36 frames. Meanwhile the wall jumps, which no motion bridges."""
 
 import cv2
 import numpy as np
