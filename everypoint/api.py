@@ -97,7 +97,7 @@ class Clip(ClipTracker):
         reuse: bool = True,
     ) -> None:
         place = torch_device(device) if preset.needs_device else "cpu"
-        keep = _windows_that_fit(frames, meta, preset) if reuse else 0
+        keep = _windows_that_fit(frames, preset) if reuse else 0
         inputs = stored or TrackInputs(frames, model=checkpoint)
         inputs = replace(inputs, originals=originals_of(source, meta))
         super().__init__(inputs, meta, preset, name, seed=seed, device=place, threads=processors(), keep=keep)
@@ -359,8 +359,8 @@ def read_video(
     return images, meta, None if options.resize else source
 
 
-def _windows_that_fit(frames: np.ndarray, meta: VideoMeta, preset: Preset) -> int:
+def _windows_that_fit(frames: np.ndarray, preset: Preset) -> int:
     """How many windows of a long video can be held in memory, so that further calls there take seconds."""
-    windows = tracked_windows(len(frames), meta.cuts)
+    windows = tracked_windows(len(frames))
     one = costs.tracks(Size(max(map(len, windows)), *frames.shape[1:3]), preset, costs.POINTS_AT_ONCE)
     return min(len(windows), int(free_memory() / (1e6 * one.megabytes)))

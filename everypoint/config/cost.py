@@ -10,7 +10,7 @@ PLAIN_MB, TORCH_MB, CUDA_MB = 150, 750, 3500  # of a process, with torch, and of
 NOTES = 1500  # bytes of the description of one result
 
 # Limits that the trackers keep and the estimates assume.
-WINDOW_FRAMES = 96  # of a tracker's temporal window; shots of up to so many are tracked whole
+WINDOW_FRAMES = 96  # of a tracker's temporal window; videos of up to so many are tracked whole
 OVERLAP_FRAMES = 32  # of two neighbouring windows, as many as the longest flow spans
 POINTS_AT_ONCE = 16384  # 800 MB in a window
 HELD_MB = 3300.0  # of flows in memory: all pairs of the default plan for 256 frames at 854x854

@@ -40,9 +40,9 @@ DENSE = 256  # frames through which every pixel can be tracked: their flows fit 
 FEW = 8  # points that may need neither all frames nor support points
 
 
-def tracked_windows(frames: int, cuts: Sequence[int] = ()) -> Windows:
-    """The temporal windows of the presets that compute their flows on the way."""
-    return windows_of(frames, WINDOW_FRAMES, cuts, OVERLAP_FRAMES)
+def tracked_windows(frames: int) -> Windows:
+    """The temporal windows of ``quick`` and ``best``. Their flows bridge a short insert, so cuts end none."""
+    return windows_of(frames, WINDOW_FRAMES, overlap=OVERLAP_FRAMES)
 
 
 class ClipTracker:
@@ -152,7 +152,7 @@ class ClipTracker:
     @property
     def ends_at_cuts(self) -> bool:
         """Whether a point is occluded beyond a cut, unless it is found again."""
-        return self.grows or hasattr(self._inputs.model, "windows") or getattr(self._inputs.model, "calibrated", False)
+        return hasattr(self._inputs.model, "windows") or getattr(self._inputs.model, "calibrated", False)
 
     def to_original(self, positions: np.ndarray) -> np.ndarray:
         """Positions [..., 2] of :meth:`grow` in raster pixels of the original frames."""
@@ -220,8 +220,8 @@ class ClipTracker:
 
     @functools.cached_property
     def _windowed(self) -> WindowedTracker:
-        """The tracker of a preset that grows. A short video without cuts is one window."""
-        video, windows = self.preparation, tracked_windows(len(self.frames), self.meta.cuts)
+        """The tracker of a preset that grows. A short video is one window."""
+        video, windows = self.preparation, tracked_windows(len(self.frames))
         key = fingerprint_of(self._made | {"frames": len(self.frames), "seams": windows.seams})
         checkpoint = Checkpoint(self._unfinished, key) if self._unfinished else None
         keep, lazy = self._keep, video.focuses
