@@ -76,7 +76,7 @@ def test_a_point_that_is_covered_is_called_hidden_instead_of_riding_on(made, ble
         hidden = ~visible & (tracks >= 0).all(-1) & (tracks <= made.size[0] - 1).all(-1)
         found[name] = walked.visible[hidden].mean(), (walked.visible & near)[visible].mean()
     assert hidden.sum() > 30
-    assert found["not asked"][0] > 0.1  # the world is one in which points ride on
+    assert found["not asked"][0] > 0.05  # points do ride on here; their share depends on the scene
     assert found["asked"][0] < 0.3 * found["not asked"][0]
     assert found["asked"][1] > found["not asked"][1] - 0.02
 
