@@ -19,14 +19,7 @@ Step = tuple[np.ndarray, np.ndarray]  # finite points float32 [N, 2], forward-ba
 def the_better(
     images: np.ndarray, frames: tuple[int | np.ndarray, int | np.ndarray], xy: np.ndarray, first: Step, second: Step
 ) -> Step:
-    """Of two steps of the points [N, 2] from frames i to j the better one, point by point; the first where in doubt.
-
-    Args:
-        images: uint8 [T, H, W, 3].
-        frames: i and j, the same for all points or int [N].
-        xy: index points in the frames i.
-        first, second: where they land in the frames j, and the forward-backward errors in px.
-    """
+    """The better of two steps of index points [N, 2] between ``frames`` i and j; the first unless it clearly loses."""
     start = patches(images, frames[0], xy)
     looks = [difference(start, patches(images, frames[1], there)) for there, _ in (first, second)]
     (one, error), (other, rival_error) = first, second

@@ -75,7 +75,7 @@ def fit_windows(
     seed: int,
 ) -> list[Path]:
     """Fit the windows that are not yet in ``folder``; returns the model files of all, each beside its training log."""
-    from everypoint.windows.frames import window
+    from everypoint.video.views import window
 
     models, work = [folder / name_of(chosen) for chosen in windows], folder / "work"
     with Progress(len(windows), "models", unit="windows", logger=logger) as progress:

@@ -28,8 +28,8 @@ from everypoint.tracking.corrections import correct, pin, with_queries
 from everypoint.tracking.dense import dense_tracks, followed
 from everypoint.tracking.growing import GrowingPoints
 from everypoint.tracking.preparation import Preparation
+from everypoint.video.views import window
 from everypoint.windows.checkpoint import Checkpoint
-from everypoint.windows.frames import window
 from everypoint.windows.ranges import Windows, windows_of
 from everypoint.windows.tracker import WindowedTracker
 

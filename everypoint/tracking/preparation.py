@@ -6,7 +6,7 @@ import functools
 import weakref
 from collections.abc import Callable
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import numpy as np
 
@@ -23,7 +23,7 @@ from everypoint.track_arrays import Follow
 from everypoint.tracking.base import TrackInputs, open_tracker
 from everypoint.tracking.focus import Focused
 from everypoint.tracking.quick_and_best import redetector_of
-from everypoint.video.enlarged import EnlargedFrames
+from everypoint.video.views import enlarged
 from everypoint.windows.tracker import Search, in_blocks
 
 if TYPE_CHECKING:
@@ -47,7 +47,7 @@ class Preparation:
 
     def __init__(self, inputs: TrackInputs, size: tuple[int, int], preset: Preset, device: torch.device | str) -> None:
         self._stored, self._preset, self._device = inputs, preset, device
-        self.images: Any = inputs.frames if size == inputs.frames.shape[1:3] else EnlargedFrames(inputs.frames, size)
+        self.images = enlarged(inputs.frames, size)
         self._walk = preset if isinstance(preset, WalkPreset) else WalkPreset()  # which has no networks
         self.streams = isinstance(preset, DraftOptions)  # whether it reads one frame at a time
         self._lazy = self.streams or hasattr(inputs.model, "windows")  # whether frames stay in their source

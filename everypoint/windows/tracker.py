@@ -22,8 +22,8 @@ from everypoint.redetection.at_seam import DRIFT_PX
 from everypoint.redetection.by_template import WIDE_MAX_PX
 from everypoint.redetection.loop import REDETECTED_CONFIDENCE
 from everypoint.track_arrays import Follow, TrackArrays, TracksWithError, batches, concatenate_tracks, cut
+from everypoint.video.views import window
 from everypoint.windows.checkpoint import Checkpoint
-from everypoint.windows.frames import window
 from everypoint.windows.ranges import Windows
 
 OPENING_POINTS = 3000  # per megapixel, that take as long to follow as the tracker takes to open

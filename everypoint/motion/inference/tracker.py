@@ -20,7 +20,7 @@ from everypoint.track_arrays import Follow, TrackArrays, TracksWithError, cut
 from everypoint.tracking.base import TrackInputs, needed
 from everypoint.tracking.preparation import Preparation
 from everypoint.tracking.quick_and_best import FlowChains
-from everypoint.windows.frames import window
+from everypoint.video.views import window
 from everypoint.windows.tracker import WindowedTracker
 
 

@@ -67,16 +67,7 @@ def arrivals(
     options: ReadoutOptions,
     appearance: Appearance,
 ) -> Iterator[Arrivals]:
-    """Where points of ``tracks`` [T, N, 2] land in steps, some at a time.
-
-    Args:
-        asked: bool [E, N], the steps of which points.
-        pairs: the frames i and j, int [E] each, of :meth:`Evidence.pairs`.
-        tracks: where the points are.
-        evidence: what carries them.
-        options: ``recover_error`` px of forward-backward error are too much.
-        appearance: of the queries.
-    """
+    """Where points of ``tracks`` [T, N, 2] land in the ``asked`` steps [E, N] between ``pairs``, some at a time."""
     (i, j), (every, row) = pairs, np.nonzero(asked)
     for part in batches(len(every), STEPS_AT_ONCE):
         pair, point = every[part], row[part]

@@ -25,13 +25,7 @@ SLOWER = 0.9  # a hidden point is expected to keep this share of its motion from
 
 
 def redetect_by_matching(found: TrackArrays, queries: np.ndarray, matcher: Matcher, evidence: Evidence) -> TrackArrays:
-    """Tracks [T, N] of queries [N, 3] (t, x, y index) with what single matches find again.
-
-    Args:
-        found: the tracks of the flows.
-        matcher: of the same frames.
-        evidence: the flows; those between neighbouring frames say where a visible point is expected next.
-    """
+    """Tracks [T, N] of queries [N, 3] (t, x, y index) with what single matches find where the flows expect them."""
     search = _Search(queries, matcher, evidence, evidence.appearance(queries).as_tracked(found))
     return search.outwards(search.outwards(found, 1), -1)
 

@@ -44,16 +44,9 @@ def refine_tracks(
     matcher: Matcher | None = None,
     direct: LearnedTracks | None = None,
 ) -> TrackArrays:
-    """Join the walk's tracks, a model's proposal and support points, for queries [N, 3] (t, x, y index).
+    """Refine the chained tracks of queries [N, 3] (t, x, y index).
 
-    Args:
-        walked: tracks made of flows alone.
-        proposal: read out of a model, or None.
-        evidence: the flows, and what judges them.
-        options: how.
-        support: points all over the video, or None.
-        matcher: finds single points, or None.
-        direct: tracks of a trained tracker, or None.
+    All else is optional: a model's ``proposal``, support points, a matcher, and a trained tracker's ``direct`` tracks.
     """
     around = _Around(evidence, queries, evidence.appearance(queries), options, proposal, support, direct)
     found = walked if support is None else around.with_support_points(walked)

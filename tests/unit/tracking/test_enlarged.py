@@ -13,13 +13,13 @@ from everypoint.scenes.truth import ground_truth, sample_points
 from everypoint.tracking.base import TrackInputs
 from everypoint.tracking.clip import ClipTracker
 from everypoint.video.decode import read_array
-from everypoint.video.enlarged import EnlargedFrames
+from everypoint.video.views import enlarged
 
 
 def test_frames_are_enlarged_as_they_are_read():
     frames = np.empty((3, 4, 6, 3), np.uint8)
     frames[:] = np.array([0, 50, 100])[:, None, None, None]
-    large = EnlargedFrames(frames, (8, 12))
+    large = enlarged(frames, (8, 12))
     assert large.shape == (3, 8, 12, 3) == large[:].shape
     assert len(large) == 3
     assert np.array_equal(large[1], large[:][1])
@@ -39,6 +39,6 @@ def test_points_of_a_small_video_are_followed_more_exactly(monkeypatch):
         away = np.linalg.norm(clip.track(queries, [str(n) for n in range(100)]).xy - truth, axis=-1)
         return float(np.median(away[visible]))
 
-    enlarged = error()
+    large = error()
     monkeypatch.setattr(WalkPreset, "tracked_size", lambda _, size: size)
-    assert enlarged < 0.5 * error()  # 0.09 and 0.34 px
+    assert large < 0.5 * error()  # 0.09 and 0.34 px

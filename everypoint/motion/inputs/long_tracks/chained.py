@@ -22,7 +22,7 @@ from everypoint.flow.pairs import plan_pairs
 from everypoint.geometry import inside_index, scale_index
 from everypoint.host.progress import Progress
 from everypoint.motion.inputs.long_tracks.consensus import Consensus, consensus
-from everypoint.video.enlarged import EnlargedFrames
+from everypoint.video.views import enlarged
 from everypoint.windows.ranges import sliding_windows
 
 EVERY = 2  # frames between those in which tracks start
@@ -74,7 +74,7 @@ def _flows(
         if not isinstance(flow, Dis):
             yield Cut(flow, window.start), frames[part]
             continue
-        images = (frames if size == frames.shape[1:3] else EnlargedFrames(frames, size))[part]
+        images = enlarged(frames, size)[part]
         live = LiveFlows(images, flow, plan_pairs(len(window), flow.gaps))
         if before is not None:
             live.adopt(before, window.start - followed[k - 1].start)
