@@ -45,9 +45,12 @@ logger = logging.getLogger(__name__)
 class Video(Protocol):
     """What is read of a tracker's inputs."""
 
-    frames: np.ndarray
-    originals: Originals | None
-    threads: int
+    @property
+    def frames(self) -> np.ndarray: ...
+    @property
+    def originals(self) -> Originals | None: ...
+    @property
+    def threads(self) -> int: ...
 
 
 def in_batches(finish: Callable[..., TracksWithError], found: TrackArrays, queries: np.ndarray) -> TracksWithError:

@@ -32,7 +32,7 @@ def redetect(search: Search[Found], follow: Callable[[np.ndarray], Found]) -> Fo
     if not len(gaps := np.flatnonzero(np.isfinite(places).all(1))):
         return search.found
     again, accepted = search.verify(gaps, follow(places[gaps]))
-    out, (t, k) = search.found._make(of.copy() for of in search.found), np.nonzero(accepted)
+    out, (t, k) = type(search.found)(*(of.copy() for of in search.found)), np.nonzero(accepted)
     for whole, piece in zip(out, again, strict=True):
         whole[t, search.rows[gaps[k]]] = piece[t, k]
     return out

@@ -111,7 +111,7 @@ class Focused:
     def _within(self, region: Region | None, queries: np.ndarray) -> TracksWithError:
         """Follow queries in the whole frames, or in a region as in a video of its own."""
         if region is None:
-            return TracksWithError.of(open_and_follow(lambda: self.whole, queries, self._inputs.frames.shape[1:3]))
+            return open_and_follow(lambda: self.whole, queries, self._inputs.frames.shape[1:3])
         share = region.share(self._sides)
         self._spent += share
         gc.collect()  # loading compiled loops leaves cycles, which hold the flows of the region before
@@ -121,9 +121,7 @@ class Focused:
         inputs, per_pixel, corner = cut or _cut(replace(self._inputs, originals=None), region, share)
         asked = queries.copy()
         asked[:, 1:] = raster_to_index((index_to_raster(queries[:, 1:]) - corner) / per_pixel)
-        found = TracksWithError.of(
-            open_and_follow(lambda: self._open_region(inputs, share), asked, inputs.frames.shape[1:3])
-        )
+        found = open_and_follow(lambda: self._open_region(inputs, share), asked, inputs.frames.shape[1:3])
         xy = raster_to_index(index_to_raster(found.tracks) * per_pixel + corner)
         return found._replace(tracks=xy, error=found.error * per_pixel.max())
 

@@ -28,7 +28,7 @@ class Checkpoint(NamedTuple):
             return new, 0
         try:
             found = atomic.load_npz(path)
-            tracks, done = new._make(found[name] for name in new._fields), int(found["done"])
+            tracks, done = TracksWithError(*(found[name] for name in new._fields)), int(found["done"])
         except (ArtifactError, KeyError) as error:
             logger.warning("starting from the first temporal window: %s", error)
             return new, 0

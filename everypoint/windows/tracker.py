@@ -37,7 +37,7 @@ Search = Callable[[range, np.ndarray, np.ndarray], np.ndarray]  # see everypoint
 def in_blocks(follow: Follow) -> Follow:
     """A tracker that follows at most ``POINTS_AT_ONCE`` queries at a time."""
 
-    def blocks(queries: np.ndarray) -> TrackArrays:
+    def blocks(queries: np.ndarray) -> TrackArrays | TracksWithError:
         if len(queries) <= POINTS_AT_ONCE:
             return follow(queries)  # without a bar: clicks come this way
         parts, found = batches(len(queries), POINTS_AT_ONCE), []
@@ -50,14 +50,14 @@ def in_blocks(follow: Follow) -> Follow:
     return blocks
 
 
-def open_and_follow(open_tracker: Callable[[], Follow], queries: np.ndarray, size: tuple[int, int]) -> TrackArrays:
+def open_and_follow(open_tracker: Callable[[], Follow], queries: np.ndarray, size: tuple[int, int]) -> TracksWithError:
     """Open a tracker of frames of ``size`` (H, W), follow queries, and tell how far both are together."""
     opening = OPENING_POINTS * size[0] * size[1] / 1e6
     opened = opening / (opening + len(queries))
     with within(0.0, opened):
         follow = open_tracker()
     with within(opened, 1.0):
-        return follow(queries)
+        return TracksWithError.of(follow(queries))
 
 
 class _Entry(NamedTuple):
@@ -138,7 +138,7 @@ class WindowedTracker:
         if (come := away[rows] > 0).any():
             _, entry.places[come], entry.since[come] = self._hand_over(out, queries, rows[come], number, direction)
         if (known := np.isfinite(entry.places).all(-1)).any():
-            self._enter(out, entry._make(of[known] for of in entry), number, direction)
+            self._enter(out, _Entry(*(of[known] for of in entry)), number, direction)
         atomic.release(self._images)
 
     def _follow(self, number: int, places: np.ndarray) -> TracksWithError:
@@ -146,7 +146,7 @@ class WindowedTracker:
         places = places - np.array([frames.start, 0, 0], np.float32)
         if self._lazy:
             return TracksWithError.of(self._open(frames)(places))
-        return TracksWithError.of(open_and_follow(lambda: self._open(frames), places, self._images.shape[1:3]))
+        return open_and_follow(lambda: self._open(frames), places, self._images.shape[1:3])
 
     def _hand_over(
         self, out: TracksWithError, queries: np.ndarray, rows: np.ndarray, number: int, direction: int
@@ -155,7 +155,7 @@ class WindowedTracker:
         frames, overlap = self.windows[number], np.array(self.windows.overlap(number, number - direction), int)
         last = overlap[len(overlap) // 2] if len(overlap) else frames[::direction][0] - direction
         away = np.where(out.visible[overlap][:, rows], np.abs(overlap - last)[:, None], np.inf)  # [S, n]
-        lost = np.isinf(away).all(0)
+        lost = away.min(0, initial=np.inf) == np.inf
         since = np.where(lost, last, overlap[away.argmin(0)]) if len(overlap) else np.full(len(rows), last)
         beyond = slice(last + 1, frames.stop) if direction == 1 else slice(frames.start, last)
         out.tracks[beyond, rows[lost]] = out.tracks[last, rows[lost]]
@@ -164,7 +164,7 @@ class WindowedTracker:
         moved = length(entry.places[:, 1:] - out.tracks[since, rows])
         drifted = (entry.places[:, 0] == since) & (moved > DRIFT_PX) & (moved < WIDE_MAX_PX)
         if self._undoes_drift and drifted.any():
-            self._undo_drift(out, queries, entry._make(of[drifted] for of in entry), number - direction, direction)
+            self._undo_drift(out, queries, _Entry(*(of[drifted] for of in entry)), number - direction, direction)
         return entry
 
     def _undo_drift(

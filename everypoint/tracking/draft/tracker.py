@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
 from everypoint.alignment import patches
 from everypoint.confidence.regression import predicted, weights_of
-from everypoint.track_arrays import Follow, TracksWithError, batches
+from everypoint.track_arrays import TracksWithError, batches
 from everypoint.tracking.draft.frames import Pyramids
 from everypoint.tracking.draft.points import Align, Points
 
@@ -78,7 +78,7 @@ class Draft:
         return align
 
 
-def open_tracker(preset: DraftOptions, inputs: TrackInputs, device: object = "cpu") -> Follow:
+def open_tracker(preset: DraftOptions, inputs: TrackInputs, device: object = "cpu") -> Callable[..., TracksWithError]:
     """See :func:`everypoint.tracking.base.open_tracker`. Points do not influence each other."""
     draft = Draft(inputs.frames, preset, compiled=True)
 

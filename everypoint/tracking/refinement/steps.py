@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 import numpy as np
 
@@ -92,7 +92,7 @@ class _Around(NamedTuple):
         typical = looks.typical(found)
         here = looks.likeness(typical, found.tracks)  # [T, N]
         suspect = suspects(found, self.queries, here, options.doubt)
-        there = self._proposed(_hiding(found, suspect))
+        there = cast(Proposal, self._proposed(_hiding(found, suspect)))
         return redetect_by_support_points(
             found, suspect, there, (here, looks.likeness(typical, there.xy)), self.evidence.size, options
         )
