@@ -11,7 +11,7 @@ from typing import Literal
 from everypoint.errors import InputError
 from everypoint.video.beside import Beside, is_labels, labels_advice
 from everypoint.video.folders import Found, Search, is_sequence, videos_of_images
-from everypoint.video.masks import with_masks
+from everypoint.video.mask_folders import with_masks
 from everypoint.video.names import Source, names_of
 from everypoint.video.paths import VIDEO_SUFFIXES, is_image_name, shown
 from everypoint.video.tapvid import index_of, pickles_of
@@ -54,7 +54,7 @@ def discover(
 
     Args:
         videos: a folder with video files and image folders at any depth, one image folder, or one video file. The
-            images of a video may lie in ``color/``. For their masks, see :mod:`everypoint.video.masks`.
+            images of a video may lie in ``color/``. For their masks, see :mod:`everypoint.video.mask_folders`.
         dataset: a TAP-Vid pickle, a folder of such pickles, or a folder of image folders (DAVIS).
         cache_folder: remembers the keys of pickles and names that had to be chosen.
         results: the folder of finished results, whose names are kept (:func:`everypoint.video.names.names_of`).
