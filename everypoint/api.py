@@ -51,8 +51,8 @@ from everypoint.video.originals import originals_of
 from everypoint.video.sizes import source_sizes, working, working_size
 
 if TYPE_CHECKING:
-    from everypoint.propagate.annotations import Picture
     from everypoint.propagate.result import Propagated
+    from everypoint.video.masks import Picture
 
 __all__ = ["Clip", "Dense", "Tracks", "load_dense", "load_tracks", "open_clip", "track"]
 logger = logging.getLogger(__name__)
@@ -80,6 +80,7 @@ class Clip(ClipTracker):
         stored: what the stages of a preset with a model have made.
         seed: that these stages had.
         reuse: whether to keep what was computed of a long video for further calls.
+        entry: the file or folder that has the frames' names and the sound, if ``source`` is not to be read again.
     """
 
     def __init__(
@@ -95,6 +96,7 @@ class Clip(ClipTracker):
         stored: TrackInputs | None = None,
         seed: int = 0,
         reuse: bool = True,
+        entry: Entry | None = None,
     ) -> None:
         place = torch_device(device) if preset.needs_device else "cpu"
         keep = _windows_that_fit(frames, preset) if reuse else 0
@@ -102,6 +104,7 @@ class Clip(ClipTracker):
         inputs = replace(inputs, originals=originals_of(source, meta))
         super().__init__(inputs, meta, preset, name, seed=seed, device=place, threads=processors(), keep=keep)
         self.model, self._source = inputs.model, source
+        self.entry = source if isinstance(source, Entry) else entry
 
     def track(
         self,
@@ -137,27 +140,31 @@ class Clip(ClipTracker):
         """
         if refill and points is not None:
             raise InputError("only a grid can refill", cure="leave out the points, or refill")
-        where, mask = asked_refill(self.meta, self._source, grid, mask, query_frame, refill) if refill else (None, mask)
+        where, mask = asked_refill(self.meta, self.entry, grid, mask, query_frame, refill) if refill else (None, mask)
         asked, roles = asked_points(self.meta, self._source, points, ids, corrections, grid, mask, query_frame)
         found = super().track(*asked)
         return self._with_frames(refilled(found, where, super().track) if where else found).with_roles(roles)
 
-    def propagate(self, image: Picture | Mapping[int, Picture], frame: int = 0, *, mask: bool = False) -> Propagated:
+    def propagate(
+        self, image: Picture | Mapping[int, Picture], frame: int | None = None, *, mask: bool = False
+    ) -> Propagated:
         """Carry a mask or paint from one frame to all others; see docs/propagate.md.
 
         Args:
-            image: a file or an array of the video's size, or several by frame. With transparent pixels it is paint,
-                uint8 [H, W, 4]. Otherwise it is a mask, int [H, W], with one value or colour per object.
-            frame: that one image belongs to, counted from 0 among those in use.
+            image: a file or an array of the video's shape, several by frame, or a folder. With transparent pixels it
+                is paint, uint8 [H, W, 4]. Otherwise it is a mask, int [H, W], with one value or colour per object.
+            frame: that one image belongs to, counted from 0 among those in use. None: that of its name, or the first.
             mask: take an image with transparency as a mask.
 
         Raises :class:`InputError` for an image that does not fit, and for presets without dense tracks or a model.
         """
-        from everypoint.propagate.annotations import read_annotations
+        from everypoint.propagate.annotations import by_name, in_use, read_annotations
         from everypoint.propagate.result import propagate
 
-        given = read_annotations(image if isinstance(image, Mapping) else {frame: image}, self.meta, mask=mask)
-        return propagate(self, self.model, given)
+        if frame is None and isinstance(image, (str, os.PathLike)):
+            image = in_use(by_name([Path(image)], self.meta, self.entry), self.meta)
+        given = read_annotations(image if isinstance(image, Mapping) else {frame or 0: image}, self.meta, mask=mask)
+        return propagate(self, self.model, given, self.entry)
 
     def follow(
         self,
@@ -302,13 +309,13 @@ def open_clip(
         load_preset(preset, {preset: published}, "open_clip") if published else load_preset(preset, source="open_clip")
     )
     images, meta, source = read_video(video, fps, frames, "open_clip", chosen)
+    entry = entry_of(video, source)
     if not isinstance(chosen, ModelPreset):
-        return Clip(images, meta, chosen, preset, device, source, model, reuse=reuse)
+        return Clip(images, meta, chosen, preset, device, source, model, reuse=reuse, entry=entry)
     from everypoint.plan import in_process  # which the other presets never load
 
-    entry = only_entry(Path(video)) if isinstance(video, (str, os.PathLike)) else None
     stored = in_process.fit(images, meta, entry, chosen, preset, device, None, 0)
-    return Clip(images, meta, chosen, preset, device, source, stored=stored)
+    return Clip(images, meta, chosen, preset, device, source, stored=stored, entry=entry)
 
 
 def _open_model(video: Video, path: Path, device: str, fps: float, frames: Mapping[str, Any]) -> Clip:
@@ -331,7 +338,15 @@ def _open_model(video: Video, path: Path, device: str, fps: float, frames: Mappi
         )
     if own.source_hash not in ("", meta.source_hash):
         logger.warning("%s was fitted to %s, whose content differs from that of %s", path, own.name, meta.name)
-    return Clip(images, meta, preset, name, device, source, stored=TrackInputs(images, model=model))
+    stored = TrackInputs(images, model=model)
+    return Clip(images, meta, preset, name, device, source, stored=stored, entry=entry_of(video, source))
+
+
+def entry_of(video: Video, source: Entry | np.ndarray | None) -> Entry | None:
+    """The file or folder of a video for which :func:`read_video` has returned this source; None for an array."""
+    if isinstance(source, Entry):
+        return source
+    return only_entry(Path(video)) if isinstance(video, (str, os.PathLike)) else None
 
 
 def read_video(

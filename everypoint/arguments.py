@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -20,7 +19,7 @@ from everypoint.points.queries_csv import queries_of
 from everypoint.points.reading import read_labels
 from everypoint.stages.queries import grid_queries, masks_of, refill_of
 from everypoint.video.discover import Entry
-from everypoint.video.images import read_image
+from everypoint.video.masks import foreground
 
 DEVICES = ("auto", "cpu", "cuda")
 Points = ArrayLike | str | os.PathLike[str] | None
@@ -40,7 +39,7 @@ def asked_points(
     if points is None:
         options = {"query_frame": query_frame} | ({} if grid is None else {"grid": grid})
         asked = checked(QueryOptions, options, "track")
-        held = None if mask is None else _foreground(mask)
+        held = None if mask is None else foreground(mask)
         queries, names, _ = grid_queries(meta, asked.grid, asked.query_frame, held)
         ids = names.tolist()
     elif grid is not None or mask is not None:
@@ -69,14 +68,13 @@ def asked_refill(
     given = {"grid": grid, "query_frame": query_frame, "max_points": None if refill is True else refill}
     options = checked(QueryOptions, {key: value for key, value in given.items() if value is not None}, "track")
     if isinstance(mask, (str, os.PathLike)) and os.path.isdir(mask):
-        entry = source if isinstance(source, Entry) else Entry(meta.name, "video", Path(mask))
-        mask_of = masks_of(replace(entry, mask=Path(mask)), meta)
+        mask_of = masks_of(Path(mask), source if isinstance(source, Entry) else None, meta)
     elif np.ndim(mask) == 3 and np.shape(mask)[2] > 4:
         if len(mask) != meta.frames:
             raise InputError(f"there are {len(mask)} masks for {meta.frames} frames", cure="pass one per frame in use")
         mask_of = np.asarray(mask).__getitem__
     else:
-        mask_of = ([None if mask is None else _foreground(mask)] * meta.frames).__getitem__
+        mask_of = ([None if mask is None else foreground(mask)] * meta.frames).__getitem__
     return refill_of(meta, options, mask_of), mask_of(min(query_frame, meta.frames - 1))
 
 
@@ -131,9 +129,3 @@ def _checked_ids(ids: Sequence[str] | None, count: int) -> Sequence[str]:
     if len(set(names)) != count or len(names) != count:
         raise InputError(f"{len(names)} ids do not name {count} points", "each point needs its own")
     return names
-
-
-def _foreground(mask: str | os.PathLike[str] | ArrayLike) -> np.ndarray:
-    """A mask [h, w] from a file or an array; every pixel that is not black is foreground."""
-    image = read_image(Path(mask)) if isinstance(mask, (str, os.PathLike)) else np.asarray(mask)
-    return image if image.ndim == 2 else np.asarray(image[..., :3].any(axis=-1))

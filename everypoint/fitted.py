@@ -12,7 +12,7 @@ import numpy as np
 import torch
 from numpy.typing import ArrayLike
 
-from everypoint.api import Clip, Video, checked_device, open_clip, read_video
+from everypoint.api import Clip, Video, checked_device, entry_of, open_clip, read_video
 from everypoint.artifacts.points import Corrections
 from everypoint.artifacts.stored_tracks import describe
 from everypoint.artifacts.weights import is_model_file
@@ -27,13 +27,12 @@ from everypoint.motion.layers.grids import cell_centres
 from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel, model_at, with_depth
 from everypoint.plan import in_process
-from everypoint.propagate.annotations import Picture
 from everypoint.propagate.result import Propagated
 from everypoint.results import Dense, Tracks
 from everypoint.tracking.base import TrackInputs, track
 from everypoint.tracking.dense import CELL
 from everypoint.video.decode import STILL_FPS
-from everypoint.video.discover import only_entry
+from everypoint.video.masks import Picture
 
 __all__ = ["Model", "fit", "load_model"]
 
@@ -79,7 +78,9 @@ class Model:
         found = clip.track(points, ids, corrections, grid=grid, mask=mask, query_frame=query_frame, refill=refill)
         return replace(with_depth(found, self.network), frames=found.frames if self._has_frames else None)
 
-    def propagate(self, image: Picture | Mapping[int, Picture], frame: int = 0, *, mask: bool = False) -> Propagated:
+    def propagate(
+        self, image: Picture | Mapping[int, Picture], frame: int | None = None, *, mask: bool = False
+    ) -> Propagated:
         """Carry a mask or paint through all frames, as :meth:`everypoint.Clip.propagate` does."""
         if not self._has_frames:
             raise InputError("the model cannot propagate without its video", cure="pass the video to load_model")
@@ -149,9 +150,9 @@ def fit(
     if not isinstance(chosen, ModelPreset):
         raise ConfigError(f"the preset {preset} has no model", cure="use everypoint.track, or fit motion-model")
     images, meta, source = read_video(video, fps, frames, "fit", chosen)
-    entry = only_entry(Path(video)) if isinstance(video, (str, os.PathLike)) else None
+    entry = entry_of(video, source)
     stored = in_process.fit(images, meta, entry, chosen, preset, device, None if folder is None else Path(folder), seed)
-    return Model(Clip(images, meta, chosen, preset, device, source, stored=stored, seed=seed))
+    return Model(Clip(images, meta, chosen, preset, device, source, stored=stored, seed=seed, entry=entry))
 
 
 def load_model(path: str | os.PathLike[str], video: Video | None = None, device: str = "auto") -> Model:

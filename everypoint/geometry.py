@@ -197,3 +197,8 @@ def farthest_points(points: np.ndarray, count: int, first: int) -> np.ndarray:
         distance[chosen[n - 1]] = -1  # never choose a point twice, even if some are equal
         chosen[n] = np.argmax(distance)
     return chosen
+
+
+def resize_nearest(image: np.ndarray, size: tuple[int, ...]) -> np.ndarray:
+    """A map [h, w, ...] of any type at another ``size``: each cell takes the old one at its centre."""
+    return image[np.ix_(nearest_cells(image.shape[0], size[0]), nearest_cells(image.shape[1], size[1]))]

@@ -93,5 +93,6 @@ use rule torch_stage as propagate with:
     params:
         entry=plan.entry,
         options=plan.of("tracks").options,
+        shot=plan.shot,
         beside=plan.propagate_content,
         version=VERSIONS["propagate"],

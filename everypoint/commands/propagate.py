@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import argparse
+import os
 from pathlib import Path
 from typing import Any
 
-from everypoint.errors import InputError
+from everypoint.errors import InputError, some
+from everypoint.plan.cli import core_count
+
+THREADS = "PYTHON_CPU_COUNT", "OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS"
 
 
 def register(subparsers: argparse._SubParsersAction[Any]) -> None:
@@ -18,41 +22,61 @@ def register(subparsers: argparse._SubParsersAction[Any]) -> None:
     )
     add = parser.add_argument
     add("video", type=Path, metavar="VIDEO", help="a video file or a folder of images")
-    add("images", type=Path, nargs="+", metavar="IMAGE", help="or one folder of images named like 00012.png")
-    add("--frame", type=int, nargs="+", metavar="N", help="of each image, counted from 0 (default: the first in use)")
+    add(
+        "images", type=Path, nargs="+", metavar="IMAGE", help="or one folder of images that are named like their frames"
+    )
+    add(
+        "--frame",
+        type=int,
+        nargs="+",
+        metavar="N",
+        help="of each image, counted from 0 (default: by name, or the first)",
+    )
     add("--mask", action="store_true", help="take an image with transparency as a mask")
     add("--out", type=Path, metavar="FOLDER", help="for the images and the video (default NAME-propagated)")
     add("--method", default="motion-model", metavar="NAME", help="quick or a preset with a model (default %(default)s)")
     add("--model", type=Path, metavar="FILE", help="read the motion model from this file, or write it there if new")
     add("--start", type=int, metavar="N", help="first frame of the video to use")
     add("--max-frames", type=int, metavar="N", help="how many frames to use")
+    add("--stride", type=int, metavar="N", help="use every Nth frame")
+    add("--cores", type=core_count, metavar="N", help="CPU cores to use (default: up to 4)")
     parser.set_defaults(run=run)
 
 
 def run(arguments: argparse.Namespace) -> int:
     """Check the images before any long work, then propagate them."""
+    if arguments.cores:  # before the libraries that read these are loaded
+        os.environ.update(dict.fromkeys(THREADS, str(arguments.cores)))
     import everypoint
     from everypoint.config.presets import load_preset
     from everypoint.exports.formats import check_replaceable
-    from everypoint.propagate.annotations import frame_in_use, numbered, read_annotations
+    from everypoint.jobs.device import prepare
+    from everypoint.propagate.annotations import by_name, in_use, read_annotations
+    from everypoint.propagate.result import propagate
+    from everypoint.video.frame_names import FrameNames
+    from everypoint.video.paths import shown
 
     video, images, frames, path = arguments.video, arguments.images, arguments.frame, arguments.model
-    if len(set(frames or [0])) != len(images):
+    if arguments.cores:
+        prepare("cpu", arguments.cores)
+    if frames and not len(set(frames)) == len(frames) == len(images):
         raise InputError(f"{len(images)} images need as many different frames", cure="list them after --frame")
-    used: dict[str, Any] = {key: vars(arguments)[key] for key in ("start", "max_frames") if vars(arguments)[key]}
+    used: dict[str, Any] = {key: vars(arguments)[key] for key in ("start", "stride", "max_frames")}
+    used = {key: value for key, value in used.items() if value is not None}
     stored = path if path and path.exists() else None
     if not stored and not load_preset(arguments.method, source="--method").propagates:
         raise InputError(f"the preset {arguments.method} cannot propagate", cure="use motion-model or quick")
     clip: Any = everypoint.open_clip(video, "draft", checkpoint=stored, **used)
     meta, out = clip.meta, arguments.out or Path(f"{clip.meta.name}-propagated")
-    given = dict(zip((frame_in_use(t, meta) for t in frames), images, strict=True)) if frames else None
-    given = given or numbered(images[0], meta)
-    kind = "paint" if read_annotations(given, meta, mask=arguments.mask).paint else "masks"
+    files = dict(zip(frames, images, strict=True)) if frames else by_name(images, meta, clip.entry)
+    given = read_annotations(in_use(files, meta), meta, mask=arguments.mask)
     check_replaceable(out)
     if not stored:
         clip = (everypoint.fit if path else everypoint.open_clip)(video, arguments.method, **used)
         if path:
             clip.save(path)
-    clip.propagate(given, mask=arguments.mask).save(out)
-    print(f"{out}: {kind} of {meta.frames} frames, and video.mp4")
+    propagate(clip, clip.model, given, clip.entry).save(out)
+    names = FrameNames(clip.entry)
+    origins = shown(some([names[meta.start + meta.stride * t] for t in given.images], 3))
+    print(f"{out}: {'paint' if given.paint else 'masks'} of {meta.frames} frames from frame {origins}, and video.mp4")
     return 0

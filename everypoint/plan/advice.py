@@ -44,8 +44,8 @@ def advice(needs: Needs, outdated: Container[str] = ()) -> Iterator[str]:
     plan = needs.plan
     videos = plan.videos.all_parts()
     drawn = [video for video, entry in plan.videos.entries.items() if entry.propagate]
-    if unused := [v for v in drawn if plan.videos.is_split(v) or all(of.stage != "propagate" for of in plan.made(v))]:
-        yield f"nothing is propagated in {some(unused, 2)}: that needs quick or a motion model, and no on_cut: split."
+    if unused := [v for v in drawn if all(of.stage != "propagate" for of in plan.made(v))]:
+        yield f"nothing is propagated in {some(unused, 2)}: that needs quick or a motion model."
     for name, preset in plan.presets.items():
         if not isinstance(preset, ModelPreset):
             continue

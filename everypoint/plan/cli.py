@@ -31,7 +31,7 @@ def register(subparsers: argparse._SubParsersAction) -> None:
         "videos", nargs="?", metavar="VIDEOS", help="folder of video files and image folders, or one video file"
     )
     _add_keys(run)
-    run.add_argument("--cores", type=_cores, metavar="N", help="CPU cores to use (default: all)")
+    run.add_argument("--cores", type=core_count, metavar="N", help="CPU cores to use (default: all)")
     run.add_argument(
         "--recompute-outdated",
         action="store_true",
@@ -42,7 +42,7 @@ def register(subparsers: argparse._SubParsersAction) -> None:
     run.set_defaults(run=run_folder)
 
     demo = subparsers.add_parser("demo", help="fetch a clip, render a scene, track both with three presets")
-    demo.add_argument("--cores", type=_cores, metavar="N", help="CPU cores to use (default: all)")
+    demo.add_argument("--cores", type=core_count, metavar="N", help="CPU cores to use (default: all)")
     demo.add_argument("-v", "--verbose", action="store_true", help="show everything that Snakemake prints")
     demo.set_defaults(run=run_demo)
     _register_estimate(subparsers)
@@ -75,7 +75,7 @@ def _register_estimate(subparsers: argparse._SubParsersAction) -> None:
     parser.set_defaults(run=run_estimate)
 
 
-def _cores(text: str) -> int:
+def core_count(text: str) -> int:
     """A number of cores from 1 on."""
     if not text.isdecimal() or int(text) < 1:
         raise argparse.ArgumentTypeError(f"must be a positive integer, not {text!r}")

@@ -35,10 +35,10 @@ EVERY = 4  # cells between the dense tracks that teach features
 
 
 class Lookup(NamedTuple):
-    """The way back from one frame."""
+    """Backward map of one frame."""
 
     warp: Warp
-    unique: np.ndarray  # float32 [h, w], 0..1: whether the place's own way leads here
+    unique: np.ndarray  # float32 [h, w], 0..1: forward-backward consistency
     like: np.ndarray  # float32 [h, w], cosine of the features at both ends; 1 without features
 
 
@@ -65,7 +65,7 @@ class Window:
         return both / np.float32(LENGTH * 2**0.5)
 
     def lookup(self, t: int) -> Lookup:
-        """The way back from one of its frames."""
+        """The backward map of one of its frames."""
         warp, unique = self.back(t)
         here, there = self.features(t), self.at_start
         like = np.ones_like(unique) if here is None or there is None else (here * warp.pull(there)).sum(-1)
@@ -130,5 +130,5 @@ def _of_dense(clip: ClipTracker, start: int, frames: range) -> Window:
     plain: Any = tracker.preparation.whole.features
     tracks = LongTracks(xy, visible, np.zeros(len(xy), np.int64), compact(plain), size)
     deep = ThreeStages(method, clip.device)
-    taught = taught_features(tracks, lambda times: deep.features(images[times]))
+    taught = taught_features(tracks, lambda times: deep.features(tracker.preparation.images[times]))  # perhaps enlarged
     return Window(start, frames, back, replace(tracks, taught=taught), first)

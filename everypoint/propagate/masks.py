@@ -2,6 +2,8 @@
 
 Three sources vote on each pixel: its place in the annotated frame, its place in the frame before, and a classifier of
 appearance features. Only the classifier knows surface that has just appeared. It learns from all masks so far.
+
+Many objects share a few channels of votes, so that time and memory do not depend on their number.
 """
 
 from __future__ import annotations
@@ -10,13 +12,16 @@ from collections.abc import Iterable, Iterator
 
 import cv2
 import numpy as np
+from scipy.ndimage import distance_transform_edt
 from scipy.special import softmax
 
+from everypoint.geometry import nearest_cells, resize_nearest
 from everypoint.motion.inference.readout import small_size
 from everypoint.propagate.lookups import Window
 from everypoint.propagate.warps import Warp, along_edges, flows, resized
 
-SIDE = 427  # px along the longer side, at which labels are carried
+SIDE, ACROSS = 427, 16  # px along the longer side at which labels are carried, or more until most objects are this wide
+CHANNELS = 11  # of objects; with the background, OpenCV takes them in three groups of four
 CYCLE, CHANGE = 1.0, 10.0  # px of a flow's way back, and levels of colour along it, that halve its vote
 ALIKE = 0.5, 0.7  # cosines between which a place in the annotated frame gets its vote
 NEW = 0.3  # vote for the background that replaces the classifier where there are no features
@@ -44,13 +49,58 @@ class Classifier:
         return softmax(SHARPNESS * (features @ weights[:-1] + weights[-1]), axis=-1)
 
 
-def carried(mask: np.ndarray, frames: np.ndarray, windows: Iterable[Window]) -> Iterator[tuple[np.ndarray, np.ndarray]]:
-    """For each frame of the windows: its mask uint8 [H, W], and whether the annotated frame sees its cells."""
-    size, numbers = small_size(frames.shape[1:3], SIDE), np.union1d([0], mask).astype(np.uint8)
-    labels = np.dstack([resized((mask == number).astype(np.float32), size) for number in numbers])
+class Objects:
+    """The objects of a mask in channels. Those that share one lie far apart, and their places tell which is which."""
+
+    def __init__(self, mask: np.ndarray, frame_size: tuple[int, int]) -> None:
+        self._ids = np.union1d([0], mask).astype(mask.dtype)
+        numbers = np.searchsorted(self._ids, mask)
+        areas = np.bincount(numbers.ravel())[1:]
+        side = ACROSS * max(mask.shape) / np.sqrt(np.median(areas)) if len(areas) else 0
+        self.size = small_size(frame_size, max(SIDE, round(side)))
+        self.share = len(areas) > CHANNELS
+        self._channels = _spread(numbers, areas) if self.share else np.arange(len(self._ids))
+        channels = self._channels[numbers]
+        self.labels = np.dstack([resized(np.float32(channels == k), self.size) for k in range(channels.max() + 1)])
+        self.places = resize_nearest(numbers, self.size)  # [h, w], indices of the ids
+        self._owners = np.broadcast_to(np.arange(self.labels.shape[2]), self.labels.shape)  # the same per channel
+
+    def follow(self, labels: np.ndarray, *expected: np.ndarray) -> None:
+        """Give each pixel of each channel to the object that is ``expected`` nearest; later expectations count more."""
+        owners = []
+        for channel in range(1, labels.shape[2]):
+            seeds = np.zeros_like(self.places)
+            for places in expected:
+                seeds = np.where(self._channels[places] == channel, places, seeds)
+            owners.append(seeds[*distance_transform_edt(seeds == 0, return_distances=False, return_indices=True)])
+        self._owners = np.dstack([0 * self.places, *owners])
+        self.places = np.take_along_axis(self._owners, labels.argmax(-1)[..., None], -1)[..., 0]
+
+    def ids(self, channels: np.ndarray) -> np.ndarray:
+        """The mask [H, W] in which these channels have won."""
+        cells = np.ix_(*map(nearest_cells, self.size, channels.shape))
+        return self._ids[self._owners[*cells, channels]]
+
+
+def _spread(numbers: np.ndarray, areas: np.ndarray) -> np.ndarray:
+    """A channel per number in a mask: that whose objects so far are farthest away. The background has 0."""
+    y, x = (np.bincount(numbers.ravel(), axis.ravel())[1:] / areas for axis in np.indices(numbers.shape))
+    channels, room = np.zeros(len(areas) + 1, int), np.full((CHANNELS, len(areas)), np.inf)
+    for k in np.argsort(-areas, kind="stable"):
+        free = room[:, k].argmax()
+        channels[k + 1], room[free] = free + 1, np.minimum(room[free], (x - x[k]) ** 2 + (y - y[k]) ** 2)
+    return channels
+
+
+def propagate_mask(
+    mask: np.ndarray, frames: np.ndarray, windows: Iterable[Window]
+) -> Iterator[tuple[np.ndarray, np.ndarray]]:
+    """For each frame of the windows: its mask [H, W], and whether the annotated frame sees its cells."""
+    objects = Objects(mask, frames.shape[1:3])
+    size, labels = objects.size, objects.labels
     seen = np.ones(size, np.float32)
     for window in windows:
-        first, known, before = labels, seen, resized(frames[window.start], size)
+        first, places, known, before = labels, objects.places, seen, resized(frames[window.start], size)
         features = window.at_start
         classifier = None if features is None else Classifier(features, resized(labels, features.shape))
         for t in window.frames:
@@ -75,4 +125,6 @@ def carried(mask: np.ndarray, frames: np.ndarray, windows: Iterable[Window]) -> 
             if classifier and features is not None:
                 classifier.learn(features, resized(labels, features.shape))
             before, seen = image, sure * warp.pull(known)
-            yield numbers[resized(labels, mask.shape).argmax(-1)], seen > 0.5
+            if objects.share:
+                objects.follow(labels, step.pull_ids(objects.places), np.where(sure > 0.5, warp.pull_ids(places), 0))
+            yield objects.ids(resized(labels, mask.shape).argmax(-1)), seen > 0.5

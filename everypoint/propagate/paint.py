@@ -26,7 +26,7 @@ ALIKE = 0.4  # cosine of features from which a place is the same surface, if not
 Box = tuple[slice, slice]
 
 
-def carried(
+def propagate_paint(
     paint: np.ndarray, frames: np.ndarray, windows: Iterable[Window]
 ) -> Iterator[tuple[np.ndarray, np.ndarray]]:
     """For each frame of the windows: its paint uint8 [H, W, 4], and whether the painted frame sees its cells."""

@@ -1,102 +1,123 @@
-"""Propagates annotated frames through a video, joins what they give, and writes it."""
+"""Propagates annotated frames through a video, and joins what they give."""
 
 from __future__ import annotations
 
-import functools
-import io
-import itertools
 import os
 from collections.abc import Iterator, Sequence
-from pathlib import Path
 
-import cv2
 import numpy as np
-from PIL import Image
 
-from everypoint.artifacts import atomic
-from everypoint.artifacts.folder import FolderWriter
+from everypoint.artifacts.video import VideoMeta
 from everypoint.errors import InputError
-from everypoint.exports.formats import check_replaceable
+from everypoint.exports.layers import over_frame, save_layers
 from everypoint.host.progress import Progress
 from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel
-from everypoint.propagate import masks, paint
-from everypoint.propagate.annotations import PALETTE, Annotations
+from everypoint.propagate.annotations import Annotations
 from everypoint.propagate.lookups import windows
+from everypoint.propagate.masks import propagate_mask
+from everypoint.propagate.paint import propagate_paint
 from everypoint.propagate.warps import resized
 from everypoint.tracking.clip import ClipTracker
-from everypoint.video.encode import write_mp4
+from everypoint.video.discover import Entry
+from everypoint.video.masks import decoded, encoded
 
-NEIGHBOURS = 2  # annotated frames on either side that compete for a pixel, so that time does not grow with their number
+NEIGHBOURS = 2  # painted frames on either side that compete for a pixel, so that time does not grow with their number
 UNSEEN = 2**15  # frames that are added to the distance of one that does not see the pixel
 
 
 class Propagated(Sequence[np.ndarray]):
-    """One image per frame, of the original size: masks uint8 [H, W] with 0 as background, or paint uint8 [H, W, 4]."""
+    """One image per frame, of the original size: masks int [H, W] with 0 as background, or paint uint8 [H, W, 4]."""
 
-    def __init__(self, clip: ClipTracker, pngs: list[bytes]) -> None:
-        self._clip, self._pngs = clip, pngs
+    def __init__(self, clip: ClipTracker, files: list[bytes], palette: np.ndarray, entry: Entry | None) -> None:
+        self._clip, self._files, self._palette, self._entry = clip, files, palette, entry
 
     def __len__(self) -> int:
-        return len(self._pngs)
+        return len(self._files)
 
     def __getitem__(self, t: int) -> np.ndarray:  # type: ignore[override]
-        return _decoded(self._pngs[t])
+        return decoded(self._files[t])
 
     def over_frames(self) -> Iterator[np.ndarray]:
         """The frames uint8 [H, W, 3] with the paint on them, or with the objects tinted and outlined."""
-        for layer, frame in zip(self, self._clip.original_frames(), strict=True):
-            if layer.ndim == 2:
-                outline = cv2.morphologyEx(layer, cv2.MORPH_GRADIENT, np.ones((3, 3))) > 0
-                colours = np.minimum(2 * PALETTE.astype(int), 255).astype(np.uint8)[layer]
-                layer = np.dstack([colours, np.where(outline, 255, 110).astype(np.uint8) * (layer > 0)])
-            alpha = layer[..., 3] / np.float32(255)
-            yield cv2.blendLinear(np.ascontiguousarray(layer[..., :3]), resized(frame, layer.shape), alpha, 1 - alpha)
+        return map(over_frame, self, self._clip.original_frames())
 
     def save(self, folder: str | os.PathLike[str]) -> None:
-        """Write a PNG per frame, named by its number in the source, and ``video.mp4``. They replace earlier ones."""
-        check_replaceable(Path(folder))
-        meta, writer = self._clip.meta, FolderWriter(folder, "propagate")
-        writer.items.clear()
-        for t, png in enumerate(self._pngs):
-            name = f"{meta.start + meta.stride * t:05d}.png"
-            writer.add(name, functools.partial(atomic.write_bytes, data=png), resumable=False)
-        writer.add("video.mp4", lambda path: write_mp4(path, self.over_frames(), meta.fps / meta.stride))
-        writer.publish()
+        """Write an image per frame, named like the frame, and ``video.mp4``. They replace earlier ones."""
+        save_layers(folder, self, self._clip.original_frames(), self._clip.meta, self._entry, self._palette)
 
 
-def propagate(clip: ClipTracker, model: VideoModel | WindowedModel | None, given: Annotations) -> Propagated:
-    """Each pixel follows the nearest annotated frame that sees it, or else the nearest. Nothing crosses a cut."""
+def propagate(
+    clip: ClipTracker, model: VideoModel | WindowedModel | None, given: Annotations, entry: Entry | None = None
+) -> Propagated:
+    """Each pixel follows the nearest annotated frame that sees it, or else the nearest. Nothing crosses a cut.
+
+    An object that a mask leaves out goes on through its frame, unless that mask is empty. Images of frames that the
+    clip does not have are ignored.
+    """
     if not clip.preset.propagates:
         raise InputError(f"the preset {clip.name} cannot propagate", cure="use motion-model or quick")
-    times, count, carried = list(given.images), clip.meta.frames, paint.carried if given.paint else masks.carried
-    pngs, ranks, ways = [_encoded(np.zeros_like(given.images[times[0]]))] * count, dict[int, bytes](), []
+    images = {t: image for t, image in given.images.items() if 0 <= t < clip.meta.frames}
+    joined = _Joined(clip.meta.frames, np.zeros_like(next(iter(given.images.values()))), images)
+    ways = _ways(sorted(images), clip.meta, NEIGHBOURS if given.paint else 1)
+    carry, arrived = propagate_paint if given.paint else propagate_mask, dict[tuple[int, int], np.ndarray]()
+    with Progress(sum(map(len, ways)), "propagate", unit="frames") as bar:
+        for way in ways:
+            start = way.start - way.step
+            first = arrived.pop((start, way.step), images[start])
+            ids = None if given.paint or not first.any() else np.unique(first)
+            onto = ids is not None and way.stop in images and _same_shot(start, way.stop, clip.meta)
+            if onto and images[way.stop].any() and not np.isin(first, np.union1d([0], images[way.stop])).all():
+                way = range(way.start, way.stop + way.step, way.step)
+            for t, (image, seen) in zip(way, carry(first, clip.frames, windows(clip, model, way)), strict=False):
+                if t not in images:
+                    joined.add(t, image, (min(abs(t - start), UNSEEN - 1) + UNSEEN * ~seen).astype(np.uint16), ids)
+                elif not given.paint:
+                    arrived[t, way.step] = _completed(images[t], image)
+                    joined.files[t] = encoded(_completed(decoded(joined.files[t]), image))[0]
+                bar.advance(int(bar.done < bar.total))
+    return Propagated(clip, joined.files, given.palette, entry)
+
+
+def _ways(times: list[int], meta: VideoMeta, reach: int) -> list[range]:
+    """From each annotated frame up to the ``reach``-th next one or a cut: all forwards, then all backwards."""
+    forwards, backwards = [], []
     for k, start in enumerate(times):
-        before = [-1, *(cut - 1 for cut in clip.meta.cuts if cut <= start), *times[: max(0, k - NEIGHBOURS + 1)]]
-        after = [count, *(cut for cut in clip.meta.cuts if cut > start), *times[k + NEIGHBOURS :]]
-        ways += [(start, range(start - 1, max(before), -1)), (start, range(start + 1, min(after)))]
-    with Progress(sum(len(way) for _, way in ways), "propagate", unit="frames") as bar:
-        for start, way in ways:
-            found = carried(given.images[start], clip.frames, windows(clip, model, way))
-            for distance, t, (image, seen) in zip(itertools.count(1), way, found):
-                rank = (min(distance, UNSEEN - 1) + UNSEEN * ~seen).astype(np.uint16)
-                if t in ranks:
-                    lost = resized((rank >= _decoded(ranks[t])).astype(np.float32), image.shape) > 0.5
-                    image[lost], rank = _decoded(pngs[t])[lost], np.minimum(rank, _decoded(ranks[t])).astype(np.uint16)
-                pngs[t], ranks[t] = _encoded(image), _encoded(rank) if len(times) > 1 else b""
-                bar.advance(1)
-    for t, image in given.images.items():
-        pngs[t] = _encoded(image)
-    return Propagated(clip, pngs)
+        after = [meta.frames, *(cut for cut in meta.cuts if cut > start), *times[k + reach : k + reach + 1]]
+        before = [-1, *(cut - 1 for cut in meta.cuts if cut <= start), *([times[k - reach]] if k >= reach else [])]
+        forwards.append(range(start + 1, min(after)))
+        backwards.append(range(start - 1, max(before), -1))
+    return forwards + backwards[::-1]
 
 
-def _encoded(array: np.ndarray) -> bytes:
-    image, file = Image.fromarray(array * (array[..., 3:] > 0) if array.ndim == 3 else array), io.BytesIO()
-    if image.mode == "L":
-        image.putpalette(PALETTE.tobytes())
-    image.save(file, "PNG", compress_level=3)
-    return file.getvalue()
+def _same_shot(a: int, b: int, meta: VideoMeta) -> bool:
+    return not any(min(a, b) < cut <= max(a, b) for cut in meta.cuts)
 
 
-def _decoded(png: bytes) -> np.ndarray:
-    return np.array(Image.open(io.BytesIO(png)))
+def _completed(mask: np.ndarray, other: np.ndarray) -> np.ndarray:
+    """A mask with those objects of another on its background that it does not have itself."""
+    return np.where((mask == 0) & ~np.isin(other, mask), other, mask)
+
+
+class _Joined:
+    """The best image so far of every frame, compressed."""
+
+    def __init__(self, count: int, empty: np.ndarray, given: dict[int, np.ndarray]) -> None:
+        self.files, self._several = [encoded(empty)[0]] * count, len(given) > 1
+        for t, image in given.items():
+            self.files[t] = encoded(image)[0]
+        self._rivals: dict[int, tuple[bytes, np.ndarray | None]] = {}  # the ranks and ids of these files
+
+    def add(self, t: int, image: np.ndarray, rank: np.ndarray, ids: np.ndarray | None) -> None:
+        """Pixels of lower rank win. A mask that was carried with certain ``ids`` cannot erase other objects."""
+        if t in self._rivals:
+            old, old_rank, old_ids = decoded(self.files[t]), decoded(self._rivals[t][0]), self._rivals[t][1]
+            lost = resized((rank >= old_rank).astype(np.float32), image.shape) > 0.5
+            if ids is not None:
+                lost |= (image == 0) & ~np.isin(old, ids)
+            if old_ids is not None:
+                lost &= (old > 0) | np.isin(image, old_ids)
+            image[lost], rank = old[lost], np.minimum(rank, old_rank).astype(np.uint16)
+        self.files[t] = encoded(image)[0]
+        if self._several:
+            self._rivals[t] = encoded(rank)[0], ids

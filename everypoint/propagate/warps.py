@@ -29,6 +29,11 @@ class Warp(NamedTuple):
         places = self._places(image.shape[:2])
         return cv2.remap(image, places, None, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE).reshape(image.shape)  # type: ignore[call-overload]
 
+    def pull_ids(self, ids: np.ndarray) -> np.ndarray:
+        """The warped ids [H, W], each from the nearest pixel."""
+        x, y = np.moveaxis(self._places(ids.shape).round().astype(int), -1, 0)
+        return ids[y.clip(0, ids.shape[0] - 1), x.clip(0, ids.shape[1] - 1)]
+
     def then(self, earlier: Warp) -> Warp:
         """The warp that goes on from this one's places by another."""
         return Warp(self.shift + self.pull(resized(earlier.shift, self.shift.shape[:2])))

@@ -16,7 +16,6 @@ import numpy as np
 
 from everypoint import geometry
 from everypoint.artifacts.atomic import release
-from everypoint.artifacts.rates import as_played
 from everypoint.artifacts.stored_tracks import DOUBTFUL, Tracks
 from everypoint.config.sections import OverlayOptions
 from everypoint.errors import InputError
@@ -24,6 +23,7 @@ from everypoint.measure.units import shown_size
 from everypoint.report.camera import Background
 from everypoint.report.colours import choose_points, track_colours
 from everypoint.report.stamps import RIM, draw_discs, draw_rings
+from everypoint.video.encode import Sound, write_as_played
 
 SHIFT = 4  # OpenCV draws lines in steps of 1/16 px
 TRAIL_END = 0.1  # strength of a trail at its end, relative to its start
@@ -67,6 +67,7 @@ def draw_overlay(
     out_path: str | os.PathLike[str],
     *,
     trails: bool = False,
+    sound: Sound | None = None,
 ) -> None:
     """Write an H.264 video of ``frames`` uint8 [T, H, W, 3] RGB with ``tracks`` drawn over them.
 
@@ -74,10 +75,8 @@ def draw_overlay(
     ``options.stabilise`` is set, only these leave out the motion of the camera.
     Raises :class:`InputError` if tracks and frames do not match.
     """
-    from everypoint.video.encode import write_mp4
-
     pictures = overlay_frames(frames, tracks, options, trails=trails)
-    write_mp4(out_path, pictures, as_played(tracks).fps)
+    write_as_played(out_path, pictures, tracks.fps, tracks.meta, sound)
 
 
 def overlay_frames(

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from pathlib import Path
 from typing import Any
 
 from everypoint.artifacts.stored_tracks import load_tracks
+from everypoint.artifacts.video import load_meta
 from everypoint.config.sections import OverlayOptions
 from everypoint.stages.frames import frames_for
 from everypoint.video.discover import Entry
@@ -25,8 +27,9 @@ def run(
 ) -> None:
     """Write ``overlay.mp4`` and ``trails.mp4`` of one video and preset."""
     from everypoint.report.overlay import draw_overlay
+    from everypoint.video.encode import sound_of
 
     images, found = frames_for(frames or meta, frames, entry), load_tracks(tracks)
     chosen = OverlayOptions.model_validate(dict(options))
-    draw_overlay(images, found, chosen, overlay)
+    draw_overlay(images, found, chosen, overlay, sound=sound_of(entry, load_meta(Path(frames or meta).parent)))
     draw_overlay(images, found, chosen, trails, trails=True)

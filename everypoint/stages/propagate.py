@@ -6,13 +6,14 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, cast
 
+from everypoint.artifacts import events, notes
 from everypoint.artifacts.video import load_meta
 from everypoint.config.trackers import parse_preset
 from everypoint.jobs.device import prepare
 from everypoint.stages.frames import frames_for
 from everypoint.video.discover import Entry
 
-VERSION = 1
+VERSION = 2
 
 
 def run(
@@ -26,17 +27,26 @@ def run(
     threads: int,
     frames: str | None = None,
     model: str | None = None,
+    shot: int = 0,
 ) -> None:
-    """Write a folder with one PNG per frame and ``video.mp4``."""
+    """Write a folder with one image per frame and ``video.mp4``. A shot without annotations gets empty images."""
     from everypoint.motion.files import load_model
-    from everypoint.propagate.annotations import numbered, read_annotations
+    from everypoint.propagate.annotations import by_name, frames_in_use, in_use, read_images
     from everypoint.propagate.result import propagate
     from everypoint.tracking.base import TrackInputs
     from everypoint.tracking.clip import ClipTracker
+    from everypoint.video.calibration import completed
     from everypoint.video.originals import originals_of
 
-    video, place = load_meta(Path(meta).parent), prepare(device, threads)
-    given = read_annotations(numbered(cast(Path, entry.propagate), video), video)
+    video, place = completed(load_meta(Path(meta).parent), entry), prepare(device, threads)
+    path, used = cast(Path, entry.propagate), frames_in_use(video)
+    with notes.warnings() as remarks:
+        files = by_name([path], video, entry) if path.is_dir() else {video.start if shot < 2 else -1: path}
+        own = {t: file for t, file in files.items() if not shot or used[0] <= t <= used[-1]}
+        others = {-2 - t: file for t, file in files.items() if t not in own}  # so that all shots have the same ids
+        given = read_images({**in_use(own, video), **others}, video)
+    for remark in remarks:
+        events.tell("warning", text=remark)
     inputs = TrackInputs(frames_for(meta, frames, entry), originals=originals_of(entry, video))
     clip = ClipTracker(inputs, video, parse_preset(options), preset, device=place, threads=threads)
-    propagate(clip, load_model(model, place) if model else None, given).save(output)
+    propagate(clip, load_model(model, place) if model else None, given, entry).save(output)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Mapping
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -76,15 +75,18 @@ def refill_of(meta: VideoMeta, options: QueryOptions, mask_of: Callable[[int], n
     return Refill(nodes, max(size) / options.grid, allowed, options.max_points)
 
 
-def masks_of(entry: Entry, meta: VideoMeta) -> Callable[[int], np.ndarray | None]:
+def masks_of(path: Path | None, entry: Entry | None, meta: VideoMeta) -> Callable[[int], np.ndarray | None]:
     """The function that reads the mask of a frame in use. In a folder of masks, a frame without one has no subject."""
-    from everypoint.video.sidecars import mask_files, mask_in, read_mask, used_frames
+    from everypoint.video.frame_names import FrameNames
+    from everypoint.video.masks import foreground
+    from everypoint.video.sidecars import mask_files, used_frames
 
-    if entry.mask is None or not entry.mask.is_dir():
-        mask = read_mask(entry, 0, meta.size)
+    if path is None or not path.is_dir():
+        mask = None if path is None else foreground(path, meta.size)
         return lambda _: mask
-    files, used = mask_files(entry, entry.mask), used_frames(meta).tolist()
-    return lambda t: mask_in(files[used[t]], meta.size) if used[t] in files else np.zeros((1, 1), bool)
+    used = used_frames(meta).tolist()
+    files = mask_files(FrameNames(entry, used[-1] + 1), path)
+    return lambda t: foreground(files[used[t]], meta.size) if used[t] in files else np.zeros((1, 1), bool)
 
 
 def default_queries(entry: Entry, meta: VideoMeta, options: QueryOptions) -> Queries:
@@ -146,8 +148,8 @@ def run(
         (queries, ids, sets), truth, corrections, roles = collect(entry, meta, *chosen, shot=shot > 0)
     points, occluded = truth
     logger.info("%d queries, %d corrections, %d annotated tracks", len(queries), len(corrections.column), len(points))
-    masked = entry if chosen[0].mask == "auto" else replace(entry, mask=None)
-    refill = refill_of(meta, chosen[0], masks_of(masked, meta)) if chosen[0].refill and sets[0] == "grid" else None
+    mask, refills = entry.mask if chosen[0].mask == "auto" else None, chosen[0].refill and sets[0] == "grid"
+    refill = refill_of(meta, chosen[0], masks_of(mask, entry, meta)) if refills else None
     save_queries(folder / "queries.npz", queries, ids, sets, corrections, roles, refill)
     atomic.save_npz(folder / "annotations.npz", points=points, occluded=occluded)
     atomic.write_json(folder / "query_frames.json", sorted({int(t) for t in queries[:, 0]}))

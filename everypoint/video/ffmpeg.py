@@ -227,5 +227,8 @@ def input_options(path: Path, container: str) -> list[str]:
 
 
 def processors() -> int:
-    """The processors that this process may use, at most 4."""
-    return max(1, min(4, len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1))
+    """The processors that this process may use, at most 4, and at most ``PYTHON_CPU_COUNT`` if that is set."""
+    most = int(limit) if (limit := os.environ.get("PYTHON_CPU_COUNT", "")).isdecimal() else 4
+    return max(
+        1, min(4, most, len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1)
+    )

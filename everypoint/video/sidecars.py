@@ -5,20 +5,21 @@ They count the stored frames from 0. The frames in use are ``start + stride * k`
 
 from __future__ import annotations
 
+import logging
 from pathlib import Path
 
-import cv2
 import numpy as np
 
 from everypoint.artifacts.atomic import load_npz
 from everypoint.artifacts.video import VideoMeta
-from everypoint.errors import InputError
+from everypoint.errors import InputError, some
 from everypoint.video.discover import Entry
-from everypoint.video.images import read_image
+from everypoint.video.frame_names import FrameNames
+from everypoint.video.masks import foreground
 from everypoint.video.paths import image_files, shown
 from everypoint.video.tapvid import check_annotations, load_item
 
-JPEG_NOISE = 40  # of 255; the darkest colour in the masks of common data sets is 64
+log = logging.getLogger(__name__)
 
 
 def used_frames(meta: VideoMeta) -> np.ndarray:
@@ -62,39 +63,17 @@ def _load_annotations(path: Path, name: str) -> tuple[np.ndarray, np.ndarray]:
 def read_mask(entry: Entry, t: int, size: tuple[int, int]) -> np.ndarray | None:
     """The foreground mask at source frame ``t`` (not an index among the frames in use), bool [H, W] of ``size``.
 
-    A single mask image applies to every frame. In a folder, the mask of a frame has the same name as its image; for
-    video files it is the t-th mask. Returns None if the frame has no mask.
+    A single mask image applies to every frame. Returns None if the frame has no mask.
     """
     path = entry.mask
     if path is not None and path.is_dir():
-        path = mask_files(entry, path).get(t)
-    return None if path is None else mask_in(path, size)
+        path = mask_files(FrameNames(entry), path).get(t)
+    return None if path is None else foreground(path, size)
 
 
-def mask_in(path: Path, size: tuple[int, int]) -> np.ndarray:
-    """The foreground of a mask image, bool [H, W] of ``size``."""
-    foreground = _foreground(read_image(path), lossy=path.suffix.lower() in (".jpg", ".jpeg")).astype(np.uint8)
-    return cv2.resize(foreground, (size[1], size[0]), interpolation=cv2.INTER_NEAREST_EXACT) > 0
-
-
-def _foreground(image: np.ndarray, *, lossy: bool) -> np.ndarray:
-    """Where a mask is neither black nor transparent, bool [H, W]. If all that is opaque is black, it is the mask.
-
-    JPEGs are never quite black beside an edge.
-    """
-    coloured = (image[..., :3] > (JPEG_NOISE if lossy else 0)).any(axis=2)
-    if image.shape[2] < 4:
-        return coloured
-    opaque = image[..., 3] > np.iinfo(image.dtype).max // 2
-    both = coloured & opaque
-    return both if both.any() or opaque.all() else opaque
-
-
-def mask_files(entry: Entry, folder: Path) -> dict[int, Path]:
-    """The masks in a folder by source frame; see :func:`read_mask`."""
-    masks = image_files(folder)
-    if entry.kind != "images":
-        return dict(enumerate(masks))
-    frames, by_stem = image_files(entry.path), {mask.stem: mask for mask in reversed(masks)}
-    named = {t: by_stem[frame.stem] for t, frame in enumerate(frames) if frame.stem in by_stem}
-    return dict(enumerate(masks)) | named if len(masks) == len(frames) else named
+def mask_files(names: FrameNames, folder: Path) -> dict[int, Path]:
+    """The masks in a folder by source frame. Those that name none get a warning."""
+    found, others = names.of_files(image_files(folder))
+    if others:
+        log.warning("skipped masks that name no frame: %s", shown(some([file.name for file in others], 3)))
+    return found

@@ -41,3 +41,17 @@ def test_masks_beside_a_video(workspace):
     assert folder.finished().rules == ["propagate", "report"]
     folder.configure(methods=["chain"])
     assert "nothing is propagated in clip" in folder.finished("-n").output
+
+
+@pytest.mark.slow
+def test_each_shot_of_a_split_video_gets_its_own_masks(workspace):
+    folder = workspace()
+    add_mp4(folder.videos, "clip", np.concatenate([FRAMES[:6], 255 - FRAMES[:6, ::-1] // 3]))
+    (folder.videos / "clip.propagate").mkdir()
+    Image.fromarray(MASKS[1, ::-2, ::2]).save(folder.videos / "clip.propagate" / "00007.png")
+    folder.configure(methods=["quick"], overrides={"quick": {"features": None}}, frames={"on_cut": "split"})
+    output = folder.finished().output
+    assert "nothing is propagated" not in output
+    first, second = (folder.results / f"clip-shot0{k}" / "propagate" / "quick" for k in (1, 2))
+    assert not np.array(Image.open(first / "00005.png")).any()
+    assert overlap(np.array(Image.open(second / "00009.png")) == 3, MASKS[3, ::-1] == 3) > 0.7

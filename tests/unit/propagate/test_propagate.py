@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import os
 from dataclasses import replace
 
+import cv2
 import numpy as np
 import pytest
 from PIL import Image
@@ -14,7 +16,9 @@ from everypoint.config.presets import load_preset
 from everypoint.errors import InputError
 from everypoint.propagate import lookups
 from everypoint.propagate.annotations import PALETTE
-from everypoint.propagate.masks import Classifier
+from everypoint.propagate.masks import Classifier, Objects, propagate_mask
+from everypoint.propagate.warps import Warp
+from everypoint.video.ffmpeg import processors
 from tests.unit.motion.inputs.long_tracks import made
 
 FRAMES, LAYERS = made.images(), (made.BACKGROUND, made.SQUARE)
@@ -81,6 +85,37 @@ def test_the_nearest_frame_that_sees_a_pixel_wins(model):
         assert (opaque[:, channel] > 200).mean() > 0.85, t
 
 
+def test_objects_go_on_through_a_mask_that_shows_only_another(model):
+    found = model.propagate({1: MASKS[1], 5: np.uint8(stripe(5, 78)), 8: 0 * MASKS[8]})
+    for t in range(7):
+        assert overlap(found[t] == 3, MASKS[t] == 3) > 0.8
+        assert overlap(found[t] == 1, stripe(t, 78)) > 0.6
+    assert np.array_equal(found[5] == 1, stripe(5, 78))
+    assert not found[8].any()  # an empty mask ends them all
+    assert not found[9].any()
+
+
+def test_hundreds_of_cells_keep_their_ids_in_a_few_channels():
+    y, x = np.indices((240, 320))
+    cells = np.uint16((1000 + y // 12 * 27 + x // 12) * (y % 12 < 9) * (x % 12 < 9))
+    noise = cv2.GaussianBlur(np.random.default_rng(0).random((240, 320, 3)), (0, 0), 1)
+    frames = np.uint8([np.roll(120 * noise + 120 * (cells[..., None] > 0), 2 * t, 1) for t in range(4)])
+    still = np.ones((30, 40), np.float32)
+
+    def back(t):
+        return Warp.of(np.dstack([-2 * t * still, 0 * still]), cells.shape), still
+
+    *_, (last, _) = propagate_mask(cells, frames, [lookups.Window(0, range(1, 4), back, None, 0)])
+    assert (last[:, 6:] == cells[:, :-6]).mean() > 0.99
+    assert Objects(cells, cells.shape).labels.shape[2] == 12 < len(np.unique(cells)) / 40
+
+
+@pytest.mark.slow
+def test_a_small_video_is_enlarged_for_all_its_features():
+    found = everypoint.open_clip(FRAMES[:5], device="cpu").propagate(MASKS[0])
+    assert overlap(found[4] == 3, MASKS[4] == 3) > 0.8
+
+
 def test_nothing_crosses_a_cut(model, monkeypatch):
     monkeypatch.setattr(model._clip, "meta", replace(model.meta, cuts=[2, 7]))
     assert [mask.any() for mask in model.propagate(MASKS[4], 4)] == [False] * 2 + [True] * 5 + [False] * 3
@@ -121,6 +156,24 @@ def test_the_command_writes_the_masks_of_davis_and_a_video(model, tmp_path, caps
     assert np.abs(tinted[MASKS[9] > 0].mean(0) - [183, 183, 73]).max() < 25  # yellow over grey
     (tmp_path / "out" / "notes.txt").touch()
     assert main([*command, "--frame", "4"]) == 1
+
+
+def test_the_command_takes_names_a_stride_and_cores(tmp_path, monkeypatch, capsys):
+    (video := tmp_path / "clip").mkdir()
+    for t, frame in enumerate(FRAMES[:5]):
+        Image.fromarray(frame).save(video / f"{1001 + t}.png")
+    Image.fromarray(85 * MASKS[2]).save(image := tmp_path / "1003.png")
+    threads, plain = [], load_preset("quick", {"quick": {"features": None}})
+    monkeypatch.setattr("os.environ", dict(os.environ))
+    monkeypatch.setattr("everypoint.jobs.device.prepare", lambda _, count: threads.append(count))
+    monkeypatch.setattr("everypoint.api.load_preset", lambda *_, **__: threads.append(processors()) or plain)
+    options = ["--method", "quick", "--stride", 2, "--cores", 1, "--out", tmp_path / "out"]
+    assert main([*map(str, ["propagate", video, image, *options])]) == 0
+    assert "masks of 3 frames from frame 1003" in capsys.readouterr().out
+    assert set(threads) == {1}
+    found = {file.stem: np.array(Image.open(file)) for file in (tmp_path / "out").glob("*.png")}
+    assert sorted(found) == ["1001", "1003", "1005"]
+    assert np.array_equal(found["1003"], 85 * MASKS[2])
 
 
 def test_a_preset_without_dense_tracks_says_so():
