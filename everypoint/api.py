@@ -125,7 +125,7 @@ class Clip(ClipTracker):
             ids: a name per point; None: their numbers.
             corrections: further places of the points, see :class:`Corrections`.
             grid: instead of points, a regular grid with this many along the longer side. Default: 32.
-            mask: keeps the points of the grid that lie on its nonzero pixels: [h, w] of any size, or an image file.
+            mask: keeps the points of the grid that lie on its objects: [h, w] of any size, or an image file.
             query_frame: the frame of the grid and the mask.
             refill: start new points wherever a part of a frame has no visible one, up to 5,000 or this many. A mask
                 limits them; it can then be one per frame, as an array [T, h, w] or a folder.

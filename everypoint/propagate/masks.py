@@ -3,7 +3,8 @@
 Three sources vote on each pixel: its place in the annotated frame, its place in the frame before, and a classifier of
 appearance features. Only the classifier knows surface that has just appeared. It learns from all masks so far.
 
-Many objects share a few channels of votes, so that time and memory do not depend on their number.
+Many objects share a few channels of votes, so that time and memory do not depend on their number. They do
+without the classifier, which cannot tell such channels apart and would erode them.
 """
 
 from __future__ import annotations
@@ -61,7 +62,9 @@ class Objects:
         self.share = len(areas) > CHANNELS
         self._channels = _spread(numbers, areas) if self.share else np.arange(len(self._ids))
         channels = self._channels[numbers]
-        self.labels = np.dstack([resized(np.float32(channels == k), self.size) for k in range(channels.max() + 1)])
+        self.labels = np.dstack(
+            [resized((channels == k).astype(np.float32), self.size) for k in range(channels.max() + 1)]
+        )
         self.places = resize_nearest(numbers, self.size)  # [h, w], indices of the ids
         self._owners = np.broadcast_to(np.arange(self.labels.shape[2]), self.labels.shape)  # the same per channel
 
@@ -101,7 +104,7 @@ def propagate_mask(
     seen = np.ones(size, np.float32)
     for window in windows:
         first, places, known, before = labels, objects.places, seen, resized(frames[window.start], size)
-        features = window.at_start
+        features = None if objects.share else window.at_start
         classifier = None if features is None else Classifier(features, resized(labels, features.shape))
         for t in window.frames:
             image, (warp, unique, like) = resized(frames[t], size), window.lookup(t)

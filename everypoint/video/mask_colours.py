@@ -52,6 +52,8 @@ def plain_colours(
     square = np.ones((5, 5), np.uint8) if lossy else _SQUARE  # compression spreads colours over two pixels
     flat = cv2.morphologyEx(image, cv2.MORPH_GRADIENT, square).max(-1) <= drift // 2
     drawn = contrast > (NOISE if lossy else 0)
+    if lossy and not drawn.all() and np.median(contrast[~drawn]) > DRIFT // 3:  # shadows, which are not quite black
+        return None
     core = cv2.erode(drawn.astype(np.uint8), np.ones((17, 17) if lossy else (5, 5), np.uint8)) > 0
     if core.any() and flat[core].mean() < 0.5:
         found = opaque if opaque is not None else None if background.any() else _cut_out(contrast, drawn)
@@ -85,8 +87,7 @@ def _background(image: np.ndarray, drift: int) -> np.ndarray:
 def _cut_out(contrast: np.ndarray, drawn: np.ndarray) -> np.ndarray | None:
     """The one object of a picture on black that has no plain colour; None if it is a whole frame, perhaps with bars."""
     _, _, width, height = cv2.boundingRect(drawn.astype(np.uint8))
-    whole = (height == drawn.shape[0] or width == drawn.shape[1]) and drawn.sum() > 0.9 * width * height
-    if whole or np.median(contrast[~drawn]) > 2:  # shadows are not quite black
+    if (height == drawn.shape[0] or width == drawn.shape[1]) and drawn.sum() > 0.9 * width * height:
         return None
     rim = drawn & (cv2.erode(drawn.astype(np.uint8), _SQUARE) == 0)
     feathered = np.median(contrast[rim]) <= contrast[drawn].min() + DRIFT
@@ -104,7 +105,7 @@ def _objects(
     while len(left):
         colour = _commonest(left)
         same = _apart(left, colour) <= NOISE
-        usual = np.array([(255, 255, 255), *PALETTE[1:BLEND], *known], np.uint8)
+        usual = np.array([(255, 255, 255), *(() if background.any() else PALETTE[1:BLEND]), *known], np.uint8)
         if (apart := _apart(usual, colour)).min() > DRIFT:
             known.append(colour)
         objects[places[same]] = colour if apart.min() > DRIFT else usual[apart.argmin()]

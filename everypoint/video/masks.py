@@ -188,7 +188,7 @@ def _are_ids(indices: np.ndarray, palette: np.ndarray) -> bool:
     if np.array_equal(palette[used], PALETTE[used]) or (palette[used] == 255 - used[:, None]).all():
         return True
     background_first = not palette[0].any() or (counts.argmax() == 0 and palette[used].any(1).all())
-    return background_first and not is_blended(packed(palette)[indices])
+    return bool(background_first) and not is_blended(packed(palette)[indices])
 
 
 def _keys(image: Stored, colours: list[np.ndarray]) -> np.ndarray:

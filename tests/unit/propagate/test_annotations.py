@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import io
 from types import SimpleNamespace
 
 import cv2
@@ -142,9 +141,11 @@ def test_black_on_white_gets_a_warning(caplog):
     assert "surrounds the frame; if you mean the rest, invert it" in caplog.text
 
 
-def compressed(image):
-    Image.fromarray(image).save(file := io.BytesIO(), "JPEG")
-    return np.array(Image.open(file))
+@pytest.mark.parametrize("photo", [PHOTO, cv2.blur(PHOTO, (15, 15)) // 4 + 40 * ONE[..., None] - 20])
+def test_a_compressed_frame_is_no_mask_even_if_it_is_dark_and_smooth(photo, tmp_path):
+    Image.fromarray(photo).save(tmp_path / "frame.jpg")
+    with pytest.raises(InputError, match="neither paint nor a mask"):
+        read_annotations({0: tmp_path / "frame.jpg"}, META)
 
 
 @pytest.mark.parametrize(
@@ -153,7 +154,7 @@ def compressed(image):
         ({0: TWO[:, ::2]}, "has 48x64 pixels, and the video 96x64: their shapes differ"),
         ({0: PHOTO}, "neither paint nor a mask: it has no transparency"),
         ({0: np.pad(PHOTO[8:-8], ((8, 8), (0, 0), (0, 0)))}, "neither paint nor a mask"),
-        ({0: compressed(PHOTO)[..., 1]}, "neither paint nor a mask"),
+        ({0: PHOTO[..., 1]}, "neither paint nor a mask"),
         ({10: TWO}, "clip has no frame 10"),
         ({-1: TWO}, "clip has no frame -1"),
         ({0: 0 * TWO}, "the mask has 0 objects"),

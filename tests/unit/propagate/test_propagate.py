@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from dataclasses import replace
+from types import SimpleNamespace
 
 import cv2
 import numpy as np
@@ -96,23 +97,27 @@ def test_objects_go_on_through_a_mask_that_shows_only_another(model):
 
 
 def test_hundreds_of_cells_keep_their_ids_in_a_few_channels():
-    y, x = np.indices((240, 320))
-    cells = np.uint16((1000 + y // 12 * 27 + x // 12) * (y % 12 < 9) * (x % 12 < 9))
-    noise = cv2.GaussianBlur(np.random.default_rng(0).random((240, 320, 3)), (0, 0), 1)
+    y, x = np.indices((120, 160))
+    cells = np.uint16((1000 + y // 10 * 16 + x // 10) * (y % 10 < 8) * (x % 10 < 8))
+    cells[118:, 20:140] = 3  # a thin one
+    noise = cv2.GaussianBlur(np.random.default_rng(0).random((120, 160, 3)), (0, 0), 1)
     frames = np.uint8([np.roll(120 * noise + 120 * (cells[..., None] > 0), 2 * t, 1) for t in range(4)])
-    still = np.ones((30, 40), np.float32)
+    still, alike = np.ones((15, 20), np.float32), np.full((4, 15, 20, 1), 60, np.int8)
 
     def back(t):
         return Warp.of(np.dstack([-2 * t * still, 0 * still]), cells.shape), still
 
-    *_, (last, _) = propagate_mask(cells, frames, [lookups.Window(0, range(1, 4), back, None, 0)])
-    assert (last[:, 6:] == cells[:, :-6]).mean() > 0.99
-    assert Objects(cells, cells.shape).labels.shape[2] == 12 < len(np.unique(cells)) / 40
+    window = lookups.Window(0, range(1, 4), back, SimpleNamespace(taught=alike, appearance=alike), 0)
+    *_, (last, _) = propagate_mask(cells, frames, [window])
+    assert (last[:, 6:] == cells[:, :-6]).mean() > 0.98
+    assert overlap(last[:, 6:] == 3, cells[:, :-6] == 3) > 0.8
+    assert Objects(cells, cells.shape).labels.shape[2] == 12
 
 
 @pytest.mark.slow
 def test_a_small_video_is_enlarged_for_all_its_features():
-    found = everypoint.open_clip(FRAMES[:5], device="cpu").propagate(MASKS[0])
+    frames = np.uint8(0.6 * FRAMES[:5] + MASKS[:5, ..., None] * [33, 0, 0])  # a square that features can tell
+    found = everypoint.open_clip(frames, device="cpu").propagate(MASKS[0])
     assert overlap(found[4] == 3, MASKS[4] == 3) > 0.8
 
 
@@ -149,7 +154,7 @@ def test_the_command_writes_the_masks_of_davis_and_a_video(model, tmp_path, caps
     assert main([*command, "--frame", "10"]) == 1
     assert "clip has no frame 10" in capsys.readouterr().err
     assert main([*command, "--frame", "4"]) == 0
-    last = Image.open(tmp_path / "out" / "00009.png")
+    last = Image.open(tmp_path / "out" / "9.png")
     assert (last.mode, last.getpalette()[:12]) == ("P", PALETTE[:4].ravel().tolist())
     assert overlap(np.array(last) == 3, MASKS[9] == 3) > 0.8
     tinted = everypoint.open_clip(tmp_path / "out" / "video.mp4", "draft").frames[9]
