@@ -20,10 +20,10 @@ from everypoint.config.legacy import successor
 from everypoint.config.presets import load_preset
 from everypoint.config.trackers import ModelPreset
 from everypoint.errors import ConfigError, InputError
+from everypoint.geometry import cell_centres
 from everypoint.jobs.device import torch_device
 from everypoint.motion import files
 from everypoint.motion.inference.readout import depth_map
-from everypoint.motion.layers.grids import cell_centres
 from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel, model_at, with_depth
 from everypoint.plan import in_process

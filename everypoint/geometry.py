@@ -202,3 +202,49 @@ def farthest_points(points: np.ndarray, count: int, first: int) -> np.ndarray:
 def resize_nearest(image: np.ndarray, size: tuple[int, ...]) -> np.ndarray:
     """A map [h, w, ...] of any type at another ``size``: each cell takes the old one at its centre."""
     return image[np.ix_(nearest_cells(image.shape[0], size[0]), nearest_cells(image.shape[1], size[1]))]
+
+
+def small_size(frame_size: tuple[int, int], side: int) -> tuple[int, int]:
+    """(h, w) of at most ``side`` px with the shape of a frame (H, W)."""
+    shrink = min(1.0, side / max(frame_size))
+    return max(1, round(frame_size[0] * shrink)), max(1, round(frame_size[1] * shrink))
+
+
+def cell_centres(size: tuple[int, int], frame_size: tuple[int, int]) -> Tensor:
+    """Index points [h, w, 2] at the centres of the h x w cells that tile a frame (H, W)."""
+    import torch
+
+    (h, w), (height, width) = size, frame_size
+    y, x = torch.meshgrid(torch.arange(h), torch.arange(w), indexing="ij")
+    return torch.stack([(x + 0.5) * width / w - 0.5, (y + 0.5) * height / h - 0.5], -1)
+
+
+def inverted(xy: np.ndarray, visible: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+    """From where the pixels of another frame come, given where those of this one go.
+
+    A pixel takes the point that lands nearest to its centre, among those that land less than a pixel away. The rest of
+    the way is the same in both frames, up to their difference in scale.
+
+    Args:
+        xy: raster positions [H, W, 2] in the other frame.
+        visible: bool [H, W], whether a pixel is visible there.
+
+    Returns:
+        raster positions float32 [H, W, 2] in this frame, and bool [H, W], whether a pixel has one.
+    """
+    (height, width), nothing = visible.shape, np.iinfo(np.int64).max
+    points = np.flatnonzero(visible)
+    x, y = np.ascontiguousarray(raster_to_index(xy[visible]).T)
+    left, top = np.floor(x), np.floor(y)
+    column, row = (low.clip(-2, size).astype(np.int64) + 2 for low, size in ((left, width), (top, height)))
+    nearest = np.full((height + 4, width + 4), nothing)  # with a border for what lands outside
+    for right, down in ((0, 0), (1, 0), (0, 1), (1, 1)):
+        distance = np.square(left + right - x) + np.square(top + down - y)
+        ranked = (distance * 2**29).astype(np.int64) << 32 | points  # the least one is the nearest point
+        np.minimum.at(nearest.reshape(-1), (row + down) * (width + 4) + column + right, ranked)
+    nearest = nearest[2:-2, 2:-2]
+    known = nearest != nothing
+    centres = index_to_raster(np.dstack(np.meshgrid(np.arange(width), np.arange(height))))
+    found = np.zeros((height, width, 2), np.float32)
+    found[known] = centres[known] + (centres - xy).reshape(-1, 2)[nearest[known] & (2**32 - 1)]
+    return found, known

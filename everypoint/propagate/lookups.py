@@ -16,12 +16,11 @@ from scipy.ndimage import distance_transform_edt
 from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.config.features import ResNet
 from everypoint.config.windows import FAST
-from everypoint.exports.stmap import inverted
 from everypoint.features.compact import LENGTH, compact
 from everypoint.features.resnet import ThreeStages
 from everypoint.features.taught import taught_features
-from everypoint.motion.inference.readout import depth_map, map_points, small_size
-from everypoint.motion.layers.grids import cell_centres
+from everypoint.geometry import cell_centres, inverted, small_size
+from everypoint.motion.inference.readout import depth_map, map_points
 from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel
 from everypoint.propagate.warps import Warp, resized

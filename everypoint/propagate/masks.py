@@ -16,8 +16,7 @@ import numpy as np
 from scipy.ndimage import distance_transform_edt
 from scipy.special import softmax
 
-from everypoint.geometry import nearest_cells, resize_nearest
-from everypoint.motion.inference.readout import small_size
+from everypoint.geometry import nearest_cells, resize_nearest, small_size
 from everypoint.propagate.lookups import Window
 from everypoint.propagate.warps import Warp, along_edges, flows, resized
 

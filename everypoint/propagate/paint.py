@@ -12,7 +12,7 @@ import cv2
 import numpy as np
 from scipy.ndimage import distance_transform_edt
 
-from everypoint.motion.inference.readout import small_size
+from everypoint.geometry import small_size
 from everypoint.propagate.lookups import Window
 from everypoint.propagate.warps import Warp, along_edges, flows, resized
 

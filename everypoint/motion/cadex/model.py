@@ -16,10 +16,9 @@ import torch
 from torch import Tensor, nn
 
 from everypoint.config.models import Cadex
-from everypoint.geometry import nearest_cells
+from everypoint.geometry import cell_centres, nearest_cells
 from everypoint.motion.cadex.bijection import CadexBijection
 from everypoint.motion.cadex.fused import BlockWeights
-from everypoint.motion.layers.grids import cell_centres
 from everypoint.motion.model import Anchor, Transported, VideoModel
 
 BOX = 0.8  # half-width of the scene box, as a share of the distance from the median to the nearer end

@@ -9,8 +9,7 @@ from typing import ParamSpec, TypeVar
 import numpy as np
 import torch
 
-from everypoint.geometry import inside_index
-from everypoint.motion.layers.grids import cell_centres
+from everypoint.geometry import cell_centres, inside_index, small_size
 from everypoint.motion.model import Anchor, VideoModel
 from everypoint.track_arrays import TrackArrays, batches, empty_tracks
 
@@ -132,12 +131,6 @@ def _passes(model: VideoModel, xy: np.ndarray, *others: np.ndarray | int) -> lis
     return list(
         zip(*(torch.tensor(of, device=device).split(points_at_once(model, device)) for of in flat), strict=True)
     )
-
-
-def small_size(frame_size: tuple[int, int], side: int) -> tuple[int, int]:
-    """(h, w) of at most ``side`` px with the shape of a frame (H, W)."""
-    shrink = min(1.0, side / max(frame_size))
-    return max(1, round(frame_size[0] * shrink)), max(1, round(frame_size[1] * shrink))
 
 
 @retried

@@ -14,13 +14,6 @@ ROBUST_RANGE = (0.01, 0.99)  # quantiles of a prior that become near and far
 RANGE_VALUES = 2**20  # values from which the quantiles are estimated
 
 
-def cell_centres(size: tuple[int, int], frame_size: tuple[int, int]) -> Tensor:
-    """Index points [h, w, 2] at the centres of the h x w cells that tile a frame (H, W)."""
-    (h, w), (height, width) = size, frame_size
-    y, x = torch.meshgrid(torch.arange(h), torch.arange(w), indexing="ij")
-    return torch.stack([(x + 0.5) * width / w - 0.5, (y + 0.5) * height / h - 0.5], -1)
-
-
 class DepthGrid(nn.Module):
     """Depth maps [T, h, w] of all frames, bilinear between cell centres (the raster rule), edge cells extended.
 

@@ -11,8 +11,8 @@ import cv2
 import numpy as np
 import torch
 
-from everypoint.geometry import inside_index
-from everypoint.motion.inference.readout import depth_map, model_tracks, small_size
+from everypoint.geometry import inside_index, small_size
+from everypoint.motion.inference.readout import depth_map, model_tracks
 from everypoint.motion.model import VideoModel
 from everypoint.video.pixels import resize_frame
 

@@ -10,7 +10,8 @@ import pytest
 
 from everypoint.artifacts.stored_dense import Dense
 from everypoint.errors import MissingPackageError
-from everypoint.exports.stmap import inverted, save_exr, save_stmaps, stmap
+from everypoint.exports.stmap import save_exr, save_stmaps, stmap
+from everypoint.geometry import inverted
 
 SIZE = (4, 6)
 

@@ -10,7 +10,8 @@ import torch
 
 from everypoint.artifacts.checkpoint import Checkpoints
 from everypoint.config.models import Planes
-from everypoint.motion.inference.readout import depth_map, small_size
+from everypoint.geometry import small_size
+from everypoint.motion.inference.readout import depth_map
 from everypoint.motion.planes.model import PlanesModel
 from everypoint.motion.training import pictures
 from everypoint.motion.training.loop import Fitting
