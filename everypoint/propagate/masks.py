@@ -94,6 +94,12 @@ def _spread(numbers: np.ndarray, areas: np.ndarray) -> np.ndarray:
     return channels
 
 
+def _outlined(labels: np.ndarray, image: np.ndarray) -> np.ndarray:
+    """Lay only the background along the image's edges, or neighbours of one colour would exchange their rims."""
+    background, objects = along_edges(labels[..., :1].copy(), image), labels[..., 1:]
+    return np.dstack([background, (1 - background) * objects / (objects.sum(-1, keepdims=True) + 1e-6)]) + 1e-9
+
+
 def propagate_mask(
     mask: np.ndarray, frames: np.ndarray, windows: Iterable[Window]
 ) -> Iterator[tuple[np.ndarray, np.ndarray]]:
@@ -122,7 +128,7 @@ def propagate_mask(
                 votes += resized(likely / likely.sum(-1, keepdims=True), size)
             else:
                 votes[..., 0] += NEW
-            labels = along_edges(votes / votes.sum(-1, keepdims=True), image) ** 2
+            labels = (_outlined if objects.share else along_edges)(votes / votes.sum(-1, keepdims=True), image) ** 2
             labels /= labels.sum(-1, keepdims=True)
             if classifier and features is not None:
                 classifier.learn(features, resized(labels, features.shape))
