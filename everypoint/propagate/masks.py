@@ -4,12 +4,13 @@ Three sources vote on each pixel: its place in the annotated frame, its place in
 appearance features. Only the classifier knows surface that has just appeared. It learns from all masks so far.
 
 Many objects share a few channels of votes, so that time and memory do not depend on their number. They do
-without the classifier, which cannot tell such channels apart and would erode them.
+without features, which are too coarse for small objects and cannot tell such channels apart.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 
 import cv2
 import numpy as np
@@ -109,7 +110,8 @@ def propagate_mask(
     seen = np.ones(size, np.float32)
     for window in windows:
         first, places, known, before = labels, objects.places, seen, resized(frames[window.start], size)
-        features = None if objects.share else window.at_start
+        window = replace(window, tracks=None) if objects.share else window
+        features = window.at_start
         classifier = None if features is None else Classifier(features, resized(labels, features.shape))
         for t in window.frames:
             image, (warp, unique, like) = resized(frames[t], size), window.lookup(t)

@@ -102,12 +102,12 @@ def test_hundreds_of_cells_keep_their_ids_in_a_few_channels():
     cells[118:, 20:140] = 3  # a thin one
     noise = cv2.GaussianBlur(np.random.default_rng(0).random((120, 160, 3)), (0, 0), 1)
     frames = np.uint8([np.roll(120 * noise + 120 * (cells[..., None] > 0), 2 * t, 1) for t in range(4)])
-    still, alike = np.ones((15, 20), np.float32), np.full((4, 15, 20, 1), 127, np.int8)
+    still, coarse = np.ones((15, 20), np.float32), np.full((4, 15, 20, 1), 60, np.int8)
 
     def back(t):
         return Warp.of(np.dstack([-2 * t * still, 0 * still]), cells.shape), still
 
-    window = lookups.Window(0, range(1, 4), back, SimpleNamespace(taught=alike, appearance=alike), 0)
+    window = lookups.Window(0, range(1, 4), back, SimpleNamespace(taught=coarse, appearance=coarse), 0)
     *_, (last, _) = propagate_mask(cells, frames, [window])
     assert (last[:, 6:] == cells[:, :-6]).mean() > 0.98
     assert overlap(last[:, 6:] == 3, cells[:, :-6] == 3) > 0.8
