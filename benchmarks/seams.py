@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import argparse
 from collections.abc import Callable
-from dataclasses import replace
 from unittest import mock
 
 import cases
@@ -73,10 +72,9 @@ def cuts(case: cases.Case, other: cases.Case) -> list[float]:
     order, asked, row = np.r_[:16, 8:16], case.queries[:, 0] < INSERTED.start, []
     case = cases.Case(case.frames[order], case.queries[asked], case.xy[order][:, asked], case.visible[order][:, asked])
     case.frames[INSERTED], case.visible[INSERTED] = other.frames[: len(INSERTED)], False
-    for found_cuts in ([], [INSERTED.start, INSERTED.stop]):
-        clip = everypoint.open_clip(case.frames, on_cut="ignore")
-        clip.meta = replace(clip.meta, cuts=found_cuts)
-        found = clip.track(case.queries)
+    for windows in (windows_of(len(order), 96), windows_of(len(order), 96, [INSERTED.start, INSERTED.stop])):
+        with mock.patch("everypoint.tracking.clip.tracked_windows", return_value=windows):
+            found = everypoint.track(case.frames, case.queries, on_cut="ignore")
         row += [100 * case.scores(found.xy, found.visible)["average_jaccard"], 100 * found.visible[INSERTED].mean()]
     return row
 

@@ -47,8 +47,8 @@ def redetect_at_seam(
     asked[rows[known]] = False
     rough = np.isin(np.arange(len(own)), rows[(xy != tracked[rows, 1:]).any(1)])  # placed by their surroundings
     entries = np.unique(tracked[asked & np.isfinite(tracked[:, 0]), 0]).astype(int)  # frames in which points come in
-    searched = np.array([*entries, *window[SEARCH_EVERY_FRAMES // 2 :: SEARCH_EVERY_FRAMES]], int)
-    frames = np.unique(own[asked])
+    spread = window[SEARCH_EVERY_FRAMES // 2 :: SEARCH_EVERY_FRAMES] or [window[len(window) // 2]]  # of a short shot
+    searched, frames = np.array([*entries, *spread]), np.unique(own[asked])
     for some in (frames[of] for of in batches(len(frames), QUERY_FRAMES_AT_ONCE)):
         rows = np.flatnonzero(asked & np.isin(own, some))
         finder = open_redetector([*some.tolist(), *searched.tolist()])

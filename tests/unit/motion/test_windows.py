@@ -74,13 +74,14 @@ def test_no_track_crosses_a_cut(monkeypatch):
     assert (found.tracks[:20, 1] == [50, 20]).all()
 
 
-def test_the_default_features_find_a_point_again_after_a_cut(monkeypatch):
-    follow, _ = tracker(monkeypatch, [range(10), range(10, 30)])
+@pytest.mark.parametrize("shot", [range(10, 30), range(15, 22)])
+def test_the_default_features_find_a_point_again_after_a_cut(monkeypatch, shot):
+    follow, _ = tracker(monkeypatch, [range(shot.start), shot])
     queries = np.float32([[2, x, y] for x in (50, 60, 70) for y in (20, 30)])
-    found, true = follow(queries), made.truth(queries, [made.BACKGROUND], 30)[0].swapaxes(0, 1)
-    assert found.visible[10:].mean() > 0.6
+    found, true = follow(queries), made.truth(queries, [made.BACKGROUND], shot.stop)[0].swapaxes(0, 1)
+    assert found.visible[shot].mean() > 0.6
     assert np.abs(found.tracks - true)[found.visible].max() < 4  # half a cell of the features
-    assert found.confidence[10:].max() <= 0.5
+    assert found.confidence[shot].max() <= 0.5
 
 
 def test_a_label_opens_only_the_windows_up_to_its_neighbours(monkeypatch):
