@@ -44,12 +44,25 @@ queries:
   grid: 32
   # Frame in which the grid lies, counted among the used frames.
   query_frame: 0
-  # auto: if the video has a mask, only points inside it; ignore: all points.
+  # auto: if the video has a mask or objects, only points inside them; ignore: all points.
   mask: auto
   # Start new points wherever a part of a frame has no visible one.
   refill: false
   # Number of points at which the grid stops to refill.
   max_points: 5000
+
+# How marked objects are segmented (docs/objects.md).
+objects:
+  # An asset's name, or a folder with a SAM 2.1 in the layout of transformers.
+  weights: "sam2.1-tiny"
+  # Side of the network's input in pixels. It shows a crop around the object.
+  size: 448
+  # Most frames from one key frame to the next. 1: segment every frame.
+  max_gap: 8
+  # Arithmetic of the network. auto: bfloat16 on a CPU that has it, else float32.
+  precision: auto
+  # Also write a soft matte per object, and an RGBA cut-out of all.
+  cutouts: true
 
 # How tracks are compared with ground truth.
 evaluate:

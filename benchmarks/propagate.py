@@ -22,7 +22,7 @@ from scipy.spatial import cKDTree
 from whole_clips import HELD_OUT, TUNING, tracker_of
 
 from everypoint.flow.dis import DisSession
-from everypoint.propagate.warps import Warp
+from everypoint.flow.warps import Warp
 
 GRID = 32
 

@@ -12,11 +12,23 @@ from typing import TYPE_CHECKING, Any
 from everypoint import legacy
 
 if TYPE_CHECKING:
-    from everypoint.api import Clip, Dense, Tracks, load_dense, load_tracks, open_clip, track
+    from everypoint.api import Clip, Dense, Tracks, load_dense, load_tracks, open_clip, segment, track
     from everypoint.fitted import Model, fit, load_model
 
 __version__ = "0.1.0"
-__all__ = ["Clip", "Dense", "Model", "Tracks", "fit", "load_dense", "load_model", "load_tracks", "open_clip", "track"]
+__all__ = [
+    "Clip",
+    "Dense",
+    "Model",
+    "Tracks",
+    "fit",
+    "load_dense",
+    "load_model",
+    "load_tracks",
+    "open_clip",
+    "segment",
+    "track",
+]
 sys.meta_path.append(legacy.Moved())
 
 

@@ -18,7 +18,16 @@ from typing import TYPE_CHECKING, Any, Never
 import numpy as np
 from numpy.typing import ArrayLike
 
-from everypoint.arguments import Points, asked_points, asked_refill, checked_device, checked_frames
+from everypoint.arguments import (
+    Marks,
+    Points,
+    asked_objects,
+    asked_on_objects,
+    asked_points,
+    asked_refill,
+    checked_device,
+    checked_frames,
+)
 from everypoint.artifacts import stored_tracks
 from everypoint.artifacts.memory import free_memory
 from everypoint.artifacts.points import Corrections
@@ -30,6 +39,7 @@ from everypoint.config.load import checked
 from everypoint.config.long_tracks import too_long
 from everypoint.config.presets import load_preset
 from everypoint.config.sections import FramesOptions
+from everypoint.config.segmentation import Segmentation
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.errors import ConfigError, InputError
 from everypoint.host import system
@@ -52,9 +62,10 @@ from everypoint.video.sizes import source_sizes, working, working_size
 
 if TYPE_CHECKING:
     from everypoint.propagate.result import Propagated
+    from everypoint.segmentation.objects import Objects
     from everypoint.video.masks import Picture
 
-__all__ = ["Clip", "Dense", "Tracks", "load_dense", "load_tracks", "open_clip", "track"]
+__all__ = ["Clip", "Dense", "Tracks", "load_dense", "load_tracks", "open_clip", "segment", "track"]
 logger = logging.getLogger(__name__)
 system.allow_forks()  # by which multiprocessing starts its workers on Linux
 
@@ -103,7 +114,7 @@ class Clip(ClipTracker):
         inputs = stored or TrackInputs(frames, model=checkpoint)
         inputs = replace(inputs, originals=originals_of(source, meta))
         super().__init__(inputs, meta, preset, name, seed=seed, device=place, threads=processors(), keep=keep)
-        self.model, self._source = inputs.model, source
+        self.model, self._source, self._asked_device = inputs.model, source, device
         self.entry = source if isinstance(source, Entry) else entry
 
     def track(
@@ -116,6 +127,7 @@ class Clip(ClipTracker):
         mask: str | os.PathLike[str] | ArrayLike | None = None,
         query_frame: int = 0,
         refill: bool | int = False,
+        objects: Objects | None = None,
     ) -> Tracks:
         """Follow points through all frames, both ways in time.
 
@@ -129,6 +141,7 @@ class Clip(ClipTracker):
             query_frame: the frame of the grid and the mask.
             refill: start new points wherever a part of a frame has no visible one, up to 5,000 or this many. A mask
                 limits them; it can then be one per frame, as an array [T, h, w] or a folder.
+            objects: of :meth:`segment`. Each track gets the name of its object, and a grid lies on them alone.
 
         Raises :class:`InputError` for points outside the video.
 
@@ -140,10 +153,35 @@ class Clip(ClipTracker):
         """
         if refill and points is not None:
             raise InputError("only a grid can refill", cure="leave out the points, or refill")
-        where, mask = asked_refill(self.meta, self.entry, grid, mask, query_frame, refill) if refill else (None, mask)
+        where = None
+        if objects is not None and points is None and mask is None:
+            (points, ids, where), grid = asked_on_objects(self.meta, objects, grid, query_frame, refill), None
+        elif refill:
+            where, mask = asked_refill(self.meta, self.entry, grid, mask, query_frame, refill)
         asked, roles = asked_points(self.meta, self._source, points, ids, corrections, grid, mask, query_frame)
         found = super().track(*asked)
-        return self._with_frames(refilled(found, where, super().track) if where else found).with_roles(roles)
+        tracks = self._with_frames(refilled(found, where, super().track) if where else found).with_roles(roles)
+        return tracks if objects is None else objects.label(tracks)
+
+    def segment(
+        self, marks: Marks = None, masks: Picture | Mapping[int, Picture] | None = None, **options: Any
+    ) -> Objects:
+        """The masks of objects in all frames; see docs/objects.md.
+
+        Args:
+            marks: by the name of each object, its clicks (t, x, y), clicks outside it (t, x, y, False), and boxes
+                (t, left, top, right, bottom). Or those of one object, or a file. None: the files beside the video.
+            masks: drawn ones with a number per object, as for :meth:`propagate`.
+            options: those of the section ``objects`` in docs/config.md.
+
+        Raises :class:`InputError` for a mark outside the frame or the video, and for one that finds nothing.
+        """
+        from everypoint.segmentation.sam2 import Sam2
+        from everypoint.segmentation.segment import segment
+
+        marked, chosen = asked_objects(self.meta, self.entry, marks, masks), checked(Segmentation, options, "segment")
+        found = segment(Sam2(chosen, torch_device(self._asked_device)), self.frames, self.meta, marked)
+        return replace(found, source=self.entry or (self.frames if self._source is None else self._source))
 
     def propagate(
         self, image: Picture | Mapping[int, Picture], frame: int | None = None, *, mask: bool = False
@@ -265,6 +303,19 @@ def track(
     used |= {"fps": fps, "checkpoint": checkpoint, "published": published}
     clip = open_clip(video, preset, device, reuse=False, **used, **options)
     return clip._ended(clip.track(points, ids, grid=grid, mask=mask, query_frame=query_frame, refill=refill))
+
+
+def segment(
+    video: Video,
+    marks: Marks = None,
+    masks: Picture | Mapping[int, Picture] | None = None,
+    *,
+    device: str = "auto",
+    **options: Any,
+) -> Objects:
+    """The masks of objects in all frames: :func:`open_clip`, then :meth:`Clip.segment`, which explain the arguments."""
+    own = {key: options.pop(key) for key in Segmentation.model_fields if key in options}
+    return open_clip(video, DRAFT, device, **options).segment(marks, masks, **own)
 
 
 def open_clip(

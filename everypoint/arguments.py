@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 from numpy.typing import ArrayLike
@@ -17,12 +17,17 @@ from everypoint.config.sections import QueryOptions
 from everypoint.errors import ConfigError, InputError, nearest
 from everypoint.points.queries_csv import queries_of
 from everypoint.points.reading import read_labels
-from everypoint.stages.queries import grid_queries, masks_of, refill_of
+from everypoint.stages.queries import grid_on_objects, grid_queries, masks_of, refill_of
 from everypoint.video.discover import Entry
 from everypoint.video.masks import foreground
 
+if TYPE_CHECKING:
+    from everypoint.segmentation.objects import Objects
+    from everypoint.segmentation.prompts import Marked
+
 DEVICES = ("auto", "cpu", "cuda")
 Points = ArrayLike | str | os.PathLike[str] | None
+Marks = Mapping[Any, Sequence[Sequence[float]]] | Sequence[Sequence[float]] | str | os.PathLike[str] | None
 
 
 def asked_points(
@@ -65,8 +70,7 @@ def asked_refill(
     meta: VideoMeta, source: object, grid: int | None, mask: Any, query_frame: int, refill: bool | int
 ) -> tuple[Refill, np.ndarray | None]:
     """Where the grid of ``Clip.track`` refills, and the mask of its query frame."""
-    given = {"grid": grid, "query_frame": query_frame, "max_points": None if refill is True else refill}
-    options = checked(QueryOptions, {key: value for key, value in given.items() if value is not None}, "track")
+    options = _grid_options(grid, query_frame, refill)
     if isinstance(mask, (str, os.PathLike)) and os.path.isdir(mask):
         mask_of = masks_of(Path(mask), source if isinstance(source, Entry) else None, meta)
     elif np.ndim(mask) == 3 and np.shape(mask)[2] > 4:
@@ -76,6 +80,44 @@ def asked_refill(
     else:
         mask_of = ([None if mask is None else foreground(mask)] * meta.frames).__getitem__
     return refill_of(meta, options, mask_of), mask_of(min(query_frame, meta.frames - 1))
+
+
+def asked_objects(meta: VideoMeta, entry: Entry | None, marks: Marks, masks: Any) -> list[Marked]:
+    """The objects that the arguments of ``Clip.segment`` mean."""
+    from everypoint.segmentation.prompts import Mark, read_marks
+    from everypoint.stages.objects import marked_objects
+
+    if marks is None and masks is None and entry is not None:
+        marks, masks = entry.objects, entry.drawn_objects
+    if isinstance(marks, (str, os.PathLike)):
+        return marked_objects(read_marks(Path(marks).expanduser()), masks, meta, entry)
+    rows = []
+    for name, own in (marks if isinstance(marks, Mapping) else {1: [] if marks is None else marks}).items():
+        for row in own:
+            if np.shape(row) not in ((3,), (4,), (5,)) or np.asarray(row).dtype.kind not in "iuf" or row[0] % 1:
+                raise InputError(
+                    f"{row!r} is no mark", cure="pass a list of (t, x, y) or (t, left, top, right, bottom)"
+                )
+            t, x, y, *rest = row
+            more: list[Any] = [True, *rest] if len(rest) == 2 else list(map(bool, rest))
+            rows.append(Mark(str(name), meta.start + meta.stride * int(t), x, y, *more))
+    return marked_objects(rows, masks, meta, entry)
+
+
+def asked_on_objects(
+    meta: VideoMeta, objects: Objects, grid: int | None, query_frame: int, refill: bool | int
+) -> tuple[np.ndarray, list[str], Refill | None]:
+    """The queries [N, 3] and ids of a grid on objects, and where it refills."""
+    if (len(objects), objects.meta.original_size) != (meta.frames, meta.original_size):
+        raise InputError(f"these are not the objects of {meta.name}", cure="segment the same frames of the same video")
+    options = _grid_options(grid, query_frame, refill)
+    queries, ids, _ = grid_on_objects(objects, options)
+    return queries, ids.tolist(), refill_of(meta, options, objects.labels) if refill else None
+
+
+def _grid_options(grid: int | None, query_frame: int, refill: bool | int) -> QueryOptions:
+    given = {"grid": grid, "query_frame": query_frame, "max_points": None if isinstance(refill, bool) else refill}
+    return checked(QueryOptions, {key: value for key, value in given.items() if value is not None}, "track")
 
 
 def checked_device(device: str) -> str:

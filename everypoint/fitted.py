@@ -29,6 +29,7 @@ from everypoint.motion.windows import WindowedModel, model_at, with_depth
 from everypoint.plan import in_process
 from everypoint.propagate.result import Propagated
 from everypoint.results import Dense, Tracks
+from everypoint.segmentation.objects import Objects
 from everypoint.tracking.base import TrackInputs, track
 from everypoint.tracking.dense import CELL
 from everypoint.video.decode import STILL_FPS
@@ -69,13 +70,16 @@ class Model:
         query_frame: int = 0,
         refill: bool | int = False,
         refine: bool = True,
+        objects: Objects | None = None,
     ) -> Tracks:
         """Follow points through all frames, as :meth:`everypoint.Clip.track` does. ``tracks.depth`` [T, N] is set too.
 
         Presets that refine their tracks need the video for it. Without ``refine`` the model alone answers, much faster.
         """
         clip = self._clip if refine else self._alone
-        found = clip.track(points, ids, corrections, grid=grid, mask=mask, query_frame=query_frame, refill=refill)
+        found = clip.track(
+            points, ids, corrections, grid=grid, mask=mask, query_frame=query_frame, refill=refill, objects=objects
+        )
         return replace(with_depth(found, self.network), frames=found.frames if self._has_frames else None)
 
     def propagate(

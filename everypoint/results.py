@@ -44,6 +44,7 @@ class Tracks(stored_tracks.Tracks):
         frames: uint8 [T, H, W, 3] at working size, to draw on; None for tracks that were loaded from a file.
         final: bool [T], the frames for which ``Clip.follow`` will bring no better tracks; None where all are final.
         depth: float32 [T, N], a motion model's pseudo-depth: larger is farther, without a unit. Otherwise None.
+        objects: str [N], the object on which each query lies, or an empty name; None if no objects were given.
     """
 
     def calibrate(

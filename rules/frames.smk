@@ -65,6 +65,25 @@ use rule frames as extract with:
 ruleorder: scan > extract > frames
 
 
+use rule torch_stage as objects with:
+    """Segment the objects that are marked beside a video."""
+    input:
+        unpack(lambda wildcards: plan.windows(wildcards.video)),
+    output:
+        "<results>/{video}/objects/objects.json",
+    pathvars:
+        job="objects",
+    threads: 4
+    resources:
+        **needs.of("objects"),
+    params:
+        entry=plan.entry,
+        shot=plan.shot,
+        beside=plan.objects_content,
+        options=plan.config.objects.depends(),
+        version=VERSIONS["objects"],
+
+
 use rule stage as queries with:
     """The points to track: a grid, the user's points, or those of the ground truth."""
     input:

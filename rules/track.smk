@@ -42,6 +42,7 @@ use rule torch_stage as tracks with:
     """Follow the queries through all frames with one preset."""
     input:
         unpack(plan.of("tracks").inputs),
+        unpack(lambda wildcards: plan.objects(wildcards.video)),
         queries="<results>/{video}/queries/queries.npz",
     output:
         tracks=report(

@@ -52,8 +52,9 @@ def notes_of(video: Path) -> list[str]:
         notes += meta.warnings
         if (times := meta.uneven_times) and not meta.playback_fps and (video / "export").is_dir():
             notes.append(advice(times))
-    with contextlib.suppress(ArtifactError):
-        notes += map(str, atomic.read_json(video / "queries" / FILE))
+    for stage in ("queries", "objects"):
+        with contextlib.suppress(ArtifactError):
+            notes += map(str, atomic.read_json(video / stage / FILE))
     with contextlib.suppress(
         ArtifactError, OSError
     ):  # the last measure alone: others may be of an earlier configuration

@@ -45,6 +45,7 @@ class Tracks:
     frames: np.ndarray | None = None
     final: np.ndarray | None = None
     depth: np.ndarray | None = field(default=None, kw_only=True)
+    objects: np.ndarray | None = field(default=None, kw_only=True)
 
     def __post_init__(self) -> None:
         frames, points = self.visible.shape
@@ -52,6 +53,8 @@ class Tracks:
             object.__setattr__(self, "error", np.full((frames, points), np.nan, np.float32))
         if self.depth is not None and self.depth.shape != self.visible.shape:  # also left over
             object.__setattr__(self, "depth", None)
+        if self.objects is not None and len(self.objects) != points:
+            object.__setattr__(self, "objects", None)
         expected = {"xy": (frames, points, 2), "confidence": (frames, points), "queries": (points, 3)}
         for name, shape in expected.items():
             if getattr(self, name).shape != shape:
@@ -88,6 +91,7 @@ class Tracks:
             confidence=self.confidence[:, columns],
             error=self.error[:, columns],
             depth=None if self.depth is None else self.depth[:, columns],
+            objects=None if self.objects is None else self.objects[columns],
             queries=self.queries[columns],
             query_ids=np.asarray(self.query_ids)[columns],
         )
@@ -172,6 +176,7 @@ def save_tracks(path: str | os.PathLike[str], tracks: Tracks) -> None:
         schema_version=np.int64(SCHEMA_VERSION),
         meta=np.array(json.dumps(tracks.meta, sort_keys=True)),
         **({} if tracks.depth is None else {"depth": tracks.depth.astype(np.float32)}),
+        **({} if tracks.objects is None else {"objects": tracks.objects}),
     )
 
 
@@ -186,6 +191,7 @@ def load_tracks(path: str | os.PathLike[str]) -> Tracks:
             **{name: data[name] for name in ("confidence", "queries", "query_ids")},
             error=data.get("error", np.empty(0)),
             depth=data.get("depth"),
+            objects=data.get("objects"),
             frame_size=(height, width),
             fps=float(data["fps"]),
             meta=json.loads(str(data["meta"])),
@@ -201,13 +207,14 @@ def save_tracks_csv(path: str | os.PathLike[str], tracks: Tracks) -> None:
     at_once = max(1, ROWS_AT_ONCE // max(1, frames))
 
     def write(file: BinaryIO) -> None:
-        file.write(b"id,t,time_s,x,y,visible,confidence\n")
+        file.write(b"id,t,time_s,x,y,visible,confidence" + (b"\n" if tracks.objects is None else b",object\n"))
         for part in (slice(start, start + at_once) for start in range(0, points, at_once)):
             labels = _texts([csv_cell(name) + "," for name in tracks.query_ids[part]])
             values = [tracks.xy[:, part, 0], tracks.xy[:, part, 1], tracks.visible[:, part], tracks.confidence[:, part]]
             x, y, seen, sure = (np.ascontiguousarray(value.T) for value in values)  # [n, T], query after query
             columns = [labels[:, None], times, _decimals(x), _COMMA, _decimals(y), _COMMA, seen[..., None] + _ZERO]
-            columns += [_COMMA, _decimals(sure), _NEWLINE]
+            named = [] if tracks.objects is None else [_texts(["," + csv_cell(of) for of in tracks.objects[part]])]
+            columns += [_COMMA, _decimals(sure), *(names[:, None] for names in named), _NEWLINE]
             rows = np.concatenate([np.broadcast_to(column, (*x.shape, column.shape[-1])) for column in columns], -1)
             file.write(rows[rows != 0].data)
 

@@ -261,6 +261,20 @@ dinov2-vitb14-reg:
   sources:
     - url: https://dl.fbaipublicfiles.com/dinov2/dinov2_vitb14/dinov2_vitb14_reg4_pretrain.pth
 
+# ------------------------------------------------------------------------------- objects
+
+sam2.1-tiny:
+  kind: weights
+  file: sam2.1-tiny.safetensors
+  sha256: 48c14467e5cf9e51870511feb72c89688e82dd74523142c0538b663e193ac2a7
+  bytes: 155908064
+  licence: Apache-2.0
+  licence_url: https://huggingface.co/facebook/sam2.1-hiera-tiny
+  note: SAM 2.1 with the tiny Hiera encoder, in the layout of transformers
+  fits: objects
+  sources:
+    - url: https://huggingface.co/facebook/sam2.1-hiera-tiny/resolve/de431c4043854a71d8101e17995dfe596bf101a5/model.safetensors
+
 # ------------------------------------------------------------------------------- depth priors
 
 depth-anything-v2-small:

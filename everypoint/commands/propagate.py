@@ -7,9 +7,10 @@ import os
 from pathlib import Path
 from typing import Any
 
-from everypoint.errors import InputError, some
+from everypoint.errors import AssetError, InputError, MissingPackageError, some
 from everypoint.plan.cli import core_count
 
+SEGMENTED = 10  # objects at most, because SAM 2 takes its time for each
 THREADS = "PYTHON_CPU_COUNT", "OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS"
 
 
@@ -34,7 +35,7 @@ def register(subparsers: argparse._SubParsersAction[Any]) -> None:
     )
     add("--mask", action="store_true", help="take an image with transparency as a mask")
     add("--out", type=Path, metavar="FOLDER", help="for the images and the video (default NAME-propagated)")
-    add("--method", default="motion-model", metavar="NAME", help="quick or a preset with a model (default %(default)s)")
+    add("--method", metavar="NAME", help="quick or a preset with a model (default: SAM 2 for masks, else motion-model)")
     add("--model", type=Path, metavar="FILE", help="read the motion model from this file, or write it there if new")
     add("--start", type=int, metavar="N", help="first frame of the video to use")
     add("--max-frames", type=int, metavar="N", help="how many frames to use")
@@ -63,20 +64,42 @@ def run(arguments: argparse.Namespace) -> int:
         raise InputError(f"{len(images)} images need as many different frames", cure="list them after --frame")
     used: dict[str, Any] = {key: vars(arguments)[key] for key in ("start", "stride", "max_frames")}
     used = {key: value for key, value in used.items() if value is not None}
+    method = arguments.method or "motion-model"
     stored = path if path and path.exists() else None
-    if not stored and not load_preset(arguments.method, source="--method").propagates:
-        raise InputError(f"the preset {arguments.method} cannot propagate", cure="use motion-model or quick")
+    if not stored and not load_preset(method, source="--method").propagates:
+        raise InputError(f"the preset {method} cannot propagate", cure="use motion-model or quick")
     clip: Any = everypoint.open_clip(video, "draft", checkpoint=stored, **used)
     meta, out = clip.meta, arguments.out or Path(f"{clip.meta.name}-propagated")
     files = dict(zip(frames, images, strict=True)) if frames else by_name(images, meta, clip.entry)
     given = read_annotations(in_use(files, meta), meta, mask=arguments.mask)
     check_replaceable(out)
-    if not stored:
-        clip = (everypoint.fit if path else everypoint.open_clip)(video, arguments.method, **used)
-        if path:
-            clip.save(path)
-    propagate(clip, clip.model, given, clip.entry).save(out)
+    if given.paint or arguments.method or path or not _segmented(clip, given, out):
+        if not stored:
+            clip = (everypoint.fit if path else everypoint.open_clip)(video, method, **used)
+            if path:
+                clip.save(path)
+        propagate(clip, clip.model, given, clip.entry).save(out)
     names = FrameNames(clip.entry)
     origins = shown(some([names[meta.start + meta.stride * t] for t in given.images], 3))
     print(f"{out}: {'paint' if given.paint else 'masks'} of {meta.frames} frames from frame {origins}, and video.mp4")
     return 0
+
+
+def _segmented(clip: Any, given: Any, out: Path) -> bool:
+    """Write the masks that SAM 2 finds. Returns False, after saying why, if it cannot or should not be used."""
+    import numpy as np
+
+    from everypoint.exports.layers import save_layers
+    from everypoint.propagate.result import completed
+
+    if len(np.unique(np.concatenate([[0], *map(np.unique, given.images.values())]))) > SEGMENTED + 1:
+        print(f"A motion model carries the masks, because SAM 2 is slow for more than {SEGMENTED} objects.")
+        return False
+    try:
+        found = clip.segment(masks=given.images)
+    except (AssetError, MissingPackageError) as error:
+        print(f"A motion model carries the masks. SAM 2 is more accurate, but {error}")
+        return False
+    layers = (completed(given.images[t], labels) if t in given.images else labels for t, labels in enumerate(found))
+    save_layers(out, layers, clip.original_frames(), clip.meta, clip.entry, given.palette)
+    return True

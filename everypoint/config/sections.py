@@ -41,7 +41,7 @@ class QueryOptions(Options):
         0, description="Frame in which the grid lies, counted among the used frames."
     )
     mask: Literal["auto", "ignore"] = Field(
-        "auto", description="auto: if the video has a mask, only points inside it; ignore: all points."
+        "auto", description="auto: if the video has a mask or objects, only points inside them; ignore: all points."
     )
     refill: Added[bool] = Field(False, description="Start new points wherever a part of a frame has no visible one.")
     max_points: Added[PositiveInt] = Field(5000, description="Number of points at which the grid stops to refill.")

@@ -62,11 +62,15 @@ def save_layers(
     writer.publish()
 
 
+def tinted(labels: np.ndarray) -> np.ndarray:
+    """Labels [H, W] as translucent objects with outlines, uint8 [H, W, 4]."""
+    tint = np.where(labels > 0, (labels.astype(np.int32) - 1) % 254 + 1, 0).astype(np.uint8)
+    outline = cv2.morphologyEx(tint, cv2.MORPH_GRADIENT, np.ones((3, 3))) > 0
+    return np.dstack([TINTS[tint], np.where(outline, 255, OPACITY).astype(np.uint8) * (tint > 0)])
+
+
 def over_frame(layer: np.ndarray, frame: np.ndarray) -> np.ndarray:
     """A frame uint8 [H, W, 3] of the layer's size with the paint on it, or with the objects tinted and outlined."""
-    if layer.ndim == 2:
-        tint = np.where(layer > 0, (layer.astype(np.int32) - 1) % 254 + 1, 0).astype(np.uint8)
-        outline = cv2.morphologyEx(tint, cv2.MORPH_GRADIENT, np.ones((3, 3))) > 0
-        layer = np.dstack([TINTS[tint], np.where(outline, 255, OPACITY).astype(np.uint8) * (tint > 0)])
+    layer = tinted(layer) if layer.ndim == 2 else layer
     alpha, frame = layer[..., 3] / np.float32(255), resize_frame(frame, (layer.shape[0], layer.shape[1]))
     return cv2.blendLinear(np.ascontiguousarray(layer[..., :3]), frame, alpha, 1 - alpha)

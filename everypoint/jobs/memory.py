@@ -44,6 +44,7 @@ LOWER = {
     "optimize": "matches.budget_mb, or the draws of a step (model.sampler.batch, or model.sampler.pairs and"
     " model.sampler.points)",
     "tracks": f"memory_gib (alltracker and pips2), points_at_once (cotracker), queries.grid, {_SHORTER}",
+    "objects": f"objects.size, {_SHORTER}",
     "propagate": _SHORTER,
     "overlay": "overlay.max_side, overlay.max_points",
     "export": "queries.grid",

@@ -39,6 +39,7 @@ GPU_SPEED = {  # cores of the reference machine that one GPU replaces; not measu
     "flow": 60.0,
     "features": 60.0,
     "depth": 60.0,
+    "objects": 30.0,
     "sparse": 30.0,
     "matches": 15.0,
     "long_tracks": 30.0,

@@ -98,6 +98,8 @@ class Needs:
             return _cost_of(plan.job(stage, wildcards), size)
         if stage == "pseudo_depth":
             return costs.pseudo_depth(size, plan.preset(video, wildcards.preset))
+        if stage == "objects":
+            return plan.config.objects.cost(size)
         if stage == "propagate":
             return costs.propagate(size, plan.preset(video, wildcards.preset), plan.videos.source_size(video))
         points = count_points(plan.videos, video)

@@ -19,7 +19,7 @@ from everypoint.plan.rules import OF_PRESETS, Rules, reads_windows
 from everypoint.video.discover import Entry
 
 STAGES = (
-    *("shots", "frames", "scan", "extract", "queries", *OF_PRESETS),
+    *("shots", "frames", "scan", "extract", "objects", "queries", *OF_PRESETS),
     *("window", "pseudo_depth", "propagate", "overlay", "export", "measure", "evaluate", "report"),
 )
 LOGS = {  # of the stages with more than one rule or job, by key
@@ -39,7 +39,7 @@ class Plan(Rules):
     def made(self, video: str) -> list[Result]:
         """Every file of one video or shot that the report shows."""
         path = functools.partial(self.videos.path, video)
-        files = [path("frames", file="video.json")]
+        files = [path("frames", file="video.json"), *self.objects(video).values()]
         for name in self.videos.methods_of(video):
             files += [path("tracks", name, file=file) for file in ("tracks.npz", "tracks.csv")]
             if self.config.overlay.enabled:

@@ -89,6 +89,11 @@ class Rules:
         """The frames for stages that can read a long video from its source: of such a video, only its description."""
         return {"meta": self.frames(video)["meta"]} if self.videos.is_streamed(video) else self.frames(video)
 
+    def objects(self, video: str) -> dict[str, Result]:
+        """The input with the objects of a video; empty if none are marked beside it."""
+        entry, listing = self.videos.entry(video), self.videos.path(video, "objects", file="objects.json")
+        return {"objects": listing} if entry.objects or entry.drawn_objects else {}
+
     def stores_frames(self, video: str) -> bool:
         """Whether the run writes ``frames.npy`` of a video."""
         streams = (reads_windows(preset) or self.window_jobs(video, name) for name, preset in self.presets.items())
@@ -142,8 +147,15 @@ class Rules:
 
     def queries_inputs(self, wildcards: Any) -> dict[str, str]:
         """Inputs of rule queries, which reads the description in the folder of ``frames``."""
-        inputs = self.windows(wildcards.video)
-        return {"frames": inputs["meta"]} if len(inputs) == 1 else inputs
+        inputs, entry = self.windows(video := wildcards.video), self.videos.entry(video)
+        chosen = entry.queries or entry.mask or self.videos.is_annotated(video)
+        objects = {} if chosen or self.videos.queries_of(video).mask == "ignore" else self.objects(video)
+        return ({"frames": inputs["meta"]} if len(inputs) == 1 else inputs) | objects
+
+    def objects_content(self, wildcards: Any) -> str:
+        """A digest of the marks and drawn masks of objects beside a video."""
+        entry = self.videos.entry(wildcards.video)
+        return self.videos.content(*filter(None, (entry.objects, entry.drawn_objects)))
 
     def sampling_options(self, wildcards: Any) -> dict[str, Any]:
         """Which queries the ground truth gives, if there is one; parameters of rules queries and evaluate."""

@@ -221,6 +221,7 @@ def places(status: Status) -> list[str]:
     found = {
         "report": [results / "report.html"],
         "tracks": [folder / "tracks" / preset / "tracks.csv" for folder, preset in folders],
+        "objects": [results / video / "objects" / "objects.csv" for video in videos],
         "measures": [folder / "measure" / preset / "measures.csv" for folder, preset in folders],
         "overlay": [folder / "overlay" / preset / "overlay.mp4" for folder, preset in folders],
     }

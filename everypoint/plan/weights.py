@@ -56,6 +56,8 @@ def _parts(plan: Plan, stage: str, key: str) -> Iterator[Options]:
     """The options of the methods that a job runs itself."""
     if stage in plan.methods:
         yield plan.methods[stage][key]
+    elif stage == "objects":
+        yield plan.config.objects
     elif stage == "sparse":
         job = plan.jobs[stage][key]
         if job.source != "mutual":  # which reads stored features

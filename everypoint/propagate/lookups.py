@@ -19,11 +19,11 @@ from everypoint.config.windows import FAST
 from everypoint.features.compact import LENGTH, compact
 from everypoint.features.resnet import ThreeStages
 from everypoint.features.taught import taught_features
+from everypoint.flow.warps import Warp, resized
 from everypoint.geometry import cell_centres, inverted, small_size
 from everypoint.motion.inference.readout import depth_map, map_points
 from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel
-from everypoint.propagate.warps import Warp, resized
 from everypoint.tracking.base import TrackInputs
 from everypoint.tracking.clip import ClipTracker
 

@@ -17,9 +17,9 @@ import numpy as np
 from scipy.ndimage import distance_transform_edt
 from scipy.special import softmax
 
+from everypoint.flow.warps import Warp, along_edges, flows, resized
 from everypoint.geometry import nearest_cells, resize_nearest, small_size
 from everypoint.propagate.lookups import Window
-from everypoint.propagate.warps import Warp, along_edges, flows, resized
 
 SIDE, ACROSS = 427, 16  # px along the longer side at which labels are carried, or more until most objects are this wide
 CHANNELS = 11  # of objects; with the background, OpenCV takes them in three groups of four

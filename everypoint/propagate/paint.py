@@ -12,9 +12,9 @@ import cv2
 import numpy as np
 from scipy.ndimage import distance_transform_edt
 
+from everypoint.flow.warps import Warp, along_edges, flows, resized
 from everypoint.geometry import small_size
 from everypoint.propagate.lookups import Window
-from everypoint.propagate.warps import Warp, along_edges, flows, resized
 
 SIDE = 854  # px along the longer side, at which frames are compared
 MARGIN = 24  # px around the paint in which they are

@@ -10,6 +10,7 @@ import numpy as np
 from everypoint.artifacts.video import VideoMeta
 from everypoint.errors import InputError
 from everypoint.exports.layers import over_frame, save_layers
+from everypoint.flow.warps import resized
 from everypoint.host.progress import Progress
 from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel
@@ -17,7 +18,6 @@ from everypoint.propagate.annotations import Annotations
 from everypoint.propagate.lookups import windows
 from everypoint.propagate.masks import propagate_mask
 from everypoint.propagate.paint import propagate_paint
-from everypoint.propagate.warps import resized
 from everypoint.tracking.clip import ClipTracker
 from everypoint.video.discover import Entry
 from everypoint.video.masks import decoded, encoded
@@ -73,8 +73,8 @@ def propagate(
                 if t not in images:
                     joined.add(t, image, (min(abs(t - start), UNSEEN - 1) + UNSEEN * ~seen).astype(np.uint16), ids)
                 elif not given.paint:
-                    arrived[t, way.step] = _completed(images[t], image)
-                    joined.files[t] = encoded(_completed(decoded(joined.files[t]), image))[0]
+                    arrived[t, way.step] = completed(images[t], image)
+                    joined.files[t] = encoded(completed(decoded(joined.files[t]), image))[0]
                 bar.advance(int(bar.done < bar.total))
     return Propagated(clip, joined.files, given.palette, entry)
 
@@ -94,7 +94,7 @@ def _same_shot(a: int, b: int, meta: VideoMeta) -> bool:
     return not any(min(a, b) < cut <= max(a, b) for cut in meta.cuts)
 
 
-def _completed(mask: np.ndarray, other: np.ndarray) -> np.ndarray:
+def completed(mask: np.ndarray, other: np.ndarray) -> np.ndarray:
     """A mask with those objects of another on its background that it does not have itself."""
     return np.where((mask == 0) & ~np.isin(other, mask), other, mask)
 

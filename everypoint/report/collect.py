@@ -47,7 +47,9 @@ def collect(
 def _video(folder: Path, made: Sequence[Result], presets: Mapping[str, Any], source: Entry | None) -> VideoReport:
     logs, damaged = folder / "logs", list[str]()
     frames = source or (path if (path := folder / "frames" / "frames.npy").is_file() else None)
-    if failure := _failure(logs, SHARED):  # all other files are those of an earlier run
+    objects = folder / "objects" / "masks" / "video.mp4" if any(of.stage == "objects" for of in made) else None
+    shared = (*SHARED, "objects") if objects else SHARED
+    if failure := _failure(logs, shared):  # all other files are those of an earlier run
         return VideoReport(folder.name, warnings=notes_of(folder), failure=failure, frames=frames)
     results = {
         preset: _preset(logs, parts["logs"], [of for of in made if of.key in ("", preset, parts["matches"])], damaged)
@@ -57,10 +59,9 @@ def _video(folder: Path, made: Sequence[Result], presets: Mapping[str, Any], sou
     meta = _read(folder / "frames" / "video.json", damaged, lambda path: load_meta(path.parent))
     for warning in damaged:
         logger.warning("%s: %s", folder.name, warning)
-    jobs = dict.fromkeys([*SHARED, *(log for parts in presets.values() for log in parts["logs"])])
-    return VideoReport(
-        folder.name, meta, results, summed(_times(logs, jobs)), damaged + notes_of(folder), frames=frames
-    )
+    jobs = dict.fromkeys([*shared, *(log for parts in presets.values() for log in parts["logs"])])
+    stages, warnings = summed(_times(logs, jobs)), damaged + notes_of(folder)
+    return VideoReport(folder.name, meta, results, stages, warnings, frames=frames, objects=objects)
 
 
 def _preset(logs: Path, jobs: Iterable[str], made: Sequence[Result], warnings: list[str]) -> PresetReport:

@@ -96,6 +96,7 @@ class VideoReport:
     warnings: Sequence[str] = ()
     failure: Failure | None = None
     frames: Path | Entry | None = None
+    objects: Path | None = None  # the video with their masks
 
     def scores(self, preset: str, mode: str) -> Mapping[str, Any]:
         """The scores of a preset in a query mode; empty if it was not measured."""

@@ -150,6 +150,7 @@ def _video(
         "best": best_preset(player.tracks, scores, means) if player else "",
         "overlay": next((relative_link(path, page) for path in overlays if path), ""),
         "propagated": {name: relative_link(of.propagated, page) for name, of in video.results.items() if of.propagated},
+        "objects": video.objects and relative_link(video.objects, page),
         "files": {preset: found for preset, one in video.results.items() if (found := _files(one, page))},
         "scores": tables.score_rows(scores),
         "thresholds": tables.score_rows(scores, BY_THRESHOLD),

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
@@ -17,6 +17,9 @@ from everypoint.config.sections import EvaluateOptions, QueryOptions
 from everypoint.errors import InputError
 from everypoint.video.discover import Entry
 from everypoint.video.paths import shown
+
+if TYPE_CHECKING:
+    from everypoint.segmentation.objects import Objects
 
 VERSION = 2
 
@@ -65,6 +68,23 @@ def grid_queries(meta: VideoMeta, count: int, frame: int = 0, mask: np.ndarray |
             raise InputError(f"no grid point of {meta.name} lies in its mask", cure="use a finer grid or another mask")
     queries = np.column_stack([np.full(len(points), frame), points]).astype(np.float32)
     return queries, np.array([f"grid-{n}" for n in range(len(points))]), np.full(len(points), "grid")
+
+
+def grid_on_objects(objects: Objects, options: QueryOptions) -> Queries:
+    """The grid on each object: in the query frame, or else in the nearest one that shows it.
+
+    An object that lies between the nodes gets one point.
+    """
+    size, found = objects.meta.original_size, list[np.ndarray]()
+    nodes = grid_queries(objects.meta, options.grid, options.query_frame)[0][:, 1:]
+    for number, masks in objects.packed.items():
+        t = min((t for t, mask in enumerate(masks) if mask), key=lambda t: abs(t - options.query_frame), default=0)
+        mask = objects.mask(number, t)
+        points, pixels = nodes[inside_mask(nodes, mask, size)], np.argwhere(mask)[:, ::-1] + 0.5
+        points = points if len(points) else pixels[len(pixels) // 2 :][:1]
+        found.append(np.column_stack([np.full(len(points), t), points]))
+    queries = np.concatenate(found).astype(np.float32)
+    return queries, np.array([f"grid-{n}" for n in range(len(queries))]), np.full(len(queries), "grid")
 
 
 def refill_of(meta: VideoMeta, options: QueryOptions, mask_of: Callable[[int], np.ndarray | None]) -> Refill:
@@ -131,6 +151,15 @@ def collect(
     return (queries, ids, sets), truth, corrections, labels.roles if labels else {}
 
 
+def _objects(listing: str | None, meta: VideoMeta) -> Objects | None:
+    """Those on which the grid lies. A shot may have none."""
+    if listing is None:
+        return None
+    from everypoint.segmentation.stored import load_objects
+
+    return found if (found := load_objects(listing, meta)).names else None
+
+
 def run(
     *,
     entry: Entry,
@@ -139,6 +168,7 @@ def run(
     frames: str,
     output: str,
     shot: int = 0,
+    objects: str | None = None,
 ) -> None:
     """Write ``queries.npz``, ``annotations.npz``, ``query_frames.json`` and notes into the folder of ``output``."""
     folder = Path(output).parent
@@ -146,10 +176,12 @@ def run(
     chosen = QueryOptions.model_validate(dict(options)), EvaluateOptions.model_validate(dict(evaluate))
     with noted(folder):
         (queries, ids, sets), truth, corrections, roles = collect(entry, meta, *chosen, shot=shot > 0)
+    if found := _objects(objects, meta):
+        queries, ids, sets = grid_on_objects(found, chosen[0])
     points, occluded = truth
     logger.info("%d queries, %d corrections, %d annotated tracks", len(queries), len(corrections.column), len(points))
     mask, refills = entry.mask if chosen[0].mask == "auto" else None, chosen[0].refill and sets[0] == "grid"
-    refill = refill_of(meta, chosen[0], masks_of(mask, entry, meta)) if refills else None
+    refill = refill_of(meta, chosen[0], found.labels if found else masks_of(mask, entry, meta)) if refills else None
     save_queries(folder / "queries.npz", queries, ids, sets, corrections, roles, refill)
     atomic.save_npz(folder / "annotations.npz", points=points, occluded=occluded)
     atomic.write_json(folder / "query_frames.json", sorted({int(t) for t in queries[:, 0]}))

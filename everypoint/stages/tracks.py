@@ -40,6 +40,7 @@ def run(
     features: str | None = None,
     model: str | None = None,
     original: Entry | None = None,
+    objects: str | None = None,
 ) -> None:
     """Write ``tracks.npz`` (``output``) and ``tracks.csv`` (``table``) of one video and preset."""
     from everypoint.artifacts.flows import FlowStore
@@ -80,6 +81,10 @@ def run(
         from everypoint.motion.windows import with_depth
 
         result = with_depth(result, fitted)
+    if objects:
+        from everypoint.segmentation.stored import load_objects
+
+        result = load_objects(objects, video).label(result)
     save_tracks_csv(table, result)
     save_tracks(output, result)
     shutil.rmtree(unfinished, ignore_errors=True)

@@ -28,6 +28,8 @@ KINDS = {  # attribute of Entry -> what follows the name of the video, the best 
     "queries": [f".queries{suffix}" for suffix in (*TABLES, SLEAP, *WORKBOOKS)] + [SLEAP],
     "measure": [".measure.yaml", ".measure.yml"],
     "propagate": [".propagate", *(f".propagate{suffix}" for suffix in sorted(IMAGE_SUFFIXES))],
+    "objects": [f".objects{suffix}" for suffix in (*TABLES, *WORKBOOKS)],
+    "drawn_objects": [".objects", *(f".objects{suffix}" for suffix in sorted(IMAGE_SUFFIXES))],
     "mask": [".mask", *(f".mask{suffix}" for suffix in sorted(IMAGE_SUFFIXES, key=lambda suffix: suffix != ".png"))],
 }
 
@@ -69,7 +71,7 @@ class Beside:
         """Name tables that look like the points of a video, whose points are not chosen by any table."""
         meant = re.compile(rf"({re.escape(_plain(stem))}(\..*|.*(quer|point|spots|dlc).*)?|quer[^.]*|points)\.\w+")
         tables = [plain for plain in self._names if plain.endswith((*TABLES, *WORKBOOKS)) and meant.fullmatch(plain)]
-        for name in [name for plain in tables for name in self._names[plain]]:
+        for name in [name for plain in tables for name in self._names[plain] if ".objects." not in plain]:
             log.warning("%s is not read; if it lists points to track, call it %s.queries.csv", shown(name), shown(stem))
 
     def _candidates(self, stems: Collection[str], endings: Iterable[str]) -> Iterator[str]:
@@ -88,7 +90,7 @@ def is_meant(name: str) -> bool:
     """Whether a file that belongs to no video looks as if it should."""
     endings, name = (*TABLES, *WORKBOOKS, *IMAGE_SUFFIXES, ".npz"), name.lower()
     return name.endswith(SLEAP) or (
-        name.endswith(endings) and re.search("quer|point|annot|mask|propag", name) is not None
+        name.endswith(endings) and re.search("quer|point|annot|mask|propag|objects", name) is not None
     )
 
 

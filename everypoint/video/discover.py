@@ -40,6 +40,8 @@ class Entry:
     mask: Path | None = None  # one image for all frames, or a folder with one image per frame
     measure: Path | None = None  # .yaml: the section measure
     propagate: Path | None = None  # a mask or paint of the first frame, or a folder with those of several
+    objects: Path | None = None  # .csv: clicks and boxes
+    drawn_objects: Path | None = None  # a mask of the first frame, or a folder with those of several
 
 
 def discover(

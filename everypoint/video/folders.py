@@ -38,7 +38,7 @@ _UNREAD = frozenset(
 _OF_PROGRAMS = frozenset({"__MACOSX", "__pycache__", "@eaDir", "$RECYCLE.BIN", "labeled-data", "node_modules"})
 _SIGNS = ("sources.json", "frames/video.json", "pyvenv.cfg")  # of our results, and of a Python environment
 _SINGLE = "they are single images; the images of a video need a folder of their own"
-_BESIDE = re.compile(r"\.(mask|propagate)\.", re.IGNORECASE)  # images that belong to a video
+_BESIDE = re.compile(r"\.(mask|propagate|objects)\.", re.IGNORECASE)  # images that belong to a video
 _LINKED = "linked folders are not searched; link the videos themselves, or pass that folder"
 _OTHER = "they are neither videos nor folders of images"
 
@@ -122,7 +122,8 @@ class Search:
     def _folder(self, names: tuple[str, ...], beside: Beside, *, files_only: bool) -> Found:
         """The videos of a sub-folder: its images, and what lies below it."""
         folder, name = self._root.joinpath(*names), names[-1]
-        if name.lower().endswith((".mask", ".propagate")) or name in _OF_PROGRAMS or self._is_results(folder):
+        drawn = name.lower().endswith((".mask", ".propagate", ".objects"))
+        if drawn or name in _OF_PROGRAMS or self._is_results(folder):
             return Found()
         try:
             colour = [] if files_only else self.images_in(folder / "color")

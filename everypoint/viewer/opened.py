@@ -11,7 +11,7 @@ import threading
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import cv2
 import numpy as np
@@ -43,6 +43,9 @@ from everypoint.viewer.kept import GIGABYTES, PRESET, Kept, identity
 from everypoint.viewer.models import Answering, models_of
 from everypoint.viewer.videos import Video
 
+if TYPE_CHECKING:
+    from everypoint.viewer.objects import ObjectTool
+
 logger = logging.getLogger(__name__)
 
 GRID = 32  # points along the longer side of the frame, of which a mask keeps some
@@ -73,7 +76,7 @@ class Opened:
         self._opening = ThreadPoolExecutor(1, thread_name_prefix=video.name)
         self._reading = self._opening.submit(open_frames, video)
         self._first = self._opening.submit(lambda: self.frames[0])
-        self._lock = threading.Lock()
+        self._lock, self._loading = threading.Lock(), threading.Lock()
         self._answering: dict[str, Answering] = {}
         self._colours: dict[str, tuple[threading.Lock, dict[int, Colours]]] = {}  # by model, of its last two frames
 
@@ -89,7 +92,7 @@ class Opened:
 
     def close(self) -> None:
         """End everything that is at work for this video."""
-        for name in vars(self).keys() & {"_followed", "_originals"}:
+        for name in vars(self).keys() & {"_followed", "_originals", "_objects"}:
             getattr(self, name).close()
         if self._reading.done() and self._reading.exception() is None:
             self.frames.close()
@@ -222,6 +225,18 @@ class Opened:
         drafts = Drafts(Draft(frames, DraftOptions()), board, self.meta.size, self.meta.original_size, frames)
         video = dataclasses.replace(self.video, cache=self.kept.flows)
         return Followed(video, board, drafts, self.kept, self._start)
+
+    @property
+    def objects(self) -> ObjectTool:
+        """Segments what people mark. Its first use loads a network."""
+        with self._loading:
+            return self._objects
+
+    @functools.cached_property
+    def _objects(self) -> ObjectTool:
+        from everypoint.viewer.objects import ObjectTool  # imports torch
+
+        return ObjectTool(self.video, self.frames, self.kept)
 
     def model(self, preset: str) -> Answering:
         """The motion model of a preset; raises :class:`InputError` if there is none."""

@@ -15,6 +15,7 @@ from everypoint.artifacts.stored_tracks import Tracks
 from everypoint.config.exports import DERIVED, FORMATS
 from everypoint.points.queries_csv import Place
 from everypoint.report.player import packed, track_data
+from everypoint.segmentation.prompts import Mark
 from everypoint.track_arrays import TracksWithError
 from everypoint.viewer.board import Piece
 from everypoint.viewer.followed import Asked, News
@@ -53,6 +54,22 @@ class SentPoint(BaseModel):
 
 SentPoints = list[Annotated[SentPoint, AfterValidator(SentPoint.marked)]]  # gives a list of Marked
 POINTS = TypeAdapter(SentPoints)
+
+
+class SentMark(BaseModel, allow_inf_nan=False):
+    """A :class:`Mark`."""
+
+    object: Annotated[str, Field(min_length=1, max_length=200)]
+    t: int
+    x: float
+    y: float
+    inside: bool = True
+    x2: float | None = None
+    y2: float | None = None
+    answer: Annotated[int, Field(ge=1, le=3)] = 1
+
+
+MARKS: TypeAdapter[Any] = TypeAdapter(list[Annotated[SentMark, AfterValidator(lambda sent: Mark(**vars(sent)))]])
 
 
 class SentCurve(BaseModel):

@@ -36,6 +36,7 @@ from everypoint.viewer.beside import carried_data, opened_data, saved_data
 from everypoint.viewer.colours import Colours
 from everypoint.viewer.opened import Opened
 from everypoint.viewer.sent import (
+    MARKS,
     POINTS,
     TEMPLATES,
     SentExport,
@@ -86,6 +87,10 @@ def make_server(
         Route(one + "/results/{preset}/depth/{t:int}.png", pages.depth),
         Route(one + "/truth", pages.truth),
         Route(one + "/mask/{t:int}", pages.masked),
+        Route(one + "/objects", pages.objects, methods=["GET", "POST"]),
+        Route(one + "/objects/{t:int}.png", pages.object_masks),
+        Route(one + "/objects/{number:int}/grid/{t:int}", pages.object_grid),
+        Route(one + "/objects/save", pages.save_objects, methods=["POST"]),
         Route(one + "/points", pages.points),
         Route(one + "/carried", pages.carried),
         Route(one + "/labels", pages.labels, methods=["POST"]),
@@ -187,6 +192,39 @@ class Pages:
         if not video.has_mask:
             raise HTTPException(404)
         return JSONResponse(video.masked(t).tolist())
+
+    async def objects(self, request: Request) -> Response:
+        """The state of the Object tool, after it has taken the marks that are sent, or prepared the frame ``t``."""
+        video, body, t = self._video(request), await request.body(), request.query_params.get("t", "")
+
+        def answer() -> Response:
+            frame = self._frame_of(video, int(t)) if t.isdecimal() else -1
+            if request.method == "POST":
+                video.objects.mark(MARKS.validate_json(body), frame)
+            elif frame >= 0:
+                video.objects.look(frame)
+            return JSONResponse(video.objects.state())
+
+        return await run_in_threadpool(answer)
+
+    def object_masks(self, request: Request) -> Response:
+        """The objects of a frame, as far as they are known."""
+        video = self._video(request)
+        return Response(video.objects.png(self._frame_of(video, request.path_params["t"])), media_type="image/png")
+
+    def object_grid(self, request: Request) -> Response:
+        """A refilling grid on an object."""
+        video, asked = self._video(request), request.path_params
+        return JSONResponse(video.objects.grid(asked["number"], self._frame_of(video, asked["t"])))
+
+    def save_objects(self, request: Request) -> Response:
+        """Write the marks of objects into the file beside the video."""
+        return JSONResponse(self._video(request).objects.save())
+
+    def _frame_of(self, video: Opened, t: int) -> int:
+        if t >= video.meta.frames:
+            raise HTTPException(404)
+        return t
 
     def dense(self, request: Request) -> Response:
         """Track every pixel of a frame; the answer comes when :meth:`colours` can show them."""

@@ -26,7 +26,7 @@ LAYERS = (  # from the lowest to the highest; packages in the same layer do not 
     ("evaluate", "measure", "tracking"),
     ("exports", "report"),
     ("jobs",),
-    ("trained",),
+    ("segmentation", "trained"),
     ("motion",),
     ("propagate",),
     ("stages",),

@@ -27,14 +27,21 @@ export class Actions {
     app.update();
   };
 
-  // Track the pixel at (x, y) of this frame.
-  click = (x, y) => {
-    if (this.app.asked) this.app.asked.done([x, y]);
+  // Track the pixel at (x, y) of this frame, or mark it as inside or outside an object.
+  click = (x, y, outside = false) => {
+    const { asked, objects } = this.app;
+    if (asked) asked.done([x, y]);
+    else if (objects.on) objects.mark({ x, y, inside: !outside && !objects.excluding });
     else this.add([{ places: [this.place(x, y)] }]);
   };
 
-  // Track a grid of points between two corners.
+  // Track a grid of points between two corners, or mark the object there.
   grid = ([x0, y0], [x1, y1]) => {
+    this.box(false);
+    if (this.app.objects.on) {
+      this.app.objects.mark({ x: x0, y: y0, x2: x1, y2: y1 });
+      return;
+    }
     const [width, height] = [Math.abs(x1 - x0), Math.abs(y1 - y0)];
     const step = Math.max(width, height) / ALONG;
     const [columns, rows] = [width, height].map((side) => Math.max(1, Math.round(side / step)));
@@ -42,7 +49,6 @@ export class Actions {
       const [right, down] = [((k % columns) + 0.5) / columns, (Math.floor(k / columns) + 0.5) / rows];
       return [Math.min(x0, x1) + right * width, Math.min(y0, y1) + down * height];
     }));
-    this.box(false);
   };
 
   // Track a grid of points on the mask of this frame.
@@ -53,7 +59,7 @@ export class Actions {
     if (app.points === points) this.several(positions, t); // otherwise another video was opened
   };
 
-  // Track positions (x, y) of frame t. Neighbours get similar colours.
+  // Track positions (x, y) of frame t, or (x, y, t). Neighbours get similar colours.
   several(positions, t = this.app.t) {
     const share = (axis) => {
       const values = positions.map((position) => position[axis]);
@@ -211,6 +217,7 @@ export class Actions {
     points.saved = list;
     if (study.unsaved) files.push(await (await post(`${video}/measure`, { measure })).json());
     study.saved = measure;
+    if (this.app.objects.state?.unsaved) files.push(await this.app.objects.save());
     if (templates.length) await post(`${video}/templates`, Object.fromEntries(templates));
     this.app.edited();
     this.app.say(`Saved in ${files.join(" and ")}`);
@@ -313,25 +320,31 @@ export class Actions {
   // Choose nothing; if nothing was chosen, clear the in and out points.
   escape = () => {
     const { app } = this;
-    if (!app.marked.size && !app.boxing && !app.asked) app.between();
+    if (!app.marked.size && !app.boxing && !app.asked && !app.objects.on) app.between();
+    app.objects.toggle(false);
     app.asked?.done(null);
     app.marked = new Set();
     this.box(false);
     app.update();
   };
 
+  // What undo and redo apply to.
+  get edits() {
+    return this.app.objects.on ? this.app.objects : this.app.points;
+  }
+
   key(event) {
     const { app } = this;
     const control = event.ctrlKey || event.metaKey;
     const step = event.shiftKey ? 10 : 1;
     const keys = control ? {
-      z: event.shiftKey ? () => app.points.redo() : () => app.points.undo(), y: () => app.points.redo(), s: this.save,
+      z: event.shiftKey ? () => this.edits.redo() : () => this.edits.undo(), y: () => this.edits.redo(), s: this.save,
     } : {
       arrowleft: () => app.show(app.t - step), arrowright: () => app.show(app.t + step),
       home: () => app.show(0), end: () => app.show(app.frames.count - 1),
       " ": () => app.play(), h: () => this.hide(event.shiftKey), f2: () => this.choice.rename(), delete: this.remove, backspace: this.remove,
       i: () => app.between(app.t, app.t > app.last ? undefined : app.last), o: () => app.between(app.t < app.first ? 0 : app.first, app.t),
-      b: () => this.box(), n: this.doubt, t: this.trails, d: this.dense, p: this.depth, e: this.export, "?": () => this.ask($("help-dialog")),
+      b: () => this.box(), m: () => app.objects.toggle(), n: this.doubt, t: this.trails, d: this.dense, p: this.depth, e: this.export, "?": () => this.ask($("help-dialog")),
       "+": () => this.zoom(1.5), "=": () => this.zoom(1.5), "-": () => this.zoom(1 / 1.5), 0: () => this.zoom(0),
       escape: this.escape,
     };
@@ -351,7 +364,7 @@ export class Actions {
     };
     const buttons = {
       back: () => app.show(app.t - 1), on: () => app.show(app.t + 1), play: () => app.play(), hide: () => this.hide(), alone: () => this.hide(true), remove: this.remove,
-      box: () => this.box(), mask: this.mask, trails: this.trails, dense: this.dense, depth: this.depth, undo: () => app.points.undo(), redo: () => app.points.redo(),
+      box: () => this.box(), mask: this.mask, trails: this.trails, dense: this.dense, depth: this.depth, undo: () => this.edits.undo(), redo: () => this.edits.redo(),
       doubt: this.doubt, open: () => $("labels").click(), python: this.python, export: this.export, save: this.save, help: () => this.ask($("help-dialog")),
     };
     for (const [id, act] of Object.entries({ ...buttons, ...more })) $(id).addEventListener("click", guarded(act));

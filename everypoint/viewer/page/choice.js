@@ -38,7 +38,7 @@ export class Choice {
 
   draw() {
     const { app } = this;
-    const found = app.marked.size === 1 && !app.asked ? app.find([...app.marked][0]) : null;
+    const found = app.marked.size === 1 && !app.asked && !app.objects.on ? app.find([...app.marked][0]) : null;
     const own = found !== null && app.points.list.some((point) => point.id === found.id);
     this.id = found?.id ?? null;
     this.name.hidden = !found;
@@ -66,6 +66,7 @@ export class Choice {
     const { app } = this;
     $("hide").hidden = $("alone").hidden = true;
     if (app.asked) return app.asked.text;
+    if (app.objects.on) return app.objects.hint;
     if (app.marked.size) return `${app.marked.size} tracks`;
     if (!app.frames.at(app.t)) return "";
     if (app.boxing) return "Drag a box over the video for a grid of points.";

@@ -3,6 +3,7 @@
 import { Actions } from "./actions.js";
 import { Choice } from "./choice.js";
 import { Curves } from "./curves.js";
+import { Objects } from "./objects.js";
 import { after } from "./player.js";
 import { Rows } from "./rows.js";
 import { Timeline } from "./timeline.js";
@@ -75,6 +76,7 @@ const app = {
     app.frames.at(app.t); // is asked for before those that follow
     app.frames.prefetch(app.t, app.playing ? AHEAD : NEAR, app.first, app.last);
     for (const panel of app.panels) panel.colours?.prefetch(app.t, NEAR, app.first, app.last);
+    if (app.playing) app.objects.images?.prefetch(app.t, NEAR, app.first, app.last);
     app.follower.turn(REST);
     videos.keep();
     app.draw();
@@ -88,7 +90,7 @@ const app = {
     let due = performance.now();
     const next = (now) => {
       const t = after(app.t, app.first, app.last);
-      const arrived = app.frames.at(t) && app.panels.every(({ colours, depths }) => [colours, depths].every((layer) => !layer || layer.at(t)));
+      const arrived = app.frames.at(t) && app.panels.every(({ colours, depths }) => [colours, depths, app.objects.images].every((layer) => !layer || layer.at(t)));
       if (now >= due && arrived) { // otherwise wait for it; no frame is skipped
         app.show(t);
         due = Math.max(due + 1000 / app.about.fps, now - 100);
@@ -128,6 +130,7 @@ const app = {
       curves.tick();
       choice.draw();
       tools.draw();
+      app.objects.draw();
     });
   },
 
@@ -147,9 +150,9 @@ const app = {
     const present = new Set([...points.list.map((point) => point.id), ...drawn]);
     app.marked = new Set([...app.marked].filter((id) => present.has(id)));
     rows.update();
-    $("undo").disabled = !points.past.length;
-    $("redo").disabled = !points.future.length;
-    $("save").disabled = !(points.unsaved || app.study.unsaved) || !app.about.file;
+    $("undo").disabled = !(app.objects.on ? app.objects : points).past.length;
+    $("redo").disabled = !(app.objects.on ? app.objects : points).future.length;
+    $("save").disabled = !(points.unsaved || app.study.unsaved || app.objects.state?.unsaved) || !app.about.file;
   },
 
   // Call this when the user's points have changed.
@@ -212,12 +215,14 @@ const timeline = new Timeline(app);
 const actions = new Actions(app, choice);
 const curves = new Curves($("curves"), app);
 const tools = new Tools(app, actions);
+app.objects = new Objects(app, actions);
 const videos = new Videos(app, () => {
+  app.objects.clear();
   rows.clear();
   app.asked?.done(null);
   actions.colour(null);
 });
 Object.assign(app, { choose: actions.choose, click: actions.click, grid: actions.grid, drag: actions.drag, fill: actions.fill, showPresets: (names) => videos.showPresets(names) });
 
-actions.listen(tools.buttons);
+actions.listen({ ...tools.buttons, ...app.objects.buttons });
 videos.list().catch(app.failed);

@@ -109,7 +109,7 @@ export class Panel {
     const { app } = this;
     const [x, y] = this.pixel(at);
     const reach = (touch ? 18 : 9) / app.camera.view(this.canvas).scale;
-    if (app.asked) return null;
+    if (app.asked || app.objects.on) return null;
     const handle = app.study.handles(app.t).find(({ xy }) => Math.hypot(xy[0] - x, xy[1] - y) < reach);
     if (handle) return handle;
     for (const [tracks, without] of [[this.own, undefined], [app.results.get(this.preset), app.replaced]]) {
@@ -182,10 +182,10 @@ export class Panel {
       if (press.moved) press.found.move(this.dragged(press));
     } else if (!press.moved) {
       if (press.found) app.choose(press.found.id, event.ctrlKey || event.metaKey, this.preset);
-      else if (this.inside(press.to)) app.click(...to);
+      else if (this.inside(press.to)) app.click(...to, event.altKey);
     } else if (press.kind === "box") app.grid(from, to);
     else if (press.kind === "point") app.drag(press.found, ...this.dragged(press));
-    else if (press.kind === "place") app.click(...this.dragged(press));
+    else if (press.kind === "place") app.click(...this.dragged(press), event.altKey);
   }
 
   cancel(event) {
@@ -224,6 +224,7 @@ export class Panel {
       if (layer) context.drawImage(layer, ...frame);
     }
     context.globalAlpha = 1;
+    app.objects.paint(context, view, frame);
     const shown = onScreen(app, view, this.own);
     const own = radiusOf(shown, app.own.count < MANY ? 5.5 : Math.min(Math.max(frame[2] / 110, 2.5), 5.5));
     drawMarks(context, app, view, own, this.own);

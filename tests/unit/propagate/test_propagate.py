@@ -15,10 +15,10 @@ import everypoint
 from everypoint.__main__ import main
 from everypoint.config.presets import load_preset
 from everypoint.errors import InputError
+from everypoint.flow.warps import Warp
 from everypoint.propagate import lookups
 from everypoint.propagate.annotations import PALETTE
 from everypoint.propagate.masks import Classifier, Objects, propagate_mask
-from everypoint.propagate.warps import Warp
 from everypoint.video.ffmpeg import processors
 from tests.unit.motion.inputs.long_tracks import made
 

@@ -66,6 +66,22 @@ def flows(target: np.ndarray, source: np.ndarray) -> tuple[np.ndarray, np.ndarra
     return forth, np.linalg.norm(forth + Warp.of(forth, forth.shape).pull(back), axis=-1)
 
 
+def steps(one: np.ndarray, other: np.ndarray) -> list[tuple[Warp, np.ndarray]]:
+    """The warp with which each of two frames uint8 [H, W, 3] pulls from the other, and its errors float32 [H, W, 2].
+
+    These are the px that its way back misses, and the levels of colour that change along it.
+    """
+    images, found = np.stack([one, other]), []
+    session = DisSession(images, Dis(quality="lean"))
+    both = [session.flows(k, [1 - k])[0] for k in (0, 1)]
+    for k, flow in enumerate(both):
+        warp = Warp.of(flow, flow.shape)
+        cycle = cv2.magnitude(*cv2.split(flow + warp.pull(both[1 - k])))
+        change = cv2.absdiff(images[k], warp.pull(images[1 - k])) @ np.full(3, 1 / 3, np.float32)
+        found.append((warp, np.dstack([cycle, cv2.blur(change, (3, 3))])))
+    return found
+
+
 def along_edges(values: np.ndarray, image: np.ndarray) -> np.ndarray:
     """A joint bilateral filter of values float32 [H, W, K] in 0..1, guided by the colours [H, W, 3]."""
     spread = cv2.morphologyEx(values, cv2.MORPH_GRADIENT, np.ones((RADIUS + 1, RADIUS + 1))).reshape(values.shape)

@@ -1,0 +1,117 @@
+"""Masks of twelve whole clips from a prompt in the first frame, against DAVIS's masks of all other frames.
+
+    python benchmarks/objects.py mask box sam2 [--clips NAME ...]
+    python benchmarks/objects.py joined --clips india gold-fish
+
+"mask" starts from the first mask, "box" from a box around each object, and "joined" from one mask that holds all
+objects under one number. "sam2" is SAM 2.1 tiny alone: the video session of transformers, at 512 px, on every frame.
+A cell has the intersection over union and the boundary F-measure in %, as means over objects and frames, and the
+processor time in RAFT pairs per object and 90 frames, on one thread in float32.
+
+Scores are kept in benchmarks/out/objects, so a run can be continued; delete it after a change.
+"""
+
+from __future__ import annotations
+
+import argparse
+import functools
+import time
+from collections.abc import Iterator
+
+import cv2
+import numpy as np
+import torch
+from peers import alone, raft_pair
+from propagate import true_masks
+from runs import ROOT, markdown, provenance
+from whole_clips import HELD_OUT, TUNING, folder_of
+
+import everypoint
+from everypoint.arguments import asked_objects
+from everypoint.artifacts import atomic
+from everypoint.config.segmentation import Segmentation
+from everypoint.features.resnet import DEVIATION, MEAN
+from everypoint.flow.warps import resized
+from everypoint.segmentation.sam2 import Sam2
+from everypoint.segmentation.segment import segment
+
+WORK = ROOT / "benchmarks" / "out" / "objects"
+NEAR = 0.008  # of the diagonal, within which two boundaries match, as in DAVIS's evaluation
+
+
+@functools.cache
+def network(size: int) -> Sam2:
+    """SAM 2.1 tiny, loaded before the time is taken."""
+    sam = Sam2(Segmentation(size=size, precision="float32"))
+    _ = sam.network
+    return sam
+
+
+def sam2_alone(sam: Sam2, frames: np.ndarray, first: np.ndarray) -> Iterator[np.ndarray]:
+    """The labels of all frames by the library's own session."""
+    from transformers import Sam2VideoInferenceSession
+
+    square, ids = (sam.options.size,) * 2, np.unique(first)[1:]
+    video = torch.from_numpy(np.float32([(resized(frame, square) / 255 - MEAN) / DEVIATION for frame in frames]))
+    session = Sam2VideoInferenceSession(video.permute(0, 3, 1, 2), *first.shape, dtype=torch.float32)
+    for k in ids.tolist():
+        mask = torch.from_numpy(resized(np.float32(first == k), square) >= 0.5)
+        session.add_mask_inputs(session.obj_id_to_idx(k), 0, mask.float()[None, None])
+    session.obj_with_new_inputs = ids.tolist()
+    for found in sam.network.propagate_in_video_iterator(session, start_frame_idx=0):
+        logits = np.stack([resized(one, first.shape) for one in found.pred_masks[:, 0].numpy()])
+        yield np.where(logits.max(0) > 0, ids[logits.argmax(0)], 0)
+
+
+def boundary_f(found: np.ndarray, true: np.ndarray) -> float:
+    """The F-measure of two masks' boundaries (Perazzi et al., CVPR 2016)."""
+    padded = (np.pad(mask, (0, 1), "edge") for mask in (found, true))
+    edges = [
+        (of[:-1, :-1] != of[1:, :-1]) | (of[:-1, :-1] != of[:-1, 1:]) | (of[:-1, :-1] != of[1:, 1:]) for of in padded
+    ]
+    if not all(edge.any() for edge in edges):
+        return float(edges[0].any() == edges[1].any())
+    away = [cv2.distanceTransform((~edge).view(np.uint8), cv2.DIST_L2, cv2.DIST_MASK_PRECISE) for edge in edges]
+    precision, recall = (np.mean(away[1 - k][edges[k]] <= np.ceil(NEAR * np.hypot(*true.shape))) for k in (0, 1))
+    return float(2 * precision * recall / max(precision + recall, 1e-9))
+
+
+def measured(name: str, method: str) -> list[float]:
+    """The two scores in %, and the processor seconds per object and 90 frames."""
+    true, clip = true_masks(name), everypoint.open_clip(folder_of(name), "draft", "cpu", on_cut="ignore")
+    true = np.minimum(true, 1) if method == "joined" else true
+    ids, sam = np.unique(true[0])[1:], network(512 if method == "sam2" else Segmentation().size)
+    boxes = {k: cv2.boundingRect(np.uint8(true[0] == k)) for k in ids}
+    marks = {k: [(0, x, y, x + width, y + height)] for k, (x, y, width, height) in boxes.items()}
+    marked = asked_objects(clip.meta, None, *((marks, None) if method == "box" else (None, true[0])))
+    began = time.process_time()
+    found = sam2_alone(sam, clip.frames, true[0]) if method == "sam2" else segment(sam, clip.frames, clip.meta, marked)
+    labels = np.uint8(list(found))
+    seconds = (time.process_time() - began) * 90 / len(true) / len(ids)
+    atomic.save_npz(WORK / f"{name}.{method}.npz", compressed=True, labels=labels)
+    pairs = [(a == k, b == k) for a, b in zip(labels[1:], true[1:], strict=True) for k in ids]
+    scores = [((a & b).sum() / (a | b).sum() if (a | b).any() else 1, boundary_f(a, b)) for a, b in pairs]
+    return [*(100 * np.mean(scores, 0)), seconds]
+
+
+def kept(name: str, method: str) -> np.ndarray:
+    """The same with RAFT pairs instead of seconds, from an earlier run if there was one."""
+    if not (unit := WORK / "raft-pair.json").exists():
+        atomic.write_json(unit, alone(raft_pair))
+    if not (path := WORK / f"{name}.{method}.json").exists():
+        atomic.write_json(path, measured(name, method))
+    return np.divide(atomic.read_json(path), [1, 1, atomic.read_json(unit)])
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("methods", nargs="+", choices=["mask", "box", "joined", "sam2"])
+    parser.add_argument("--clips", nargs="+", default=TUNING + HELD_OUT, choices=TUNING + HELD_OUT)
+    given = parser.parse_args()
+    torch.set_num_threads(1)
+    cv2.setNumThreads(1)
+    table = {name: np.array([kept(name, method) for method in given.methods]) for name in given.clips}
+    for title, names in (("tuning clips", TUNING), ("held-out clips", HELD_OUT)):
+        table |= {title: np.mean([table[name] for name in names], 0)} if table.keys() >= set(names) else {}
+    rows = [[name, *(", ".join(f"{value:.1f}" for value in cell) for cell in cells)] for name, cells in table.items()]
+    print(provenance(), markdown(["clip", *given.methods], rows), sep="\n\n")

@@ -1,0 +1,53 @@
+"""Masks on disk. Each object has a file, named by all that it depends on, so it outlasts changes of others."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+from collections.abc import Sequence
+from pathlib import Path
+
+import numpy as np
+
+from everypoint.artifacts import atomic
+from everypoint.artifacts.folder import fingerprint_of
+from everypoint.artifacts.video import VideoMeta
+from everypoint.config.segmentation import Segmentation
+from everypoint.errors import ArtifactError
+from everypoint.segmentation.objects import Objects
+from everypoint.segmentation.prompts import Marked, digest
+
+VERSION = 1  # of the method; raise that of the stage with it
+
+
+def file_of(marked: Marked, meta: VideoMeta, options: Segmentation) -> str:
+    """The name of the file with an object's masks."""
+    video = [meta.source_hash, meta.start, meta.stride, meta.frames, meta.size, meta.cuts]
+    prompts = list(itertools.starmap(digest, marked.prompts.items()))
+    return fingerprint_of([VERSION, video, options.model_dump(exclude={"cutouts"}), prompts])[:16] + ".npz"
+
+
+def save_masks(path: Path, masks: Sequence[bytes]) -> None:
+    """Write the packed masks of one object."""
+    atomic.save_npz(path, data=np.frombuffer(b"".join(masks), np.uint8), ends=np.cumsum([len(one) for one in masks]))
+
+
+def load_masks(path: Path) -> list[bytes]:
+    """Read them; raises :class:`ArtifactError` if the file is missing or damaged."""
+    stored = atomic.load_npz(path)
+    return [part.tobytes() for part in np.split(stored["data"], stored["ends"][:-1])]
+
+
+def kept_masks(*paths: Path) -> list[bytes] | None:
+    """Those of the first of these files that can be read."""
+    for path in paths:
+        with contextlib.suppress(ArtifactError):
+            return load_masks(path)
+    return None
+
+
+def load_objects(listing: str, meta: VideoMeta) -> Objects:
+    """The objects that the stage has listed in ``objects.json``."""
+    rows = atomic.read_json(listing)["objects"]
+    masks = {row["number"]: load_masks(Path(listing).with_name("stored") / row["file"]) for row in rows}
+    return Objects(meta, {row["number"]: row["name"] for row in rows}, masks)

@@ -1,0 +1,95 @@
+"""Masks of one object, and crops around them. A mask is logits float32 [H, W] that are positive on the object."""
+
+from __future__ import annotations
+
+import zlib
+from typing import NamedTuple
+
+import cv2
+import numpy as np
+
+from everypoint.flow.warps import resized
+
+CERTAIN = 6.0  # the largest logit that is kept
+MARGIN = 1.5  # sides of a crop over those of the object's box
+SQUARE = 0.7  # the shorter side of a crop over the longer, at least
+LEAST = 0.2  # its sides over the frame's longer side, at least
+
+
+class View(NamedTuple):
+    """A rectangle in a frame of ``frame`` (H, W) pixels."""
+
+    left: int
+    top: int
+    width: int
+    height: int
+    frame: tuple[int, ...]
+
+    @classmethod
+    def whole(cls, frame: tuple[int, ...]) -> View:
+        """All of the frame."""
+        return cls(0, 0, frame[1], frame[0], frame)
+
+    @classmethod
+    def around(cls, mask: np.ndarray, least: tuple[float, float] = (0, 0)) -> View:
+        """The crop for a mask, at least of a width and height. The whole frame for an empty mask."""
+        box = np.array(cv2.boundingRect((mask > 0).view(np.uint8)))
+        return cls._of_box(box, mask.shape, least) if box[2] else cls.whole(mask.shape)
+
+    @classmethod
+    def of_points(cls, points: np.ndarray, frame: tuple[int, ...]) -> View:
+        """The crop for rows (x, y, label) in widths and heights of the frame."""
+        return cls._of_box(np.array(cv2.boundingRect((points[:, :2] * frame[::-1]).astype(np.int32))), frame, (0, 0))
+
+    @classmethod
+    def _of_box(cls, box: np.ndarray, frame: tuple[int, ...], least: tuple[float, float]) -> View:
+        limits = np.array(frame[::-1])
+        sides = np.maximum(MARGIN * box[2:], max(MARGIN * SQUARE * box[2:].max(), LEAST * limits.max()))
+        sides = np.minimum(np.maximum(sides, least), limits).round().astype(int)
+        left, top = np.clip(box[:2] + (box[2:] - sides) // 2, 0, limits - sides).tolist()
+        return cls(left, top, int(sides[0]), int(sides[1]), frame)
+
+    def cut(self, image: np.ndarray) -> np.ndarray:
+        """Its part of an image [H, W, ...]."""
+        return image[self.top : self.top + self.height, self.left : self.left + self.width]
+
+    def paste(self, logits: np.ndarray) -> np.ndarray:
+        """The mask of the frame, from logits [h, w] that tile the view."""
+        mask = np.full(self.frame, -CERTAIN, np.float32)
+        self.cut(mask)[:] = resized(logits, (self.height, self.width)).clip(-CERTAIN, CERTAIN)
+        return mask
+
+    def cuts_off(self, logits: np.ndarray) -> bool:
+        """Whether logits [h, w] that tile the view reach one of its edges inside the frame."""
+        inner = self.left, self.top, self.frame[1] - self.left - self.width, self.frame[0] - self.top - self.height
+        edges = logits[:, 1], logits[1], logits[:, -2], logits[-2]
+        return any(room and (edge > 0).any() for room, edge in zip(inner, edges, strict=True))
+
+    def within(self, points: np.ndarray) -> np.ndarray:
+        """Rows (x, y, label) in widths and heights of the view, from those of the frame."""
+        xy = (points[:, :2] * self.frame[::-1] - (self.left, self.top)) / (self.width, self.height)
+        return np.column_stack([xy, points[:, 2]])
+
+
+def logits_of(inside: np.ndarray) -> np.ndarray:
+    """The mask of a share [H, W] of each pixel, or of bools."""
+    return (2 * CERTAIN * inside - CERTAIN).astype(np.float32)
+
+
+def overlap(one: np.ndarray, other: np.ndarray) -> float:
+    """The intersection over union of two masks; 1 if both are empty."""
+    union = np.count_nonzero((one > 0) | (other > 0))
+    return np.count_nonzero((one > 0) & (other > 0)) / union if union else 1.0
+
+
+def packed(mask: np.ndarray) -> bytes:
+    """A mask in a few kilobytes, with 256 levels; an empty one in none."""
+    return (
+        zlib.compress(((mask + CERTAIN) * (127.5 / CERTAIN) + 0.499).astype(np.uint8).data) if mask.max() > 0 else b""
+    )
+
+
+def unpacked(data: bytes, size: tuple[int, int]) -> np.ndarray:
+    """The mask of ``size`` (H, W) that was :func:`packed`."""
+    levels = np.frombuffer(zlib.decompress(data), np.uint8).reshape(size) if data else np.zeros(size, np.uint8)
+    return logits_of(levels / np.float32(255))

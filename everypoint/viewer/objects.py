@@ -1,0 +1,164 @@
+"""The Object tool: marks get their mask at once, and a thread follows each object through the video."""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import logging
+import threading
+from collections.abc import Sequence
+from typing import Any, cast
+
+import cv2
+import numpy as np
+
+from everypoint.artifacts import atomic
+from everypoint.config.presets import load_preset
+from everypoint.config.sections import QueryOptions
+from everypoint.config.segmentation import Segmentation
+from everypoint.errors import ArtifactError, EverypointError, InputError
+from everypoint.exports.layers import tinted
+from everypoint.jobs.device import torch_device
+from everypoint.points.queries_csv import queries_file
+from everypoint.segmentation.follow import Follower, Ways
+from everypoint.segmentation.objects import Objects
+from everypoint.segmentation.prompts import Mark, Marked, digest, read_marks, write_marks
+from everypoint.segmentation.sam2 import Sam2
+from everypoint.segmentation.stored import file_of, kept_masks, save_masks
+from everypoint.segmentation.views import packed
+from everypoint.stages.objects import marked_objects
+from everypoint.stages.queries import grid_on_objects, refill_of
+from everypoint.tracking.base import TrackInputs
+from everypoint.tracking.clip import ClipTracker
+from everypoint.tracking.refill import refilled
+from everypoint.video.frame_cache import FrameCache
+from everypoint.video.paths import shown
+from everypoint.viewer.kept import Kept
+from everypoint.viewer.videos import Video
+
+PAUSE = 1.0  # s without another click before objects are followed
+ALONG, MOST_POINTS = 8, 200  # of the grid on an object: along its longer side, and in all
+
+logger = logging.getLogger(__name__)
+
+
+class ObjectTool:
+    """The objects of one video, at first with the marks that were left or saved. It loads the network."""
+
+    def __init__(self, video: Video, frames: FrameCache, kept: Kept) -> None:
+        self._entry, self._frames, self._meta, self._kept = video.entry, cast(np.ndarray, frames), frames.meta, kept
+        self._folders = [kept.folder, *([video.results / "objects" / "stored"] if video.results else [])]
+        self._sam, self._file = Sam2(Segmentation(), torch_device("auto")), None
+        _ = self._sam.network
+        if (entry := video.entry) and entry.kind != "tapvid":
+            beside = queries_file(dataclasses.replace(entry, queries=None))
+            self._file = entry.objects or beside.with_name(beside.name.removesuffix("queries.csv") + "objects.csv")
+        self._saved = marks = read_marks(self._file) if self._file and self._file.is_file() else []
+        with contextlib.suppress(ArtifactError):
+            saved, left = ([Mark(*row) for row in rows] for rows in atomic.read_json(kept.folder / "marks.json"))
+            marks = left if saved == marks else marks
+        self._lock, self._working, self._stop = threading.Lock(), threading.Lock(), threading.Event()
+        self._objects, self._version, self._error = Objects(self._meta, {}, {}), 0, ""
+        self._marked: dict[str, Marked] = {}  # by the name of its file
+        self._ways: Ways = {}
+        self._done: dict[str, int] = {}  # frames, by the same name
+        self.mark(marks)
+
+    def close(self) -> None:
+        """Stop following."""
+        self._stop.set()
+
+    def look(self, t: int) -> None:
+        """Encode a frame, so that a click on it is answered at once."""
+        self._sam.encode(self._frames[t], keep=True)
+
+    def state(self) -> dict[str, Any]:
+        """The marks and objects, the share that is followed, and a ``version`` that changes with any mask."""
+        done = [self._done.get(key, 0) / self._meta.frames for key in self._marked]
+        return {
+            "marks": [mark._asdict() for mark in self._marks],
+            "objects": list(self._objects.names.items()),
+            "unsaved": self._marks != self._saved,
+            "done": float(np.mean(done or 1)),
+            "version": self._version,
+            "error": self._error,
+        }
+
+    def mark(self, marks: Sequence[Mark], t: int = -1) -> None:
+        """Replace all marks, and segment frame t now. After an :class:`InputError` the earlier ones stay."""
+        with self._lock:
+            drawn, meta = self._entry and self._entry.drawn_objects, self._meta
+            found = marked_objects(marks, drawn, meta, self._entry, some=False)
+            marked = {f"{one.number}/{file_of(one, meta, self._sam.options)}": one for one in found}
+            done = {key: meta.frames for key in marked if self._done.get(key) == meta.frames}  # before they are copied
+            masks = {one.number: list(self._objects.packed.get(one.number, [b""] * meta.frames)) for one in found}
+            for one in (one for key, one in marked.items() if key not in self._marked and t in one.prompts):
+                answers = Follower(self._sam, self._frames, meta, one).answers(t)
+                masks[one.number][t] = packed(answers[min(one.prompts[t].answer, len(answers) - 1)])
+            self._stop.set()
+            prompts = {digest(*prompt) for one in found for prompt in one.prompts.items()}
+            self._ways = {key: way for key, way in list(self._ways.items()) if prompts.issuperset(key[:2])}
+            self._marks, self._marked, self._stop, self._error = list(marks), marked, threading.Event(), ""
+            self._objects, self._done = Objects(meta, {one.number: one.name for one in found}, masks), done
+            self._version += 1
+            following = threading.Thread(target=self._follow, args=(marked, masks, done, self._stop))
+            following.start()
+            self._following = following
+            self._kept.write(lambda: atomic.write_json(self._kept.folder / "marks.json", [self._saved, self._marks]))
+
+    def _follow(
+        self, marked: dict[str, Marked], shown: dict[int, list[bytes]], done: dict[str, int], stop: threading.Event
+    ) -> None:
+        """Replace the masks on screen frame by frame, until ``stop`` is set."""
+        self._working.acquire()  # until the thread before has stopped
+        try:
+            for key, one in marked.items():
+                name, count = key.partition("/")[2], self._meta.frames
+                if key in done:
+                    continue
+                if not (masks := kept_masks(*(folder / name for folder in self._folders))):
+                    masks, follower = [b""] * count, Follower(self._sam, self._frames, self._meta, one, self._ways)
+                    for t in () if stop.wait(PAUSE) else follower.fill(masks):
+                        shown[one.number][t], done[key] = masks[t], min(done.get(key, 0) + 1, count - 1)
+                        self._version += 1
+                        if stop.is_set() or not threading.main_thread().is_alive():
+                            return
+                    if stop.is_set():
+                        return
+                    self._kept.write(lambda name=name, masks=masks: save_masks(self._kept.folder / name, masks))
+                shown[one.number][:] = masks
+                self._version += 1
+                done[key] = count
+        except Exception as error:  # else the page would wait for ever
+            if not (expected := isinstance(error, EverypointError)):
+                logger.exception("objects cannot be followed")
+            self._error = str(error) if expected else "This is a bug in everypoint; the terminal shows its traceback."
+        finally:
+            self._working.release()
+
+    def png(self, t: int) -> bytes:
+        """The tinted objects of a frame, with transparency."""
+        return cv2.imencode(".png", cv2.cvtColor(tinted(self._objects.labels(t)), cv2.COLOR_RGBA2BGRA))[1].tobytes()
+
+    def grid(self, number: int, t: int) -> list[list[float]]:
+        """Rows (x, y, t) of a grid on an object, refilled wherever ``draft`` loses points. Waits for its masks."""
+        self._following.join()
+        masks, meta = self._objects.packed.get(number), self._meta
+        if masks is None or not masks[t]:
+            raise InputError("the object is not in this frame", cure="go to a frame that shows it")
+        one = Objects(meta, {number: ""}, {number: masks})
+        side = max(cv2.boundingRect(one.mask(number, t).view(np.uint8))[2:])
+        count = min(128, round(ALONG * max(meta.original_size) / max(side, 1)))
+        options = QueryOptions(grid=count, query_frame=t, max_points=MOST_POINTS)
+        track = ClipTracker(TrackInputs(self._frames), meta, load_preset("draft"), "draft").track
+        queries, ids, _ = grid_on_objects(one, options)
+        found = refilled(track(queries, ids.tolist()), refill_of(meta, options, one.labels), track)
+        return found.queries[:, [1, 2, 0]].tolist()
+
+    def save(self) -> str:
+        """Write the marks beside the video. Returns the name of their file."""
+        if self._file is None:
+            raise InputError(f"objects of {self._meta.name} cannot be saved", "its source is missing")
+        write_marks(self._file, self._marks)
+        self._saved = self._marks
+        return shown(self._file.name)
