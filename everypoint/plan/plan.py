@@ -80,6 +80,7 @@ class Plan(Rules):
         logs += [f"{rule}.{name}" for rule in ("propagate", "overlay", "measure", "evaluate")]
         logs += [f"export.{name}.{kind}" for kind in self.config.exports]
         weights = [(section or "tracks", name) for section, name in preset.weights_used()]
+        weights += [("objects", self.config.objects.weights)] * any(map(self.objects, self.videos.entries))
         return {"description": preset.description, "weights": weights, "matches": matches, "logs": logs}
 
     def runtime(self) -> dict[str, Any]:

@@ -16,6 +16,7 @@ slurm-partition-config: partitions.yaml # beside this file: the names of your pa
 #   optimize: *gpu
 #   window: *gpu
 #   pseudo_depth: *gpu
+#   objects: *gpu
 #   tracks: *gpu
 #   train: *gpu
 #   finetune: *gpu

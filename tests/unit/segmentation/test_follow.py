@@ -28,7 +28,7 @@ def worst(found, true, name="car"):
 
 def test_a_click_gives_the_whole_thing_in_both_directions_from_few_crops():
     found = followed([click(7)], sam=(sam := ByColour()))
-    assert worst(found, car(PARTS)) > 0.85  # a copy of the nearest key frame has at most 0.78
+    assert worst(found, car(PARTS)) > 0.85  # the mask of the frame before has 0.78
     assert len(sam.encoded) < 14
     assert np.median(np.prod(sam.encoded, 1)) < FRAMES[0, ..., 0].size / 4
 
