@@ -82,7 +82,8 @@ def empty_network(model: str, size: tuple[int, int] | None = None) -> nn.Module:
     import timm  # takes seconds
 
     with torch.device("meta"):  # do not waste time on random weights
-        return timm.create_model(ARCHITECTURES[model].timm, pretrained=False, num_classes=0, img_size=size)
+        name = ARCHITECTURES[model].timm
+        return timm.create_model(name, pretrained=False, num_classes=0, img_size=size, weight_init="skip")
 
 
 def expected_shapes(model: str, *, authors: bool) -> dict[str, tuple[int, ...]]:
