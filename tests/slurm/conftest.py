@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import contextlib
 import copy
+import itertools
 import os
 import re
 import shutil
 import signal
+import statistics
 import subprocess
 import sys
 import threading
@@ -17,11 +19,13 @@ from pathlib import Path
 
 import pytest
 
+from everypoint.config.presets import load_preset
 from tests.slurm.cluster import ETC, FILES, Cluster, absent, commands
+from tests.unit.motion.training.made import trainer
 from tests.workflow.conftest import ROOT, STARTED, TINY, WILDCARDS, Run, Workflow, add_scene, kill, sha256
 
 VIDEOS = ("alpha", "beta", "gamma")
-STEPS = 1500  # some ten seconds: long enough to be caught at work
+TRAINING = 15  # s of processor time per optimisation: long enough to be caught at work, twice
 SILENCE = 240  # s without output after which a driver counts as hanging; a busy machine only makes a run longer
 SUBMITTED = re.compile(r"^Job (\d+) has been submitted with SLURM jobid (\d+)", re.MULTILINE)
 PARTITIONS = "partitions: {spare: {max_gpu: 8}}\n"  # every job where a more urgent one may take the node
@@ -223,17 +227,26 @@ def workspace(cluster, tmp_path_factory):
             workflow.kill()
 
 
-def overrides(steps: int = STEPS, checkpoint_seconds: float = 1.0) -> dict:
-    """Options of an optimisation of ``steps`` that saves every so many seconds."""
+def overrides(steps: int) -> dict:
+    """Options of an optimisation that saves every second."""
     changed = copy.deepcopy(TINY["overrides"])
-    changed["motion-model"]["optimize"] |= {"steps": steps, "checkpoint_seconds": checkpoint_seconds, "log_every": 50}
+    changed["motion-model"]["optimize"] |= {"steps": steps, "checkpoint_seconds": 1.0, "log_every": 50}
     return changed
+
+
+def steps_in(seconds: float) -> int:
+    """How many steps of that optimisation this processor takes in so many seconds."""
+    made, ends = trainer(load_preset("motion-model", overrides(60))), []
+    for step in range(60):
+        made.step(step)
+        ends.append(time.process_time())
+    return round(seconds / statistics.median(b - a for a, b in itertools.pairwise(ends)))
 
 
 @pytest.fixture(scope="session")
 def prepared(workspace):
     """Three videos whose matches are made, here and without SLURM: what is left is the optimisation and after."""
-    folder = workspace(methods=["motion-model"], overrides=overrides())
+    folder = workspace(methods=["motion-model"], overrides=overrides(steps_in(TRAINING)))
     for name, scene in zip(VIDEOS, ("two_planes", "parallax", "occluder")):
         add_scene(folder.videos, name, scene, frames=4, truth=False)
     folder.finished("--until", "matches", "queries")

@@ -9,7 +9,7 @@ from collections import Counter
 import pytest
 
 from tests.slurm.cluster import GPUS, NODES, commands, descendants
-from tests.slurm.conftest import VIDEOS
+from tests.slurm.conftest import VIDEOS, overrides
 from tests.workflow.conftest import add_scene, sha256
 
 pytestmark = pytest.mark.slurm
@@ -21,7 +21,7 @@ pytestmark = pytest.mark.slurm
 @pytest.fixture(scope="module")
 def three(workspace):
     """Three videos through best with ``device: auto``, and the same on this machine alone."""
-    folder, local = workspace(methods=["motion-model"]), workspace(methods=["motion-model"])
+    folder, local = (workspace(methods=["motion-model"], overrides=overrides(100)) for _ in range(2))
     for name in VIDEOS:
         add_scene(folder.videos, name, frames=4, truth=name == "alpha")
         add_scene(local.videos, name, frames=4, truth=name == "alpha")
