@@ -1,5 +1,9 @@
-"""Where tests get weights: the default preset's before the first test, and RAFT's from tests/registry.yaml."""
+"""Where tests get weights, what keeps them apart, and what makes them quick.
 
+The default preset's weights are fetched before the first test, and RAFT's come from tests/registry.yaml.
+"""
+
+import functools
 import gc
 import os
 import subprocess
@@ -21,6 +25,19 @@ def pytest_configure(config):
     if not hasattr(config, "workerinput") and cached_file(asset("resnet18")) is None:
         subprocess.run([sys.executable, "-m", "everypoint", "assets", "fetch", "resnet18"], check=False)
     os.environ["HF_HUB_OFFLINE"] = "1"
+    os.fsync = os.fstat  # no test cuts the power, so none needs to wait for the disk
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_make_scheduler(config, log):
+    """Of two workers, one gets all of tests/workflow. Else each would start a zygote and compile the same loops."""
+    from xdist.scheduler import LoadFileScheduling
+
+    class Scheduling(LoadFileScheduling):
+        def _split_scope(self, nodeid):
+            return "workflow" if nodeid.startswith("tests/workflow/") else super()._split_scope(nodeid)
+
+    return Scheduling(config, log) if (config.option.dist, len(config.option.tx)) == ("loadfile", 2) else None
 
 
 @pytest.hookimpl(wrapper=True)
@@ -31,6 +48,7 @@ def pytest_collection():
         return (yield)
     finally:
         gc.freeze()
+        gc.set_threshold(20_000)  # objects between two collections; with 700, they take half the time of parsing
         gc.enable()
 
 
@@ -48,3 +66,12 @@ def locks_released():
     if results := sys.modules.get("everypoint.plan.results"):
         results.held_locks.close()
     assert "heartbeat" not in [thread.name for thread in threading.enumerate()]
+
+
+@pytest.fixture(scope="session", autouse=True)
+def textures_cached():
+    """Most scenes have the same few seeds, and their textures take longer than rendering a small video."""
+    from everypoint.scenes import presets
+
+    with mock.patch.object(presets, "make_texture", functools.lru_cache(24)(presets.make_texture)):
+        yield

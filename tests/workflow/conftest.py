@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import functools
 import hashlib
-import json
 import os
 import re
 import signal
@@ -24,6 +23,7 @@ from everypoint.artifacts import atomic
 from everypoint.scenes.presets import preset
 from everypoint.scenes.render import render
 from everypoint.scenes.truth import annotations
+from tests.workflow.zygote import REAL_JOBS, forking_python
 
 ROOT = Path(__file__).resolve().parents[2]
 SIZE = (64, 96)
@@ -42,7 +42,7 @@ TINY: dict[str, Any] = {
             "flow": {"kind": "dis", "quality": "ultrafast", "gaps": [1, 2, 4]},
             "rival": None,
             "features": None,
-            "matches": {"per_pair": 128},  # fitting the camera takes time in proportion
+            "matches": {"per_pair": 32},  # fitting the camera takes time in proportion
         },
         "motion-model": {
             "model": {
@@ -52,9 +52,8 @@ TINY: dict[str, Any] = {
                 "sampler": {"batch": 256},
             },
             "optimize": {
-                "steps": 40,
+                "steps": 10,
                 "log_every": 5,
-                "checkpoint_seconds": 0.1,
                 "tensorboard": False,
             },
         },
@@ -85,13 +84,6 @@ class Run:
         return [job.split()[0] for job in self.jobs]
 
 
-@functools.cache
-def _zygote() -> subprocess.Popen:
-    """See zygote.py; it ends with this process, when its stdin closes."""
-    command = [sys.executable, str(Path(__file__).with_name("zygote.py"))]
-    return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-
-
 class Workflow:
     """A folder with videos, a configuration and results."""
 
@@ -114,25 +106,31 @@ class Workflow:
 
     def run(self, *extra: str, environment: dict[str, str] | None = None) -> Run:
         output = self.folder / "output.txt"
-        call = {"argv": self.arguments(*extra), "cwd": str(self.folder), "output": str(output)}
-        call |= {"environment": {**os.environ, **(environment or {})}, "fork": self.forks}
-        zygote = _zygote()
-        zygote.stdin.write(json.dumps(call) + "\n")
-        zygote.stdin.flush()
-        return Run(int(zygote.stdout.readline()), output.read_text())
+        return Run(self.start(output, *extra, environment=environment).wait(), output.read_text())
 
-    def start(self, output: Path, *extra: str, environment: dict[str, str] | None = None) -> subprocess.Popen:
-        """The same as a process group of its own, which can be killed."""
-        with open(output, "wb") as file:
-            command = [sys.executable, "-m", "snakemake", *self.arguments(*extra)]
+    def start(self, output: Path | None, *extra: str, environment: dict[str, str] | None = None) -> subprocess.Popen:
+        """The same as a process group of its own, which can be killed. It prints into a file, or else into a pipe."""
+        with open(output, "wb") if output else contextlib.nullcontext(subprocess.PIPE) as file:
             return subprocess.Popen(
-                command,
+                [forking_python(), "-m", "snakemake", *self.arguments(*extra)],
                 cwd=self.folder,
-                env={**os.environ, **(environment or {})},
+                env={**os.environ, **(environment or {}), REAL_JOBS: "" if self.forks else "1"},
+                stdin=subprocess.DEVNULL,
                 stdout=file,
                 stderr=subprocess.STDOUT,
-                start_new_session=True,
+                process_group=0,
             )
+
+    def command(self, *arguments: str, environment: dict[str, str] | None = None) -> subprocess.CompletedProcess[str]:
+        """``everypoint`` with these arguments, in this folder."""
+        return subprocess.run(
+            [forking_python() if self.forks else sys.executable, "-m", "everypoint", *arguments],
+            cwd=self.folder,
+            env={**os.environ, "PYTHONPATH": str(ROOT), **(environment or {})},
+            capture_output=True,
+            text=True,
+            check=False,
+        )
 
     def finished(self, *extra: str, **options: Any) -> Run:
         """A run that has to succeed."""
@@ -150,7 +148,7 @@ class Workflow:
 class Training(Workflow):
     """A folder of the training of PIPs++."""
 
-    snakefile, defaults, forks = ROOT / "pips_training" / "Snakefile", {}, False  # its jobs have workers of their own
+    snakefile, defaults = ROOT / "pips_training" / "Snakefile", {}
 
 
 def kill(process: subprocess.Popen) -> None:
@@ -166,6 +164,7 @@ def frames_of(name: str, frames: int, seed: int = 0) -> np.ndarray:
     return render(preset(name, SIZE, LENGTH, seed), frames=range(frames), samples=2)
 
 
+@functools.cache
 def truth_of(name: str, frames: int, points: int = 12) -> tuple[np.ndarray, np.ndarray]:
     """Annotations of the same frames: points [N, T, 2] and occluded [N, T]."""
     positions, occluded = annotations(preset(name, SIZE, LENGTH), points)
@@ -197,16 +196,6 @@ def add_gif(folder: Path, name: str, frames: np.ndarray) -> None:
 
 def sha256(path: Path) -> str:
     return hashlib.sha256(path.read_bytes()).hexdigest()
-
-
-@pytest.fixture(scope="session", autouse=True)
-def _end_of_zygote():
-    yield
-    if _zygote.cache_info().currsize:
-        process = _zygote()
-        process.stdin.close()
-        process.stdout.close()
-        process.wait()
 
 
 @pytest.fixture(scope="module")

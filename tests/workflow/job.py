@@ -1,4 +1,4 @@
-"""Runs a Python script as a fork of the process that listens at an address; see zygote.py. Needs little of Python."""
+"""Stands in for ``python``: the process that listens at an address forks itself and does the work; see zygote.py."""
 
 import json
 import os
@@ -7,6 +7,8 @@ import socket
 import sys
 
 address, *argv = sys.argv[1:]
+if argv[0].startswith("-") and argv[:2] not in (["-m", "snakemake"], ["-m", "everypoint"]):
+    os.execv(sys.executable, [sys.executable, *argv])
 call = json.dumps({"argv": argv, "cwd": os.getcwd(), "environment": dict(os.environ)}).encode()
 with socket.socket(socket.AF_UNIX) as connection:
     connection.connect(address)
@@ -14,6 +16,7 @@ with socket.socket(socket.AF_UNIX) as connection:
     connection.sendall(call)
     code = int(connection.recv(16))
 if code < 0:  # as a process that a signal ended
-    signal.signal(-code, signal.SIG_DFL)
+    if code != -signal.SIGKILL:
+        signal.signal(-code, signal.SIG_DFL)
     os.kill(os.getpid(), -code)
 sys.exit(code)

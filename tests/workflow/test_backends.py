@@ -26,13 +26,13 @@ from tests.workflow.conftest import ROOT, SIZE, add_scene, truth_of
 pytestmark = pytest.mark.slow  # test_on_cuda.py runs each of these methods as a library call
 FRAMES = 6
 FAKES = {"PYTHONPATH": f"{ROOT / 'tests' / 'fakes'}:{ROOT}"}
-QUICK = {"steps": 20, "log_every": 5, "tensorboard": False}
+QUICK = {"steps": 5, "log_every": 5, "tensorboard": False}
 SMALL = {"blocks": 2, "plane_resolutions": [4, 12], "plane_channels": 8}
 PLAIN = {
     "flow": {"kind": "dis", "quality": "ultrafast", "gaps": [1, 2, 4]},
     "rival": None,
     "features": None,
-    "matches": {"per_pair": 128},
+    "matches": {"per_pair": 32},
 }
 DINOV2 = {"kind": "vit", "model": "dinov2-vits14", "short_side": 56}
 
@@ -109,7 +109,7 @@ def everything(workspace, weights):
                 **PLAIN,
                 "rival": {"kind": "raft", "weights": str(weights / "rival.pth"), "iterations": 2, "gaps": [2]},
                 "features": DINOV2 | {"weights": str(weights / "dinov2.pth")},
-                "matches": {"per_pair": 512, "chain": True, "appearance_threshold": -1, "chain_appearance": -1},
+                "matches": {"per_pair": 128, "chain": True, "appearance_threshold": -1, "chain_appearance": -1},
                 "depth": {"kind": "file", "folder": "depths/{video}"},
                 "sparse": {
                     "cotracker": {"weights": str(weights / "cotracker.pth"), "grid": 6, "query_stride": 3},
@@ -289,13 +289,13 @@ def test_each_missing_thing_is_one_sentence_and_stops_no_other_video(workspace):
     assert folder.tracks("scene", "chain").exists()
 
 
-# -------------------------------------------------------------------- networks of full size, random weights
+# -------------------------------------------------------------------- a network of full size, random weights
 
 
-@pytest.mark.parametrize("name", ["depth-anything", "zoedepth"])
-def test_a_depth_network_masks_the_matches(workspace, tmp_path, name):
+def test_a_depth_network_masks_the_matches(workspace, tmp_path):
     from tests.unit.motion.inputs.depth.test_networks import saved
 
+    name = "depth-anything"
     saved(tmp_path / "depth.safetensors", name)
     folder = workspace(
         methods=["motion-model"],

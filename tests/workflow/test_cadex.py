@@ -16,7 +16,7 @@ from tests.unit.flow.weights import formula_weights
 from tests.workflow.conftest import LENGTH, SIZE, add_scene, truth_of
 
 METHODS = ["cadex", "cadex-nomatch"]
-FRAMES, STEPS = 6, 120
+FRAMES, STEPS = 6, 60
 
 
 def depth_of(name: str, frame: int) -> np.ndarray:
@@ -40,7 +40,7 @@ def workflow(workspace, tmp_path_factory):
             "all": {
                 "flow": {"kind": "dis", "quality": "ultrafast"},
                 "features": None,
-                "matches": {"per_pair": 512},
+                "matches": {"per_pair": 128},
                 "depth": {"kind": "file", "folder": "depths/{video}"},
                 "model": {
                     "blocks": 3,
@@ -49,7 +49,7 @@ def workflow(workspace, tmp_path_factory):
                     "time_channels": 4,
                     "sampler": {"pairs": 4, "points": 128, "long_points": 32},
                 },
-                "optimize": {"steps": STEPS, "log_every": 40, "tensorboard": False, "decay": "cosine"},
+                "optimize": {"steps": STEPS, "log_every": 20, "tensorboard": False, "decay": "cosine"},
             },
             "cadex": {
                 "sparse": {
@@ -66,7 +66,7 @@ def workflow(workspace, tmp_path_factory):
     add_scene(folder.videos, "scene", frames=FRAMES)
     for t in range(FRAMES):
         atomic.save_npy(folder.folder / "depths" / "scene" / f"{t:03d}.npy", depth_of("two_planes", t))
-    folder.first = folder.finished()
+    folder.first = folder.finished("--cores", "1")  # else both fits would compile the same loops
     return folder
 
 
@@ -109,7 +109,7 @@ def test_tracks_are_where_the_points_are(workflow):
 @pytest.mark.parametrize("method", METHODS)
 def test_each_leaves_its_curve(workflow, method):
     rows = rows_of(workflow, method)
-    assert [row["step"] for row in rows] == [40, 80, 120]
+    assert [row["step"] for row in rows] == [20, 40, 60]
     assert rows[-1]["error"] < rows[0]["error"]
     assert ("long_range" in rows[0]) == ("depth_slope" in rows[0]) == (method == "cadex")
 

@@ -2,12 +2,15 @@
 
 import json
 
+import pytest
+
 import everypoint
 from everypoint.__main__ import main
 from tests.unit.motion.checkpoints import published
 from tests.workflow.conftest import Workflow
 
 
+@pytest.mark.slow
 def test_every_later_stage_takes_an_imported_model(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     workflow = Workflow(tmp_path, methods=["imported"], exports=["napari"], overlay={"max_side": 64})

@@ -15,6 +15,7 @@ from everypoint.artifacts.video import load_frames
 from everypoint.config.load import deep_merge
 from tests.workflow.conftest import ROOT, SIZE, Run, add_gif, add_scene, frames_of
 
+pytestmark = pytest.mark.slow  # tests/unit/plan/test_reruns.py asks the plan alone, and is quick
 METHODS = ["quick", "motion-model"]
 
 
@@ -170,7 +171,6 @@ def overwrite(folder: Path, pictures) -> None:
         assert cv2.imwrite(str(folder / f"{number}.bmp"), picture[..., ::-1])
 
 
-@pytest.mark.slow
 def test_images_and_masks_that_are_overwritten_by_others_of_equal_size_run_that_video(workspace):
     folder = workspace()
     images, masks = folder.videos / "clip", folder.videos / "clip.mask"
@@ -195,7 +195,6 @@ def test_images_and_masks_that_are_overwritten_by_others_of_equal_size_run_that_
     assert {"queries clip", "tracks clip chain"} <= set(folder.finished("-n").jobs)
 
 
-@pytest.mark.slow
 def test_a_video_with_the_name_of_another_leaves_its_results_alone(workspace):
     folder = workspace()
     add_gif(folder.videos, "b", frames_of("parallax", 3))

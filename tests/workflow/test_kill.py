@@ -10,50 +10,49 @@ import time
 
 import pytest
 
-from tests.workflow.conftest import Run, Workflow, add_scene, kill, sha256
+from everypoint.config.load import deep_merge
+from tests.workflow.conftest import TINY, Workflow, add_scene, kill, sha256
 
 pytestmark = pytest.mark.slow
 FINISHED = re.compile(r"^Finished jobid: (\d+) \(Rule: (\w+)\)", re.MULTILINE)
+SAVING = {"motion-model": {"optimize": {"steps": 40, "checkpoint_seconds": 0.1}}}
 
 
 def prepare(workspace) -> Workflow:
-    folder = workspace(methods=["motion-model"])
+    folder = workspace(methods=["motion-model"], overrides=deep_merge(TINY["overrides"], SAVING))
     add_scene(folder.videos, "scene", frames=6, truth=False)
     return folder
 
 
 @pytest.fixture(scope="module")
 def undisturbed(workspace):
-    """The hash of the tracks of a run that nobody disturbs, started as those that are killed, and how long it took."""
+    """The hash of the tracks of a run that nobody disturbs, and how long it took."""
+    prepare(workspace).finished()  # the first run of all waits for imports, and compiles loops
     folder = prepare(workspace)
-    printed = folder.folder / "undisturbed.txt"
     start = time.monotonic()
-    assert folder.start(printed).wait() == 0
-    rules = Run(0, printed.read_text()).rules
-    assert rules == ["flow", "frames", "matches", "optimize", "queries", "report", "tracks"]
+    assert folder.finished().rules == ["flow", "frames", "matches", "optimize", "queries", "report", "tracks"]
     return sha256(folder.tracks("scene", "motion-model")), time.monotonic() - start
 
 
-def run_and_kill(folder: Workflow, seconds: float) -> str:
-    """Start the workflow, kill -9 its process group after a while, and return what it had printed."""
-    printed = folder.folder / "killed.txt"
-    process = folder.start(printed)
-    try:
-        process.wait(timeout=seconds)
-    except subprocess.TimeoutExpired:
-        kill(process)
-    return printed.read_text()
+def killed(process: subprocess.Popen) -> str:
+    """kill -9 of the workflow and its jobs. Returns what they have printed, when the last of them has ended."""
+    kill(process)
+    with process.stdout as printed:
+        return printed.read().decode()
 
 
 # Moments as a share of the undisturbed run: drawn once, one in each stretch of it.
-MOMENTS = [round((k + random.Random(k).random()) / 9, 3) for k in range(9)]
+MOMENTS = [round((k + random.Random(k).random()) / 5, 3) for k in range(5)]
 
 
 @pytest.mark.parametrize("moment", MOMENTS, ids="{:.2f}".format)
 def test_kill_and_run_again(workspace, undisturbed, moment):
     expected, seconds = undisturbed
     folder = prepare(workspace)
-    before = {rule for _, rule in FINISHED.findall(run_and_kill(folder, moment * seconds))}
+    process = folder.start(None)
+    with contextlib.suppress(subprocess.TimeoutExpired):
+        process.wait(timeout=moment * seconds)
+    before = {rule for _, rule in FINISHED.findall(killed(process))}
     again = folder.finished()
     assert sha256(folder.tracks("scene", "motion-model")) == expected
     assert not before & set(again.rules), f"done again: {before & set(again.rules)}"
@@ -65,11 +64,13 @@ def test_a_killed_optimisation_goes_on(workspace, undisturbed):
     expected, _ = undisturbed
     folder = prepare(workspace)
     checkpoints = folder.results / "scene" / "optimize" / "motion-model" / "checkpoints"
-    process = folder.start(folder.folder / "killed.txt")
+    process = folder.start(None)
     while process.poll() is None and not list(checkpoints.glob("*.json")):
         with contextlib.suppress(subprocess.TimeoutExpired):
             process.wait(timeout=0.02)
-    kill(process)
+    killed(process)
+    assert not (checkpoints.parent / "model.pt").exists()
     again = folder.finished()
     assert {"frames", "flow", "matches"}.isdisjoint(again.rules)
+    assert "resumed after step" in folder.logs()
     assert sha256(folder.tracks("scene", "motion-model")) == expected

@@ -22,7 +22,7 @@ METHODS = ["motion-model", "cadex-fast", "omnimotion-fast"]
 def workflow(workspace):
     folder = workspace()
     features = {"kind": "resnet", "weights": random_resnet(folder.folder)[1]}
-    overrides = {name: small(name, 60, features=features) for name in METHODS}
+    overrides = {name: small(name, 40, features=features) for name in METHODS}
     folder.configure(methods=METHODS, overrides=overrides, overlay={"max_side": 128})
     add_scene(folder.videos, "scene")
     folder.first = folder.finished()

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import json
 import os
-import subprocess
-import sys
 
 import numpy as np
 import pytest
 
 from everypoint.artifacts.stored_tracks import load_tracks
-from tests.workflow.conftest import ROOT, Run, add_scene, sha256
+from tests.workflow.conftest import Run, add_scene, sha256
 
 
 @pytest.fixture(scope="module")
@@ -53,7 +51,7 @@ def test_the_optimiser_leaves_its_curve(workflow):
         json.loads(line)
         for line in (workflow.results / "scene/optimize/motion-model/train.jsonl").read_text().splitlines()
     ]
-    assert rows[-1]["step"] == 40
+    assert rows[-1]["step"] == 10
 
 
 def test_one_folder_of_flows_serves_the_matches_and_the_tracks(workflow):
@@ -73,33 +71,25 @@ def test_a_knob_that_changes_no_result_redoes_nothing(workflow):
     workflow.configure(**before)
 
 
-@pytest.mark.slow
 def test_the_command_run_does_the_same(workflow):
     """``everypoint run`` is Snakemake with a configuration; its dry run sees everything as done."""
-    command = [sys.executable, "-m", "everypoint", "run", "videos", "--config", "my.yaml", "--results", "results"]
-    done = subprocess.run(
-        [*command, "--cores", "2", "-n"], cwd=workflow.folder, capture_output=True, text=True, check=False,
-        env={**os.environ, "PYTHONPATH": str(ROOT)},
-    )  # fmt: skip
+    done = workflow.command("run", "videos", "--config", "my.yaml", "--results", "results", "--cores", "2", "-n")
     assert done.returncode == 0, done.stderr
     assert "Nothing to be done" in done.stdout + done.stderr
 
 
 @pytest.mark.slow
-def test_the_command_run_without_a_configuration_runs_quick(workspace):
+def test_the_command_run_without_a_configuration_runs_quick(workspace, monkeypatch):
     """With a stand-in for nvidia-smi that lists a GPU."""
     folder = workspace()
     add_scene(folder.videos, "scene")
     program = folder.folder / "nvidia-smi"
     program.write_text("#!/bin/sh\necho 'GPU 0: made up (UUID: GPU-0)'\n")
     program.chmod(0o755)
-    hidden = ("CUDA_VISIBLE_DEVICES", "SLURM_JOB_ID", "EVERYPOINT_DEVICES")
-    environment = {key: value for key, value in os.environ.items() if key not in hidden}
-    environment |= {"PYTHONPATH": str(ROOT), "PATH": f"{folder.folder}{os.pathsep}{os.environ['PATH']}"}
-    done = subprocess.run(
-        [sys.executable, "-m", "everypoint", "run", "videos", "-nv"], cwd=folder.folder, env=environment,
-        capture_output=True, text=True, check=False,
-    )  # fmt: skip
+    for name in ("CUDA_VISIBLE_DEVICES", "SLURM_JOB_ID", "EVERYPOINT_DEVICES"):
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.setenv("PATH", str(folder.folder), prepend=os.pathsep)
+    done = folder.command("run", "videos", "-nv")
     assert done.returncode == 0, done.stderr
     jobs = Run(0, done.stdout + done.stderr).jobs
     assert [job for job in jobs if job.startswith("tracks")] == ["tracks scene quick"]

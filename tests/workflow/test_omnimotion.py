@@ -11,7 +11,7 @@ from everypoint.artifacts.stored_tracks import load_tracks
 from tests.workflow.conftest import add_scene
 
 METHODS = ["omnimotion", "omnimotion-lite", "omnimotion-depth"]
-STEPS = 20
+STEPS = 10
 
 
 @pytest.fixture(scope="module")
@@ -22,14 +22,14 @@ def workflow(workspace):
             "all": {
                 "flow": {"kind": "dis", "quality": "ultrafast"},
                 "features": None,
-                "matches": {"per_pair": 512},
+                "matches": {"per_pair": 64},
                 "depth": {"kind": "constant"},
                 "model": {
                     "nvp": {"blocks": 3, "hidden": 16, "code_features": 8},
                     "field": {"hidden": 16, "samples": 6},
                     "sampler": {"pairs": 3, "points": 32},
                 },
-                "optimize": {"steps": STEPS, "log_every": 5, "tensorboard": False},
+                "optimize": {"steps": STEPS, "log_every": 2, "tensorboard": False},
             }
         },
     )
@@ -59,7 +59,7 @@ def test_each_gives_tracks_through_its_queries(workflow, method):
 def test_each_leaves_its_curve(workflow, method):
     lines = (workflow.results / f"scene/optimize/{method}/train.jsonl").read_text().splitlines()
     rows = [json.loads(line) for line in lines]
-    assert [row["step"] for row in rows] == [5, 10, 15, 20]
+    assert [row["step"] for row in rows] == [2, 4, 6, 8, 10]
     assert all(np.isfinite(row["error"]) for row in rows)
     assert ("acceleration" in rows[0]) == (method != "omnimotion-lite")
     assert ("colour" in rows[-1]) == (method != "omnimotion-depth")

@@ -14,6 +14,7 @@ from everypoint.artifacts.stored_tracks import load_tracks
 from tests.unit.trained.pips.weights import pips_weights
 from tests.workflow.conftest import add_scene
 
+pytestmark = pytest.mark.slow  # tests/unit/trained/ and tests/unit/stages/test_pips.py have the quick tests
 FRAMES = 5
 
 
@@ -116,7 +117,6 @@ def test_a_run_that_names_it_makes_it_again(trained, asked):
     assert trained.finished("-n", *asked, "test").rules == ["measure", "test", "train"]
 
 
-@pytest.mark.slow
 def test_the_documented_sequence_measures_the_model_and_keeps_it(trained):
     models = sorted((trained.folder / "pips").glob(f"*/{MODEL}"))
     before = [(path.stat().st_ino, path.stat().st_mtime_ns) for path in models]

@@ -13,6 +13,7 @@ SPAWN = "import multiprocessing\nmultiprocessing.set_start_method('spawn')\n"
 @pytest.mark.slow
 def test_it_trains_and_clips_of_another_length_are_one_sentence(training):
     folder = training()
+    folder.forks = False  # only a new interpreter reads sitecustomize.py
     frames = np.random.default_rng(0).integers(0, 256, (4, 128, 128, 3), np.uint8)
     table = np.tile(np.float32([40, 50, 1, 1]), (4, 8, 1))
     clip_files.write_clip(clip_files.clip_folder(folder.folder / "clips", 0), frames, table, {})

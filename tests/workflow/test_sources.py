@@ -21,6 +21,7 @@ socket.socket.connect = socket.socket.connect_ex = socket.getaddrinfo = socket.c
 """
 
 
+@pytest.mark.slow
 def test_a_data_set_gives_videos_with_their_own_truth_and_queries(workspace):
     folder = workspace(dataset="tiny.pkl", evaluate={"query_modes": ["first", "strided"], "query_stride": 2})
     folder.videos.rmdir()

@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import os
 import shutil
-import subprocess
-import sys
 
 import pytest
 
 from everypoint.artifacts.locks import take
 from everypoint.plan.patches.records import FOLDER
 from everypoint.plan.results import LOCK
-from tests.workflow.conftest import ROOT, Workflow, add_gif, frames_of
+from tests.workflow.conftest import Workflow, add_gif, frames_of
 
 
 @pytest.fixture(scope="module")
@@ -22,13 +20,6 @@ def workflow(workspace):
     (folder.videos / "clip.queries.csv").write_text("t,x,y\n0,20,20\n")
     folder.first = folder.finished()
     return folder
-
-
-def everypoint(workflow, *arguments: str) -> subprocess.CompletedProcess:
-    return subprocess.run(
-        [sys.executable, "-m", "everypoint", *arguments], cwd=workflow.folder, capture_output=True, text=True,
-        check=False, env={**os.environ, "PYTHONPATH": str(ROOT)},
-    )  # fmt: skip
 
 
 @pytest.mark.parametrize("name", [pytest.param("clip.gif", marks=pytest.mark.slow), "clip.queries.csv"])
@@ -127,7 +118,7 @@ def test_files_of_the_user_are_not_overwritten(workspace):
     folder = workspace()
     add_gif(folder.videos, "clip", frames_of("parallax", 3))
     (folder.folder / "config.yaml").write_text("mine: true\n")
-    done = everypoint(folder, "run", "videos", "--results", ".", "--methods", "chain")
+    done = folder.command("run", "videos", "--results", ".", "--methods", "chain")
     assert done.returncode == 1
     assert "config.yaml would be overwritten: everypoint did not make it" in done.stderr
     assert (folder.folder / "config.yaml").read_text() == "mine: true\n"
@@ -138,8 +129,10 @@ def test_files_of_the_user_are_not_overwritten(workspace):
     assert (folder.folder / "report.html").read_text() == "mine"
 
 
+@pytest.mark.slow
 def test_nothing_in_the_working_directory_is_executed(workspace):
     folder = workspace()
+    folder.forks = False  # a fork has imported these modules already
     add_gif(folder.videos, "clip", frames_of("parallax", 3))
     ran = folder.folder / "RAN"
     for module in ("yaml", "numpy", "argparse", "pydantic", "snakemake"):
@@ -147,7 +140,7 @@ def test_nothing_in_the_working_directory_is_executed(workspace):
     profile = folder.folder / "profiles" / "default" / "config.yaml"
     profile.parent.mkdir(parents=True)
     profile.write_text(f"default-resources: [\"x=open({str(ran)!r}, 'w').write('profile')\"]\n")
-    done = everypoint(folder, "run", "videos", "--methods", "chain", "-n", "--verbose")
+    done = folder.command("run", "videos", "--methods", "chain", "-n", "--verbose")
     assert done.returncode == 0, done.stderr
     assert "rule tracks:" in done.stdout + done.stderr
     assert not ran.exists(), ran.read_text()
@@ -182,7 +175,7 @@ def test_an_export_replaces_no_file(workflow):
     tracks = str(workflow.tracks("clip"))
     for path in (workflow.tracks("clip"), workflow.videos / "clip.gif"):
         before = path.read_bytes()
-        done = everypoint(workflow, "export", tracks, str(path), "--format", "csv")
+        done = workflow.command("export", tracks, str(path), "--format", "csv")
         assert done.returncode == 1
         assert "already exists; delete it first" in done.stderr
         assert path.read_bytes() == before

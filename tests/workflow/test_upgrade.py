@@ -4,8 +4,6 @@ import json
 import os
 import re
 import shutil
-import subprocess
-import sys
 
 import numpy as np
 import pytest
@@ -18,6 +16,7 @@ from everypoint.plan.patches.origins import DECODING, EXPENSIVE
 from tests.shared import shared
 from tests.workflow.conftest import ROOT, Workflow, add_scene, sha256
 
+pytestmark = pytest.mark.slow  # the tests share one finished run
 MODEL = "clip/optimize/motion-model/model.pt"
 
 
@@ -91,7 +90,6 @@ def test_frames_that_a_correction_changes_make_the_model_again(work):
 
 
 @pytest.mark.parametrize("earlier", [False, True])
-@pytest.mark.slow
 def test_other_frames_make_the_model_again_also_after_an_interruption(work, earlier):
     work.configure(**work.config, frames={"max_frames": 3})
     work.finished("--until", "frames")
@@ -115,13 +113,11 @@ def test_an_option_that_an_update_adds_to_a_preset_keeps_the_model_and_one_of_th
     assert ("An update has corrected the stage optimize" in run.output) == (not rules)
 
 
-@pytest.mark.slow
 def test_what_was_forced_is_carried_through_by_the_next_run(work):
     assert work.finished("--forcerun", "flow", "--until", "flow").rules == ["flow"]
     assert expensive(work.finished("-n")) == {"matches", "optimize"}
 
 
-@pytest.mark.slow
 def test_deleted_frames_and_flows_are_restored_for_an_update_and_the_model_stays(work):
     forget_origins(work)
     (work.results / "clip" / "frames" / "frames.npy").unlink()
@@ -131,7 +127,6 @@ def test_deleted_frames_and_flows_are_restored_for_an_update_and_the_model_stays
     assert work.finished("-n").jobs == []
 
 
-@pytest.mark.slow
 def test_a_model_stays_until_its_successor_is_complete(work):
     model, before, config = work.results / MODEL, sha256(work.results / MODEL), work.config
     work.configure(**config | {"seed": 1})
@@ -146,7 +141,6 @@ def test_a_model_stays_until_its_successor_is_complete(work):
     assert not model.with_name(PREVIOUS).exists()
 
 
-@pytest.mark.slow
 def test_the_command_decodes_first(work):
     file = work.results / ".records" / "origins" / "clip.json"
     origins = json.loads(file.read_text())
@@ -155,30 +149,23 @@ def test_the_command_decodes_first(work):
     )
     model, frames = work.results / MODEL, work.results / "clip" / "frames" / "frames.npy"
     times = model.stat().st_mtime, frames.stat().st_mtime
-    command = [sys.executable, "-m", "everypoint", "run", "--config", "my.yaml", "--recompute-outdated"]
-    subprocess.run(command, cwd=work.folder, check=True)
+    assert work.command("run", "--config", "my.yaml", "--recompute-outdated").returncode == 0
     assert model.stat().st_mtime == times[0]
     assert frames.stat().st_mtime > times[1]
 
 
-@pytest.mark.slow
 def test_the_command_reports_a_planning_error_once(tmp_path):
-    (tmp_path / "empty").mkdir()
-    command = [sys.executable, "-m", "everypoint", "run", "empty", "--recompute-outdated"]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    done = Workflow(tmp_path).command("run", "videos", "--recompute-outdated")
     assert (done.returncode, done.stderr.count("contains no videos")) == (1, 1)
 
 
-@pytest.mark.slow
 def test_the_command_finishes_other_videos_if_one_cannot_be_decoded(tmp_path):
     add_scene(tmp_path / "videos", "good", truth=False)
     (tmp_path / "videos" / "bad.mp4").write_bytes(b"no video")
-    command = [sys.executable, "-m", "everypoint", "run", "videos", "--methods", "chain", "--recompute-outdated"]
-    assert subprocess.run(command, cwd=tmp_path, check=False).returncode == 1
+    assert Workflow(tmp_path).command("run", "videos", "--methods", "chain", "--recompute-outdated").returncode == 1
     assert (tmp_path / "results" / "good" / "tracks" / "chain" / "tracks.csv").exists()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("release", "limit"), [("b5fb520", 0.2), ("0d68d41", 0.05)])
 def test_results_of_a_release_keep_their_models(release, limit, tmp_path):
     """The first release predicted lost points by another vote of support points, so a few positions differ slightly."""

@@ -13,6 +13,7 @@ import pytest
 from everypoint.artifacts.locks import take
 from everypoint.plan.results import LOCK
 from tests.workflow.conftest import ROOT, add_gif, frames_of
+from tests.workflow.zygote import forking_python
 
 
 @pytest.fixture(scope="module")
@@ -23,9 +24,9 @@ def folder(workspace):
     return made
 
 
-def start(folder) -> subprocess.Popen:
+def start(folder, python: str) -> subprocess.Popen:
     """The command, with plain output since that goes to a pipe."""
-    command = [sys.executable, "-m", "everypoint", "run", "videos", "--config", "my.yaml", "--cores", "2"]
+    command = [python, "-m", "everypoint", "run", "videos", "--config", "my.yaml", "--cores", "2"]
     environment = {**os.environ, "PYTHONPATH": str(ROOT)}
     pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
     return subprocess.Popen(command, cwd=folder.folder, env=environment, **pipes)
@@ -33,7 +34,7 @@ def start(folder) -> subprocess.Popen:
 
 @pytest.mark.slow
 def test_terminating_it_ends_snakemake_and_its_jobs(folder):
-    with start(folder) as run:
+    with start(folder, sys.executable) as run:
         assert run.stdout.readline() == "2 videos, preset chain: 7 jobs\n"  # and the first ones are starting
         run.send_signal(signal.SIGTERM)
         rest = run.stdout.read()  # until the last process that could write has ended
@@ -46,7 +47,7 @@ def test_terminating_it_ends_snakemake_and_its_jobs(folder):
 
 
 def test_plain_output_names_stages_results_failures_and_the_log(folder):
-    with start(folder) as run:
+    with start(folder, forking_python()) as run:
         first, *stages = run.stdout.read().splitlines()
     assert run.returncode == 1
     assert re.fullmatch(r"2 videos, preset chain: \d jobs", first)

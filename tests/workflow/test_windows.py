@@ -16,6 +16,7 @@ from tests.unit.motion.inputs.long_tracks.made import small
 from tests.unit.viewer.made import open_here
 from tests.workflow.conftest import add_mp4, frames_of
 
+pytestmark = pytest.mark.slow  # tests/unit/motion/test_windows.py runs the same stages through `fit`
 NAME = "motion-model"
 
 
