@@ -23,8 +23,8 @@ class Pointwise(nn.Module):
     """A 1x1 convolution as a matrix product, for inference. It costs the same, and its bits vary less with the threads.
 
     On a CPU, torch's 1x1 convolution may split the sum over input channels among the threads, and then the last bit
-    depends on their number. We have not seen this with larger kernels. Matrix products mostly avoid it: RAFT gives
-    equal bits with one and two threads (the large network also with three). There is no guarantee for more threads.
+    depends on their number. We have not seen this with larger kernels. Matrix products mostly avoid it: with
+    AVX-512, RAFT gives equal bits on one and two threads. With AVX2 alone or more threads, there is no guarantee.
     """
 
     def __init__(self, convolution: nn.Conv2d) -> None:

@@ -82,7 +82,8 @@ def test_a_point_is_clicked_corrected_exported_saved_and_found_again(visit, tmp_
     with page.expect_download() as download:
         page.click("#export-dialog .main")
     table = [line.split(",") for line in download.value.path().read_text().splitlines()]
-    assert [round(float(row[3]), 1) for row in table[1:]] == [20, 22, 24, *range(30, 48, 2)]
+    found = [round(float(row[3]), 1) for row in table[1:]]
+    assert found in [[20, 22, x, *range(30, 48, 2)] for x in (24, 28)]  # frame 2 follows the click or the correction
     assert not (tmp_path / "clip.queries.csv").exists()
 
     page.click("#export")

@@ -99,13 +99,14 @@ def test_mining_starts_at_its_share_of_the_run():
         assert torch.equal(sampled.state()["weight"], before) == (step != 9)  # first made for step 10
 
 
+@pytest.mark.slow
 def test_every_row_and_frame_stays_reachable():
     """Rows and frames without any error beside large ones."""
     matches = video(rows=4)
     error = np.where(np.arange(len(matches)) % 4 == 0, 0.0, 9.0)
     error[matches.pairs[matches.rows_pair, 0] == 3] = 0
     sampled = mining(matches, error, pairs=64, points=16)
-    first, _, rows = drawn(sampled, range(300))
+    first, _, rows = drawn(sampled, range(900))  # the rarest pairs come up a few times in 300 steps
     near = np.abs(np.diff(matches.pairs, axis=1)[:, 0])[matches.rows_pair] <= 3
     assert set(rows.ravel().tolist()) == set(np.flatnonzero(near).tolist())
     assert 0 < (first == 3).mean() < 0.01

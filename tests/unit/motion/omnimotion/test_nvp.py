@@ -244,19 +244,19 @@ def test_inverse_is_exact_after_training(trained):
 
 
 @pytest.mark.slow
-def test_float32_coordinates_would_not_do(trained):
+def test_float32_coordinates_would_not_do():
     """The published formula in float32: what the tests above ask for is lost, so they can fail."""
     points, i = box_points(), frames_of()
     j, k = (i + 3) % FRAMES, (i + 7) % FRAMES
+    bijection = enlarged(made(), 10, "last")
     with torch.no_grad():
-        for bijection in (trained, enlarged(made(), 10, "last")):
-            canonical = published(bijection, points, i)
-            back = published(bijection, canonical, i, inverse=True)
-            assert not (back - points).abs().max() < 1e-5  # NaN is none either
-            between = published(bijection, canonical, j, inverse=True)
-            detour = published(bijection, published(bijection, between, j), k, inverse=True)
-            direct = published(bijection, canonical, k, inverse=True)
-            assert not (detour - direct)[..., :2].abs().max() * (853 / 2) < 1e-3
+        canonical = published(bijection, points, i)
+        back = published(bijection, canonical, i, inverse=True)
+        assert not (back - points).abs().max() < 1e-5  # NaN is none either
+        between = published(bijection, canonical, j, inverse=True)
+        detour = published(bijection, published(bijection, between, j), k, inverse=True)
+        direct = published(bijection, canonical, k, inverse=True)
+        assert not (detour - direct)[..., :2].abs().max() * (853 / 2) < 1e-3
 
 
 def test_large_weights_are_large():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import signal
 from collections.abc import Callable
 from pathlib import Path
@@ -80,8 +81,17 @@ def test_rows_are_means_over_the_steps_since_the_last_row(tmp_path):
 
 
 def test_training_lowers_the_loss(undisturbed):
-    _, rows = undisturbed
-    assert rows[-1]["loss"] < rows[0]["loss"]
+    """On the same batches: the rows are means over different ones, which vary more than 24 steps gain."""
+    state, rows = undisturbed
+    made = trainer(tiny_preset())
+    batches = [copy.deepcopy(made.draw(step)) for step in range(STEPS)]
+
+    def loss() -> float:
+        return sum(term.item() for batch in batches for term in made.losses(batch, made.plan(0))[0].values())
+
+    before = loss()
+    made.load_state(copy.deepcopy(state))
+    assert loss() < before
     assert all(row["error"] > 0 for row in rows)
 
 
@@ -136,6 +146,7 @@ def test_the_signal_handlers_before_come_back(tmp_path):
         signal.signal(signal.SIGUSR1, before)
 
 
+@pytest.mark.slow
 def test_a_checkpoint_is_written_when_the_time_has_come_even_between_rows(tmp_path):
     preset = tiny_preset(steps=12, log_every=1000, checkpoint_seconds=1e-9)
     run(tmp_path, preset=preset)
@@ -227,6 +238,7 @@ def test_divergence_ends_the_run_within_a_row_and_keeps_the_last_good_checkpoint
 
 
 @pytest.mark.parametrize("poison", [poison_loss, poison_gradient], ids=["loss", "gradient"])
+@pytest.mark.slow
 def test_a_signal_never_saves_a_diverged_state(tmp_path, poison):
     stopped_at(tmp_path, 5)
     with pytest.raises(TrainingError, match="not finite"):
@@ -235,6 +247,7 @@ def test_a_signal_never_saves_a_diverged_state(tmp_path, poison):
     assert len(list((tmp_path / "checkpoints").glob("*.pt"))) == 1
 
 
+@pytest.mark.slow
 def test_nor_does_the_clock(tmp_path):
     preset = tiny_preset(checkpoint_seconds=1e-9)
     with pytest.raises(TrainingError, match="not finite"):
@@ -242,6 +255,7 @@ def test_nor_does_the_clock(tmp_path):
     assert last_good(tmp_path)["step"] == 13
 
 
+@pytest.mark.slow
 def test_moments_that_overflow_are_a_divergence_too(tmp_path):
     """A huge gradient makes Adam's second moment infinite: its parameter would never move again, silently."""
     with pytest.raises(TrainingError, match="not finite"):
@@ -291,6 +305,7 @@ class Waiting(TorchDispatchMode):
         return function(*args, **(kwargs or {}))
 
 
+@pytest.mark.slow
 def test_a_step_never_waits_for_the_device(tmp_path):
     fitting = Fitting(trainer(), Checkpoints(tmp_path / "checkpoints", "f"))
     fitting.start(0, {})

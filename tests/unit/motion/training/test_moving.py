@@ -32,7 +32,7 @@ def test_a_model_of_the_camera_alone_is_noticed_on_long_tracks(tmp_path, caplog)
 
 @pytest.mark.parametrize("own", [0, 3])
 def test_matches_are_told_apart_if_something_moves(own):
-    start = np.random.default_rng(0).uniform(8, 24, (3000, 2))
+    start = np.random.default_rng(0).uniform(8, 24, (8000, 2))  # 60 moving matches are held out; 20 are needed
     end = start + np.where(start[:, :1] < 11, [1, own], [1, 0])
     table = on_matches.table({(0, 1): (start, end), (1, 0): (end, start)}, 2)
     preset = on_tracks.load_preset("cadex", {"cadex": {"model": on_tracks.PLANES}})
@@ -41,6 +41,7 @@ def test_matches_are_told_apart_if_something_moves(own):
     assert errors == pytest.approx({"error": 0} | apart, abs=0.05)  # the table stores fixed-point numbers
 
 
+@pytest.mark.slow
 def test_a_row_is_of_one_phase_also_after_a_resume(tmp_path):
     def fit(stop):
         made = on_tracks.trainer("motion-model", steps=30, optimize={"log_every": 10, "per_frames": None})

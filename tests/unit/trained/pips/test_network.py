@@ -161,6 +161,7 @@ def test_chunks_of_points_and_kinds_of_look_up_agree(monkeypatch):
             assert torch.allclose(other.predictions, expected.predictions, atol=2e-3)
 
 
+@pytest.mark.slow
 def test_small_and_odd_frames_give_numbers():
     inference = PipsInference(formula_network())
     rgb = torch.randint(0, 256, (3, 3, 50, 75), generator=torch.Generator().manual_seed(0), dtype=torch.uint8)
@@ -184,6 +185,7 @@ def test_half_precision_is_near(precision, share):
     assert 0 < (found - expected).abs().mean() < share * (expected[0] - start).abs().mean()
 
 
+@pytest.mark.slow
 def test_lost_points_do_not_spread():
     """A position that is no number stays with its point, and far points look at nothing."""
     inference = PipsInference(formula_network())
@@ -202,9 +204,11 @@ def test_positions_that_are_no_numbers_read_something():
 
 
 @pytest.mark.parametrize("held", [0, 2**30])
+@pytest.mark.slow
 def test_gradients_are_those_of_whole_volumes(held, monkeypatch):
     """Gathered features, or whole levels, in the checkpointed look-up, against the transcription differentiated."""
     monkeypatch.setitem(BLOCKS, "cpu", Blocks(2**17, held))
+    monkeypatch.setattr("torch.nn.functional.relu", torch.nn.functional.silu)  # rounding at a kink changes them by 1 %
     network = formula_network()
     features = torch.randn(8, 128, 16, 17, generator=torch.Generator().manual_seed(0))
     _, start = small(frames=8, points=3)
@@ -222,4 +226,4 @@ def test_gradients_are_those_of_whole_volumes(held, monkeypatch):
         with torch.enable_grad():
             gradients += torch.autograd.grad((forward(maps) * weight).sum(), maps)
     assert gradients[1].norm() > 1e-3
-    assert (gradients[0] - gradients[1]).norm() < 1e-2 * gradients[1].norm()
+    assert (gradients[0] - gradients[1]).norm() < 1e-3 * gradients[1].norm()  # 3e-5 is seen

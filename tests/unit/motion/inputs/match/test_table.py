@@ -61,6 +61,7 @@ def test_rows_of_a_translation(tmp_path):
     assert (matches.size, matches.frames) == (SIZE, 4)
 
 
+@pytest.mark.slow
 def test_every_row_is_a_valid_pixel_with_its_flow_and_flag():
     store, options = random_world(), MatchOptions(per_pair=300)
     random = np.random.default_rng(0)
@@ -129,6 +130,7 @@ def test_a_pair_does_not_depend_on_the_others_without_count_weights(monkeypatch)
     assert np.array_equal(among.fixed_i[rows], single.fixed_i[single.rows_pair == 1])
 
 
+@pytest.mark.slow
 def test_count_weights_prefer_pixels_with_few_matches(monkeypatch):
     # Frame 0 has three targets; its left half is matched in all of them, its right half in frame 1 only.
     still = constant(SIZE, (0, 0))
@@ -142,12 +144,12 @@ def test_count_weights_prefer_pixels_with_few_matches(monkeypatch):
     for weighted in (True, False):
         if not weighted:
             monkeypatch.setattr(table, "count_weights", lambda counts: np.ones(len(counts)))
-        draws = [build_matches(MatchVideo(store, None, MatchOptions(per_pair=64)), seed)[0] for seed in range(12)]
+        draws = [build_matches(MatchVideo(store, None, MatchOptions(per_pair=64)), seed)[0] for seed in range(40)]
         right = np.concatenate([m.xy_i[m.rows_pair == 0][:, 0] >= 16 for m in draws])
         shares[weighted] = right.mean()
     light, heavy = 1 / np.sqrt(4), 1 / np.sqrt(2)
-    assert shares[True] == pytest.approx(heavy / (heavy + light), abs=0.01)
-    assert shares[False] == pytest.approx(0.5, abs=0.01)
+    assert shares[True] == pytest.approx(heavy / (heavy + light), abs=0.03)  # 3 sigma of 2,560 draws
+    assert shares[False] == pytest.approx(0.5, abs=0.03)
 
 
 def test_same_seed_same_table_other_seed_other_rows():
