@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import functools
 import graphlib
 from collections.abc import Iterator, Mapping
 from pathlib import PurePosixPath
@@ -53,7 +54,7 @@ def upward_imports(path: str, tree: ast.Module) -> Iterator[Finding]:
     """
     package = package_of(path)
     layer = LAYER_OF.get(package, 0)
-    for node in ast.walk(tree):
+    for node in _imports(tree):
         for target in sorted({name.split(".")[1] for name in _imported(node)}):
             if target not in LAYER_OF:
                 yield Finding(node.lineno, f"{target} is in no layer; add it to LAYERS in tests/guards/layers.py")
@@ -78,7 +79,7 @@ def circle(trees: Mapping[str, ast.Module]) -> list[str]:
     modules = {path.removesuffix(".py").removesuffix("/__init__").replace("/", "."): trees[path] for path in trees}
     imports = {
         module: sorted(
-            name if name in modules else name.rpartition(".")[0] for node in ast.walk(tree) for name in _imported(node)
+            name if name in modules else name.rpartition(".")[0] for node in _imports(tree) for name in _imported(node)
         )
         for module, tree in modules.items()
         if module != "everypoint"
@@ -88,6 +89,11 @@ def circle(trees: Mapping[str, ast.Module]) -> list[str]:
     except graphlib.CycleError as error:
         return error.args[1][::-1]
     return []
+
+
+@functools.cache
+def _imports(tree: ast.Module) -> list[ast.Import | ast.ImportFrom]:
+    return [node for node in ast.walk(tree) if isinstance(node, (ast.Import, ast.ImportFrom))]
 
 
 def _imported(node: ast.AST) -> list[str]:

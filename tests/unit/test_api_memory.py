@@ -5,6 +5,7 @@ import gc
 import weakref
 
 import numpy as np
+import pytest
 
 import everypoint
 from everypoint import api
@@ -14,6 +15,7 @@ from tests.unit.video.clips import encode, pattern
 POINTS = [(0, 16, 18), (5, 10, 10)]
 
 
+@pytest.mark.slow
 def test_a_loop_over_videos_frees_the_frames_of_each_at_once(tmp_path, monkeypatch):
     path, read, open_video = encode(tmp_path / "a.mkv", pattern(8)), [], api.open_video
 
@@ -34,6 +36,7 @@ def test_a_loop_over_videos_frees_the_frames_of_each_at_once(tmp_path, monkeypat
     tracks.draw(tmp_path / "overlay.mp4")
 
 
+@pytest.mark.slow
 def test_a_video_that_is_read_in_windows_gives_the_same_tracks(tmp_path, monkeypatch):
     path = encode(tmp_path / "a.mkv", pattern(8))
     whole = everypoint.track(path, POINTS, preset="draft")

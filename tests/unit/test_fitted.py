@@ -205,6 +205,7 @@ def test_a_published_preset_warns_before_it_starts(monkeypatch, caplog):
 
 
 @pytest.mark.parametrize("release", ["b5fb520", "0d68d41"])
+@pytest.mark.slow
 def test_models_of_earlier_releases_load(release):
     results = shared(f"promises/results-{release}/results/two_planes")
     for path in results.glob("optimize/*/model.pt"):

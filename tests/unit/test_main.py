@@ -124,6 +124,7 @@ def test_the_first_page_shows_everyday_commands_with_an_example(monkeypatch, cap
     assert "render-scene" in others
 
 
+@pytest.mark.slow
 def test_a_locale_without_unicode_garbles_nothing(tmp_path):
     """Names and titles pass through file names, files and the terminal."""
     (tmp_path / "Größe.yaml").write_text("device: größer\n", encoding="utf-8")

@@ -212,8 +212,22 @@ def test_every_method_is_here():
     assert ours - WITHOUT == METHODS.keys()
 
 
+SLOW = {
+    (Raft, "large"),
+    (Raft, "sampled"),
+    (Vit, "dino-vits16"),
+    (AllTrackerMatches, ""),
+    (CotrackerMatches, "cotracker2-online"),
+}
+
+
 @pytest.mark.parametrize(
-    ("method", "variant"), [(method, variant) for method, (_, variants) in METHODS.items() for variant in variants]
+    ("method", "variant"),
+    [
+        pytest.param(method, variant, marks=pytest.mark.slow if (method, variant) in SLOW else ())
+        for method, (_, variants) in METHODS.items()
+        for variant in variants
+    ],
 )
 def test_networks(method, variant, tmp_path, monkeypatch, small):
     install_cotracker(monkeypatch)

@@ -70,6 +70,7 @@ def test_invisible_files_do_not_block_an_export(tmp_path):
         assert formats.write(tracks, tmp_path, "nuke").count == 1
 
 
+@pytest.mark.slow
 def test_invisible_files_neither_block_a_scene_nor_change_a_video_nor_are_reported(tmp_path, caplog):
     scene = ["render-scene", "rotation", str(tmp_path), "--size", "32x32", "--frames", "3"]
     assert main(scene) == 0

@@ -16,6 +16,7 @@ from packaging.requirements import Requirement
 
 from tests.guards import texts
 from tests.shared import ROOT
+from tests.unit.test_guards import tree_of
 
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())
 EXTRAS = PROJECT["project"]["optional-dependencies"]
@@ -101,7 +102,11 @@ def test_every_import_is_a_declared_dependency():
     for path in (ROOT / "everypoint").rglob("*.py"):
         text = path.read_text()
         required |= {normal(MODULES.get(name, name)) for name in re.findall(r'\brequire\("(\w+)', text)}
-        for module in imported_modules(ast.parse(text)) - {*sys.stdlib_module_names, "everypoint", "cotracker"}:
+        for module in imported_modules(tree_of(path.relative_to(ROOT).as_posix())) - {
+            *sys.stdlib_module_names,
+            "everypoint",
+            "cotracker",
+        }:
             package = normal(MODULES.get(module, module))
             hosted = {Requirement(line).name for line in EXTRAS["napari"] if "napari_plugin" in path.parts}
             assert package in declared | hosted, f"{path.relative_to(ROOT)} imports {module}"

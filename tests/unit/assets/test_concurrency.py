@@ -81,6 +81,7 @@ def test_without_locks_both_download_and_both_succeed(server: Server, cache: Pat
     assert leftovers(cache) == ["thing.bin"]
 
 
+@pytest.mark.slow
 def test_a_killed_process_leaves_no_lock_and_no_partial_file(server: Server, cache: Path, start: object) -> None:
     half_sent = threading.Event()
 

@@ -76,6 +76,7 @@ def test_a_missing_member_and_a_missing_version_are_named(shelf: Path, cache: Pa
         fetch_asset(an_asset(source(version="2.0"), data=DATA))
 
 
+@pytest.mark.slow
 def test_source_packages_are_never_run(
     shelf: Path, cache: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

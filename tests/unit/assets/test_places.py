@@ -56,6 +56,7 @@ def mirror(server, home, tmp_path, monkeypatch):
     return run
 
 
+@pytest.mark.slow
 def test_a_mirror_gets_the_token_and_the_hubs_cache_is_shared(mirror, server, tmp_path):
     assert mirror().returncode == 0
     assert set(server.tokens) == {"Bearer made-up"}

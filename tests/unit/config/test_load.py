@@ -201,6 +201,7 @@ def test_aliases_that_stand_for_too_much_are_refused_unread(tmp_path, line):
         read_yaml(tmp_path / "c.yaml")
 
 
+@pytest.mark.slow
 def test_useful_aliases_and_large_files_are_read(tmp_path):
     videos = [f"  clip{n}: {{frames: *slow, queries: {{grid: 9}}}}" for n in range(5000)]
     (tmp_path / "c.yaml").write_text("\n".join(["seed: 1", "x: &slow {stride: 2}", "per_video:", *videos]))

@@ -42,6 +42,7 @@ def export(tracks, video, folder="cam", **options):
 
 
 @pytest.mark.parametrize("evidence", ["the listed video", "extracted images", "an earlier export"])
+@pytest.mark.slow
 def test_another_video_of_the_same_name_gets_a_folder_of_its_own(days, tmp_path, evidence):
     first, project = tmp_path / "project/labeled-data/cam", tmp_path / "project"
     if evidence == "extracted images":

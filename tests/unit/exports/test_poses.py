@@ -72,6 +72,7 @@ def test_deeplabcut(tracks, tmp_path):
     np.testing.assert_allclose(found, expected, atol=PRECISION)
 
 
+@pytest.mark.slow
 def test_sleap_by_its_own_reader(tracks, tmp_path):
     sleap_io = pytest.importorskip("sleap_io", reason="install sleap-io to read files for SLEAP as SLEAP does")
     save_sleap(tmp_path / "tracks.slp", tracks)

@@ -28,6 +28,7 @@ def weights(request, tmp_path_factory):
 
 
 @pytest.mark.parametrize("small", [True, False])
+@pytest.mark.slow
 def test_authors_layout_gives_the_flow_networks_encoder(tmp_path, small):
     from everypoint.flow.raft.weights import to_torchvision
 
@@ -59,6 +60,7 @@ def test_cells_tile_any_frame(weights, size, cells):
     assert np.abs(np.linalg.norm(maps.astype(np.float32), axis=-1) - 1).max() < 2e-3
 
 
+@pytest.mark.slow
 def test_published_features_tell_right_from_wrong():
     frames = shifted_texture(2, (128, 136), (8, -8))
     maps = RaftFeatures(options_of.RaftEncoder(weights=str(things()))).features(frames)
@@ -114,6 +116,7 @@ def test_an_altered_file_is_refused(written, damage):
 
 
 @pytest.mark.parametrize("kind", [torch.float16, torch.float64])
+@pytest.mark.slow
 def test_weights_of_another_type_are_read_as_float32(weights, tmp_path, kind):
     path = tmp_path / "other.pth"
     torch.save({key: tensor.to(kind) for key, tensor in torch.load(weights[1], weights_only=True).items()}, path)

@@ -21,6 +21,7 @@ def random_resnet(folder, name="resnet18"):
     return network.eval(), str(folder / "resnet.pth")
 
 
+@pytest.mark.slow
 def test_features_are_those_of_timm_half_a_cell_on(tmp_path):
     network, path = random_resnet(tmp_path)
     frame = np.random.default_rng(0).integers(0, 255, (64, 96, 3), np.uint8)
@@ -39,6 +40,7 @@ def test_another_network_is_refused(tmp_path):
         ResNet(weights=random_resnet(tmp_path, "resnet10t")[1]).open().features(np.zeros((1, 16, 16, 3), np.uint8))
 
 
+@pytest.mark.slow
 def test_three_stages_are_those_of_timm_in_the_cells_of_the_second(tmp_path):
     network, path = random_resnet(tmp_path)
     frame = np.random.default_rng(0).integers(0, 255, (64, 96, 3), np.uint8)

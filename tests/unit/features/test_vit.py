@@ -54,7 +54,7 @@ def in_float32(state, model, image):
 
 
 @pytest.mark.parametrize(
-    "model", [pytest.param(model, marks=() if model in SMALL else pytest.mark.slow) for model in ARCHITECTURES]
+    "model", [pytest.param(model, marks=() if model == SMALL[-1] else pytest.mark.slow) for model in ARCHITECTURES]
 )
 def test_tokens_are_those_of_a_plain_float64_transformer(tmp_path, model):
     network = ARCHITECTURES[model]
@@ -149,6 +149,7 @@ def test_a_patch_further_on_is_a_cell_further_on(tmp_path):
     assert np.abs(first - second).max() > 0.05
 
 
+@pytest.mark.slow
 def test_the_cell_of_a_changed_patch_is_found_at_its_pixels(files):
     """One convention: what changes at a place of the frame changes most where the map is sampled at that place."""
     frame = shifted_texture(1, (200, 330))[0]
@@ -193,6 +194,7 @@ def test_calls_on_a_gpu_are_bounded_and_give_the_same(files, monkeypatch):
     assert backend._together(10**9) == 1
 
 
+@pytest.mark.slow
 def test_the_stage_writes_what_the_backend_gives(files, tmp_path):
     frames = shifted_texture(2, (70, 90))
     chosen = options(files, "dinov2-vits14", resize="omnitrackfast")

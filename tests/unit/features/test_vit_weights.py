@@ -118,6 +118,7 @@ def test_the_layout_of_transformers_gives_the_tokens_of_its_own_network(tmp_path
     torch.testing.assert_close(found, expected, atol=1e-4, rtol=1e-3)
 
 
+@pytest.mark.slow
 def test_a_teacher_among_a_training_checkpoint(tmp_path):
     state = plain_vit.weights(expected_shapes("dino-vits16", authors=True))
     teacher = {f"module.backbone.{key}": tensor for key, tensor in state.items()}
@@ -126,6 +127,7 @@ def test_a_teacher_among_a_training_checkpoint(tmp_path):
     assert same(load_vit(tmp_path / "checkpoint.pth", "dino-vits16"), state)
 
 
+@pytest.mark.slow
 def test_half_precision_files_are_read_as_float32(tmp_path):
     state = plain_vit.weights(expected_shapes("dino-vits16", authors=True))
     save_file({key: tensor.half().clone() for key, tensor in state.items()}, tmp_path / "half.safetensors")

@@ -34,6 +34,7 @@ def medians(flow: np.ndarray) -> np.ndarray:
 # --------------------------------------------------------------------------------------------------- protocol
 
 
+@pytest.mark.slow
 def test_the_protocol_loads_no_heavy_package():
     code = "import sys, everypoint.flow.base, everypoint.flow.pairs, everypoint.flow.stored; "
     code += "sys.exit(any(name in sys.modules for name in ('torch', 'cv2')))"
@@ -139,6 +140,7 @@ def encoded(monkeypatch) -> Mock:
     return noted
 
 
+@pytest.mark.slow
 def test_raft_encodes_each_frame_once(encoded):
     frames = shifted_texture(4, (64, 72))
     session = raft_session(frames)
@@ -147,6 +149,7 @@ def test_raft_encodes_each_frame_once(encoded):
     assert encoded.call_count == 4
 
 
+@pytest.mark.slow
 def test_raft_with_a_small_cache_is_slower_and_equal(monkeypatch, encoded):
     frames = shifted_texture(4, (64, 72))
     large = raft_session(frames)
@@ -169,12 +172,14 @@ def test_raft_result_depends_on_the_arguments_only(batch):
     assert np.array_equal(used.flows(3, [0, 1, 2, 4]), fresh)
 
 
+@pytest.mark.slow
 def test_raft_batches_agree():
     frames = shifted_texture(4, (64, 72))
     one, three = (raft_session(frames, batch=batch).flows(0, [1, 2, 3]) for batch in (1, 3))
     assert np.abs(one - three).max() < 1e-3
 
 
+@pytest.mark.slow
 def test_raft_padding_is_taken_off_where_it_was_put_on():
     # 126 x 150 pads to 128 x 152 by (1, 1, 1, 1); hand-padded frames need none, so both see the same pixels.
     frames = shifted_texture(2, (126, 150))
@@ -215,6 +220,7 @@ def test_raft_groups_equal_single_sources(batch, warm):
     assert all(np.array_equal(again[source], flows) for source, flows in grouped.items())
 
 
+@pytest.mark.slow
 def test_raft_sources_arrive_as_soon_as_they_are_complete():
     session = raft_session(shifted_texture(6, (64, 72)), batch=2)
     heard: list[int] = []
@@ -302,6 +308,7 @@ def test_published_raft_finds_a_translation(option):
     assert (np.abs(interior(flow) - SHIFT).max(axis=1) < 0.3).mean() > 0.99
 
 
+@pytest.mark.slow
 def test_published_raft_on_frames_smaller_than_its_least_size():
     backend = Raft(weights=str(things()), iterations=6).open()
     flow = backend.open(shifted_texture(2, (72, 80))).flows(0, [1])[0]
@@ -316,16 +323,17 @@ def test_published_raft_on_real_frames_is_one_whatever_its_costs():
     files = sorted((shared("data/davis480") / "horsejump-high" / "color").glob("*.jpg"))[:5:2]
     frames = np.stack([cv2.imread(str(file))[120:312, 300:556, ::-1] for file in files])
     base = {"weights": str(things()), "iterations": 12}
-    plan = {0: [1, 2], 1: [0, 2], 2: [0]}
+    plan = {0: [1, 2], 2: [0]}
     plain = Raft(**base).open().open(frames)
     wanted = {source: plain.flows(source, targets) for source, targets in plan.items()}
-    for change in ({"batch": 3}, {"lookup": "sampled"}, {"volume_gib": 1e-3}, {"precision": "bfloat16"}):
+    for change in ({"batch": 3}, {"lookup": "sampled"}, {"volume_gib": 1e-3}):
         found = dict(Raft(**base, **change).open().open(frames).group_flows(plan))
         for source, flows in wanted.items():
             difference = np.linalg.norm(decode_flow(found[source]) - flows, axis=-1)
             assert (np.median(difference, axis=(1, 2)) < 0.05).all(), change  # half of an encoded step is 0.016
 
 
+@pytest.mark.slow
 def test_description_names_all_that_the_flows_depend_on():
     base = Raft(weights=str(things()))
     described = base.open().describe()

@@ -115,6 +115,7 @@ def test_a_pair_that_is_not_planned_is_refused():
         flows.sample(0, 2, np.zeros((1, 2)))
 
 
+@pytest.mark.slow
 def test_a_part_takes_over_the_flows_of_its_neighbour():
     """They are equal to those that it would compute, and nothing is computed twice."""
     frames, options = shifted_texture(2 * FRAMES, (64, 96)), Dis(gaps=(1, 2, 4))
@@ -130,6 +131,7 @@ def test_a_part_takes_over_the_flows_of_its_neighbour():
         np.testing.assert_array_equal(after.field(i, j), alone.field(i, j))
 
 
+@pytest.mark.slow
 def test_kept_flows_are_not_computed_again(tmp_path):
     """Those of other options or a damaged file are."""
     frames, options = shifted_texture(FRAMES, (64, 96)), Dis(gaps=(1, 2, 4))

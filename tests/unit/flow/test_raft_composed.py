@@ -76,6 +76,7 @@ def test_prepared_flows_are_those_that_are_computed_when_they_are_read(threads):
     assert one.computed == len(pairs)
 
 
+@pytest.mark.slow
 def test_raft_starts_from_the_sum():
     frames = np.random.default_rng(0).integers(0, 256, (3, SIDE, SIDE, 3), np.uint8)
     network, _ = random_network(small=False)
@@ -89,6 +90,7 @@ def test_raft_starts_from_the_sum():
     assert np.abs(found.steps * found.unit - expected).max() < 0.05  # features and contexts in half precision
 
 
+@pytest.mark.slow
 def test_the_network_computes_composed_flows_alone():
     frames = shifted_texture(6, (SIDE, SIDE))
     asked = []

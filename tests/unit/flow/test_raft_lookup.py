@@ -26,12 +26,11 @@ def oracle(f1: np.ndarray, f2: np.ndarray, centres: np.ndarray, radius: int) -> 
         for dx in span:
             for dy in span:
                 value = np.zeros((batch, h, w))
-                for b, y, x in np.ndindex(batch, h, w):
-                    px, py = centres[b, :, y, x] / step + [dx, dy]
-                    for ix, iy in ((np.floor(px) + i, np.floor(py) + j) for i in (0, 1) for j in (0, 1)):
-                        if 0 <= ix < wl and 0 <= iy < hl:
-                            weight = (1 - abs(px - ix)) * (1 - abs(py - iy))
-                            value[b, y, x] += weight * volume[b, y, x, int(iy), int(ix)]
+                px, py = centres[:, 0] / step + dx, centres[:, 1] / step + dy
+                for ix, iy in ((np.floor(px) + i, np.floor(py) + j) for i in (0, 1) for j in (0, 1)):
+                    b, y, x = inside = np.nonzero((ix >= 0) & (ix < wl) & (iy >= 0) & (iy < hl))
+                    weight = (1 - abs(px - ix)) * (1 - abs(py - iy))
+                    value[inside] += weight[inside] * volume[b, y, x, iy[inside].astype(int), ix[inside].astype(int)]
                 result.append(value)
     return np.stack(result, 1)
 
@@ -99,6 +98,7 @@ def test_a_lost_centre_is_no_error_and_touches_no_other(name):
 
 
 @pytest.mark.parametrize("gathered", [False, True])
+@pytest.mark.slow
 def test_nothing_like_the_volume_is_made(gathered, monkeypatch):
     monkeypatch.setattr(raft_lookup, "GATHER_BYTES", 2**18)
     h, w = 48, 64

@@ -60,6 +60,7 @@ def test_flows_in_halves_are_those_of_whole_calls(batch, room, warm, caplog):
 
 
 @pytest.mark.parametrize("warm", [False, True])
+@pytest.mark.slow
 def test_halves_differ_from_whole_calls_by_rounding_alone(warm):
     whole, halved = session_of(4, warm_start=warm), session_of(4, warm_start=warm)
     Device(halved, 1)
@@ -67,6 +68,7 @@ def test_halves_differ_from_whole_calls_by_rounding_alone(warm):
         assert torch.allclose(found, expected, rtol=1e-6, atol=2e-5)  # px, of flows up to 11 px
 
 
+@pytest.mark.slow
 def test_halves_equal_calls_of_that_size_bit_for_bit():
     plan = {0: [1, 2, 3, 4]}
     halved = session_of(4)

@@ -35,6 +35,7 @@ def encoded_by(frames: np.ndarray, network: RaftNetwork) -> EncodedFrames:
 
 
 @pytest.mark.parametrize("small", [False, True])
+@pytest.mark.slow
 def test_a_region_as_large_as_the_frame_gives_the_flow_of_whole_frames(frames, small):
     network, _ = random_network(small=small)
     xy = np.array([[60.0, 60.0], [3.0, 90.0], [126.5, 64.2]], np.float32)
@@ -51,6 +52,7 @@ def test_a_region_as_large_as_the_frame_gives_the_flow_of_whole_frames(frames, s
     assert np.abs(found - xy - moved).max() > 10 * ROUNDED  # the network does move the points
 
 
+@pytest.mark.slow
 def test_the_result_depends_on_the_point_alone(frames, monkeypatch):
     network, _ = random_network(small=True)
     rng = np.random.default_rng(1)
@@ -64,6 +66,7 @@ def test_the_result_depends_on_the_point_alone(frames, monkeypatch):
     np.testing.assert_allclose(alone, together, atol=1e-3)
 
 
+@pytest.mark.slow
 def test_the_context_of_a_region_is_that_of_the_whole_frame():
     frames = np.random.default_rng(2).integers(0, 256, (1, 160, 256, 3), np.uint8)  # 20 x 32 cells
     network, _ = random_network(small=False)

@@ -38,6 +38,7 @@ def test_the_mock_counts_waits():
 
 
 @pytest.mark.parametrize("lookup", ["volume", "sampled"])
+@pytest.mark.slow
 def test_a_call_waits_only_for_its_result(weights, lookup):
     with fake_cuda() as waits:
         session = Raft(weights=weights, iterations=2, lookup=lookup).open("cuda").open(FRAMES)
@@ -46,6 +47,7 @@ def test_a_call_waits_only_for_its_result(weights, lookup):
         assert waits.total() == 4, waits  # two frames for their features, one for its context, and the result
 
 
+@pytest.mark.slow
 def test_the_waits_of_a_batch_of_points_do_not_grow_with_their_number(weights):
     def waited(count, updates):
         frames, xy = np.zeros(count, int), np.linspace(20, 100, 2 * count).reshape(-1, 2)

@@ -72,6 +72,7 @@ def test_torchvisions_own_files_load_as_they_are(tmp_path):
     assert all(torch.equal(loaded[key], state[key]) for key in state)
 
 
+@pytest.mark.slow
 def test_duplicate_norms_are_dropped():
     state = formula_weights(small=False)
     doubled = state | {key.replace("downsample.1", "norm3"): t + 1 for key, t in state.items() if "downsample.1" in key}

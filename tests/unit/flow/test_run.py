@@ -121,6 +121,7 @@ def test_an_interrupted_group_is_computed_whole_and_gives_equal_bytes(tmp_path, 
     assert hashes(tmp_path / "flow") == hashes(tmp_path / "undisturbed")
 
 
+@pytest.mark.slow
 def test_what_goes_through_a_network_together_does_not_depend_on_what_was_finished(tmp_path, monkeypatch, raft):
     seen = []
     group_flows = RaftSession.group_flows

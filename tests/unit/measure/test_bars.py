@@ -41,6 +41,7 @@ def test_dark_scenes_have_no_bars():
         assert picture_of(frames, (120, 160)) is None
 
 
+@pytest.mark.slow
 def test_the_picture_between_bars_is_stabilised_and_the_bars_stay(tmp_path, caplog):
     frames = shaking(46, 0)
     path = encode(tmp_path / "a.mkv", frames)

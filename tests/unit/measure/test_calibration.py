@@ -158,6 +158,7 @@ def test_a_surface_turns_rigidly_as_shown(points):
     np.testing.assert_allclose(cv2.perspectiveTransform(stored[:1], plane.similarities[-1])[0], stored[-1], atol=1e-4)
 
 
+@pytest.mark.slow
 def test_exports_keep_the_shape(wide, tmp_path):
     frames, meta = read_frames(wide, AS_IS)
     tracks = gliding(meta, (0, -1), [(9, 20)])

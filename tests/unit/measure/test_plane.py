@@ -46,6 +46,7 @@ def test_four_points_are_the_corners_and_one_may_be_hidden():
 
 
 @pytest.mark.parametrize("points", [GRID[:2], GRID[:6], GRID[[0, 1, 2, 20]], GRID])
+@pytest.mark.slow
 def test_rotation_and_scale_need_two_points_and_count_whole_turns(points):
     plane = tracks_of(moved(points, 100, tilt=0)).plane()
     assert_allclose(plane.rotation, -2 * np.arange(100), atol=1e-4)
@@ -126,6 +127,7 @@ def test_the_tracker_of_nuke_is_a_table_in_tcl_whatever_points_are_called(tmp_pa
 
 
 @pytest.mark.parametrize("tilt", [0, 3e-5])
+@pytest.mark.slow
 def test_a_spot_stands_still_in_the_stabilised_video(tilt, tmp_path):
     pixels = np.dstack(np.indices((360, 480))[::-1]) + 0.5
     spots = [250 * np.exp(-((pixels - xy) ** 2).sum(-1) / 30) for xy in moved(CORNERS, tilt=tilt)[:, 2]]

@@ -18,6 +18,7 @@ from everypoint.scenes.truth import annotations, ground_truth
 ARGUMENTS = ("--size", "48x64", "--frames", "4", "--seed", "7", "--points", "9")
 
 
+@pytest.mark.slow
 def test_files_are_the_scene(tmp_path, capsys):
     assert main(["render-scene", "two-planes", str(tmp_path), *ARGUMENTS]) == 0
     assert "4 frames, 9 annotated points, 5 files written" in capsys.readouterr().out
@@ -71,6 +72,7 @@ def test_errors_are_one_sentence(tmp_path, capsys, arguments, said):
     assert not (tmp_path / "out").exists()
 
 
+@pytest.mark.slow
 def test_a_folder_of_another_video_is_left_alone(tmp_path, capsys):
     (tmp_path / "rotation").mkdir()
     (tmp_path / "rotation" / "00009.png").touch()
@@ -83,6 +85,7 @@ def test_the_help_names_all_scenes():
     assert tuple(PRESETS | THIN) == cli.NAMES
 
 
+@pytest.mark.slow
 def test_exact_tracks_of_a_scene_score_perfectly():
     """Scenes, query sampling, ids, scaling and metrics hang together: truth against itself is perfect."""
     scene = preset("occluder", (96, 128), 11)

@@ -28,6 +28,7 @@ def rows_of(text: str) -> np.ndarray:
     return np.array([[float(cell) for cell in line.split(",")] for line in text.splitlines()])
 
 
+@pytest.mark.slow
 def test_boxes_enclose_the_pixels_of_their_heads():
     scene = scene_of(FRAMES)
     rows = rows_of(heads.gt_text(scene, HEADS))
@@ -56,6 +57,7 @@ def test_rows_are_ordered_and_some_are_missing_or_hidden():
     assert 0 < rows[:, 8].mean() < 1
 
 
+@pytest.mark.slow
 def test_files(tmp_path):
     heads.write_heads(tmp_path, 1, 3, (24, 32), heads=2)
     folder = tmp_path / "HT21" / "train" / "HT21-01"

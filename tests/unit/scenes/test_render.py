@@ -39,6 +39,7 @@ def test_a_disc_has_its_area_and_centre():
 
 
 @pytest.mark.parametrize("name", PRESETS)
+@pytest.mark.slow
 def test_pixels_show_the_nearest_layer(name):
     """With one plain colour a layer, every pixel away from outlines has the colour that surface_at says."""
     scene = preset(name, (96, 128), 5)
@@ -61,6 +62,7 @@ def test_pixels_show_the_nearest_layer(name):
         assert right[inner].mean() > 0.999  # a sliver thinner than a pixel may pass between the centres
 
 
+@pytest.mark.slow
 def test_order_of_layers_does_not_matter():
     scene = preset("parallax", (64, 64), 3)
     turned = Scene(scene.layers[::-1], scene.camera, scene.size, scene.frames)
@@ -68,7 +70,8 @@ def test_order_of_layers_does_not_matter():
 
 
 @pytest.mark.slow
-def test_equal_seeds_give_equal_bytes():
+def test_equal_seeds_give_equal_bytes(monkeypatch):
+    monkeypatch.setattr("everypoint.scenes.presets.make_texture", make_texture)  # without the cache of conftest.py
     frames = render(preset("occluder", (64, 80), 4, seed=2))
     assert (frames.shape, frames.dtype) == ((4, 64, 80, 3), np.uint8)
     scene = preset("occluder", (64, 80), 4, seed=2)

@@ -144,6 +144,7 @@ def test_pictures_move_as_the_flow_says(name):
         assert abs(best) < 0.02, f"{axis}: the picture lies {best:.3f} px off the truth"
 
 
+@pytest.mark.slow
 def test_hidden_pixels_do_not_match():
     """The occlusion mask is right in the pictures too: masked pixels warp to something else."""
     scene = preset("occluder")

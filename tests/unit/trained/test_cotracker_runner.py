@@ -45,6 +45,7 @@ def error_inside(zoom: Zoom, queries: np.ndarray, xy: np.ndarray) -> float:
 
 
 @pytest.mark.parametrize("model", MODELS)
+@pytest.mark.slow
 def test_every_model_follows_both_ways_from_any_frame(fake, tmp_path, zoom, model):
     found = runner(tmp_path, model).track(zoom.frames, QUERIES)
     assert found.xy.shape == (8, 6, 2)
@@ -55,6 +56,7 @@ def test_every_model_follows_both_ways_from_any_frame(fake, tmp_path, zoom, mode
 
 
 @pytest.mark.parametrize("model", MODELS)
+@pytest.mark.slow
 def test_the_query_itself_is_exact_and_certain(fake, tmp_path, zoom, model):
     queries = np.concatenate([QUERIES, [[3, -0.5, 47.5], [4, 90.0, 5.0]]]).astype(np.float32)  # and outside
     found = runner(tmp_path, model).track(zoom.frames, queries)
@@ -64,6 +66,7 @@ def test_the_query_itself_is_exact_and_certain(fake, tmp_path, zoom, model):
     assert (found.confidence[own] == 1).all()
 
 
+@pytest.mark.slow
 def test_the_inner_network_gives_what_the_predictor_gives(fake, tmp_path, zoom):
     """The predictor, at the frames' own size, is the reference."""
     made = runner(tmp_path)
@@ -75,6 +78,7 @@ def test_the_inner_network_gives_what_the_predictor_gives(fake, tmp_path, zoom):
     np.testing.assert_array_equal(found.visibility > 0.9, visible[0].numpy())
 
 
+@pytest.mark.slow
 def test_the_inner_network_is_asked_what_the_predictor_asks_it(fake, tmp_path, zoom):
     """The same frames and points in one pass, with the same support points."""
     made = runner(tmp_path)
@@ -92,6 +96,7 @@ def test_the_inner_network_is_asked_what_the_predictor_asks_it(fake, tmp_path, z
     torch.testing.assert_close(*asked, atol=1e-3, rtol=0)
 
 
+@pytest.mark.slow
 def test_scores_of_the_inner_network_and_booleans_of_the_others(fake, tmp_path, zoom):
     frames = zoom.frames.copy()
     frames[5:7, :, :, 2] = 25  # everything looks a little different: vis 0.67, times 0.95 that is 0.64
@@ -107,6 +112,7 @@ def test_scores_of_the_inner_network_and_booleans_of_the_others(fake, tmp_path, 
         assert (found.confidence == 1).all()
 
 
+@pytest.mark.slow
 def test_integer_queries_are_not_rounded_on_the_way(fake, tmp_path, zoom):
     found = runner(tmp_path).track(zoom.frames, np.array([[0, 30, 20], [7, 33, 21]]))
     expected = runner(tmp_path).track(zoom.frames, np.array([[0, 30, 20], [7, 33, 21]], np.float32))
@@ -128,6 +134,7 @@ def test_frames_of_other_shapes(fake, tmp_path):
 # ---------------------------------------------------------------------------------------------- passes and chunks
 
 
+@pytest.mark.slow
 def test_points_at_once_bounds_a_call_and_changes_nothing(fake, tmp_path, zoom):
     whole, parts = runner(tmp_path), runner(tmp_path, points_at_once=4)
     expected, found = whole.track(zoom.frames, QUERIES), parts.track(zoom.frames, QUERIES)
@@ -155,6 +162,7 @@ def test_an_online_model_sees_overlapping_chunks_of_every_length_of_video(fake, 
     assert max(calls) <= window
 
 
+@pytest.mark.slow
 def test_online_and_offline_agree(fake, tmp_path):
     video = Zoom(13, zoom=1.01)
     queries = np.array([[0, 30, 20], [12, 33, 21], [6, 20, 14]], np.float32)
@@ -162,6 +170,7 @@ def test_online_and_offline_agree(fake, tmp_path):
     np.testing.assert_allclose(found.xy, expected.xy, atol=1e-3)
 
 
+@pytest.mark.slow
 def test_a_pass_that_nobody_needs_is_not_made(fake, tmp_path, zoom):
     first, last = QUERIES[:2], QUERIES[3:5]
     made = runner(tmp_path)
@@ -171,6 +180,7 @@ def test_a_pass_that_nobody_needs_is_not_made(fake, tmp_path, zoom):
         assert len(made.predictor.model.calls) == 1
 
 
+@pytest.mark.slow
 def test_a_direction_that_is_not_asked_for_stays_unknown(fake, tmp_path, zoom):
     one = np.array([[5, 30, 20]], np.float32)
     whole = runner(tmp_path).track(zoom.frames, one)
@@ -205,12 +215,14 @@ def test_what_is_no_number_is_unknown(fake, tmp_path, zoom):
     assert (found.score[5:, 0] > 0.5).all()
 
 
+@pytest.mark.slow
 def test_the_same_bits_again(fake, tmp_path, zoom):
     first, second = (runner(tmp_path).track(zoom.frames, QUERIES) for _ in range(2))
     for a, b in zip(first, second):
         np.testing.assert_array_equal(a, b)
 
 
+@pytest.mark.slow
 def test_a_long_video_for_an_offline_model_is_said(fake, tmp_path, zoom, monkeypatch, caplog):
     monkeypatch.setattr(cotracker_runner, "LONG_VIDEO", 7)
     runner(tmp_path).track(zoom.frames, QUERIES)

@@ -53,6 +53,7 @@ def test_follows_the_true_tracks(preset, zoom, model):
 
 @pytest.mark.parametrize("model, score", [("cotracker3-offline", 0.64), ("cotracker3-online", 1), ("cotracker2", 0)])
 @pytest.mark.parametrize("threshold", [0.6, 0.7])
+@pytest.mark.slow
 def test_the_threshold_of_visibility(preset, zoom, model, score, threshold):
     frames = zoom.frames.copy()
     frames[5, ..., 2] = 25  # everything looks a little different: visibility 0.67, confidence 0.95

@@ -63,6 +63,7 @@ def test_coordinates_are_those_of_the_frame(monkeypatch, weights):
     assert np.allclose(found.confidence, 1)
 
 
+@pytest.mark.slow
 def test_points_that_do_not_come_back_are_not_visible(monkeypatch, weights):
     """The track jumps in frame 3. Back from the end none agrees before it; back from frame 2 the first frames do."""
     one = run(monkeypatch, weights, Shifting(lost=3), returns=1)
@@ -72,6 +73,7 @@ def test_points_that_do_not_come_back_are_not_visible(monkeypatch, weights):
     assert (two.confidence[2] < 0.5).all()
 
 
+@pytest.mark.slow
 def test_points_that_leave_the_frame_are_not_visible(monkeypatch, weights):
     """1 px of 8 is 8 px of the frame's 64: from x = 5 the last of six frames is at 45, from 33 the fifth is outside."""
     monkeypatch.setattr(pips, "follow", Shifting().follow)

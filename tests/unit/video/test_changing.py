@@ -29,6 +29,7 @@ def deep(path, values, pixels="gray16le"):
 
 
 @pytest.mark.parametrize("pixels", ["gray16le", "gray12le", "gbrp16le", "yuv444p16le"])
+@pytest.mark.slow
 def test_points_follow_a_picture_within_one_level_of_8_bits(tmp_path, pixels):
     path = deep(tmp_path / "a.mkv", 29900 + 240 * GLIDING, pixels)
     frames, _ = read(path)
@@ -38,6 +39,7 @@ def test_points_follow_a_picture_within_one_level_of_8_bits(tmp_path, pixels):
     np.testing.assert_allclose(tracks.xy[-1, 0], (44, 37), atol=0.2)
 
 
+@pytest.mark.slow
 def test_one_range_serves_all_frames_wherever_reading_starts(tmp_path):
     path = deep(tmp_path / "a.mkv", 8000 + 200 * GLIDING + 50 * np.arange(8)[:, None, None])  # it warms up
     frames, _ = read(path)
@@ -77,6 +79,7 @@ def test_frames_of_another_size_keep_their_shape_and_are_no_damage(changing):
     assert "changes midway, from 96x64 to 32x64" in warning
 
 
+@pytest.mark.slow
 def test_frames_keep_their_numbers_across_the_change_for_every_reader(changing):
     options = {"start": 6, "stride": 2, "max_side": 48}
     (frames, meta), entry = read(changing, **options), only_entry(changing)

@@ -142,6 +142,7 @@ def test_no_cut_inside_the_shots_of_davis(davis):
 
 
 @pytest.mark.parametrize("times", [2, 3])
+@pytest.mark.slow
 def test_pictures_that_are_stored_several_times_are_no_cuts(davis, times):
     """As webcams in dim light, drawn animation and screen recordings store them, with a little noise of compression."""
     rng = np.random.default_rng(0)
@@ -153,6 +154,7 @@ def test_pictures_that_are_stored_several_times_are_no_cuts(davis, times):
     assert find_cuts(np.concatenate([first, second])) == [4 * times]
 
 
+@pytest.mark.slow
 def test_every_cut_between_the_shots_of_davis(davis):
     for first, second in itertools.combinations(davis, 2):
         assert find_cuts(np.concatenate([first[-5:], second[:5]])) == [5]

@@ -212,6 +212,7 @@ def test_shrunk_frames_are_the_average_of_the_original(tmp_path, codec):
         assert np.sqrt((difference**2).mean()) < 1.5
 
 
+@pytest.mark.slow
 def test_an_unknown_or_wrong_number_of_frames_is_no_problem(tmp_path, monkeypatch):
     path = encode(tmp_path / "a.mkv", pattern(200, 4, 4))
     for expected in (None, 3, 1000):

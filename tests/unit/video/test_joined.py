@@ -45,6 +45,7 @@ def assert_jumps_are_right(item, numbers, options=OPTIONS):
         pytest.param("m2ts", MARKED, 0, marks=slow),
     ],
 )
+@pytest.mark.slow
 def test_a_jump_stays_in_its_recording(tmp_path, suffix, codec, start):
     assert_jumps_are_right(joined(tmp_path, suffix, codec, start), (15, 55, 75))
 

@@ -132,6 +132,7 @@ def woven(tops, bottoms):
 
 
 @pytest.mark.parametrize("first", ["top", "bottom"])
+@pytest.mark.slow
 def test_interlaced_video_shows_things_where_they_are(tmp_path, monkeypatch, first):
     """A disc moves by 4 pixels between the two halves of a picture: without a remedy it is 2 pixels off."""
     y, x = np.mgrid[:96, :160]
@@ -154,6 +155,7 @@ def test_interlaced_video_shows_things_where_they_are(tmp_path, monkeypatch, fir
     video.close()
 
 
+@pytest.mark.slow
 def test_whole_pictures_that_are_called_interlaced_stay_whole(tmp_path):
     """As camcorders store 25 pictures per second in a format for 50 half pictures."""
     plain = encode(tmp_path / "a.mp4", smooth(12, 96, 160), *H264, fps="25")

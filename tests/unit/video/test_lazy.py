@@ -134,6 +134,7 @@ def test_decoding_a_long_video_reports_its_progress(clip, monkeypatch):
     np.testing.assert_allclose(shares, np.arange(1, 125) / 124)
 
 
+@pytest.mark.slow
 def test_only_long_videos_stay_in_their_file_and_a_changed_one_is_refused(tmp_path):
     entry, frames, meta = made(tmp_path)
     assert isinstance(open_video(entry, OPTIONS)[0], np.ndarray)

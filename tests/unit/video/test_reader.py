@@ -73,10 +73,12 @@ def test_a_video_read_in_any_order(tmp_path, name):
 
 
 @pytest.mark.parametrize("name", ["open groups.mkv", "no times.avi"])
+@pytest.mark.slow
 def test_a_video_that_fits_into_memory(tmp_path, name):
     assert_same(entry(encode(tmp_path / name, moving(), *VIDEOS[name])), FramesOptions(), 100)
 
 
+@pytest.mark.slow
 def test_frames_that_are_never_shown_do_not_count(tmp_path):
     """VP8 stores some that only help to decode others, in packets of their own, when it encodes in two passes."""
     two = (
@@ -97,6 +99,7 @@ def test_frames_that_are_never_shown_do_not_count(tmp_path):
     assert_same(entry(path), FramesOptions(), SMALL)
 
 
+@pytest.mark.slow
 def test_half_pictures_in_packets_of_their_own_are_no_frames(tmp_path, monkeypatch):
     """As some camcorders store them. No encoder that we have does, so a list of packets stands for theirs."""
     interlaced = ("-x264opts", "tff=1", "-flags", "+ildct+ilme")
@@ -119,6 +122,7 @@ def test_damage_that_only_the_decoder_finds_costs_no_other_frame(tmp_path, monke
     video.close()
 
 
+@pytest.mark.slow
 def test_a_video_cut_by_an_edit_list(tmp_path):
     path = encode(tmp_path / "a.mp4", moving(), *OPEN)
     trimmed = run(tmp_path / "b.mp4", "-ss", "0.7", "-i", str(path), "-c", "copy")
@@ -126,11 +130,13 @@ def test_a_video_cut_by_an_edit_list(tmp_path):
     assert len(Reader(entry(trimmed), FramesOptions())) == 37
 
 
+@pytest.mark.slow
 def test_chosen_frames_in_another_size(tmp_path):
     path = encode(tmp_path / "a.mp4", moving(), *H264)
     assert_same(entry(path), FramesOptions(start=3, stride=2, max_frames=19, max_side=40), SMALL)
 
 
+@pytest.mark.slow
 def test_a_rotated_video(tmp_path):
     path = encode(tmp_path / "a.mp4", moving(), *H264)
     turned = run(tmp_path / "b.mp4", "-display_rotation:v:0", "90", "-i", str(path), "-c", "copy")
@@ -149,6 +155,7 @@ def test_images_and_entries_of_tapvid(tmp_path):
         assert_same(item, FramesOptions(start=1, stride=2, max_side=40), SMALL)
 
 
+@pytest.mark.slow
 def test_the_frame_that_is_looked_at_comes_first(tmp_path, monkeypatch):
     monkeypatch.setattr("everypoint.video.frame_cache.JUMP", 0)
     began = []

@@ -69,6 +69,7 @@ def test_backward_differences_are_to_the_left_and_upper_cell():
 # ------------------------------------------------------------------------------------------------ model
 
 
+@pytest.mark.slow
 def test_parameters_of_the_published_configuration():
     made = CadexModel(100, (480, 854), options(full=True, depth_scale=0.3), 0)
     assert sum(parameter.numel() for parameter in made.parameters()) == 1_846_404 + 304 * 5 + 100 * 144 * 256
@@ -94,6 +95,7 @@ def test_most_of_the_scene_lies_in_the_box():
 
 
 @torch.no_grad()
+@pytest.mark.slow
 def test_transport_is_lift_bijection_and_projection():
     made = model(wild=1.0)
     xy, i, j = pixels(40, FRAMES)

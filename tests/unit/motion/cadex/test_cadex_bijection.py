@@ -65,6 +65,7 @@ def test_it_starts_near_the_identity_in_every_frame():
         assert (made.carry(points, i, j, parts) - points).abs().max() < 1e-3
 
 
+@pytest.mark.slow
 def test_the_order_of_the_blocks_is_that_of_the_checkpoint():
     source, made = bijection(6, seed=1, wild=1.0), bijection(6, seed=2, wild=1.0)
     assert source.order.tolist() != made.order.tolist()

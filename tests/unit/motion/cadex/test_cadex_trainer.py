@@ -238,6 +238,7 @@ def test_points_that_land_on_the_plane_of_the_camera_leave_all_finite():
 
 
 @pytest.mark.parametrize("frames", [2, 3])
+@pytest.mark.slow
 def test_the_shortest_clips_without_a_prior(tmp_path, frames):
     made = run.prepare(camera_matches(frames, gaps=(1,)), preset(), "cpu", 0)
     rows = trained(made, tmp_path)

@@ -87,6 +87,7 @@ def test_carry_is_there_and_back():
     assert torch.equal(made.carry(points, i, j, parts), both)
 
 
+@pytest.mark.slow
 def test_what_is_carried_in_parts_does_not_depend_on_them(monkeypatch):
     made, (i, j), found = bijection(FRAMES, wild=1.0), frames(), []
     points = box_points(COUNT)

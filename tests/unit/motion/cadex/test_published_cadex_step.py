@@ -54,6 +54,7 @@ def test_terms_are_at_work_and_points_lie_in_the_tails(trainer):
     assert (points.abs() > 1).any(1).double().mean() > 0.1  # the knots end near +-1
 
 
+@pytest.mark.slow
 def test_a_changed_weight_is_noticed(trainer):
     made = trainer("cadex-nomatch")
     model = compare.literal_of(made)

@@ -99,6 +99,7 @@ def test_zero_parameters_are_the_identity(kind):
 
 
 @pytest.mark.parametrize("way", ["evaluate", "invert"])
+@pytest.mark.slow
 def test_gradients_of_value_and_parameters(way):
     raw = torch.randn(40, SPLINE.count, generator=torch.Generator().manual_seed(2), dtype=torch.float64)
     value = values(40, -2.5, 2.5)

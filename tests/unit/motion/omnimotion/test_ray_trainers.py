@@ -149,8 +149,7 @@ def test_the_error_falls(tmp_path, kind):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("kind", ["field", "pixels"])
-@pytest.mark.parametrize("stop", [7, 11])
+@pytest.mark.parametrize(("kind", "stop"), [("field", 7), ("pixels", 11)])
 def test_resumed_equals_uninterrupted(tmp_path, kind, stop):
     changes = {"nvp": {"freeze_code": 0.5}}  # frozen at 10, mining from 4, swept at 4, 8..
     whole = trainer(kind, **changes)

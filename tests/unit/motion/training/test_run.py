@@ -182,6 +182,7 @@ def test_another_seed_option_or_table_starts_afresh(inputs, tmp_path, monkeypatc
 
 
 @pytest.mark.parametrize(("matmul", "within"), [("float32", "ieee"), ("tf32", "tf32")])
+@pytest.mark.slow
 def test_a_training_has_its_precision_and_no_longer(inputs, tmp_path, monkeypatch, matmul, within):
     """As on CUDA, where it is made; steps and held-out errors alike."""
     seen, plain = [], run.products_in
@@ -203,6 +204,7 @@ def test_too_few_matches_are_one_sentence_about_the_video(inputs, tmp_path):
         optimize(*inputs, tiny_preset(), tmp_path / "out", CPU, 0)
 
 
+@pytest.mark.slow
 def test_matches_in_one_place_are_enough_for_a_model(inputs, tmp_path):
     """A blank video with one textured spot: no camera can be fitted, and nothing breaks."""
     spot = np.full((100, 2), 7.0)

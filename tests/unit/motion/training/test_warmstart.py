@@ -113,6 +113,7 @@ def test_a_missing_step_counts_as_a_still_camera_and_the_rest_goes_on(keep):
     assert corner_error(relative[None], (np.linalg.inv(path[3]) @ path[5])[None]) < 0.3
 
 
+@pytest.mark.slow
 def test_no_adjacent_pairs_at_all():
     matches = camera_matches(frames=6, gaps=(3,), square=(2.0, 0.0))
     camera = camera_motion(matches, seed=0)
@@ -157,6 +158,7 @@ def test_a_still_picture_starts_flat():
     assert np.abs(depth).max() < 0.05
 
 
+@pytest.mark.slow
 def test_cells_without_matches_have_a_depth():
     a = np.random.default_rng(0).uniform([0, 0], [10, 10], (100, 2))
     matches = table({(0, 1): (a, a + 1), (1, 0): (a + 1, a)}, 3)

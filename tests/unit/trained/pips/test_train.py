@@ -31,6 +31,7 @@ def drawn_samples(workers: int = 0, first: int = 0, **share) -> list:
     return list(batches(Samples(Sliding(count=7), 2, 3, transpose=True), first, 6, workers=workers, **share))
 
 
+@pytest.mark.slow
 def test_samples_do_not_depend_on_workers_nor_on_where_a_run_begins():
     whole = drawn_samples()
     for other in (drawn_samples(workers=2), drawn_samples(first=4)):

@@ -18,12 +18,14 @@ def saved(path, content):
     return path
 
 
+@pytest.mark.slow
 def test_published_layout(tmp_path):
     network = load_network(pips_weights(tmp_path / "model-000200000.pth"))
     for key, value in formula_network().state_dict().items():
         assert torch.equal(network.state_dict()[key], value)
 
 
+@pytest.mark.slow
 def test_prefix_of_data_parallel(tmp_path):
     state = {f"module.{key}": value for key, value in formula_network().state_dict().items()}
     network = load_network(saved(tmp_path / "a.pth", {"model_state_dict": state}))

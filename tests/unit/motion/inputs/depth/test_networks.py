@@ -148,6 +148,7 @@ def test_structure_of_zoedepth(kind, count):
 
 
 @pytest.mark.parametrize("name", ["depth-anything", "zoedepth"])
+@pytest.mark.slow
 def test_published_weights_arrive_where_the_package_itself_puts_them(small, tmp_path, name):
     """The package's own reading of published files is the reference."""
     state = saved(tmp_path / "w.safetensors", name)
@@ -402,6 +403,7 @@ def test_without_the_package_the_sentence_says_how_to_get_it(monkeypatch, name):
         depth_of(backend, *frames_and_meta(1))
 
 
+@pytest.mark.slow
 def test_zoedepth_with_two_heads_lets_its_classifier_choose(small, tmp_path, monkeypatch):
     monkeypatch.setitem(zoedepth.KINDS, "routed", ((64, 64), 80.0))
     state, found = random_weights(zoedepth.network("routed")), []

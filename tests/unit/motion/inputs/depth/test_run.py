@@ -150,6 +150,7 @@ def test_an_altered_file_is_refused(written, damage):
         load_depth(written)
 
 
+@pytest.mark.slow
 def test_finding_a_backend_imports_no_network():
     code = (
         "import sys, everypoint.motion.inputs.depth.prior;"

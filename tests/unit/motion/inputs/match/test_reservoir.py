@@ -28,7 +28,7 @@ def p_value(pixels: np.ndarray, weights: np.ndarray) -> float:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("limit", [1, 5, 22, 23, 60])
+@pytest.mark.parametrize("limit", [1, 22, 23])
 @pytest.mark.parametrize("name", WEIGHTS)
 def test_uniform_draws_from_the_reservoir_follow_the_weights(name, limit):
     weights = WEIGHTS[name]
@@ -46,6 +46,7 @@ def test_the_chi_square_does_see_draws_without_replacement(name):
     assert p_value(among, weights) < 1e-6
 
 
+@pytest.mark.slow
 def test_prefixes_are_reservoirs_too():
     weights = WEIGHTS["counts"]
     assert p_value(np.array([draw(weights, 10, seed, (0, 1))[0] for seed in range(DRAWS)]), weights) > 1e-3

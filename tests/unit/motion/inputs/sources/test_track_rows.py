@@ -86,6 +86,7 @@ def test_blocks_change_nothing(monkeypatch, block, pending):
         np.testing.assert_array_equal(getattr(parts.rows(0), name), getattr(whole.rows(0), name))
 
 
+@pytest.mark.slow
 def test_the_draw_is_even_and_another_for_every_pair():
     """Each of 60 tracks has 12 of 60 chances in each pair; over seeds and pairs its count is binomial."""
     frames, count, limit, seeds = 5, 60, 12, 300

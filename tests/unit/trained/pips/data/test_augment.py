@@ -44,6 +44,7 @@ def test_the_draw_depends_on_the_seed_alone(picture):
     assert len({new.tobytes() for new in once}) == 31 - unchanged
 
 
+@pytest.mark.slow
 def test_transforms_are_drawn_independently_of_each_other(picture):
     """Shifted colours without changed brightness, and the reverse, are as frequent as both together."""
     chain = augment._chain()

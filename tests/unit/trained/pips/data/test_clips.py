@@ -58,6 +58,7 @@ def test_a_clip_comes_back(folder):
     assert {array.dtype for array in clip[1:4]} == {np.dtype(np.float32)}
 
 
+@pytest.mark.slow
 def test_tracks_are_drawn_by_seed_index_and_epoch_known_ones_first(folder):
     clips = dataset(folder, points=6)
     first = [clips.sample(0, epoch).trajs[0] for epoch in range(6)]

@@ -99,6 +99,7 @@ def test_a_second_run_makes_nothing(undisturbed, monkeypatch, root):
     assert run(begin(root, folder)) == counts
 
 
+@pytest.mark.slow
 def test_clips_of_a_range_are_those_of_the_whole(undisturbed, root, tmp_path):
     files, _, _ = undisturbed
     made = begin(root, tmp_path)
@@ -109,6 +110,7 @@ def test_clips_of_a_range_are_those_of_the_whole(undisturbed, root, tmp_path):
     assert found.items() <= files.items()
 
 
+@pytest.mark.slow
 def test_the_old_layout_gives_the_same_clips(undisturbed, tmp_path):
     run(begin(write_set(tmp_path / "old", layout="v1.0"), tmp_path / "clips"))
     assert files_of(tmp_path / "clips") == undisturbed[0]
@@ -159,6 +161,7 @@ def test_reasons_are_told_and_counted(root, tmp_path, caplog):
     assert "; step 000001/8; this_step 000000; rtime " in caplog.text
 
 
+@pytest.mark.slow
 def test_half_of_the_tracks_are_enough_when_full_clips_are_not_asked_for(root, tmp_path, caplog):
     caplog.set_level(logging.INFO)
     keys = {"points": 198, "strides": (1,), "augment": False}
@@ -173,6 +176,7 @@ def test_half_of_the_tracks_are_enough_when_full_clips_are_not_asked_for(root, t
     assert all(len(np.unique(table[0, :, :2], axis=0)) < 198 for table in repeated)
 
 
+@pytest.mark.slow
 def test_files_that_cannot_be_read_stop_no_other_and_are_tried_again(tmp_path, undisturbed):
     source = write_set(tmp_path / "source")
     picture = source / "train" / "seq0" / "rgbs" / "rgb_00002.jpg"
@@ -222,6 +226,7 @@ def drawn(root: Path, compat: bool, index: int, augment: bool = True) -> pipelin
     return pipeline.draw(sequence_folders(root, "train")[0], np.arange(5) + 4, options, (0, index, 0))
 
 
+@pytest.mark.slow
 def test_compat_changes_positions_and_nothing_that_is_drawn(root):
     compared = 0
     for index in range(12):

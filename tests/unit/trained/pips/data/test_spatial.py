@@ -119,6 +119,7 @@ def test_walk(seed):
     np.testing.assert_array_equal(moved.seen, tracks.seen)
 
 
+@pytest.mark.slow
 def test_walk_moves_scale_and_place_within_limits():
     for seed in range(40):
         scales = spatial.scale_walk(200, np.random.default_rng(seed))
