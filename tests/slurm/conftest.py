@@ -9,7 +9,6 @@ import os
 import re
 import shutil
 import signal
-import statistics
 import subprocess
 import sys
 import threading
@@ -235,12 +234,12 @@ def overrides(steps: int) -> dict:
 
 
 def steps_in(seconds: float) -> int:
-    """How many steps of that optimisation this processor takes in so many seconds."""
+    """How many steps of that optimisation this processor takes in so many seconds at its fastest."""
     made, ends = trainer(load_preset("motion-model", overrides(60))), []
     for step in range(60):
         made.step(step)
         ends.append(time.process_time())
-    return round(seconds / statistics.median(b - a for a, b in itertools.pairwise(ends)))
+    return round(seconds / min(b - a for a, b in itertools.pairwise(ends)))
 
 
 @pytest.fixture(scope="session")

@@ -284,6 +284,10 @@ def test_trackers(name, tmp_path, monkeypatch):
         "pips2": lambda: {
             "weights": str(pips_weights(tmp_path / "pips.pth")), "size": [128, 128], "iterations": 1, "returns": 1,
         },
+        "best": lambda: {
+            "points": {"weights": _raft(tmp_path, small=True)},
+            "looks": {"weights": authors_file(tmp_path, "dinov2-vits14")},
+        },
         "chain": dict,
         "draft": dict,
     }.get(name, lambda: {"points": {"weights": _raft(tmp_path, small=True)}})()  # fmt: skip

@@ -1,6 +1,6 @@
 """Runs jobs of a finished workflow again, each disturbed in one way, and tells how each one ended.
 
-Run as ``python -m tests.workflow.disturbed`` in the folder of the workflow. ``full`` makes every write fail, as on a
+Run as a script in the folder of the workflow. ``full`` makes every write fail, as on a
 full disk. ``SIGTERM`` or another signal arrives while the job writes its first result; ``preempted`` is SIGTERM in a
 job of SLURM. Results are deleted first, so later jobs must not need them.
 

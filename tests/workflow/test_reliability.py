@@ -9,7 +9,6 @@ import json
 import os
 import re
 import subprocess
-import sys
 from pathlib import Path
 
 import cv2
@@ -17,6 +16,7 @@ import pytest
 
 from everypoint.artifacts import atomic
 from tests.workflow.conftest import ROOT, STARTED, WILDCARDS, Run, Workflow, frames_of, sha256, truth_of
+from tests.workflow.zygote import forking_python
 
 pytestmark = pytest.mark.slow
 METHOD = "motion-model"
@@ -50,8 +50,8 @@ def jobs_of(run: Run) -> list[tuple[str, dict[str, str]]]:
 def disturbed(workflow: Workflow, jobs: list[tuple[str, str, dict[str, str]]]) -> list[dict]:
     """How jobs end that are disturbed; see disturbed.py."""
     done = subprocess.run(
-        [sys.executable, "-m", "tests.workflow.disturbed"], cwd=workflow.folder, input=json.dumps(jobs), text=True,
-        capture_output=True, check=False, env={**os.environ, "PYTHONPATH": str(ROOT)},
+        [forking_python(), Path(__file__).with_name("disturbed.py")], cwd=workflow.folder, input=json.dumps(jobs),
+        text=True, capture_output=True, check=False, env={**os.environ, "PYTHONPATH": str(ROOT)},
     )  # fmt: skip
     assert done.returncode == 0, done.stderr
     return json.loads(done.stdout)

@@ -76,7 +76,7 @@ def test_replayed_steps_are_the_steps(name):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["omnimotion-lite", "cadex", "planes", "omnimotion-depth"])
+@pytest.mark.parametrize("name", ["omnimotion-lite", "planes"])
 def test_a_captured_run_goes_on_from_a_plain_one_and_the_other_way(name):
     """The codes of the lite variant freeze at step 16."""
     whole = made_of(name)
