@@ -40,16 +40,26 @@ def beating(lock: Path) -> Iterator[str | None]:
     thread = threading.Thread(target=beat, name="heartbeat", daemon=True)
     thread.start()
     try:
-        others = (path for path in lock.parent.glob(f"{glob.escape(lock.name)}.*@*") if path != own)
-        yield next(filter(None, (_living(path, host, now) for path in others)), None)
+        yield next(filter(None, (_living(path, host, now) for path in _signs(lock) if path != own)), None)
     finally:
         ended.set()
         thread.join()
         _remove(own)
 
 
+def wait_for_silence(lock: Path) -> None:
+    """Wait until the present holders of a lock have ended or died. Others do not see who waits."""
+    for path in _signs(lock):
+        while (last := _touched(path)) is not None and _beats(path, last, SILENCE):
+            pass
+
+
+def _signs(lock: Path) -> list[Path]:
+    return list(lock.parent.glob(f"{glob.escape(lock.name)}.*@*"))
+
+
 def _living(path: Path, here: str, now: float) -> str | None:
-    """The name of a file's holder if it touches the file again. The file of a dead one is removed."""
+    """The name of a file's holder if it touches the file again."""
     named, last = re.search(r"\.(\d+)@(.+)", path.name), _touched(path)
     if named is None or last is None:
         return None
@@ -58,12 +68,17 @@ def _living(path: Path, here: str, now: float) -> str | None:
     seconds = 0 if is_gone else min(round(last + SILENCE - now), SILENCE)
     if seconds > 0:
         logger.warning("Waiting up to %d s to see whether %s still uses %s.", seconds, name, path.parent)
+    return name if _beats(path, last, seconds) else None
+
+
+def _beats(path: Path, last: float, seconds: int) -> bool:
+    """Whether a file is touched again within so many seconds. If not, it is removed."""
     for _ in range(seconds):
         time.sleep(1)
         if (touched := _touched(path)) != last:
-            return name if touched else None
+            return touched is not None
     _remove(path)
-    return None
+    return False
 
 
 def _touched(path: Path) -> float | None:

@@ -16,6 +16,7 @@ from typing import Any
 
 from everypoint import __version__
 from everypoint.artifacts import atomic, events
+from everypoint.artifacts.heartbeat import beating, wait_for_silence
 from everypoint.artifacts.locks import remove, take, wait_for
 from everypoint.artifacts.result import record_path
 from everypoint.config.load import deep_merge
@@ -164,22 +165,28 @@ def _alone(log: Path, name: str, fingerprint: str) -> Iterator[bool]:
     """
     path = log.with_name(f".{log.stem}.lock")
     path.parent.mkdir(parents=True, exist_ok=True)
+    sentence = f"\n{name}: another process is still running this job, see {log}"
     file, waited = take(path), False
-    if file is None:
-        sentence = f"another process is still running this job, see {log}"
-        if not slurm.is_job():
-            print(f"\n{name}: {sentence}; wait for it or stop it, then run again.", file=sys.stderr)  # noqa: T201 - as in run
-            sys.exit(EXIT_TRY_AGAIN)
-        print(f"\n{name}: {sentence}; waiting for it.", file=sys.stderr, flush=True)  # noqa: T201
-        waited = path.exists() and path.read_text() == fingerprint
-        file = wait_for(path)
-    try:
-        with contextlib.suppress(OSError):  # a full disk: the stage itself will explain that
-            os.truncate(file, 0)
-            os.write(file, fingerprint.encode())
-        yield waited
-    finally:
-        remove(path, file)
+    with contextlib.ExitStack() as beat:
+        while file is None or beat.enter_context(beating(path)):  # a lock may hold on one node only
+            beat.close()
+            if file is not None:
+                os.close(file)
+            if not slurm.is_job():
+                print(f"{sentence}; wait for it or stop it, then run again.", file=sys.stderr)  # noqa: T201 - as in run
+                sys.exit(EXIT_TRY_AGAIN)
+            print(f"{sentence}; waiting for it.", file=sys.stderr, flush=True)  # noqa: T201
+            waited = path.exists() and path.read_text() == fingerprint
+            if file is not None:
+                wait_for_silence(path)
+            file = wait_for(path)
+        try:
+            with contextlib.suppress(OSError):  # a full disk: the stage itself will explain that
+                os.truncate(file, 0)
+                os.write(file, fingerprint.encode())
+            yield waited
+        finally:
+            remove(path, file)
 
 
 def _fingerprint(snakemake: Any) -> str:

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
+import errno
 import fcntl
 import logging
 import os
 import signal
+import socket
+import time
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -13,10 +17,11 @@ import numpy as np
 import pytest
 from snakemake.iocontainers import Namedlist
 
-from everypoint.artifacts import atomic, events
+from everypoint.artifacts import atomic, events, locks
 from everypoint.errors import ArtifactError, InputError
 from everypoint.host import progress
 from everypoint.jobs import job
+from tests.unit.plan.test_other_nodes import failing
 
 
 @pytest.fixture
@@ -246,3 +251,49 @@ def test_a_stage_gets_what_its_arguments_name():
         "device": "cpu",
         "threads": 3,
     }
+
+
+@pytest.fixture(params=["each node its own", "none"])
+def nodes(snakemake, monkeypatch, request):
+    """A file system whose locks do not reach other nodes. This process is on node1."""
+    lock = failing(errno.ENOSYS) if request.param == "none" else lambda *_, **__: True
+    monkeypatch.setattr(locks, "lock_descriptor", lock)
+    monkeypatch.setattr(socket, "gethostname", lambda: "node1")
+
+
+def test_a_job_on_another_node_leaves_the_files_of_the_first(snakemake, nodes, monkeypatch, tmp_path):
+    work, logs = tmp_path / "1of2.unfinished", lock_of(snakemake).parent
+
+    def first():
+        work.mkdir()
+        monkeypatch.setattr(socket, "gethostname", lambda: "node2")
+        monkeypatch.setattr(time, "sleep", lambda _: [os.utime(sign, (1, 1)) for sign in logs.glob("*@node1")])
+        with contextlib.suppress(SystemExit):
+            job.run(snakemake, work.rmdir)  # as a window's job ends
+
+    job.run(snakemake, first)
+    assert work.exists()
+    assert os.listdir(logs) == ["frames.log"]
+
+
+@pytest.mark.parametrize(("end", "wait", "expected"), [("finishes", 200, []), ("dies", 259, ["again"])])
+def test_under_slurm_it_waits_for_another_node(snakemake, nodes, monkeypatch, capfd, end, wait, expected):
+    monkeypatch.setenv("SLURM_JOB_ID", "7")
+    lock, slept, ran = lock_of(snakemake), [], []
+    lock.parent.mkdir()
+    lock.write_text(job._fingerprint(snakemake))
+    (sign := lock.with_name(f"{lock.name}.7@node2")).touch()
+
+    def sleep(seconds):
+        slept.append(seconds)
+        if len(slept) < 200:
+            os.utime(sign, (len(slept),) * 2)
+        elif end == "finishes":
+            Path(snakemake.output[0]).write_text("of the first")
+            sign.unlink()
+
+    monkeypatch.setattr(time, "sleep", sleep)
+    job.run(snakemake, lambda: ran.append("again"))
+    assert (sum(slept), ran) == (wait, expected)
+    assert capfd.readouterr().err.count("waiting for it") == 1
+    assert os.listdir(lock.parent) == ["frames.log"]
