@@ -48,6 +48,8 @@ CONTAINERS = {
     )
 }
 HEAD = 1200  # bytes in which these can be told
+TRANSPORT_STREAMS = ("mpeg-ts", "m2ts")
+JOINABLE = (*TRANSPORT_STREAMS, "mpeg", "ogg")  # recordings can be joined end to end; no header tells their length
 
 
 def container_of(path: Path) -> str:

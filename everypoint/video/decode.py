@@ -28,6 +28,7 @@ from everypoint.errors import InputError, ResourceError, some
 from everypoint.host.progress import Progress
 from everypoint.video.bars import BarDetector
 from everypoint.video.calibration import Calibration, calibrated, of_stills, of_stream
+from everypoint.video.containers import JOINABLE
 from everypoint.video.cuts import CutDetector
 from everypoint.video.discover import Entry
 from everypoint.video.ffmpeg import Stream, probe
@@ -247,7 +248,7 @@ def damage(log: Log, stream: Stream, times: list[float], options: FramesOptions)
         return []
     end = times[-1] + 2 * (times[-1] - times[0]) / (len(times) - 1)
     length = (stream.duration or 0.0) - 0.01  # it is rounded
-    short = not stream.audio and end < 0.9 * length
+    short = not stream.audio and stream.container not in JOINABLE and end < 0.9 * length
     if stream.cut_off or short:  # with sound we cannot tell, because it may be longer than the video
         return [f"the file is incomplete; the {len(times)} frames up to {times[-1]:.2f} s are used"]
     return []

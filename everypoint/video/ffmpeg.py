@@ -220,8 +220,9 @@ STORED_TIMES = ["-copyts", "-start_at_zero"]  # the same after any jump, but not
 def input_options(path: Path, container: str) -> list[str]:
     """The options with which ffmpeg opens a file of ours: as this container, and nothing else."""
     _, _, demuxer, formats = CONTAINERS[container]
+    threads = 1 if container == "ogg" else processors()  # several would miss the headers of a second, chained stream
     return [
-        "-threads", str(processors()), "-max_pixels", str(MAX_PIXELS), "-protocol_whitelist", "file",
+        "-threads", str(threads), "-max_pixels", str(MAX_PIXELS), "-protocol_whitelist", "file",
         "-format_whitelist", formats or demuxer, "-f", demuxer, "-i", f"file:{os.path.abspath(path)}",
     ]  # fmt: skip
 

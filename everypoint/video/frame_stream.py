@@ -11,6 +11,7 @@ from typing import cast
 import numpy as np
 
 from everypoint.errors import InputError
+from everypoint.video.containers import TRANSPORT_STREAMS
 from everypoint.video.ffmpeg import ALPHA_DECODERS, QUIET, STORED_TIMES, Stream, input_options, processors
 from everypoint.video.paths import shown
 from everypoint.video.pixels import check_pixels, over_black, resize_frame
@@ -110,8 +111,10 @@ class FrameStream:
     def _command(self) -> list[str]:
         stream = self.stream
         decoder = ["-c:v", ALPHA_DECODERS[stream.codec]] if stream.alpha and stream.codec in ALPHA_DECODERS else []
+        # Where transport streams were joined, a whole frame counts as corrupt. The decoder reports real damage.
+        discard = [] if stream.container in TRANSPORT_STREAMS else ["-fflags", "+discardcorrupt"]
         return [
-            ffmpeg_path(), *QUIET, "-filter_threads", str(processors()), *decoder, "-fflags", "+discardcorrupt",
+            ffmpeg_path(), *QUIET, "-filter_threads", str(processors()), *decoder, *discard,
             *(["-reinit_filter", "0"] if fits_frames(stream) else []),  # new filters would count frames from 0 again
             *([*STORED_TIMES, "-noaccurate_seek", "-ss", f"{self.seek[0]:.6f}"] if self.seek else []),
             *input_options(stream.path, stream.container), "-map", f"0:{stream.number}",

@@ -10,6 +10,7 @@ from fractions import Fraction
 import numpy as np
 
 from everypoint.artifacts.video import VideoMeta
+from everypoint.video.containers import JOINABLE
 from everypoint.video.ffmpeg import STORED_TIMES, Stream, examine
 
 _KEY, _CORRUPT, _DISCARD = 1, 2, 4  # AV_PKT_FLAG_* in ffmpeg's libavcodec/packet.h
@@ -17,8 +18,8 @@ _NO_TIME = 2**62  # ffmpeg prints the smallest number for a missing time
 _LEADING = 4  # frames that are stored after a keyframe, but may be shown before it and need the one before
 # Options that list packets without decoding them; see ffmpeg's muxer framecrc.
 _LIST = ("-c", "copy", "-copyinkf", "-copypriorss", "1", "-avoid_negative_ts", "disabled", "-f", "framecrc", "pipe:1")
-# In these containers a sequential read closes gaps in time of more than ffmpeg's dts_delta_threshold; a jump cannot.
-_REPAIRED, _GAP = ("mpeg", "mpeg-ts", "m2ts", "ogg"), 10  # seconds
+_GAP = 10  # seconds; in JOINABLE containers a sequential read closes longer gaps (dts_delta_threshold), a jump cannot
+_THEORA_HEADER = 42  # bytes of the packet that starts a stream, and so each further one of a chain
 _GUESSED = ("mpeg video", "h264", "hevc", "mjpeg")  # store no times, and ffmpeg guesses other ones after a jump
 
 
@@ -58,6 +59,7 @@ class _Packet:
     dts: int
     pts: int
     flags: int
+    size: int
 
 
 def frame_index(stream: Stream) -> FrameIndex | None:
@@ -107,19 +109,21 @@ def _packets(stream: Stream) -> tuple[list[_Packet], Fraction]:
 
 def _is_joined(stream: Stream, packets: list[_Packet], unit: Fraction) -> bool:
     """Whether the clock restarts or leaps, as in recordings joined end to end. A time then identifies no frame."""
+    if stream.codec == "theora" and any(packet.flags & _KEY and packet.size == _THEORA_HEADER for packet in packets):
+        return True
     timed = [packet for packet in packets if abs(packet.pts) < _NO_TIME and not packet.flags & _DISCARD]
     latest = itertools.accumulate((packet.pts for packet in timed), max)
     if any(packet.flags & _KEY and packet.pts <= before for packet, before in zip(timed[1:], latest, strict=False)):
         return True
     steps = (after.dts - before.dts for before, after in itertools.pairwise(packets))
-    return stream.container in _REPAIRED and max(steps, default=0) * unit > _GAP
+    return stream.container in JOINABLE and max(steps, default=0) * unit > _GAP
 
 
 def _packet(line: bytes) -> _Packet:
     """Parse ``stream, dts, pts, duration, size, checksum[, F=flags]...`` of ffmpeg's muxer ``framecrc``."""
     cells = line.split(b",")
     flags = next((int(cell.strip()[2:], 16) for cell in cells[6:] if cell.strip().startswith(b"F=")), _KEY)
-    return _Packet(int(cells[1]), int(cells[2]), flags)
+    return _Packet(int(cells[1]), int(cells[2]), flags, int(cells[4]))
 
 
 def _ordered(packets: list[_Packet], unit: Fraction) -> FrameIndex | None:

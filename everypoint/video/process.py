@@ -129,6 +129,7 @@ class Log:
     alpha_mode: bool = False
     woven: tuple[int, int, int] = (0, 0, 0)  # pictures with the top or bottom half earlier, and whole ones
     errors: list[str] = field(default_factory=list)
+    skipping: bool = False  # the decoder has skipped a packet that is no frame, which ffmpeg will call an error
     damaged: int = 0  # frames that the decoder reports as corrupt
     sizes: set[tuple[int, int]] = field(default_factory=set)  # (H, W) that frames had after a change of their format
 
@@ -163,6 +164,10 @@ class Log:
                 self.sizes.add((int(match[2]), int(match[1])))
         elif "non monotonically increasing dts" in line and "image2pipe" in line:
             pass  # about our numbers for decoded frames, which start again after such a change
+        elif "Header packet passed to frame decoder" in line:  # between chained Theora streams
+            self.skipping = True
+        elif self.skipping and "Error submitting packet" in line:
+            self.skipping = False
         elif "corrupt decoded frame" in line:
             self.damaged += 1
         elif "[error]" in line or "[fatal]" in line:

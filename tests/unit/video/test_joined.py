@@ -1,5 +1,7 @@
 """Recordings joined end to end, whose time stamps restart: a jump gives the frames of a sequential read."""
 
+import contextlib
+
 import numpy as np
 import pytest
 
@@ -8,12 +10,14 @@ from everypoint.video.decode import read_frames
 from everypoint.video.ffmpeg import probe
 from everypoint.video.lazy import LazyFrames
 from everypoint.video.packets import frame_index, index_of
+from everypoint.video.reader import Reader
 from tests.unit.video.clips import encode, run
 from tests.unit.video.test_reader import H264, SMALL, assert_same, entry, moving
 
 MPEG2 = ("-c:v", "mpeg2video", "-g", "10", "-bf", "2")
 # Without this flag the last packet of the first recording counts as corrupt, which alone rules out jumps.
 MARKED = (*H264, "-mpegts_flags", "initial_discontinuity")
+THEORA = ("-c:v", "libtheora", "-q:v", "10")
 OPTIONS = FramesOptions(on_cut="ignore")
 slow = pytest.mark.slow
 
@@ -48,6 +52,34 @@ def assert_jumps_are_right(item, numbers, options=OPTIONS):
 @pytest.mark.slow
 def test_a_jump_stays_in_its_recording(tmp_path, suffix, codec, start):
     assert_jumps_are_right(joined(tmp_path, suffix, codec, start), (15, 55, 75))
+
+
+@pytest.mark.parametrize(
+    ("suffix", "codec", "second"),
+    [
+        ("ts", H264, ()),
+        pytest.param("ts", MPEG2, ("-output_ts_offset", "100"), marks=slow),
+        pytest.param("m2ts", H264, (), marks=slow),
+        pytest.param("vob", MPEG2[:4], ("-output_ts_offset", "100"), marks=slow),
+        ("ogv", THEORA, ("-q:v", "3")),
+        pytest.param("ogv", THEORA, ("-output_ts_offset", "2.4"), marks=slow),
+    ],
+)
+def test_joined_recordings_have_the_frames_of_both(tmp_path, suffix, codec, second):
+    a, b = np.split(moving(120), 2)
+    parts = encode(tmp_path / f"a.{suffix}", a, *codec, fps="25"), tmp_path / f"b.{suffix}"
+    encode(parts[1], 255 - b, *codec, *second, fps="25")
+    (path := tmp_path / f"joined.{suffix}").write_bytes(b"".join(part.read_bytes() for part in parts))
+    frames, meta = read_frames(entry(path), OPTIONS)
+    assert np.array_equal(frames, np.concatenate([read_frames(entry(part), OPTIONS)[0] for part in parts]))
+    assert (meta.frames, meta.warnings) == (120, [])
+    assert frame_index(probe(path)) is None
+
+
+def test_the_headers_of_a_chained_stream_are_no_frames(tmp_path):
+    copied = run(tmp_path / "copied.ogv", "-i", str(joined(tmp_path, "ogv", THEORA, 3).path), "-c", "copy")
+    with contextlib.closing(Reader(entry(copied), OPTIONS)) as reader:
+        assert len(reader) == 120
 
 
 @slow
