@@ -11,6 +11,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, cast
 
+from everypoint.artifacts.folder import fingerprint_of
 from everypoint.artifacts.result import Result
 from everypoint.config.base import Method
 from everypoint.config.trackers import DraftPreset, ModelPreset, Preset, WalkPreset
@@ -19,6 +20,7 @@ from everypoint.plan import costs
 from everypoint.plan.legacy import has_former_model, whole_frames
 from everypoint.plan.preset_jobs import Job, jobs_of, window_options
 from everypoint.plan.videos import Videos
+from everypoint.points.formats.deeplabcut import surroundings
 from everypoint.points.units import names_a_length
 from everypoint.video.discover import Entry
 
@@ -169,7 +171,9 @@ class Rules:
         entry = self.videos.entry(wildcards.video)
         mask = entry.mask if self.videos.queries_of(wildcards.video).mask != "ignore" else None
         scale = entry.measure if entry.measure and entry.queries and names_a_length(entry.queries) else None
-        return self.videos.content(*filter(None, (entry.annotations, entry.queries, mask, scale)))
+        content = self.videos.content(*filter(None, (entry.annotations, entry.queries, mask, scale)))
+        project = entry.queries and surroundings(entry.queries, entry.path.absolute())
+        return f"{content} {fingerprint_of(repr(project))[:16]}" if project else content
 
     # ---------------------------------------------------------------------------------- rules: flow to tracks
 

@@ -17,9 +17,12 @@ from everypoint.points.labels import Cells, Collected, Labels, Source
 from everypoint.points.query_rows import text_in
 from everypoint.points.table import Table, plain
 from everypoint.video.image_header import image_size
+from everypoint.video.names import likeness_of
 from everypoint.video.paths import bytes_of, image_files, shown
 
 LIKELY = 0.6  # DeepLabCut's default pcutoff, below which it does not show a prediction
+NETWORKS = ("dlc", "deepcut")  # how the names of scorers that are no people start
+SETTINGS = ("skeleton", "video_sets", "cropping", "x1", "x2", "y1", "y2")  # what we read of a project's config.yaml
 ALONE = "single"  # the individual that has the unique body parts
 
 log = logging.getLogger(__name__)
@@ -43,12 +46,12 @@ def read(source: Source) -> Labels | None:
     first, found = min(min(of.values()) for of in columns.values()), Collected(source)
     points = [(found.point(*name), of["x"], of["y"], of.get("likelihood")) for name, of in columns.items()]
     folder, frame_of = _folder(source, table, first), _frame_numbers(source)
-    name, scorer, config = source.path.name.lower(), table.header[first].lower(), _config(source)
-    predicted = not folder or name.startswith("machinelabels") or scorer.startswith(("dlc", "deepcut"))
+    name, scorer, config = source.path.name.lower(), table.header[first].lower(), _config(source.path, source.video)
+    predicted = not folder or name.startswith("machinelabels") or scorer.startswith(NETWORKS)
     least = LIKELY if predicted and "collecteddata" not in name else 0  # refined labels keep their old likelihood
     crops = [] if scorer == "everypoint" else _crops(config, folder)
-    assumed = functools.cache(lambda: _assumed(source, crops))
-    origin = None if folder else _origin_of_results(source)
+    assumed = functools.cache(lambda: _assumed(source, crops, known=bool(config) or scorer == "everypoint"))
+    origin = None if folder else _origin_of_results(source.path, source.video)
     with Cells(table) as cells:
         for line, row in rows:
             own, image = _image(row[:first])
@@ -104,17 +107,16 @@ def _image(index: list[str]) -> tuple[str, str]:
 
 
 def _folder(source: Source, table: Table, first: int) -> str:
-    """Which folder of images belongs to the video."""
+    """Which folder of images belongs to the video; empty for results, whose name is the video's and the scorer's."""
     folders = list(filter(None, dict(_image(cells[:first]) for _, cells in table.rows())))
-    if not folders:
-        return ""
-    folder = source.video.stem if source.video.stem in folders else folders[0]
-    if folder != source.video.stem:
-        why = f"its labels are of {shown(some(folders, 3))}"
-        if len(folders) > 1:
-            raise InputError(f"{source.name} has no labels of {shown(source.video.stem)}", why)
-        log.warning("%s: %s; they are used for %s", source.name, why, shown(source.video.name))
-    return folder
+    scorer, stem = table.header[first], source.video.stem
+    analysed = scorer.lower().startswith(NETWORKS) and re.match(rf"(.+?)[-_. ]*{re.escape(scorer)}", source.path.name)
+    videos = folders or ([analysed[1]] if analysed else [])
+    own = [name for name in videos if name == stem] or [of for of in videos if likeness_of(f"{of}.mp4", source.video)]
+    if not own and len(videos) > (source.entry is None):  # frames in memory have no name
+        cure = f"if the video was renamed, correct its name in the table's {'rows' if folders else 'name'}"
+        raise InputError(f"{source.name} has no labels of {shown(stem)}", f"they are of {shown(some(videos, 3))}", cure)
+    return (own or folders)[0] if folders else ""
 
 
 def _crops(config: dict[str, Any], folder: str) -> list[list[int]]:
@@ -125,10 +127,10 @@ def _crops(config: dict[str, Any], folder: str) -> list[list[int]]:
     return [crop for text in texts if len(crop := list(map(int, re.findall(r"\d{1,9}", str(text))))) == 4]
 
 
-def _origin_of_results(source: Source) -> tuple[int, int] | None:
+def _origin_of_results(table: Path, video: Path) -> tuple[int, int] | None:
     """The corner of the crop that was analysed, from the metadata. ``config.yaml`` may have changed since."""
-    stem = re.sub("(_el|_bx|_sk)?(_filtered|filtered)?$", "", source.path.stem)
-    folders, endings = (source.path.parent, source.video.parent), ("_meta.pickle", "includingmetadata.pickle")
+    stem = re.sub("(_el|_bx|_sk)?(_filtered|filtered)?$", "", table.stem)
+    folders, endings = (table.parent, video.parent), ("_meta.pickle", "includingmetadata.pickle")
     files = [file for folder in folders for end in endings if (file := folder / (stem + end)).is_file()]
     crops = (integers_under("cropping_parameters", bytes_of(file)) for file in files)
     return next(((crop[0], crop[2]) for crop in crops if len(crop) == 4), None)
@@ -147,7 +149,11 @@ def _origin_of_image(source: Source, crops: list[list[int]], folder: str, image:
     raise InputError(f"{source.name} does not fit {source.meta.name}", why, "enter their crop in config.yaml")
 
 
-def _assumed(source: Source, crops: list[list[int]]) -> tuple[int, int]:
+def _assumed(source: Source, crops: list[list[int]], *, known: bool) -> tuple[int, int]:
+    """The corner of the crop where neither images nor metadata show it; ``known``: the project has been found."""
+    if not known:
+        cure = "if the video was cropped in DeepLabCut, import the table from there"
+        log.warning("%s is not in its project, so it is read as uncropped; %s", source.name, cure)
     left, top = next(((crop[0], crop[2]) for crop in crops if crop[0] or crop[2]), (0, 0))
     if left or top:
         log.warning("%s: labels are moved by (%d, %d), the corner of the crop in config.yaml", source.name, left, top)
@@ -166,13 +172,26 @@ def _frame_numbers(source: Source) -> Callable[[str], int | None]:
     return frame_of
 
 
-def _config(source: Source) -> dict[str, Any]:
-    """The ``config.yaml`` of the project that contains the table or the video; empty if there is none."""
-    near = *source.path.absolute().parents[:2], source.video.parent
+def _config(table: Path, video: Path) -> dict[str, Any]:
+    """The ``SETTINGS`` of the project that contains the table or the video; empty if there is none."""
+    near = *table.absolute().parents[:2], video.parent
     for file in (folder.parent / "config.yaml" for folder in near if folder.name in ("labeled-data", "videos")):
         if file.is_file():
             try:
-                return read_yaml(file)
+                if found := {key: value for key, value in read_yaml(file).items() if key in SETTINGS}:
+                    return found
             except ConfigError as error:
-                log.warning("%s is read without its skeleton and crop: %s", source.name, error)
+                log.warning("%s is read without its skeleton and crop: %s", shown(table.name), error)
     return {}
+
+
+def surroundings(table: Path, video: Path) -> list[Any]:
+    """What other files add to the meaning of a table: skeleton and crops. Empty for a table of another program."""
+    try:
+        if b"scorer" not in bytes_of(table, 32).replace(b"\0", b"").lower():
+            return []
+        config = _config(table, video)
+        found = [config.get("skeleton"), _crops(config, video.stem), _origin_of_results(table, video)]
+    except InputError:  # the job that reads the table explains that
+        return []
+    return found if any(found) else []

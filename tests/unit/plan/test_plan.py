@@ -226,6 +226,21 @@ def test_files_beside_a_video_count_for_its_queries_alone(videos):
     assert both(mask="ignore") == ignored
 
 
+def test_a_table_of_deeplabcut_depends_on_the_crop_and_skeleton_of_its_project(videos):
+    def digest(config):
+        (videos.parent / "config.yaml").write_text(config)
+        return plan_of(methods=["chain"]).beside(of("a"))
+
+    crops = "cropping: true\nx1: 1\nx2: 9\ny1: 0\ny2: 9", "video_sets: {a.mp4: {crop: '2, 9, 0, 9'}}"
+    configs = ("iteration: 0", *crops, "skeleton: [[nose, tail]]")
+    (videos / "a.queries.csv").write_text("t,x,y\n0,1,1\n")
+    assert len(set(map(digest, configs))) == 1
+    (videos / "a.queries.csv").write_text("scorer,kim,kim\n")
+    assert len(set(map(digest, configs))) == 4
+    assert digest("iteration: 1") == plan_of(methods=["chain"]).videos.content(videos / "a.queries.csv")
+    assert digest(f"{crops[0]}\niteration: 1") == digest(crops[0])
+
+
 def test_a_misspelt_video_names_the_nearest(videos):
     (videos / "clip.mp4").touch()
     with pytest.raises(ConfigError, match="per_video has the unknown video 'clp', did you mean 'clip'"):

@@ -83,6 +83,25 @@ def test_labels_of_cropped_images_are_moved_into_the_frame(read, tmp_path, confi
     assert read(table)["tail"] == [(2, x, y)]
 
 
+@pytest.mark.parametrize(
+    "name, text", [("CollectedData_ann.csv", LABELLED.replace("clip", "other")), ("otherDLC_net_50.csv", RESULTS)]
+)
+def test_a_table_of_another_video_is_refused(read, tmp_path, name, text):
+    with pytest.raises(InputError, match="has no labels of clip: they are of other; if the video was renamed"):
+        read(written(tmp_path / name, text))
+    assert read(written(tmp_path / name.replace("other", "Clip"), text.replace("other", "Clip")))
+    assert read_labels(tmp_path / name, META)  # frames in memory have no name
+
+
+@pytest.mark.parametrize("text", [LABELLED, RESULTS])
+@pytest.mark.parametrize("config, warned", [(None, True), ("methods: [quick]", True), ("cropping: false", False)])
+def test_a_table_away_from_its_project_is_read_with_a_warning(read, tmp_path, caplog, text, config, warned):
+    if config:
+        written(tmp_path / "config.yaml", config)
+    read(written(tmp_path / "videos/a.csv", text))
+    assert caplog.text.count("read as uncropped") == warned
+
+
 def test_triangulated_results_are_refused(read):
     with pytest.raises(InputError, match="3-D"):
         read(RESULTS.replace("likelihood", "z"))
