@@ -77,9 +77,8 @@ def advice(needs: Needs, outdated: Container[str] = ()) -> Iterator[str]:
 
 def _on_cpu(needs: Needs, model: Result) -> float:
     """Seconds that a model takes if it is fitted without a GPU; else 0."""
-    windows = needs.plan.window_jobs(model.video, model.preset)
-    stage = "window" if windows else "optimize"
-    return 0.0 if needs.on_gpu(stage, model) else max(1, windows) * needs.seconds(stage, model)
+    jobs = [of for of in needs.plan.inputs(model) if of.stage == "window"] or [model]
+    return 0.0 if needs.on_gpu(jobs[0].stage, model) else sum(needs.seconds(of.stage, of) for of in jobs)
 
 
 def _stays_whole(plan: Plan, video: str, name: str) -> bool:

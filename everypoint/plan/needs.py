@@ -15,6 +15,7 @@ from everypoint.plan import costs
 from everypoint.plan.plan import Plan
 from everypoint.plan.points import count_points
 from everypoint.plan.preset_jobs import Job
+from everypoint.windows.ranges import windows_of
 
 Ask = Callable[..., int]  # of wildcards, and of Snakemake's attempt and threads where named
 
@@ -124,17 +125,25 @@ class Needs:
         if stage == "pseudo_depth":
             one = costs.pseudo_depth(size, job.of)
             return Cost(count * one.seconds, one.megabytes + 2 * count * one.disk / 1e6, disk=count * one.disk)
-        parts = [
-            (_cost_of(one, size), _gains(one)) for one in {(of.stage, of.key): of for of in job.with_inputs()}.values()
-        ]
-        parts.append(
-            (costs.frames(size, self.plan.videos.source_size(wildcards.video)._replace(frames=size.frames)), False)
-        )
+        planned, (frames, cuts) = self._of_fits(job, wildcards.video, [size]), self.plan.videos.cuts(wildcards.video)
+        if not cuts or not getattr(wildcards, "shard", ""):
+            return planned
+        # Snakemake asks again before it starts a job. By then the cuts are known, and every shot is a fit of its own.
+        own = windows_of(frames, job.of.window_frames, cuts).of_job(*shard_of(wildcards.shard))
+        found = self._of_fits(job, wildcards.video, [size._replace(frames=len(window)) for window in own] or [size])
+        return Cost(*map(max, planned, found))
+
+    def _of_fits(self, job: Job, video: str, sizes: list[Size]) -> Cost:
+        """Of windows that are fitted one after another, each with all its stages."""
+        jobs = {(of.stage, of.key): of for of in job.with_inputs()}.values()
+        source = self.plan.videos.source_size(video)
+        parts = [(_cost_of(one, size), _gains(one)) for size in sizes for one in jobs]
+        parts += [(costs.frames(size, source._replace(frames=size.frames)), False) for size in sizes]
         return Cost(
             seconds=sum(cost.seconds for cost, gains in parts if gains),
             single=sum(cost.single + (0.0 if gains else cost.seconds) for cost, gains in parts),
             megabytes=max(cost.megabytes for cost, _ in parts),
-            disk=sum(cost.disk for cost, _ in parts),
+            disk=sum(cost.disk for cost, _ in parts) / len(sizes),
         )
 
     def _of_method(self, stage: str, wildcards: Any, cost: Cost) -> Cost:

@@ -18,6 +18,7 @@ from everypoint.config.measure import MeasureOptions
 from everypoint.config.sections import FramesOptions, QueryOptions
 from everypoint.config.user import Config, VideoOptions
 from everypoint.errors import ArtifactError, InputError, nearest
+from everypoint.video.cache import stamp_of
 from everypoint.video.content import content_of
 from everypoint.video.discover import Entry
 from everypoint.video.paths import reordered, source_name
@@ -170,3 +171,17 @@ class Videos:
         except (ArtifactError, KeyError, IndexError):  # not there yet, or damaged: then its own job reports it
             return whole
         return Size(max(2, end - first), whole.height, whole.width)
+
+    def cuts(self, name: str) -> tuple[int, list[int]]:
+        """The number of frames and the cuts that reading a video has found; no cuts until then."""
+        path = Path(self.path(name, "frames", file="video.json"))
+        return _cuts(path.absolute(), *stamp_of(path))
+
+
+@functools.lru_cache(maxsize=64)  # every job of a long video asks
+def _cuts(path: Path, *_stamp: int) -> tuple[int, list[int]]:
+    try:
+        meta = atomic.read_json(path)
+        return meta["frames"], meta["cuts"]
+    except (ArtifactError, KeyError, TypeError):  # not there yet, or damaged: then its own job reports it
+        return 0, []

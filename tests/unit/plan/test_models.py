@@ -14,6 +14,7 @@ from everypoint.artifacts import atomic
 from everypoint.config.cost import Size
 from everypoint.config.presets import load_preset
 from everypoint.errors import ConfigError
+from everypoint.plan import costs
 from everypoint.plan.advice import advice, advise
 from everypoint.plan.estimate import estimate, jobs_of, total
 from everypoint.plan.make import make_plan
@@ -87,6 +88,21 @@ def test_the_cost_of_a_published_preset_grows_linearly(lengths):
     assert 6 * short < long < 12 * short
     (sentence,) = advice(needs)
     assert sentence.startswith("omnimotion fits b in overlapping windows of up to 250 frames (9 jobs)")
+
+
+def test_a_window_job_requests_the_time_of_all_its_shots(lengths):
+    lengths |= {"a": 400, "b": 400}
+    needs = needs_of("omnimotion", device="cuda")
+    jobs = [needs.plan.videos.path("a", "window", "omnimotion", f"{n}of2") for n in (1, 2)]
+    one = needs.minutes("window", jobs[0])
+    assert one == needs.minutes("window", jobs[1])
+    meta = {"frames": 400, "cuts": list(range(28, 197, 28))}  # seven shots, and one of 204 frames
+    atomic.write_json(needs.plan.frames("a")["meta"], meta)  # the same plan, after the job that finds the cuts
+    fit = costs.optimize(needs.plan.videos.size("a")._replace(frames=28), load_preset("omnimotion")).seconds
+    assert 7 * fit < needs.cost("window", jobs[0]).seconds < 8 * fit
+    assert needs.minutes("window", jobs[0]) > 4 * one
+    assert needs.minutes("window", jobs[1]) == one
+    assert total(jobs_of(needs, "a")).gpu_seconds > 2 * total(jobs_of(needs, "b")).gpu_seconds
 
 
 def test_a_finished_model_of_a_long_video_stays_whole(lengths):
