@@ -11,6 +11,8 @@ from everypoint.artifacts.stored_tracks import load_tracks
 from everypoint.artifacts.video import load_meta
 from tests.workflow.conftest import add_mp4, frames_of, truth_of
 
+pytestmark = pytest.mark.slow
+
 NO_NETWORK = """
 import os, socket
 def refuse(*arguments, **options):
@@ -21,7 +23,6 @@ socket.socket.connect = socket.socket.connect_ex = socket.getaddrinfo = socket.c
 """
 
 
-@pytest.mark.slow
 def test_a_data_set_gives_videos_with_their_own_truth_and_queries(workspace):
     folder = workspace(dataset="tiny.pkl", evaluate={"query_modes": ["first", "strided"], "query_stride": 2})
     folder.videos.rmdir()
@@ -73,7 +74,6 @@ def test_shots_are_found_once(split):
     assert split.finished("-n").jobs == []
 
 
-@pytest.mark.slow
 def test_without_a_network(workspace, tmp_path):
     """RAFT with weights that were fetched before: no connection is tried."""
     from everypoint.assets.fetch import fetch

@@ -12,6 +12,8 @@ from everypoint.plan.patches.records import FOLDER
 from everypoint.plan.results import LOCK
 from tests.workflow.conftest import Workflow, add_gif, frames_of
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def workflow(workspace):
@@ -22,7 +24,7 @@ def workflow(workspace):
     return folder
 
 
-@pytest.mark.parametrize("name", [pytest.param("clip.gif", marks=pytest.mark.slow), "clip.queries.csv"])
+@pytest.mark.parametrize("name", ["clip.gif", "clip.queries.csv"])
 def test_an_older_file_in_the_place_of_another_is_noticed(workflow, name):
     """``cp -p`` and most synchronising programs bring the old time along."""
     path = workflow.videos / name
@@ -52,7 +54,6 @@ def test_a_run_from_another_directory_knows_how_results_were_made(workflow, tmp_
     assert set(elsewhere(workflow, tmp_path, "-n", seed=1).rules) == {"tracks", "report"}
 
 
-@pytest.mark.slow
 def test_results_that_were_moved_stay_up_to_date_and_those_without_records_do_not(workspace):
     folder = workspace()
     add_gif(folder.videos, "clip", frames_of("parallax", 3))
@@ -63,7 +64,6 @@ def test_results_that_were_moved_stay_up_to_date_and_those_without_records_do_no
     assert set(folder.finished("-n", "--config", "results=moved").rules) == {"frames", "queries", "tracks", "report"}
 
 
-@pytest.mark.slow
 def test_a_link_to_another_folder_replaces_nothing(workspace):
     """``videos`` is a link, which first leads to one shoot and then to another one with equal names of files."""
     folder = workspace()
@@ -80,7 +80,6 @@ def test_a_link_to_another_folder_replaces_nothing(workspace):
     assert "rename one of the two" in run.output
 
 
-@pytest.mark.slow
 def test_a_file_beside_a_video_or_another_way_to_write_its_path_decodes_nothing(workspace):
     folder = workspace()
     add_gif(folder.videos, "clip", frames_of("parallax", 3))
@@ -129,7 +128,6 @@ def test_files_of_the_user_are_not_overwritten(workspace):
     assert (folder.folder / "report.html").read_text() == "mine"
 
 
-@pytest.mark.slow
 def test_nothing_in_the_working_directory_is_executed(workspace):
     folder = workspace()
     folder.forks = False  # a fork has imported these modules already
@@ -152,7 +150,6 @@ HOSTILE = (
 )
 
 
-@pytest.mark.slow
 def test_odd_files_stop_no_other_video(workspace):
     """A link to itself, pipes that nobody writes, and names that mean something to Snakemake, shells and browsers."""
     folder = workspace()
@@ -169,7 +166,6 @@ def test_odd_files_stop_no_other_video(workspace):
     assert "<img src=x" not in (folder.results / "report.html").read_text()
 
 
-@pytest.mark.slow
 def test_an_export_replaces_no_file(workflow):
     """Neither the tracks themselves nor a video whose name was typed by mistake."""
     tracks = str(workflow.tracks("clip"))

@@ -12,6 +12,8 @@ from everypoint.scenes import odyssey
 from everypoint.scenes.presets import preset
 from everypoint.scenes.truth import ground_truth, sample_points
 
+pytestmark = pytest.mark.slow
+
 SIZE, FRAMES, POINTS = (48, 64), 5, 40
 
 
@@ -65,7 +67,6 @@ def test_depth_and_mask_fit_the_tracks_that_are_seen(sequence):
     assert not (mask == 0).any()
 
 
-@pytest.mark.slow
 def test_tracks_are_the_scenes_truth_in_index_pixels(sequence):
     folder, scene = sequence
     arrays = atomic.load_npz(folder / "anno.npz")
@@ -76,7 +77,6 @@ def test_tracks_are_the_scenes_truth_in_index_pixels(sequence):
     assert 0 < visible.mean() < 1
 
 
-@pytest.mark.slow
 def test_the_old_layout_says_the_same_in_one_array(sequence):
     scene = sequence[1]
     new, old = odyssey.annotations(scene, POINTS, 3), odyssey.annotations(scene, POINTS, 3, "v1.0")
@@ -102,7 +102,6 @@ def test_splits(sequences, train, val, test):
     assert [splits.count(name) for name in odyssey.SPLITS] == [train, val, test]
 
 
-@pytest.mark.slow
 def test_equal_arguments_give_equal_files(tmp_path):
     for name in ("one", "two"):
         written = odyssey.write_odyssey(tmp_path / name, 1, 2, (16, 24), points=4, seed=5)

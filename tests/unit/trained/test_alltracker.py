@@ -18,6 +18,8 @@ from everypoint.trained.point_tracks import PointTracks
 from tests.shared import shared
 from tests.unit.trained.alltracker_weights import alltracker_weights, formula_state
 
+pytestmark = pytest.mark.slow
+
 FEATURES, CORRELATIONS, HIDDEN, STATE = 5e-5, 1e-4, 3e-4, 5e-5  # room for another order of float32 sums
 DENSE = np.array([3e-4, 3e-4, 2e-5, 2e-5])  # px, px, visibility, confidence
 NAMES = {False: "full", True: "tiny"}
@@ -62,10 +64,8 @@ def test_every_step_between_two_frames(vectors, tiny):
         assert far(torch.cat(window.state, -1)[0], expected("state")[number]) < STATE
 
 
-@pytest.mark.parametrize(
-    "name", ["pair", pytest.param("clip", marks=pytest.mark.slow), pytest.param("long", marks=pytest.mark.slow)]
-)
-@pytest.mark.parametrize("tiny", [pytest.param(False, marks=pytest.mark.slow), True], ids=NAMES.get)
+@pytest.mark.parametrize("name", ["pair", "clip", "long"])
+@pytest.mark.parametrize("tiny", [False, True], ids=NAMES.get)
 def test_whole_videos(vectors, files, name, tiny):
     """One window, two windows with copies of the last frame, and two frames alone."""
     options = AllTrackerOptions(weights=files[tiny], iterations=int(vectors[f"{name}/iters"]))
@@ -90,7 +90,6 @@ def some_window(network: AllTrackerNetwork, device: str = "cpu") -> Window:
     return Window(network, features[0], features[1:], start)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("memory", [0, 10**5, 10**9], ids=["no correlations held", "coarse ones", "all"])
 @pytest.mark.parametrize("together", [1, 2, 3])
 def test_results_do_not_depend_on_how_the_work_is_split(monkeypatch, memory, together):

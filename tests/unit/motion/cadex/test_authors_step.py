@@ -13,6 +13,8 @@ from tests.shared import shared
 from tests.unit.motion.omnimotion.compare_omnimotion import off
 from tests.unit.motion.training.made import table
 
+pytestmark = pytest.mark.slow
+
 FRAMES, SIZE = 40, (41, 61)
 TERMS = {
     "flow": "loss_flow_dense",

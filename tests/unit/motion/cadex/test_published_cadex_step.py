@@ -10,6 +10,8 @@ from tests.unit.motion.cadex import compare_cadex as compare
 from tests.unit.motion.omnimotion.compare_omnimotion import AGREE
 from tests.unit.motion.training.made import terms_of
 
+pytestmark = pytest.mark.slow
+
 FRAMES = 14
 SAMPLER = {"pairs": 5, "points": 16, "long_points": 40}
 
@@ -54,7 +56,6 @@ def test_terms_are_at_work_and_points_lie_in_the_tails(trainer):
     assert (points.abs() > 1).any(1).double().mean() > 0.1  # the knots end near +-1
 
 
-@pytest.mark.slow
 def test_a_changed_weight_is_noticed(trainer):
     made = trainer("cadex-nomatch")
     model = compare.literal_of(made)

@@ -14,6 +14,8 @@ from tests.unit.motion.omnimotion import compare_omnimotion as compare
 from tests.unit.motion.omnimotion.published_step import PublishedModel, PublishedStep
 from tests.unit.motion.training.made import terms_of
 
+pytestmark = pytest.mark.slow
+
 FRAMES = 8  # a power of two: the frames' times are exact in every type
 
 
@@ -67,7 +69,6 @@ def in_float64(trainer: FieldTrainer, monkeypatch) -> None:
     monkeypatch.setattr(compare, "given_of", given)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("affine", ["none", "small", "large"])
 def test_step_is_the_published_one(apart, affine, monkeypatch):
     """In float64 only the order of additions differs; the colours of the video are float32."""

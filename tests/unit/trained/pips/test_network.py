@@ -16,6 +16,8 @@ from tests.shared import shared
 from tests.unit.trained.pips import published_pips
 from tests.unit.trained.pips.weights import formula_network
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def vectors():
@@ -60,14 +62,12 @@ def test_positions_after_each_iteration(vectors, first):
     assert np.abs(found.predictions.numpy() - vectors["pips_preds"]).max() < 1e-2
 
 
-@pytest.mark.slow
 def test_training_forward_is_the_same(vectors):
     with torch.no_grad():
         found = formula_network()(torch.from_numpy(vectors["pips_rgb"])[None], start_of(vectors), 3)
     assert np.abs(found.numpy() - vectors["pips_preds"]).max() < 1e-2
 
 
-@pytest.mark.slow
 def test_templates_are_carried(vectors, inference, first):
     pyramid = inference.pyramid(torch.from_numpy(vectors["pips_rgb_featinit"]))
     start = torch.from_numpy(vectors["pips_preds"][-1])
@@ -75,7 +75,6 @@ def test_templates_are_carried(vectors, inference, first):
     assert np.abs(found.predictions.numpy() - vectors["pips_preds_featinit"]).max() < 2e-2
 
 
-@pytest.mark.slow
 def test_beautify_halves_the_last_moves(vectors, inference, first):
     """Under these weights an error doubles with each iteration.
 
@@ -95,7 +94,6 @@ def test_beautify_halves_the_last_moves(vectors, inference, first):
     assert torch.allclose(moves[0], 2 * moves[1], atol=1e-4)
 
 
-@pytest.mark.slow
 def test_whole_driver(vectors, inference):
     """19 frames of 96 x 160 at 128 x 192, windows of 8, the last one shifted back; and the metrics of the result."""
     frames = vectors["full_rgb"].transpose(0, 2, 3, 1)
@@ -121,7 +119,6 @@ def small(frames: int = 9, points: int = 7):
     return torch.from_numpy(rgb), torch.from_numpy(xy)[None, None].repeat(1, frames, 1, 1)
 
 
-@pytest.mark.slow
 def test_equals_the_published_forward_pass_in_float64():
     """The transcription holds whole volumes; it gives the reference vectors itself, and here the truth."""
     rgb, start = small()
@@ -136,13 +133,11 @@ def test_equals_the_published_forward_pass_in_float64():
 EXPECTED = [6.231774375, 90.393902648]  # of the fourth point in the fifth frame, where no vectors are at hand
 
 
-@pytest.mark.slow
 def test_the_transcription_gives_the_vectors(vectors):
     found = published_pips.forward(formula_network(), torch.from_numpy(vectors["pips_rgb"]), start_of(vectors)[0], 3)
     assert np.abs(found.numpy() - vectors["pips_preds"][:, 0]).max() < 1e-2
 
 
-@pytest.mark.slow
 def test_chunks_of_points_and_kinds_of_look_up_agree(monkeypatch):
     network = formula_network()
     rgb, start = small(frames=5, points=3)
@@ -161,7 +156,6 @@ def test_chunks_of_points_and_kinds_of_look_up_agree(monkeypatch):
             assert torch.allclose(other.predictions, expected.predictions, atol=2e-3)
 
 
-@pytest.mark.slow
 def test_small_and_odd_frames_give_numbers():
     inference = PipsInference(formula_network())
     rgb = torch.randint(0, 256, (3, 3, 50, 75), generator=torch.Generator().manual_seed(0), dtype=torch.uint8)
@@ -171,7 +165,6 @@ def test_small_and_odd_frames_give_numbers():
     assert torch.equal(found.predictions[-1, :, 0], start[:, 0])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("precision", "share"), [("bfloat16", 0.35), ("float16", 0.06)])
 def test_half_precision_is_near(precision, share):
     """As a share of the moves, which are noise under these weights (and of short clips, more so)."""
@@ -185,7 +178,6 @@ def test_half_precision_is_near(precision, share):
     assert 0 < (found - expected).abs().mean() < share * (expected[0] - start).abs().mean()
 
 
-@pytest.mark.slow
 def test_lost_points_do_not_spread():
     """A position that is no number stays with its point, and far points look at nothing."""
     inference = PipsInference(formula_network())
@@ -204,7 +196,6 @@ def test_positions_that_are_no_numbers_read_something():
 
 
 @pytest.mark.parametrize("held", [0, 2**30])
-@pytest.mark.slow
 def test_gradients_are_those_of_whole_volumes(held, monkeypatch):
     """Gathered features, or whole levels, in the checkpointed look-up, against the transcription differentiated."""
     monkeypatch.setitem(BLOCKS, "cpu", Blocks(2**17, held))

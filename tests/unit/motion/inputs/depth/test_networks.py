@@ -20,6 +20,8 @@ from everypoint.motion.inputs.depth.network import input_size
 from everypoint.motion.inputs.depth.prior import compute_depth, load_depth
 from tests.unit.motion.inputs.depth.videos import depth_of, frames_and_meta
 
+pytestmark = pytest.mark.slow
+
 pytest.importorskip("transformers", reason="the extra `all` is not installed")
 
 
@@ -109,7 +111,6 @@ def backend_of(path, name: str):
 # -------------------------------------------------------------------------------------------------- structure
 
 
-@pytest.mark.slow
 def test_structure_of_depth_anything_v2_small():
     """24.8 million weights, the number of its authors; a head of four levels on the layers 3, 6, 9 and 12."""
     with torch.device("meta"):
@@ -148,7 +149,6 @@ def test_structure_of_zoedepth(kind, count):
 
 
 @pytest.mark.parametrize("name", ["depth-anything", "zoedepth"])
-@pytest.mark.slow
 def test_published_weights_arrive_where_the_package_itself_puts_them(small, tmp_path, name):
     """The package's own reading of published files is the reference."""
     state = saved(tmp_path / "w.safetensors", name)
@@ -403,7 +403,6 @@ def test_without_the_package_the_sentence_says_how_to_get_it(monkeypatch, name):
         depth_of(backend, *frames_and_meta(1))
 
 
-@pytest.mark.slow
 def test_zoedepth_with_two_heads_lets_its_classifier_choose(small, tmp_path, monkeypatch):
     monkeypatch.setitem(zoedepth.KINDS, "routed", ((64, 64), 80.0))
     state, found = random_weights(zoedepth.network("routed")), []

@@ -18,6 +18,8 @@ from everypoint.trained.point_tracks import query_groups, query_points
 from tests.fakes import cotracker_weights, install_cotracker
 from tests.unit.flow.zooming import Zoom
 
+pytestmark = pytest.mark.slow
+
 EXACT = 0.08  # px: rows join two frames of a track, each with what 8-bit colours leave open
 
 
@@ -67,7 +69,6 @@ def test_rows_follow_the_motion_between_all_pairs(tmp_path, zoom, model):
     assert len(keys(rows)) == len(rows)
 
 
-@pytest.mark.slow
 def test_rows_are_all_pairs_of_a_track_and_one_end_of_its_own_is_exact(tmp_path, zoom):
     """48 points from each of two frames; of each track all pairs between frames in which it is well inside."""
     found = source(tmp_path).rows(seen(zoom.frames), 5)
@@ -83,7 +84,6 @@ def test_rows_are_all_pairs_of_a_track_and_one_end_of_its_own_is_exact(tmp_path,
     assert len(found) == pytest.approx(expected, rel=0.01)  # a point may cross the border by a hundredth of a pixel
 
 
-@pytest.mark.slow
 def test_points_at_the_border_are_left_out(tmp_path):
     leaving = Zoom(12, zoom=1.0, shift=(1.5, 0.0))
     rows = source(tmp_path).rows(seen(leaving.frames), 0)
@@ -93,7 +93,6 @@ def test_points_at_the_border_are_left_out(tmp_path):
     assert row_errors(leaving, rows).max() < EXACT
 
 
-@pytest.mark.slow
 def test_occluded_frames_give_no_rows_and_the_others_do(tmp_path):
     still = Zoom(8, zoom=1.0, shift=(0.0, 0.0))
     frames = still.frames.copy()
@@ -107,7 +106,6 @@ def test_occluded_frames_give_no_rows_and_the_others_do(tmp_path):
 
 
 @pytest.mark.parametrize("visibility, kept", [(0.6, True), (0.7, False)])
-@pytest.mark.slow
 def test_visibility_is_the_least_product_of_both_scores(tmp_path, zoom, visibility, kept):
     frames = zoom.frames.copy()
     frames[3, :, :, 2] = 25  # visibility 0.67 times confidence 0.95 is 0.64
@@ -135,7 +133,6 @@ def drift_on_the_right(speed: float):
     return fault
 
 
-@pytest.mark.slow
 def test_tracks_that_do_not_return_are_left_out(tmp_path):
     still = Zoom(8, zoom=1.0, shift=(0.0, 0.0))
     speed = 2 * 511 / 63  # two pixels of the frame a frame
@@ -151,7 +148,6 @@ def test_tracks_that_do_not_return_are_left_out(tmp_path):
     assert (rows.flags == CYCLE).all()
 
 
-@pytest.mark.slow
 def test_the_threshold_of_the_cycle_check(tmp_path):
     """One pixel a frame over five frames: the way back from the end is 10 px off, one frame before the end 2 px."""
     still = Zoom(6, zoom=1.0, shift=(0.0, 0.0))
@@ -171,7 +167,6 @@ def test_the_threshold_of_the_cycle_check(tmp_path):
     assert all(i >= 3 for i, _ in alone)
 
 
-@pytest.mark.slow
 def test_a_jump_to_another_place_separates_what_lies_before_and_after_it(tmp_path):
     still = Zoom(8, zoom=1.0, shift=(0.0, 0.0))
 
@@ -215,7 +210,6 @@ def test_a_way_back_that_is_no_number_confirms_nothing(tmp_path):
 # ------------------------------------------------------------------------------------------- caps, seed, queries
 
 
-@pytest.mark.slow
 def test_per_pair_caps_every_pair(tmp_path, zoom):
     everything, few = (source(tmp_path, per_pair).rows(seen(zoom.frames), 0) for per_pair in (10_000, 7))
     counts = np.bincount(few.frame_i * 8 + few.frame_j)
@@ -223,7 +217,6 @@ def test_per_pair_caps_every_pair(tmp_path, zoom):
     assert keys(few) < keys(everything)
 
 
-@pytest.mark.slow
 def test_points_at_once_bounds_a_call(tmp_path, zoom):
     made = source(tmp_path, points_at_once=20)
     rows = made.rows(seen(zoom.frames), 0)
@@ -234,7 +227,6 @@ def test_points_at_once_bounds_a_call(tmp_path, zoom):
     assert together._runner.predictor.model.calls[0][1] == 2 * 48 + 36  # both query frames
 
 
-@pytest.mark.slow
 def test_the_result_depends_on_the_seed_only(tmp_path, zoom):
     first, again, other = (source(tmp_path, 9).rows(seen(zoom.frames), seed) for seed in (3, 3, 4))
     for name in ("frame_i", "frame_j", "xy_i", "xy_j", "score", "flags"):

@@ -21,6 +21,8 @@ from everypoint.trained.pips.data.odyssey import sequence_folders
 from tests.shared import ROOT
 from tests.unit.trained.pips.data.sets import SIZE, write_sequence, write_set
 
+pytestmark = pytest.mark.slow
+
 pytest.importorskip("albumentations", reason="the extra `all` is not installed")
 
 KEYS = {"frames": 5, "points": 12, "size": (80, 112), "resize": (112, 160), "strides": (1, 2), "step": 3}
@@ -61,7 +63,6 @@ def undisturbed(root, tmp_path_factory):
     return files_of(folder), counts, folder
 
 
-@pytest.mark.slow
 def test_counts_and_files(undisturbed):
     files, counts, folder = undisturbed
     assert counts["total"] == 12
@@ -99,7 +100,6 @@ def test_a_second_run_makes_nothing(undisturbed, monkeypatch, root):
     assert run(begin(root, folder)) == counts
 
 
-@pytest.mark.slow
 def test_clips_of_a_range_are_those_of_the_whole(undisturbed, root, tmp_path):
     files, _, _ = undisturbed
     made = begin(root, tmp_path)
@@ -110,7 +110,6 @@ def test_clips_of_a_range_are_those_of_the_whole(undisturbed, root, tmp_path):
     assert found.items() <= files.items()
 
 
-@pytest.mark.slow
 def test_the_old_layout_gives_the_same_clips(undisturbed, tmp_path):
     run(begin(write_set(tmp_path / "old", layout="v1.0"), tmp_path / "clips"))
     assert files_of(tmp_path / "clips") == undisturbed[0]
@@ -122,7 +121,6 @@ def test_another_seed_gives_other_clips(undisturbed, root, tmp_path):
     assert not files_of(tmp_path).items() & undisturbed[0].items()
 
 
-@pytest.mark.slow
 def test_a_killed_export_is_resumed(undisturbed, root, tmp_path):
     """After kill -9 the clips are the same; damaged and half-written ones are made again."""
     files, counts, _ = undisturbed
@@ -161,7 +159,6 @@ def test_reasons_are_told_and_counted(root, tmp_path, caplog):
     assert "; step 000001/8; this_step 000000; rtime " in caplog.text
 
 
-@pytest.mark.slow
 def test_half_of_the_tracks_are_enough_when_full_clips_are_not_asked_for(root, tmp_path, caplog):
     caplog.set_level(logging.INFO)
     keys = {"points": 198, "strides": (1,), "augment": False}
@@ -176,7 +173,6 @@ def test_half_of_the_tracks_are_enough_when_full_clips_are_not_asked_for(root, t
     assert all(len(np.unique(table[0, :, :2], axis=0)) < 198 for table in repeated)
 
 
-@pytest.mark.slow
 def test_files_that_cannot_be_read_stop_no_other_and_are_tried_again(tmp_path, undisturbed):
     source = write_set(tmp_path / "source")
     picture = source / "train" / "seq0" / "rgbs" / "rgb_00002.jpg"
@@ -226,7 +222,6 @@ def drawn(root: Path, compat: bool, index: int, augment: bool = True) -> pipelin
     return pipeline.draw(sequence_folders(root, "train")[0], np.arange(5) + 4, options, (0, index, 0))
 
 
-@pytest.mark.slow
 def test_compat_changes_positions_and_nothing_that_is_drawn(root):
     compared = 0
     for index in range(12):
