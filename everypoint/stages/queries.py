@@ -21,7 +21,7 @@ from everypoint.video.paths import shown
 if TYPE_CHECKING:
     from everypoint.segmentation.objects import Objects
 
-VERSION = 2
+VERSION = 3
 
 logger = logging.getLogger(__name__)
 
