@@ -55,7 +55,7 @@ test-hosts: $(STAMP) ## Open exports and plug-ins in Blender, napari, DeepLabCut
 	@$(BIN)/uv pip install -q --no-config --python .venv-hosts/others -r tests/hosts/others.txt
 	@xvfb-run -a .venv-hosts/napari/bin/python -m pytest tests/hosts
 
-accuracy: $(STAMP) ## Compare the tracks of draft, quick and chain with those of the commit before, or of BEFORE=commit.
+accuracy: $(STAMP) ## Compare the tracks of draft, quick, chain and motion-model with the commit before, or BEFORE=commit.
 	@$(BIN)/python benchmarks/accuracy.py $(BEFORE)
 
 ci-all: ## Run .ci/run with every suite, whatever has changed (up to an hour).

@@ -75,6 +75,7 @@ def test_no_track_crosses_a_cut(monkeypatch):
 
 
 @pytest.mark.parametrize("shot", [range(10, 30), range(15, 22)])
+@pytest.mark.slow
 def test_the_default_features_find_a_point_again_after_a_cut(monkeypatch, shot):
     follow, _ = tracker(monkeypatch, [range(shot.start), shot])
     queries = np.float32([[2, x, y] for x in (50, 60, 70) for y in (20, 30)])
@@ -118,6 +119,7 @@ def test_tracks_depths_and_dense_tracks_are_the_true_ones_in_all_windows(model):
     np.testing.assert_allclose(model.dense(10).track(alone.queries[:, 1:])[0], alone.xy, atol=0.05)
 
 
+@pytest.mark.slow
 def test_a_correction_repairs_the_track_around_it(model):
     right = made.truth(INDEX, LAYERS, COUNT)[0][0] + 0.5
     places = np.float32([[t, *right[t]] for t in range(2, COUNT, 2)])

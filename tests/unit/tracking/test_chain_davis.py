@@ -75,6 +75,7 @@ def decoded(item: dict) -> np.ndarray:
 
 
 @pytest.mark.parametrize("name", ["goat", "horsejump-high"])
+@pytest.mark.slow
 def test_chain_agrees_with_an_independent_computation_on_dis(name, tmp_path):
     item = load_arrays_pickle(shared("data/tapvid_davis32_dev.pkl"))[name]
     ours, other = video_scores(decoded(item), item, DIS, tmp_path)

@@ -63,6 +63,7 @@ def test_single_points_are_those_of_the_pixels():
         assert np.array_equal(seen[t], visible[[30, 80], [40, 100]])
 
 
+@pytest.mark.slow
 def test_positions_are_those_of_the_original_frames():
     larger = clip_of(original=(2 * SIZE[0], 3 * SIZE[1])).dense(START)
     xy, _ = larger.at(FRAMES - 1)

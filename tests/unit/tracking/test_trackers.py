@@ -228,6 +228,7 @@ def test_companions_of_a_long_video_are_walked_as_in_one_piece(long_video):
     assert whole.visible[20:, :12].any()  # a whole walk goes on where a block's ends
 
 
+@pytest.mark.slow
 def test_what_is_said_of_some_frames_is_what_is_said_of_all(long_video):
     part = long_video.between(10, 20)
     xy = np.random.default_rng(1).uniform(8, 24, (6, 2)).astype(np.float32)
