@@ -153,8 +153,9 @@ def _write_npz(path: Path, **arrays: np.ndarray) -> bool:
 def frame_size(text: str, least: int = 1, most: int = 10**9) -> tuple[int, int]:
     """(H, W) of an option ``--size HxW``, whose sides lie between these limits."""
     match = re.fullmatch(r"([0-9]{1,9})x([0-9]{1,9})", text.lower())
-    if match is None or min(size := (int(match[1]), int(match[2]))) == 0:
+    if match is None:
         raise InputError(f"--size {text} is not a frame size", cure="use HEIGHTxWIDTH, for example 256x256")
+    size = int(match[1]), int(match[2])
     if not least <= min(size) <= max(size) <= most:
         what = f"--size {text} is too {'small' if min(size) < least else 'large'}"
         raise InputError(what, cure=f"use sides from {least} to {most} pixels")

@@ -160,7 +160,7 @@ def _even(frame: np.ndarray, size: tuple[int, int], path: Path) -> np.ndarray:
 def _command(
     temporary: Path, height: int, width: int, fps: float, crf: int, threads: int | None, aspect: float, sound: list[str]
 ) -> list[str]:
-    rate = Fraction(fps).limit_denominator(1001) if fps >= 1 else 1 / Fraction(1 / fps).limit_denominator(1001)
+    rate = 1 / Fraction(1 / fps).limit_denominator(1001) if 0 < fps < 1 else Fraction(fps).limit_denominator(1001)
     shape = f",setsar={aspect}:max=1000" if aspect != 1 else ""
     colours = "scale=flags=accurate_rnd+full_chroma_int+bitexact:out_color_matrix=bt709:out_range=tv,format=yuv420p"
     return [
