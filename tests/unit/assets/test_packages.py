@@ -120,6 +120,7 @@ def test_uv_replaces_a_missing_pip(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("name", ["raft-things", "bikes"])
+@pytest.mark.slow
 def test_the_real_files_arrive(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """One download from the real package registry; the usual cache keeps the files."""
     monkeypatch.setenv("EVERYPOINT_REGISTRY", str(ROOT / "tests" / "registry.yaml"))

@@ -127,6 +127,7 @@ def test_a_correction_repairs_the_track_around_it(model):
     np.testing.assert_allclose(model.track([(0, 80, 8)], None, corrections).xy[2:, 0], right[2:], atol=0.7)
 
 
+@pytest.mark.slow
 def test_one_file_answers_for_the_whole_video(model, tmp_path):
     model.save(path := tmp_path / "model.pt")
     alone = everypoint.load_model(path)

@@ -58,14 +58,14 @@ def quick():
     return clip
 
 
-@pytest.mark.parametrize("tracker", ["model", "quick"])
+@pytest.mark.parametrize("tracker", ["model", pytest.param("quick", marks=pytest.mark.slow)])
 def test_a_mask_follows_its_object_both_ways(tracker, request):
     found = request.getfixturevalue(tracker).propagate(MASKS[4], 4)
     assert np.array_equal(found[4], MASKS[4])
     assert min(overlap(mask == 3, true == 3) for mask, true in zip(found, MASKS, strict=True)) > 0.8
 
 
-@pytest.mark.parametrize("tracker", ["model", "quick"])
+@pytest.mark.parametrize("tracker", ["model", pytest.param("quick", marks=pytest.mark.slow)])
 def test_paint_sticks_and_passes_behind_the_square(tracker, request):
     found = request.getfixturevalue(tracker).propagate(painted(stripe(0)))
     assert stripe(9).sum() < 0.5 * stripe(0).sum()
@@ -75,6 +75,7 @@ def test_paint_sticks_and_passes_behind_the_square(tracker, request):
     assert np.abs(found[2][found[2][..., 3] > 30, :3] - np.array([255, 0, 0])).max() < 10  # no dark fringe
 
 
+@pytest.mark.slow
 def test_the_nearest_frame_that_sees_a_pixel_wins(model):
     found = model.propagate({0: painted(stripe(0)), 9: painted(stripe(9), (0, 0, 255))})
     clear = abs(PIXELS[..., 1] - 30.5) > 17  # rows at least 4 px from the square, whose edges the fit blurs
@@ -96,6 +97,7 @@ def test_objects_go_on_through_a_mask_that_shows_only_another(model):
     assert not found[9].any()
 
 
+@pytest.mark.slow
 def test_hundreds_of_cells_keep_their_ids_in_a_few_channels():
     y, x = np.indices((120, 160))
     cells = np.uint16((1000 + y // 10 * 16 + x // 10) * (y % 10 < 8) * (x % 10 < 8))

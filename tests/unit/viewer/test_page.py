@@ -50,6 +50,7 @@ def at(page: Page, x: float, y: float, panel: int = 0) -> tuple[float, float]:
     return middle[0] + (x - made.WIDTH / 2) * scale, middle[1] + (y - made.HEIGHT / 2) * scale
 
 
+@pytest.mark.slow
 def test_a_point_is_clicked_corrected_exported_saved_and_found_again(visit, tmp_path):
     video = made.make_video(tmp_path / "clip")
     page = visit(video)

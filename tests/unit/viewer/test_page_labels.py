@@ -81,6 +81,7 @@ def test_a_later_range_has_the_videos_numbers_and_the_saved_points(visit, moving
     expect(page.locator("#python-dialog pre")).to_contain_text("start=6, max_frames=4)")
 
 
+@pytest.mark.slow
 def test_points_go_on_from_the_tracks_that_were_on_screen(moving, monkeypatch):
     monkeypatch.setattr(made, "FRAMES", 6)
     first, later = (made.open_here(*videos.find_videos(moving, FramesOptions(start=t, max_frames=6))) for t in (0, 6))

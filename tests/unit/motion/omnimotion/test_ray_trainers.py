@@ -231,6 +231,7 @@ def test_a_loss_that_is_not_a_number_stops_within_a_log_interval(tmp_path, kind)
         trained(made, tmp_path)
 
 
+@pytest.mark.slow
 def test_it_stops_early_when_the_held_out_error_stands(tmp_path):
     made = trainer(steps=60, log_every=2, early_stop=3, **dict.fromkeys(FAST, 1e-30) | {"decay": "steps"})
     rows = trained(made, tmp_path, 60)

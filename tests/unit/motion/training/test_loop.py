@@ -80,6 +80,7 @@ def test_rows_are_means_over_the_steps_since_the_last_row(tmp_path):
     assert rows[0]["seconds"] <= rows[1]["seconds"] <= rows[2]["seconds"]
 
 
+@pytest.mark.slow
 def test_training_lowers_the_loss(undisturbed):
     """On the same batches: the rows are means over different ones, which vary more than 24 steps gain."""
     state, rows = undisturbed
