@@ -98,12 +98,13 @@ import sys
 import torch
 import everypoint.flow.raft.backend, everypoint.features.raft_encoder, everypoint.motion.inputs.match.video
 import everypoint.motion.fit, everypoint.motion.inference.tracker
-from everypoint.flow.raft.network import RaftNetwork
+from everypoint.flow.raft.network import FrameCode, RaftNetwork
 from everypoint.flow.raft.parts import RaftParts
 from everypoint.motion.training.adam import Adam
 
 network = RaftNetwork(RaftParts(small=True).state_dict(), small=True)
-code = network.encode(torch.zeros(3, 128, 128))
+image = torch.zeros(3, 128, 128)
+code = FrameCode(network.encode_features(image), network.encode_context(image))
 network.pair_flows([code], [code], 1)
 value = torch.ones(3, requires_grad=True)
 optimizer = Adam([[value]])
