@@ -21,7 +21,7 @@ import pytest
 from everypoint.config.presets import load_preset
 from tests.slurm.cluster import ETC, FILES, Cluster, absent, commands
 from tests.unit.motion.training.made import trainer
-from tests.workflow.conftest import ROOT, STARTED, TINY, WILDCARDS, Run, Workflow, add_scene, kill, sha256
+from tests.workflow.conftest import ROOT, STARTED, TINY, WILDCARDS, Run, Workflow, add_scene, kill, log_text, sha256
 
 VIDEOS = ("alpha", "beta", "gamma")
 TRAINING = 15  # s of processor time per optimisation: long enough to be caught at work, twice
@@ -96,7 +96,7 @@ class SlurmWorkflow(Workflow):
     def told(self) -> str:
         """All there is to read when something went wrong."""
         logs = sorted((self.folder / ".snakemake" / "slurm_logs").rglob("*.log"))
-        return "\n".join([self.output, *(f"== {path}\n{path.read_text()}" for path in logs), self.logs()])
+        return "\n".join([self.output, *map(log_text, logs), self.logs()])
 
     # ---------------------------------------------------------------------------------------------- one job
 

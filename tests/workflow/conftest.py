@@ -139,7 +139,7 @@ class Workflow:
         return run
 
     def logs(self) -> str:
-        return "\n".join(f"== {path}\n{path.read_text()}" for path in sorted(self.results.rglob("*.log")))
+        return "\n".join(map(log_text, sorted(self.results.rglob("*.log"))))
 
     def tracks(self, video: str, method: str = "chain") -> Path:
         return self.results / video / "tracks" / method / "tracks.npz"
@@ -192,6 +192,14 @@ def add_gif(folder: Path, name: str, frames: np.ndarray) -> None:
 
     first, *rest = [Image.fromarray(picture) for picture in frames]
     first.save(folder / f"{name}.gif", save_all=True, append_images=rest, duration=40)
+
+
+def log_text(path: Path) -> str:
+    """A log under its name. Snakemake removes the log of a job that it starts again, so it may be gone."""
+    try:
+        return f"== {path}\n{path.read_text()}"
+    except FileNotFoundError:
+        return ""
 
 
 def sha256(path: Path) -> str:
