@@ -8,8 +8,6 @@ from typing import NamedTuple
 import cv2
 import numpy as np
 
-from everypoint.numerics import bilinear
-
 MOST_STEPS = 32767
 LARGEST = 2.0**15  # px; longer vectors are cut
 
@@ -23,14 +21,15 @@ class CoarseFlow(NamedTuple):
 
 def pack(flow: np.ndarray) -> CoarseFlow:
     """Store a flow float32 [h, w, 2], in pixels of the frame, in half the memory."""
-    flow = np.clip(flow, -LARGEST, LARGEST)
-    unit = 2.0 ** math.ceil(math.log2(max(1.0, float(np.abs(flow).max())) / MOST_STEPS))
-    return CoarseFlow(np.round(flow / np.float32(unit)).astype(np.int16), unit)
+    if (longest := max(1.0, float(flow.max()), -float(flow.min()))) > LARGEST:
+        flow, longest = np.clip(flow, -LARGEST, LARGEST), LARGEST
+    unit = 2.0 ** math.ceil(math.log2(longest / MOST_STEPS))
+    return CoarseFlow(cv2.addWeighted(flow, 1 / unit, flow, 0, 0, dtype=cv2.CV_16S), unit)
 
 
 def scaled(flow: np.ndarray, size: tuple[int, ...]) -> np.ndarray:
     """A flow float32 [h, w, 2] in cells of its own grid, converted to those of a grid of ``size`` (H, W)."""
-    return _times(flow, np.divide(size, flow.shape[:2])[::-1])
+    return flow if flow.shape[:2] == size else _times(flow, np.divide(size, flow.shape[:2])[::-1])
 
 
 def _times(flow: np.ndarray, factors: np.ndarray) -> np.ndarray:
@@ -56,5 +55,7 @@ def added(first: CoarseFlow, second: CoarseFlow, grid: tuple[int, int], size: tu
     scale = np.float32([grid[1] / size[1], grid[0] / size[0]])
     way = cv2.INTER_AREA if grid[0] < first.steps.shape[0] else cv2.INTER_LINEAR
     one, two = (_times(cv2.resize(unpack(flow), grid[::-1], interpolation=way), scale) for flow in (first, second))
-    y, x = np.mgrid[: grid[0], : grid[1]].astype(np.float32)
-    return one + bilinear.read(two, x + one[..., 0], y + one[..., 1])
+    places = one.copy()
+    places[..., 0] += np.arange(grid[1], dtype=np.float32)
+    places[..., 1] += np.arange(grid[0], dtype=np.float32)[:, None]
+    return one + cv2.remap(two, places, None, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)

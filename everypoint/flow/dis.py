@@ -1,4 +1,4 @@
-"""Dense inverse search flow of OpenCV: weight-free, a few frames a second on one core.
+"""Dense inverse search flow, which needs no weights: OpenCV's, or ours for the quality ``lean``.
 
 Source: Kroeger et al., Fast Optical Flow using Dense Inverse Search, ECCV 2016.
 """
@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import contextlib
 import functools
-import math
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -16,6 +15,7 @@ import numpy as np
 
 from everypoint.config.flow import Dis
 from everypoint.flow.coarse import CoarseFlow, added, enlarge, pack, scaled
+from everypoint.flow.compiled_dis import CompiledDis, coarsest_level
 from everypoint.geometry import inside_index
 
 if TYPE_CHECKING:
@@ -31,9 +31,9 @@ Read = Callable[[int, int], CoarseFlow]  # of a source and a target
 Greys = dict[tuple[int, ...], dict[int, np.ndarray]]  # size -> frame -> its luma; the grids of a session share them
 SMALLEST_SIDE = 32  # below this the coarsest level of the search holds no patch; frames are enlarged to it
 GREYS_HELD = 100  # frames: more than the longest gap of a usual plan, both ways
-SMOOTHNESS_NEAR = 10.0  # OpenCV's alpha for neighbouring frames; its default is 20
-LEAN = 4, 12, 3  # px between patches, steps of each, and rounds of smoothing; medium has 3, 25 and 5
-POLISH = 6, 8, 1  # the same where `lean` polishes the flow between neighbouring frames at full resolution
+SMOOTHNESS, SMOOTHNESS_NEAR = 20.0, 10.0  # OpenCV's alpha: its default, and ours for neighbouring frames
+LEAN = 4, 2  # px between patches, and rounds of smoothing; medium has 3 and 5
+POLISH = 6, 1  # the same where `lean` polishes the flow between neighbouring frames at full resolution
 FAST_PAN = 0.09  # of the longer side; a search from rest misses a larger common motion
 PAN_SIDE, LEAST_PEAK = 128, 0.15  # px of the images whose phase correlation finds it, and the peak that counts
 COMPARED = 15  # cells along a side of the square in which the better of two flows is chosen
@@ -63,15 +63,9 @@ class _Grid:
         level = 0 if full else _finest_level(self.search, sides)
         self.size = tuple(side >> level for side in sides)
         self.search.setFinestScale(0)  # the images are that small already
-        if near:
-            self.search.setVariationalRefinementAlpha(SMOOTHNESS_NEAR)
+        self.search.setVariationalRefinementAlpha(alpha := SMOOTHNESS_NEAR if near else SMOOTHNESS)
         if quality == "lean":
-            stride, steps, rounds = POLISH if full else LEAN
-            self.search.setPatchStride(stride)
-            self.search.setGradientDescentIterations(steps)
-            self.search.setVariationalRefinementIterations(rounds)
-            if full:
-                self.search.setCoarsestScale(0)
+            self.search = CompiledDis(*(POLISH if full else LEAN), alpha)
         self._greys = greys.setdefault(self.size, {})
         self._again = functools.partial(_Grid, quality, sides, greys, full=full, near=near)
 
@@ -93,7 +87,10 @@ class _Grid:
         if pan is None:
             return flow
         # The start from rest finds a subject that the camera follows, and the start from the pan its background.
-        panned = self._again().search.calc(first, second, np.tile(pan, (*self.size, 1)))  # a search remembers its start
+        if isinstance(self.search, CompiledDis):
+            panned = self.search.calc(first, second, pan[None, None] / np.float32(self.size[::-1]))
+        else:  # OpenCV's search remembers its start
+            panned = self._again().search.calc(first, second, np.tile(pan, (*self.size, 1)))
         return np.where((_misfit(first, second, flow) < _misfit(first, second, panned))[..., None], flow, panned)
 
 
@@ -155,7 +152,7 @@ class DisSession:
             grid, middle, read = self._started, (source + target) // 2, read or self.coarse
             start = added(read(source, middle), read(middle, target), grid.size, self._size)
         elif gap == 1 and self._rough:
-            start = cv2.resize(scaled(self._rough.flow(self._frames, source, target), grid.size), grid.size[::-1])
+            start = self._rough.flow(self._frames, source, target)
         return pack(scaled(grid.flow(self._frames, source, target, start), self._size))
 
 
@@ -164,13 +161,11 @@ def _finest_level(search: cv2.DISOpticalFlow, sides: Sequence[int]) -> int:
 
     Small images have no coarser level than the preset's finest one. OpenCV searches those at full size.
     """
-    patch = search.getPatchSize()
-    coarsest = min(math.log2(max(sides) / (4 * patch)) + 0.5, math.log2(min(sides) / patch))
-    return search.getFinestScale() if int(coarsest) >= search.getFinestScale() else 0
+    return search.getFinestScale() if coarsest_level(sides) >= search.getFinestScale() else 0
 
 
 class DisBackend:
-    """OpenCV's DIS between luma images; always on the CPU, one thread, so that equal input gives equal bits."""
+    """DIS between luma images; always on the CPU, one thread, so that equal input gives equal bits."""
 
     def __init__(self, options: Dis, device: torch.device | str = "cpu") -> None:
         self._options = options

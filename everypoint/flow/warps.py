@@ -9,6 +9,7 @@ import numpy as np
 
 from everypoint.config.flow import Dis
 from everypoint.flow.dis import DisSession
+from everypoint.numerics.compiled import compiled
 
 RADIUS, SPACING = 6, 2  # px of the filter's window, and between its samples
 COLOUR = 12.0  # standard deviation of the colours that it mixes, of 255
@@ -86,16 +87,30 @@ def along_edges(values: np.ndarray, image: np.ndarray) -> np.ndarray:
     """A joint bilateral filter of values float32 [H, W, K] in 0..1, guided by the colours [H, W, 3]."""
     spread = cv2.morphologyEx(values, cv2.MORPH_GRADIENT, np.ones((RADIUS + 1, RADIUS + 1))).reshape(values.shape)
     y, x = np.nonzero(spread.max(-1) > 0.1)  # elsewhere it would change little
-    (height, width), colours = image.shape[:2], image.reshape(-1, 3).astype(np.float32)
-    own, flat = colours[y * width + x], values.reshape(len(colours), -1)
-    total, weights = np.zeros((len(y), flat.shape[1]), np.float32), np.zeros((len(y), 1), np.float32)
-    for down in range(-RADIUS, RADIUS + 1, SPACING):
-        for across in range(-RADIUS, RADIUS + 1, SPACING):
-            there = (y + down).clip(0, height - 1) * width + (x + across).clip(0, width - 1)
-            apart = colours.take(there, 0) - own
-            weight = np.exp(np.einsum("nc,nc->n", apart, apart) / (-2 * COLOUR**2))[:, None]
-            total += weight * flat.take(there, 0)
-            weights += weight
-    found = values.copy()
-    found[y, x] = total / weights
+    found = np.array(values, np.float32, order="C")
+    _filter(
+        found.copy(), np.array(image, np.float32, order="C").reshape(*values.shape[:2], 3), y.copy(), x.copy(), found
+    )
     return found
+
+
+@compiled
+def _filter(values: np.ndarray, image: np.ndarray, ys: np.ndarray, xs: np.ndarray, out: np.ndarray) -> None:
+    sums = np.empty(values.shape[2] + 1, np.float32)
+    for n in range(len(ys)):
+        y, x = ys[n], xs[n]
+        sums[:] = 0
+        for down in range(y - RADIUS, y + RADIUS + 1, SPACING):
+            for across in range(x - RADIUS, x + RADIUS + 1, SPACING):
+                i, j = min(max(down, 0), len(image) - 1), min(max(across, 0), image.shape[1] - 1)
+                r, g, b = (
+                    image[i, j, 0] - image[y, x, 0],
+                    image[i, j, 1] - image[y, x, 1],
+                    image[i, j, 2] - image[y, x, 2],
+                )
+                weight = np.exp((r * r + g * g + b * b) * np.float32(-0.5 / COLOUR**2))
+                sums[-1] += weight
+                for k in range(values.shape[2]):
+                    sums[k] += weight * values[i, j, k]
+        for k in range(values.shape[2]):
+            out[y, x, k] = sums[k] / sums[-1]
