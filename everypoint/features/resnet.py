@@ -18,7 +18,8 @@ from torch import Tensor, nn
 
 from everypoint.artifacts.weights import check_fit, load_tensors
 from everypoint.features.base import FeatureBackend
-from everypoint.numerics.reproducible import replace_pointwise, side_by_side
+from everypoint.networks.winograd import Winograd
+from everypoint.numerics.reproducible import replace_layers, replace_pointwise, side_by_side
 
 CELL = 8
 MEAN, DEVIATION = np.array([[0.485, 0.456, 0.406], [0.229, 0.224, 0.225]])  # of ImageNet's colours
@@ -58,11 +59,21 @@ class Trunk(nn.Module):
     def forward(self, x: Tensor) -> list[Tensor]:
         """The outputs of its stages for images [B, 3, H, W]: 64 channels at 1/4, 128 at 1/8, and 256 at 1/16."""
         groups: list[Any] = list(self.groups)
-        x, outputs = F.max_pool2d(groups[0][0](x), 3, 2, 1).relu_(), []
+        x, outputs = _pooled(groups[0][0](x)).relu_(), []
         for first, second, *shortcut in groups[1:]:
             x = second(first(x).relu_()).add_(shortcut[0](x) if shortcut else x).relu_()
             outputs.append(x)
         return outputs[1::2]
+
+
+def _pooled(x: Tensor) -> Tensor:
+    """``max_pool2d(x, 3, 2, 1)``, which on a CPU spends most of its time on indices that only gradients need."""
+    for _ in range(2):
+        x, odd = x[:, :, ::2].clone(), x[:, :, 1::2]
+        x[:, :, : odd.shape[2]].clamp_(min=odd)
+        x[:, :, 1:].clamp_(min=odd[:, :, : x.shape[2] - 1])
+        x = x.transpose(2, 3)
+    return x
 
 
 def _folded(
@@ -85,7 +96,10 @@ class ResNetFeatures(FeatureBackend):
     def trunk(self) -> nn.Module:
         """The network on its device, created on first use."""
         trunk = Trunk(load_tensors(self.weights), str(self.weights), deep=self.deep)
-        return trunk.to(self._device).to(memory_format=torch.channels_last)  # type: ignore[call-overload]
+        trunk.to(self._device).to(memory_format=torch.channels_last)  # type: ignore[call-overload]
+        if self._device.type == "cpu":
+            replace_layers(trunk, Winograd.suits, Winograd)
+        return trunk
 
     def maps(self, frames: np.ndarray, h: int, w: int) -> Iterator[np.ndarray]:
         """Several frames are encoded side by side on a CPU."""
