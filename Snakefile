@@ -4,6 +4,7 @@
 #   snakemake -n                                what would be done, how long it takes and how much disk it needs
 #   snakemake --configfile my.yaml --directory elsewhere
 
+import everypoint.jobs.startup
 from everypoint.plan.snakefile import load_plan, start_run
 
 # plan: the videos and presets of workflow_config.yaml. needs: the time, memory and GPUs of each job.

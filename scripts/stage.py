@@ -1,5 +1,8 @@
 """Every rule: the stage that has its name."""
 
+import everypoint.jobs.startup  # noqa: F401
+
+# isort: split
 from everypoint.jobs import job
 from everypoint.plan.plan import stage_module
 

@@ -14,6 +14,7 @@ from typing import Any
 import numba
 import numpy as np
 from numba.core.caching import FunctionCache, IndexDataCacheFile
+from numba.core.runtime import rtsys
 from numba.extending import is_jitted
 
 logger = logging.getLogger(__name__)
@@ -49,7 +50,8 @@ class _Cache(FunctionCache):
     def load_overload(self, sig: Any, target_context: Any) -> Any:
         try:
             self._select(sig, target_context.codegen())
-            return super().load_overload(sig, target_context)
+            rtsys.initialize(target_context)  # numba would also load all of its compiler, for half a second
+            return self._load_overload(sig, target_context)
         except Exception as error:  # noqa: BLE001 - a damaged file can raise anything
             logger.info("compiling %s again, because its cache cannot be read: %r", self._loop.__name__, error)
             return None

@@ -103,6 +103,11 @@ def fast(x: Tensor) -> bool:
     return available and x.device.type == "cpu" and x.dtype == torch.float32 and x.numel() > 0
 
 
+def trains_small(x: Tensor, weight: Tensor) -> bool:
+    """Whether a product of a training step is so small that oneDNN takes longer to prepare than it saves."""
+    return weight.requires_grad and x.numel() * len(weight) <= 2**23
+
+
 def product(x: Tensor, weight: Tensor, bias: Tensor | None = None) -> Tensor:
     """Rows ``x`` [M, inputs] times ``weight``^T [inputs, outputs] through oneDNN, without gradients.
 

@@ -20,6 +20,7 @@ from everypoint.artifacts.stored_tracks import DOUBTFUL, Tracks
 from everypoint.config.sections import OverlayOptions
 from everypoint.errors import InputError
 from everypoint.measure.units import shown_size
+from everypoint.numerics.compiled import compiled
 from everypoint.report.camera import Background
 from everypoint.report.colours import choose_points, track_colours
 from everypoint.report.stamps import RIM, draw_discs, draw_rings
@@ -130,17 +131,25 @@ class _TrailCanvas:
         if (origin != self.origin).any():
             self.layer = _shifted(self.layer, origin - self.origin, cv2.INTER_NEAREST)
             self.origin = origin
-        keep = np.float32(self.decay) * (1 - drawn[..., 3:].astype(np.float32) / 255)
-        self.layer *= keep
-        self.layer += drawn
+        _fade_and_add(self.layer.reshape(-1, 4), np.float32(self.decay), drawn.reshape(-1, 4))
 
     def over(self, picture: np.ndarray, camera: np.ndarray) -> np.ndarray:
         """Draw the trails over an image uint8 [H, W, 3] whose background has moved by ``camera`` (x, y)."""
-        layer, rest = self.layer, camera - self.origin
+        layer, rest = cv2.convertScaleAbs(self.layer), camera - self.origin
         if np.abs(rest).max() > 1e-3:
             layer = _shifted(layer, rest, cv2.INTER_LINEAR)
-        blended = picture * (1 - layer[..., 3:] / 255) + layer[..., :3]
-        return np.clip(blended + 0.5, 0, 255).astype(np.uint8)
+        clear = cv2.cvtColor(~cv2.extractChannel(layer, 3), cv2.COLOR_GRAY2RGB)
+        return cv2.add(cv2.multiply(picture, clear, scale=1 / 255), cv2.cvtColor(layer, cv2.COLOR_RGBA2RGB))
+
+
+@compiled
+def _fade_and_add(layer: np.ndarray, decay: float, drawn: np.ndarray) -> None:
+    """Both are rows of premultiplied RGBA."""
+    for n in range(len(layer)):
+        if drawn[n, 3] or layer[n, 3] > 0.01:
+            keep = decay * (1 - drawn[n, 3] * (1 / 255))
+            for c in range(4):
+                layer[n, c] = keep * layer[n, c] + drawn[n, c]
 
 
 def _shifted(layer: np.ndarray, by: np.ndarray, interpolation: int) -> np.ndarray:

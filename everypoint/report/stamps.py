@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import numpy as np
 
+from everypoint.numerics.compiled import compiled, inlined
+
 RIM = (16, 16, 20)
 
 
@@ -24,40 +26,35 @@ def draw_discs(
         rim: width of the rim around it in pixels.
         half: the lower half is as dark as the rim.
     """
-    corners, distance = _patches(centres, radius + rim + 1)
-    outer, inner = (np.clip(edge + 0.5 - distance, 0, 1)[..., None] for edge in (radius + rim, radius))
-    if half:
-        below = corners[:, 1:] + np.arange(distance.shape[1]) - centres[:, 1:]
-        inner = inner * np.clip(0.5 - below, 0, 1)[:, :, None, None]
-    colour = inner * colours[:, None, None].astype(np.float32) + (outer - inner) * np.array(RIM, np.float32)
-    _blend(picture, corners, outer, colour)
+    _stamp(picture, np.array(centres, float), np.array(colours, float), float(radius), float(rim), 0.0, half)
 
 
 def draw_rings(
     picture: np.ndarray, centres: np.ndarray, colours: np.ndarray, radius: float, width: float, strength: float
 ) -> None:
     """Draw rings with a line of this ``width`` and opacity ``strength``; other arguments as in :func:`draw_discs`."""
-    corners, distance = _patches(centres, radius + width + 1)
-    cover = strength * np.clip(width / 2 + 0.5 - np.abs(distance - radius), 0, 1)[..., None]
-    _blend(picture, corners, cover, cover * colours[:, None, None].astype(np.float32))
+    _stamp(picture, np.array(centres, float), np.array(colours, float), float(radius), width / 2, strength, False)
 
 
-def _patches(centres: np.ndarray, reach: float) -> tuple[np.ndarray, np.ndarray]:
-    """Squares around the centres: upper left pixels int [N, 2] (x, y), distances to the centre float32 [N, k, k]."""
-    corners = np.floor(centres - reach).astype(np.int64)
-    offset = np.arange(int(np.ceil(2 * reach)) + 2, dtype=np.float32)
-    x, y = ((corners - centres)[:, axis, None].astype(np.float32) + offset for axis in (0, 1))
-    return corners, np.hypot(x[:, None, :], y[:, :, None])
+@compiled
+def _stamp(
+    picture: np.ndarray, centres: np.ndarray, colours: np.ndarray, radius: float, rim: float, ring: float, half: bool
+) -> None:
+    """Draw discs, or rings with an opacity ``ring`` above 0. Both reach ``rim`` px beyond their radius."""
+    reach = radius + rim + 1.5
+    for n in range(min(len(centres), len(colours))):
+        across, down = centres[n, 0], centres[n, 1]
+        for y in range(max(0, int(down - reach)), min(picture.shape[0], int(down + reach))):
+            for x in range(max(0, int(across - reach)), min(picture.shape[1], int(across + reach))):
+                beyond = np.sqrt((x - across) ** 2 + (y - down) ** 2) - radius
+                outer = ring * _cover(abs(beyond) - rim) if ring else _cover(beyond - rim)
+                inner = outer if ring else _cover(beyond) * (_cover(y - down) if half else 1.0)
+                for c in range(3 if outer else 0):
+                    under = (1 - outer) * picture[y, x, c]
+                    picture[y, x, c] = under + inner * colours[n, c] + (outer - inner) * RIM[c] + 0.5
 
 
-def _blend(picture: np.ndarray, corners: np.ndarray, cover: np.ndarray, colour: np.ndarray) -> None:
-    """Draw patches [N, k, k, 3], premultiplied with their opacity [N, k, k, 1], over the image."""
-    height, width = picture.shape[:2]
-    side = cover.shape[1]
-    keep = 1 - cover
-    for n, (x, y) in enumerate(corners.tolist()):
-        left, top, right, bottom = max(x, 0), max(y, 0), min(x + side, width), min(y + side, height)
-        if left < right and top < bottom:
-            part = slice(top - y, bottom - y), slice(left - x, right - x)
-            under = picture[top:bottom, left:right]
-            under[...] = under * keep[n][part] + (colour[n][part] + 0.5)
+@inlined
+def _cover(beyond: float) -> float:
+    """The share of a pixel that lies before an edge, if its centre is so many px beyond it."""
+    return min(max(0.5 - beyond, 0.0), 1.0)

@@ -70,7 +70,7 @@ def write_as_played(
         delays = np.maximum.accumulate(np.ceil(np.multiply(times, rate) - EARLY).astype(int) - np.arange(len(times)))
         repeats = 1 + np.diff(delays, append=delays[-1])
         frames, fps = (frame for frame, count in zip(frames, repeats, strict=True) for _ in range(count)), rate
-    write_mp4(path, frames, fps, aspect=aspect, sound=sound)
+    write_mp4(path, frames, fps, crf=19, effort="veryfast", aspect=aspect, sound=sound)
 
 
 def write_mp4(
@@ -80,6 +80,7 @@ def write_mp4(
     size: tuple[int, int] | None = None,
     *,
     crf: int = 20,
+    effort: str = "fast",
     threads: int | None = None,
     aspect: float = 1.0,
     sound: Sound | None = None,
@@ -95,6 +96,7 @@ def write_mp4(
         fps: frames per second.
         size: (H, W) that the frames must have; by default the size of the first frame.
         crf: quality of H.264, from 0 (lossless) to 51; about 18 is visually lossless.
+        effort: a preset of x264.
         threads: encoder threads, which affect the bytes; by default one per processor.
         aspect: width of a pixel over its height, as players are to show it.
         sound: is added in stereo. If it cannot be decoded, the video is silent, with a warning.
@@ -111,7 +113,7 @@ def write_mp4(
     size = size or first.shape[:2]
     height, width = size[0] + size[0] % 2, size[1] + size[1] % 2
     with atomic_path(path) as temporary, _decoded(sound) as second_input:
-        command = _command(temporary, height, width, fps, crf, threads, aspect, second_input)
+        command = _command(temporary, height, width, fps, _codec(crf, effort), threads, aspect, second_input)
         with Child(command, ENCODE_SECONDS, write=True) as child:
             try:
                 for frame in itertools.chain([first], iterator):
@@ -158,7 +160,14 @@ def _even(frame: np.ndarray, size: tuple[int, int], path: Path) -> np.ndarray:
 
 
 def _command(
-    temporary: Path, height: int, width: int, fps: float, crf: int, threads: int | None, aspect: float, sound: list[str]
+    temporary: Path,
+    height: int,
+    width: int,
+    fps: float,
+    codec: list[str],
+    threads: int | None,
+    aspect: float,
+    sound: list[str],
 ) -> list[str]:
     rate = 1 / Fraction(1 / fps).limit_denominator(1001) if 0 < fps < 1 else Fraction(fps).limit_denominator(1001)
     shape = f",setsar={aspect}:max=1000" if aspect != 1 else ""
@@ -168,16 +177,16 @@ def _command(
         "-f", "rawvideo", "-pix_fmt", "rgb24", "-video_size", f"{width}x{height}",
         "-framerate", f"{rate.numerator}/{rate.denominator}", "-i", "pipe:0", *sound,
         "-vf", colours + shape,
-        *_codec(crf), *(["-threads", str(threads)] if threads else []),
+        *codec, *(["-threads", str(threads)] if threads else []),
         "-colorspace", "bt709", "-color_primaries", "bt709", "-color_trc", "bt709", "-color_range", "tv",
         "-fflags", "+bitexact", "-flags:v", "+bitexact", "-map_metadata", "-1",
         "-movflags", "+faststart", "-f", "mp4", f"file:{os.path.abspath(temporary)}",
     ]  # fmt: skip
 
 
-def _codec(crf: int) -> list[str]:
+def _codec(crf: int, effort: str) -> list[str]:
     if "libx264" in encoders():
-        return ["-c:v", "libx264", "-preset", "fast", "-crf", str(crf)]
+        return ["-c:v", "libx264", "-preset", effort, "-crf", str(crf)]
     log.warning("this ffmpeg has no libx264, so videos are written as MPEG-4, which some browsers do not play")
     return ["-c:v", "mpeg4", "-q:v", "3"]
 

@@ -53,6 +53,7 @@ def run(arguments: argparse.Namespace) -> None:
     import socket
     import webbrowser
 
+    import everypoint.jobs.startup  # noqa: F401
     from everypoint.errors import ResourceError
     from everypoint.host import system
     from everypoint.viewer.videos import find_videos
