@@ -22,6 +22,7 @@ DRIFT = 0.15  # share of the union by which a carried mask should differ from th
 SHORTEST, SEARCHING = 2, 4  # frames between two key frames: at least, and at most while the object is lost
 SHRINK = 0.85  # factor on the crop's sides from one key frame to the next, at least: an occluded part may come back
 FOLLOWED = 0.5  # trust from which the flows alone vouch for a part
+KNOWN = 0.1  # trust from which they confirm a part of another answer
 PART = 0.02  # share of the object's area that a dropped part has at least
 
 Ways = dict[tuple[str, str, int], list[bytes]]  # masks from a prompt on, by the first prompt, this one, and direction
@@ -165,13 +166,14 @@ def _reconciled(answers: list[Answer], view: View, carried: np.ndarray, trust: n
     A part stays if the carried mask has it, and either another answer has it too or the flows have followed it well.
     """
     masks, area = [_pasted(view, one) for one in answers], max(1, int(np.count_nonzero(carried > 0)))
-    agreed = [overlap(mask, carried) + np.count_nonzero(mask[carried > 0] > 0) / area for mask in masks]
+    weight = trust.clip(0) * (carried > 0)  # flows smear a mask over what comes out from behind it
+    agreed = [weight[mask > 0].sum() / (weight.sum() + 0.02 * area) + overlap(mask, carried) / 8 for mask in masks]
     best = int(np.argmax([one.quality / 2 for one in answers] + np.array(agreed)))
     mask, offered = masks[best], np.max([*masks, np.where(trust > FOLLOWED, carried, -CERTAIN)], 0)
     disc = cv2.getStructuringElement(cv2.MORPH_ELLIPSE, (2 * max(1, round(0.03 * area**0.5)) + 1,) * 2)
     missing = cv2.morphologyEx(((offered > 0) & (mask <= 0)).view(np.uint8), cv2.MORPH_OPEN, disc)
     count, parts = cv2.connectedComponents(missing)
-    sizes, known = (np.bincount(parts[of], minlength=count) for of in (parts > 0, (parts > 0) & (carried > 0)))
+    sizes, known = (np.bincount(parts[of], minlength=count) for of in (parts > 0, (parts > 0) & (weight > KNOWN)))
     kept = (sizes > PART * area) & (2 * known > sizes)
     if kept.any():
         mask = np.where(cv2.dilate(kept[parts.astype(int)].view(np.uint8), disc, iterations=2), offered, mask)

@@ -22,7 +22,7 @@ from everypoint.video.sizes import source_sizes
 if TYPE_CHECKING:
     from everypoint.segmentation.prompts import Mark, Marked
 
-VERSION = 1
+VERSION = 2
 
 
 def marked_objects(
