@@ -225,7 +225,9 @@ def main() -> None:
     print(provenance(), tables, sep="\n\n", flush=True)
     named = fit(clips + scenes)
     if arguments.write:
-        atomic.write_text(WEIGHTS, json.dumps(atomic.read_json(WEIGHTS) | {KINDS[preset]: named}, indent=1) + "\n")
+        stored = atomic.read_json(WEIGHTS)
+        stored[KINDS[preset]] |= named
+        atomic.write_text(WEIGHTS, json.dumps(stored, indent=1) + "\n")
     if arguments.more:
         print("", check({name: observe(cases.real(name), preset) for name in cases.FURTHER}, lambda _: named), sep="\n")
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import NamedTuple
 
 import numpy as np
@@ -12,8 +13,11 @@ from everypoint.evaluate.sampling import sample_queries
 from everypoint.evaluate.tapvid import SCORED_SIZE, tapvid_metrics
 from everypoint.geometry import scale_raster
 from everypoint.scenes import truth
+from everypoint.scenes.light import relit
+from everypoint.scenes.motion import Curve, Pose
 from everypoint.scenes.presets import preset
 from everypoint.scenes.render import render
+from everypoint.scenes.scene import Camera
 from everypoint.video.images import read_image
 
 POINTS = 72  # of a scene, equally many on each object
@@ -67,3 +71,11 @@ def covered(size: tuple[int, int], frames: int, hidden: range) -> Case:
     case.frames[hidden], case.visible[hidden] = render(preset("occluder", size, len(hidden), 1)), False
     asked = ~np.isin(case.queries[:, 0], hidden)
     return Case(case.frames, case.queries[asked], case.xy[:, asked], case.visible[:, asked])
+
+
+def approached(name: str, seed: int = 0) -> Case:
+    """48 frames of a scene under changing light, in which the camera comes twice as near, and rolls."""
+    camera = Camera(Pose(Curve((-0.2, 0, -2.2), (0.3, 0, 2.6)), Curve((0, 0, -0.2), (0, 0, 0.5))), focal=1.6)
+    scene = replace(preset(name, (288, 512), 48, seed), camera=camera, noise=2.0)
+    queries = truth.sample_points(scene, 2 * POINTS, seed)
+    return Case(relit(render(scene, samples=2)), queries, *truth.ground_truth(scene, queries))

@@ -36,7 +36,7 @@ def prepare(videos: Path, names: list[str]) -> None:
         rows = csv.writer(text, lineterminator="\n")
         rows.writerow(["t", "x", "y", "id"])
         rows.writerows([0, *(point * size), f"first-{n}"] for n, point in enumerate(points[:, 0].astype(np.float64)))
-        joints = _joints(name)
+        joints = joints_of(name)
         for n, t in enumerate(np.isfinite(joints[..., 0]).argmax(0)):
             rows.writerow([t, *joints[t, n], f"joint-{n}"])
         atomic.write_text(videos / f"{name}.queries.csv", text.getvalue())
@@ -59,14 +59,14 @@ def joints_within(results: Path, method: str, names: list[str]) -> float:
     """The share of the animals' labelled joints within 16 px, each tracked from its first label."""
     near = []
     for name in names:
-        tracks, joints = load_tracks(results / name / "tracks" / method / "tracks.npz"), _joints(name)
+        tracks, joints = load_tracks(results / name / "tracks" / method / "tracks.npz"), joints_of(name)
         for n, labelled in enumerate(np.isfinite(joints[..., 0]).T):
             later, column = np.flatnonzero(labelled)[1:], list(tracks.query_ids).index(f"joint-{n}")
             near += list(np.linalg.norm(tracks.xy[later, column] - joints[later, n], axis=-1) <= 16)
     return float(np.mean(near)) if near else float("nan")
 
 
-def _joints(name: str) -> np.ndarray:
+def joints_of(name: str) -> np.ndarray:
     """Raster points [T, N, 2] of the joints that have labels (BADJA); NaN in other frames."""
     file = FULL / f"{name}.joints.npz"
     xy = atomic.load_npz(file)["xy"] if file.exists() else np.zeros((1, 0, 2))

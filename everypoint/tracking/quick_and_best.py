@@ -17,6 +17,7 @@ from everypoint.chaining.evidence import Evidence
 from everypoint.chaining.intervals import walk_tracks
 from everypoint.chaining.learned_tracks import rate_learned_tracks
 from everypoint.confidence.flow_predictors import predictors_of, visible_above
+from everypoint.confidence.history import with_history
 from everypoint.confidence.regression import rated, weights_of
 from everypoint.config.trackers import AllTrackerPreset, ModelPreset, WalkPreset
 from everypoint.config.walk import CompanionOptions
@@ -93,6 +94,7 @@ class FlowTracker:
         predictors = predictors_of(found, queries, images, evidence, fits, won, surfaces.line)
         inside = inside_index(found.tracks, *evidence.size)
         tracks = rated(found.tracks, queries, predictors, weights, inside, visible_above(predictors))
+        tracks = with_history(tracks, queries, evidence.features, weights)
         return at_full_resolution(tracks, queries, fits.warp[..., :2], inputs)
 
 

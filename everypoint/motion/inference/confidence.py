@@ -10,6 +10,7 @@ import numpy as np
 
 from everypoint.alignment.appearance import Appearance, FeatureVolume
 from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.confidence.history import with_history
 from everypoint.confidence.regression import MODEL_VISIBLE_ABOVE, Predictors, Weights, rated, weights_of
 from everypoint.features.compact import as_features
 from everypoint.geometry import inside_index, length
@@ -47,7 +48,7 @@ class ConfidenceEstimator:
             votes = self.votes(some := queries[rows])
             xy, z = self.follow(some, votes)
             found.append(self.rated(some, xy, self.predictors(some, xy, z, votes)))
-        return concatenate_tracks(found)
+        return with_history(concatenate_tracks(found), queries, self.features, self.weights("model"))
 
     def votes(self, queries: np.ndarray) -> Consensus:
         """Where the long tracks around queries [N, 3] go."""

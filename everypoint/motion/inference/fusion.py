@@ -15,6 +15,7 @@ from everypoint.alignment.appearance import Appearance, FeatureVolume
 from everypoint.alignment.full_resolution import POINTS_PER_DECODING, at_full_resolution
 from everypoint.alignment.templates import SAME_PX, align_templates
 from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.confidence.history import with_history
 from everypoint.confidence.regression import Predictors, weighted
 from everypoint.features.compact import as_features
 from everypoint.geometry import length
@@ -44,7 +45,8 @@ class RefinedModelTracker:
         if estimator.features is None:
             return found
         lost = ~found.visible & estimator.possible(queries, found.tracks)
-        return redetect(ByMutualMatch(found, queries, lost, estimator.features, estimator.median), self._fused)
+        found = redetect(ByMutualMatch(found, queries, lost, estimator.features, estimator.median), self._fused)
+        return with_history(found, queries, estimator.features, estimator.weights("refined model"))
 
     def _fused(self, queries: np.ndarray) -> TracksWithError:
         estimator, votes = self._estimator, self._estimator.votes(queries)

@@ -1,0 +1,174 @@
+"""Are points that are in their place far from their query also called visible? This also fits the weights for that.
+
+    python benchmarks/visibility.py quick motion-model cadex-fast omnimotion-fast     # the held-out whole clips
+    python benchmarks/visibility.py --write                                           # fit on tuning clips and scenes
+
+Each cell has two figures: by the confidence of single frames, and by the history of each track. Models and predictors
+are kept in benchmarks/out/whole; delete it after a change to the tracking.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+from typing import NamedTuple
+from unittest import mock
+
+import cases
+import cv2
+import numpy as np
+from calibration import Table
+from long_clips import FULL, NEAR, joints_of
+from propagate import true_masks
+from runs import markdown, provenance
+from whole_clips import HELD_OUT, TUNING, WORK, tracker_of, true_ends
+
+import everypoint
+from everypoint.artifacts import atomic
+from everypoint.confidence import history
+from everypoint.confidence.regression import WEIGHTS, weights_of
+from everypoint.evaluate.tapvid import SCORED_SIZE
+from everypoint.geometry import length, scale_raster
+
+SCENES = ("occluder", "rotation")
+TEACHING = ("bmx-trees", "camel", "car-roundabout", "dog", "horsejump-high", "libby", *SCENES)
+# By the kind of weights: presets, and their clips. `alone` is motion-model without its refinement.
+FITTED = {
+    "resnet": {"quick": TEACHING},
+    "refined model": {"motion-model": (*TEACHING, "soapbox")},
+    "model": {"alone": (*TEACHING, "soapbox"), "cadex-fast": ("bmx-trees", "horsejump-high", "libby", "soapbox")},
+}
+PREDICTORS = "always", "confidence", "like the query", "like lately"
+PER_CLIP, FAR, OFF_MASK_PX = 1500, 32, 4  # positions that a clip counts as; frames from which they count thrice
+ON_SUBJECT = 60  # points of the first mask
+END, ANNOTATED, JOINT, SUBJECT = range(4)
+
+
+class Truth(NamedTuple):
+    """What is known of N queries, in raster pixels."""
+
+    queries: np.ndarray  # [N, 3]
+    kind: np.ndarray  # [N]
+    xy: np.ndarray  # [N, T, 2]; NaN where nothing is known, and infinite where a point is occluded
+
+
+def truth_of(name: str) -> Truth:
+    """The ends both ways, and points on the subject. Tuning clips add their first 32 frames and their joints."""
+    masks, ends, parts = true_masks(name), true_ends(name), []
+
+    def add(kind: int, t: np.ndarray | int, xy: np.ndarray) -> None:
+        parts.append((np.insert(xy[np.arange(len(xy)), t], 0, t, 1), np.full(len(xy), kind), xy))
+
+    xy = np.full((ends.shape[1], len(masks), 2), np.nan)
+    xy[:, [0, -1]] = ends.swapaxes(0, 1)
+    if name in TUNING:
+        known = atomic.load_npz(FULL / f"{name}.truth.npz")
+        xy = np.where(known["known_position"][..., None], known["points"] * known["size"], np.nan)
+        xy[known["known_occlusion"] & known["occluded"]] = np.inf
+        seen, joints = np.isfinite(xy[..., 0]), joints_of(name).swapaxes(0, 1)
+        for t in (0, 10, 20, 30):
+            add(ANNOTATED, t, xy[seen[:, t]])
+        if joints.size:
+            add(JOINT, np.isfinite(joints[..., 0]).argmax(1), joints)
+        xy = xy[seen[:, 0] & seen[:, -1]]
+    add(END, 0, xy)
+    add(END, len(masks) - 1, xy)
+    xy = np.full((ON_SUBJECT, len(masks), 2), np.nan)
+    xy[:, 0] = np.random.default_rng(0).permutation(np.argwhere(masks[0]))[:ON_SUBJECT, ::-1] + 0.5
+    add(SUBJECT, 0, xy)
+    return Truth(*map(np.concatenate, zip(*parts, strict=True)))
+
+
+def observed(name: str, preset: str) -> dict[str, np.ndarray]:
+    """The predictors [T, N] of a clip of one window, with what is true of its tracks."""
+    if not (path := WORK / f"{name}.{preset}.history.npz").exists():
+        method, options = ("motion-model", {"refine": False}) if preset == "alone" else (preset, {})
+        if name in SCENES:
+            case = cases.approached(name)
+            xy = np.where(case.visible[..., None], case.xy, np.inf).swapaxes(0, 1)
+            truth = Truth(case.queries, np.full(len(xy), ANNOTATED), xy)
+            tracker = (everypoint.fit if options else everypoint.open_clip)(case.frames, method, on_cut="ignore")
+        else:
+            truth, tracker = truth_of(name), tracker_of(name, method)
+        if method == "quick":
+            tracker.prepare()
+        with mock.patch.object(history, "predictors_of", wraps=history.predictors_of) as called:
+            found = tracker.track(truth.queries, **options)
+        atomic.save_npz(path, **judged(name, truth, found.xy, found.frame_size, called.call_args.args))
+    return atomic.load_npz(path)
+
+
+def judged(name: str, truth: Truth, xy: np.ndarray, size: tuple[int, int], given: tuple) -> dict[str, np.ndarray]:
+    """The predictors of what they were ``given``, the errors in px of 256x256, and the distances from the subject."""
+    outside, (x, y) = np.zeros(xy.shape[:2]), np.moveaxis(xy.astype(int).clip(0, np.subtract(size[::-1], 1)), -1, 0)
+    for t, mask in enumerate([] if name in SCENES else true_masks(name)):
+        outside[t] = cv2.distanceTransform(np.uint8(mask == 0), cv2.DIST_L2, 3)[y[t], x[t]]
+    off = length(scale_raster(xy - truth.xy.swapaxes(0, 1), size, SCORED_SIZE))
+    return history.predictors_of(*given) | {
+        "kind": truth.kind,
+        "off": off,
+        "outside": outside,
+        "before": given[0].visible,
+    }
+
+
+def fit(seen: list[dict[str, np.ndarray]]) -> dict[str, float]:
+    """A logistic regression for being in sight and near the truth. A subject's point off its mask is not."""
+    counts = []
+    for one in seen:
+        known = ~np.isnan(one["off"]) & (one["frames"] > 0) & one["possible"]
+        astray = (one["kind"] == SUBJECT) & (one["outside"] > OFF_MASK_PX) & one["possible"]
+        counts.append(known * (1 + 2 * (one["frames"] > FAR)) / known.sum() + astray / ON_SUBJECT / len(known))
+    columns = [
+        {name: one[name] for name in (*PREDICTORS, "off")} | {"count": of} for one, of in zip(seen, counts, strict=True)
+    ]
+    table = Table.of(columns, [of > 0 for of in counts])
+    return table.logistic(table.signs.pop("off") <= NEAR, PER_CLIP * table.signs.pop("count"))
+
+
+def shares(seen: list[dict[str, np.ndarray]], weights: dict[str, float] | None) -> list[float]:
+    """The columns of the table in %, with some weights or without history."""
+    counts = []
+    for one in seen:
+        visible = history.visible_by(one, weights) if weights else one["before"]
+        ends = (one["kind"] == END) & (one["frames"] == len(visible) - 1)
+        right, subject = ends & (one["off"] <= NEAR), visible & (one["kind"] == SUBJECT)
+        counts.append(
+            [of.sum() for of in (right, ends & visible, right & visible, subject, subject & (one["outside"] > 0))]
+        )
+    right, shown, both, subject, outside = np.transpose(counts)
+    found = (
+        both.sum() / right.sum(),
+        min(both[right > 0] / right[right > 0]),
+        both.sum() / shown.sum(),
+        np.mean(outside / subject),
+    )
+    return [100 * of for of in found]
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("presets", nargs="*", metavar="PRESET")
+    parser.add_argument("--write", action="store_true", help="fit the weights and store them in the package")
+    asked, rows = parser.parse_args(), []
+    if asked.write:
+        stored = atomic.read_json(WEIGHTS)
+        for kind, clips in FITTED.items():
+            stored[kind]["visible"] = fit([observed(name, preset) for preset in clips for name in clips[preset]])
+        atomic.write_text(WEIGHTS, json.dumps(stored, indent=1) + "\n")
+        weights_of.cache_clear()
+    for preset in asked.presets:
+        seen, kind = (
+            [observed(name, preset) for name in HELD_OUT],
+            next((of for of in FITTED if preset in FITTED[of]), "model"),
+        )
+        pairs = zip(shares(seen, None), shares(seen, weights_of(kind)["visible"]), strict=True)
+        rows.append([preset, *(f"{before:.1f}, {after:.1f}" for before, after in pairs)])
+    header = [
+        "preset",
+        "right ends called visible",
+        "in the worst clip",
+        "visible ends right",
+        "off the subject's mask",
+    ]
+    print(provenance(), markdown(header, rows), sep="\n\n")
