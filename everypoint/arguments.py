@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import operator
 import os
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -108,8 +109,6 @@ def asked_on_objects(
     meta: VideoMeta, objects: Objects, grid: int | None, query_frame: int, refill: bool | int
 ) -> tuple[np.ndarray, list[str], Refill | None]:
     """The queries [N, 3] and ids of a grid on objects, and where it refills."""
-    if (len(objects), objects.meta.original_size) != (meta.frames, meta.original_size):
-        raise InputError(f"these are not the objects of {meta.name}", cure="segment the same frames of the same video")
     options = _grid_options(grid, query_frame, refill)
     queries, ids, _ = grid_on_objects(objects, options)
     return queries, ids.tolist(), refill_of(meta, options, objects.labels) if refill else None
@@ -171,3 +170,12 @@ def _checked_ids(ids: Sequence[str] | None, count: int) -> Sequence[str]:
     if len(set(names)) != count or len(names) != count:
         raise InputError(f"{len(names)} ids do not name {count} points", "each point needs its own")
     return names
+
+
+def checked_objects(objects: Objects | None, meta: VideoMeta) -> Objects | None:
+    """Objects, unless they were segmented in other frames than these."""
+    used = operator.attrgetter("frames", "start", "stride", "original_size")
+    if objects is not None and used(objects.meta) != used(meta):
+        cure = "segment the same video, with the same start, stride and max_frames"
+        raise InputError(f"these are not the objects of {meta.name}", cure=cure)
+    return objects

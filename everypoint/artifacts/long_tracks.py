@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -13,6 +13,12 @@ from everypoint.artifacts import atomic
 from everypoint.errors import ArtifactError
 
 SCHEMA_VERSION = 1
+Labels = Callable[[range], np.ndarray]  # the label images uint8 [n, h, w] of the objects in some frames
+
+
+def labels_from(labels: Labels | None, first: int) -> Labels | None:
+    """The same, with frames counted from ``first``."""
+    return labels and (lambda frames: labels(range(first + frames.start, first + frames.stop)))
 
 
 @dataclass(frozen=True)
@@ -25,6 +31,7 @@ class LongTracks:
         first: int64 [N], the frame in which each window begins.
         appearance: int8 [T, h, w, C], see :mod:`everypoint.features.compact`. C is 0 without features.
         taught: int8 [T, h, w, C], features that these tracks have taught; None without features, and in older files.
+        labels, owners: label images uint8 [T, h, w] of objects, and the label [N] of each track. Files have none.
     """
 
     xy: np.ndarray
@@ -33,6 +40,8 @@ class LongTracks:
     appearance: np.ndarray
     size: tuple[int, int]
     taught: np.ndarray | None = None
+    labels: np.ndarray | None = None
+    owners: np.ndarray | None = None
 
     @property
     def frames(self) -> int:
@@ -50,6 +59,25 @@ class LongTracks:
         for t in frames:
             rows = rows[self.visible[rows, t - self.first[rows]]]
         return rows, *(self.xy[rows, t - self.first[rows]] for t in frames)
+
+    def cells_at(self, image: np.ndarray, xy: np.ndarray) -> np.ndarray:
+        """The values [n] at index points [n, 2] of an image whose cells tile the frame."""
+        cells = ((xy[:, ::-1] + 0.5) * np.divide(image.shape, self.size)).astype(int)
+        return image[*cells.clip(0, np.subtract(image.shape, 1)).T]
+
+    def by_object(self, t: int, points: np.ndarray) -> Iterator[tuple[np.ndarray, np.ndarray, np.ndarray]]:
+        """For each object: which points [n, 2] of a frame lie on it, and its tracks there as from :meth:`shown`.
+
+        Without objects, or without tracks on one, all tracks serve.
+        """
+        rows, xy = self.shown(t)
+        if self.labels is None or self.owners is None:
+            yield np.ones(len(points), bool), rows, xy
+            return
+        labels = self.cells_at(self.labels[t], points)
+        for label in np.unique(labels):
+            own = self.owners[rows] == label
+            yield (labels == label, rows[own], xy[own]) if own.any() else (labels == label, rows, xy)
 
 
 def joined(parts: Sequence[LongTracks]) -> LongTracks:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib
+import zlib
 from pathlib import Path
 
 import numpy as np
@@ -17,6 +18,7 @@ from everypoint.config.trackers import ModelPreset
 from everypoint.errors import ArtifactError, InputError
 from everypoint.motion.files import save_model
 from everypoint.motion.inputs.depth.prior import load_depth
+from everypoint.motion.inputs.long_tracks.layers import with_objects
 from everypoint.motion.training.loop import Fitting
 from everypoint.motion.training.pictures import Pictures
 from everypoint.motion.training.setup import Prior, Setup
@@ -36,15 +38,19 @@ def optimize(
     seed: int,
     depth_path: Path | None = None,
     name: str = "",
+    labels: np.ndarray | None = None,
 ) -> None:
     """Write ``model.pt``, ``train.jsonl`` and ``events/`` into ``out_folder``, resuming a killed run if there is one.
 
-    ``matches_path`` is the file of long tracks if the preset has some, and ``name`` is the preset's.
+    ``matches_path`` is the file of long tracks if the preset has some, and ``name`` is the preset's. ``labels``
+    [T, h, w] of objects order the first depth of such a preset.
 
     Raises :class:`InputError` if the video has too few matches, :class:`TrainingError` if the loss diverges.
     """
     meta = load_meta(frames_folder)
     matches = _tracks(matches_path, meta) if preset.long_tracks else _matches(matches_path, meta.name)
+    if labels is not None and isinstance(matches, LongTracks):
+        matches = with_objects(matches, labels)
     fingerprint = fingerprint_of(
         {
             "matches": sha256_of(matches_path),
@@ -56,6 +62,8 @@ def optimize(
             "version": CHECKPOINTS,
         }
         | ({"losses": preset.long_tracks.losses.depends(), "start": "paths per depth"} if preset.long_tracks else {})
+        | ({} if labels is None else {"objects": zlib.crc32(labels.data)})
+        | ({"rays": "guided"} if preset.long_tracks and preset.model.has_rays else {})
     )
     images = load_frames(frames_folder)
     checkpoints = Checkpoints(out_folder / "checkpoints", fingerprint)

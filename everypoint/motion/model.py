@@ -36,6 +36,7 @@ class VideoModel(nn.Module):
     depth: Any  # gives the depths [N] of points of frames
     colour: Any = None  # gives the colours [N, 3] of points of frames, if the model has any
     has_rays = False  # whether a pixel costs a whole ray
+    guide: Any = None  # depth maps around which its rays are sampled, if it has some
     frames_at_once = 2**16  # of a read-out, at most
     long_tracks: LongTracks | None = None  # from which it has learned, if any
     calibrated = False  # whether ``inference.confidence`` rates its tracks; older files keep their rule

@@ -15,6 +15,7 @@ import numpy as np
 import torch
 
 from everypoint.artifacts.flows import FlowStore
+from everypoint.artifacts.long_tracks import Labels
 from everypoint.artifacts.video import VideoMeta, load_meta
 from everypoint.config.base import method_from
 from everypoint.config.cost import Size
@@ -32,7 +33,7 @@ from everypoint.plan import costs
 from everypoint.plan.advice import LONG, needs_a_gpu, unproven
 from everypoint.plan.preset_jobs import Job, jobs_of, key_of, optimize_job, window_options
 from everypoint.stages.optimize import join
-from everypoint.stages.sequence import Stages
+from everypoint.stages.sequence import Stages, labels_key
 from everypoint.stages.window import fit_windows
 from everypoint.tracking.base import TrackInputs
 from everypoint.video.decode import STILL_FPS
@@ -52,6 +53,7 @@ def fit(
     device: str,
     folder: Path | None,
     seed: int,
+    labels: Labels | None = None,
 ) -> TrackInputs:
     """Fit the model of a preset; returns what its tracker reads. See :func:`everypoint.fit`."""
     if refusal := preset.refusal(len(frames)):
@@ -70,9 +72,9 @@ def fit(
             cleaning.callback(shutil.rmtree, work, ignore_errors=True)
         try:
             if preset.in_windows(len(frames)):
-                inputs = _in_windows(optimize_job(name, preset), frames, meta, work, device, seed)
+                inputs = _in_windows(optimize_job(name, preset), frames, meta, work, device, seed, labels)
             else:
-                inputs = _whole(tracks, frames, meta, entry, work, device, seed)
+                inputs = _whole(tracks, frames, meta, entry, work, device, seed, labels)
         except SystemExit:  # the training has saved a checkpoint
             raise KeyboardInterrupt from None
         finally:
@@ -104,23 +106,32 @@ def video_of(model: VideoModel | WindowedModel, path: Path) -> VideoMeta:
 
 
 def _whole(
-    job: Job, frames: np.ndarray, meta: VideoMeta, entry: Entry | None, folder: Path, device: str, seed: int
+    job: Job,
+    frames: np.ndarray,
+    meta: VideoMeta,
+    entry: Entry | None,
+    folder: Path,
+    device: str,
+    seed: int,
+    labels: Labels | None,
 ) -> TrackInputs:
     """Run all jobs that the job of the stage tracks needs; returns what it reads."""
-    stages = Stages(frames, meta, entry, folder, device, processors(), seed)
+    stages = Stages(frames, meta, entry, folder, device, processors(), seed, labels)
     found = {name: stages.made(given) for name, given in job.inputs.items()}
     flows, rival = (FlowStore(list(map(Path, found[of]))) if of in found else None for of in ("flow", "rival"))
     features = load_features(found["features"]) if "features" in found else None
     return TrackInputs(frames, flows=flows, rival=rival, features=features, model=Path(found["model"]))
 
 
-def _in_windows(job: Job, frames: np.ndarray, meta: VideoMeta, folder: Path, device: str, seed: int) -> TrackInputs:
+def _in_windows(
+    job: Job, frames: np.ndarray, meta: VideoMeta, folder: Path, device: str, seed: int, labels: Labels | None
+) -> TrackInputs:
     """Fit the temporal windows of a long video one after another, and join them. ``job`` is of the stage optimize."""
     options = window_options(job)
-    folder /= key_of("windows", job.key, options, dataclasses.asdict(meta), seed)
+    folder /= key_of("windows", job.key, options, dataclasses.asdict(meta), seed, *labels_key(labels, meta))
     if not (model := folder / job.result).exists():
         windows, parts = windows_of(meta.frames, options["frames"], meta.cuts), folder / "windows"
-        models = fit_windows(job, frames, meta, windows, parts, folder / "events", device, processors(), seed)
+        models = fit_windows(job, frames, meta, windows, parts, folder / "events", device, processors(), seed, labels)
         join(models, meta, options["features"], model)
         shutil.rmtree(parts, ignore_errors=True)
     return TrackInputs(frames, model=model)

@@ -96,6 +96,10 @@ class Rules:
         entry, listing = self.videos.entry(video), self.videos.path(video, "objects", file="objects.json")
         return {"objects": listing} if entry.objects or entry.drawn_objects else {}
 
+    def fitted_objects(self, wildcards: Any) -> dict[str, Result]:
+        """The same for a fit that can use them. They are no part of its origin, so new marks fit no model again."""
+        return self.objects(wildcards.video) if self.job("optimize", wildcards).of.long_tracks else {}
+
     def stores_frames(self, video: str) -> bool:
         """Whether the run writes ``frames.npy`` of a video."""
         streams = (reads_windows(preset) or self.window_jobs(video, name) for name, preset in self.presets.items())
@@ -243,7 +247,7 @@ class Rules:
         if stage == "long_tracks" and self.refusal(wildcards):  # refused at once
             return {}
         if stage == "optimize":
-            return inputs | self.frames(video)
+            return inputs | self.frames(video) | self.fitted_objects(wildcards)
         if stage != "tracks":
             return inputs
         if job.of.tracker == "imported" and os.path.exists(model := self.imported(video)):  # else its job explains

@@ -21,6 +21,7 @@ from everypoint.errors import InputError, nearest
 from everypoint.exports.formats import check_replaceable
 from everypoint.exports.layers import save_layers
 from everypoint.flow.warps import along_edges, resized
+from everypoint.segmentation.occluded import with_object
 from everypoint.segmentation.views import unpacked
 from everypoint.video.discover import Entry
 from everypoint.video.frame_names import FrameNames
@@ -28,6 +29,7 @@ from everypoint.video.lazy import LazyFrames
 from everypoint.video.masks import encoded, label_type
 
 MEASURES = ("area", "x", "y", "left", "top", "right", "bottom", "angle")
+CELL_PX = 4  # of the labels for motion models
 SOFT = 3.0  # logits at which a matte reaches 0 and 1
 
 Found = TypeVar("Found", bound=Tracks)
@@ -67,6 +69,12 @@ class Objects(Sequence[np.ndarray]):
             labels[logits >= best], best = number, np.maximum(best, logits)
         return labels
 
+    def coarse(self, frames: range) -> np.ndarray:
+        """The label images uint8 [n, h, w] that motion models use, with the objects numbered from 1."""
+        height, width = (max(2, round(side / CELL_PX)) for side in self.meta.size)
+        numbers = sorted([0, *self.names])
+        return np.array([np.searchsorted(numbers, self.labels(t, (height, width))) for t in frames], np.uint8)
+
     def mask(self, name: str | int, t: int) -> np.ndarray:
         """Where one object is, bool [H, W], also where another overlaps it."""
         return self._logits(name, t, self.meta.original_size) > 0
@@ -74,6 +82,10 @@ class Objects(Sequence[np.ndarray]):
     def matte(self, name: str | int, t: int) -> np.ndarray:
         """Its opacity uint8 [H, W], with soft edges that follow those of the frame."""
         return self._matte(name, t, self._frames[t])
+
+    def mattes(self, t: int, frame: np.ndarray) -> dict[int, np.ndarray]:
+        """Those of all objects by number, for an image of frame t at any size."""
+        return {number: self._matte(number, t, frame) for number in self.names}
 
     def table(self) -> list[dict[str, Any]]:
         """One row per object and frame: its area, centre, box and orientation in pixels and degrees; NaN if absent."""
@@ -93,6 +105,17 @@ class Objects(Sequence[np.ndarray]):
             numbers[t == frame] = self.labels(frame)[y[t == frame], x[t == frame]]
         return replace(tracks, objects=np.array([self.names.get(number, "") for number in numbers], np.str_))
 
+    def hold(self, tracks: Found) -> Found:
+        """The tracks of :meth:`label`, whose occluded points stay with their objects."""
+        tracks, scale = self.label(tracks), np.tile(np.divide(self.meta.original_size, self.meta.size)[::-1], 2)
+        xy = tracks.xy.copy()
+        for number, name in self.names.items():
+            if (own := (tracks.objects == name) & ~tracks.visible.all(0)).any():
+                masks = ((unpacked(of, self.meta.size) > 0).view(np.uint8) for of in self.packed[number])
+                rows = np.array([(*cv2.boundingRect(mask), cv2.countNonZero(mask)) for mask in masks])
+                xy[:, own] = with_object(xy[:, own], tracks.visible[:, own], scale * rows[:, :4], rows[:, 4])
+        return replace(tracks, xy=xy)
+
     def save(self, folder: str | os.PathLike[str], *, cutouts: bool = True) -> None:
         """Write ``masks/`` and ``objects.csv``, and with ``cutouts`` also ``matte-NUMBER/`` and ``cutout/``."""
         folder, entry = Path(folder), self.source if isinstance(self.source, Entry) else None
@@ -110,7 +133,7 @@ class Objects(Sequence[np.ndarray]):
             check_replaceable(path)
         writers = [FolderWriter(path, "cutouts") for path in folders]
         for t, frame in enumerate(self._each_frame()):
-            mattes = [self._matte(number, t, frame) for number in self.names]
+            mattes = self.mattes(t, frame).values()
             alpha = sum(mattes, np.zeros(frame.shape[:2], np.uint16)).clip(max=255).astype(np.uint8)
             files = [encoded(np.dstack([frame, alpha]))[0], *(cv2.imencode(".png", of)[1].tobytes() for of in mattes)]
             for writer, data in zip(writers, files, strict=True):
@@ -139,7 +162,7 @@ class Objects(Sequence[np.ndarray]):
         return resized(unpacked(self.packed[number][t], self.meta.size), size)
 
     def _matte(self, name: str | int, t: int, frame: np.ndarray) -> np.ndarray:
-        alpha = (0.5 + self._logits(name, t, self.meta.original_size) / (2 * SOFT)).clip(0, 1)
+        alpha = (0.5 + self._logits(name, t, frame.shape[:2]) / (2 * SOFT)).clip(0, 1)
         return (255 * (1.2 * along_edges(alpha[..., None], frame)[..., 0] - 0.1).clip(0, 1)).round().astype(np.uint8)
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from everypoint.artifacts import atomic
+from everypoint.artifacts.long_tracks import Labels
 from everypoint.artifacts.video import VideoMeta, load_meta
 from everypoint.artifacts.window_models import save_windows
 from everypoint.config.trackers import parse_preset
@@ -28,11 +29,14 @@ def run(
     preset: str = "",
     windows: Sequence[str] = (),
     meta: str = "",
+    objects: str | None = None,
+    labels: Labels | None = None,
 ) -> None:
     """Write ``model.pt``, ``train.jsonl`` and TensorBoard events into the folder of ``output``.
 
     A try that was killed goes on from its last checkpoint. ``matches`` may be a file of long tracks, and ``depth`` is
     the prior that a model starts from. With ``windows``, the folders of the stage window, their models are joined.
+    Objects come from the stage's listing ``objects``, or as ``labels``.
     """
     if windows:
         models = [model for folder in windows for model in sorted(Path(folder).glob("*.pt"))]
@@ -44,7 +48,19 @@ def run(
     place = prepare(device, threads=1)  # torch adds up gradients in an order that depends on the number of threads
     prior = Path(depth) if depth else None
     chosen = parse_preset(options)
-    optimize(Path(matches), Path(frames).parent, chosen, Path(output).parent, place, seed, prior, preset)
+    video = load_meta(Path(frames).parent)
+    labels = labels or labels_in(objects, video)
+    known = labels(range(video.frames)) if labels and chosen.long_tracks else None
+    optimize(Path(matches), Path(frames).parent, chosen, Path(output).parent, place, seed, prior, preset, known)
+
+
+def labels_in(listing: str | None, video: VideoMeta) -> Labels | None:
+    """Those of the objects that their stage has listed, if it has."""
+    if not listing:
+        return None
+    from everypoint.segmentation.stored import load_objects
+
+    return load_objects(listing, video).coarse
 
 
 def join(models: Sequence[Path], video: VideoMeta, features: dict[str, Any] | None, output: Path) -> None:

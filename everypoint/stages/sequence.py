@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import importlib
+import zlib
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -11,12 +12,18 @@ from typing import Any
 import numpy as np
 
 from everypoint.artifacts.folder import fingerprint_of
+from everypoint.artifacts.long_tracks import Labels
 from everypoint.artifacts.video import VideoMeta, write_video
 from everypoint.jobs.job import arguments_from
 from everypoint.video.content import content_of
 from everypoint.video.discover import Entry
 
 Job = Any  # of everypoint.plan.preset_jobs
+
+
+def labels_key(labels: Labels | None, meta: VideoMeta) -> list[int]:
+    """What objects add to the key of a model: a checksum per frame."""
+    return [zlib.crc32(labels(range(t, t + 1)).data) for t in range(meta.frames)] if labels else []
 
 
 class Stages:
@@ -34,6 +41,7 @@ class Stages:
         device: str,
         threads: int,
         seed: int,
+        labels: Labels | None = None,
     ) -> None:
         from everypoint.flow.stored import frames_hash
 
@@ -46,7 +54,7 @@ class Stages:
         self._folder = folder / f"video-{fingerprint_of([frames_hash(frames), dataclasses.asdict(meta), seed])[:6]}"
         stored = self._folder / "frames" / "frames.npy"
         self._common: dict[str, Any] = {"frames": str(stored), "meta": str(stored), "shard": "1of1"}
-        self._common |= {"device": device, "threads": threads, "seed": seed}
+        self._common |= {"device": device, "threads": threads, "seed": seed, "labels": labels}
         if not stored.with_name("video.json").exists():
             write_video(stored.parent, write)
 
@@ -54,7 +62,8 @@ class Stages:
         """The name of a job's folder. No records tell what is outdated here, so it covers the user's files too."""
         if job.stage == "optimize":
             data, prior = (job.inputs.get(name) for name in ("matches", "depth"))
-            return fingerprint_of([self._key(data), prior and self._key(prior), job.options, job.key])[:12]
+            objects = labels_key(self._common["labels"], self._meta)
+            return fingerprint_of([self._key(data), prior and self._key(prior), job.options, job.key, *objects])[:12]
         paths = [path for one in job.with_inputs() for path in one.user_paths(self._meta.name, self._entry)]
         return f"{job.key}-{content_of(paths)}" if paths else job.key
 

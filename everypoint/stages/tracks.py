@@ -17,7 +17,7 @@ from everypoint.jobs.device import prepare
 from everypoint.stages.frames import frames_for
 from everypoint.video.discover import Entry
 
-VERSION = 18
+VERSION = 19
 
 logger = logging.getLogger(__name__)
 
@@ -62,12 +62,18 @@ def run(
         from everypoint.motion.files import load_model
 
         fitted = load_model(model, place)
+    marked = None
+    if objects:
+        from everypoint.segmentation.stored import load_objects
+
+        marked = load_objects(objects, video)
     stored = TrackInputs(
         frames=images,
         flows=FlowStore([Path(item) for item in flow]) if flow else None,
         rival=FlowStore([Path(item) for item in rival]) if rival else None,
         features=load_features(features) if features else None,
         model=fitted,
+        labels=marked and marked.coarse,
         originals=originals_of(original, video),
     )
     unfinished = Path(output).with_name(f"unfinished-{VERSION}")
@@ -81,10 +87,7 @@ def run(
         from everypoint.motion.windows import with_depth
 
         result = with_depth(result, fitted)
-    if objects:
-        from everypoint.segmentation.stored import load_objects
-
-        result = load_objects(objects, video).label(result)
+    result = marked.hold(result) if marked else result
     save_tracks_csv(table, result)
     save_tracks(output, result)
     shutil.rmtree(unfinished, ignore_errors=True)

@@ -17,6 +17,7 @@ import numpy as np
 
 from everypoint.artifacts import atomic
 from everypoint.artifacts.folder import fingerprint_of
+from everypoint.artifacts.long_tracks import Labels, labels_from
 from everypoint.artifacts.video import VideoMeta, load_meta
 from everypoint.artifacts.window_models import name_of
 from everypoint.assets.hub import link_or_copy
@@ -45,6 +46,7 @@ def run(
     threads: int,
     frames: str | None = None,
     entry: Entry | None = None,
+    objects: str | None = None,
 ) -> None:
     """Write the model and the training log of each window of a shard into the folder ``output``.
 
@@ -54,7 +56,8 @@ def run(
     video, images, work = load_meta(Path(meta).parent), frames_for(meta, frames, entry), Path(f"{output}.unfinished")
     windows = windows_of(video.frames, options["frames"], video.cuts).of_job(*shard_of(shard))
     folder = work / fingerprint_of([options, dataclasses.asdict(video), seed, VERSION])[:12]
-    models = fit_windows(job, images, video, windows, folder, Path(output).with_name("events"), device, threads, seed)
+    events, labels = Path(output).with_name("events"), optimize.labels_in(objects, video)
+    models = fit_windows(job, images, video, windows, folder, events, device, threads, seed, labels)
     shutil.rmtree(output, ignore_errors=True)
     with atomic.atomic_path(output) as temporary:
         temporary.mkdir()
@@ -73,6 +76,7 @@ def fit_windows(
     device: str,
     threads: int,
     seed: int,
+    labels: Labels | None = None,
 ) -> list[Path]:
     """Fit the windows that are not yet in ``folder``; returns the model files of all, each beside its training log."""
     from everypoint.video.views import window
@@ -84,7 +88,8 @@ def fit_windows(
                 if model.exists():
                     continue
                 logger.info("frames %d to %d of %d", chosen[0], chosen[-1], video.frames)
-                stages = Stages(window(frames, chosen), _meta_of(video, chosen), None, work, device, threads, seed)
+                own = labels_from(labels, chosen.start)
+                stages = Stages(window(frames, chosen), _meta_of(video, chosen), None, work, device, threads, seed, own)
                 getattr(frames, "close", lambda: atomic.release(frames))()  # the stages read their own copy
                 made = Path(stages.made(job))
                 shutil.rmtree(events / model.stem, ignore_errors=True)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import numpy as np
 
 from everypoint.artifacts.flows import FlowStore
+from everypoint.artifacts.long_tracks import Labels, labels_from
 from everypoint.errors import ArtifactError
 from everypoint.track_arrays import Follow, TrackArrays, TracksWithError
 
@@ -38,11 +39,17 @@ class TrackInputs:
     originals: Originals | None = None  # reads the frames at the video's own size, if they were shrunk
     threads: int = 1
     original_size: tuple[int, int] | None = None  # (H, W)
+    labels: Labels | None = None  # of objects
 
     def of_frames(self, frames: np.ndarray, first: int) -> TrackInputs:
         """The inputs with successive ``frames`` from the number ``first`` on, whose originals are counted from 0."""
         read = self.originals
-        return replace(self, frames=frames, originals=read and (lambda at: read([first + t for t in at])))
+        return replace(
+            self,
+            frames=frames,
+            labels=labels_from(self.labels, first),
+            originals=read and (lambda at: read([first + t for t in at])),
+        )
 
 
 def open_tracker(preset: Preset, inputs: TrackInputs, device: torch.device | str = "cpu") -> Follow:

@@ -6,7 +6,7 @@ The workflow, the Python interface and the viewer all track through this class, 
 from __future__ import annotations
 
 import functools
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from everypoint.artifacts.folder import fingerprint_of
+from everypoint.artifacts.long_tracks import Labels
 from everypoint.artifacts.points import NO_CORRECTIONS, Corrections
 from everypoint.artifacts.stored_dense import Dense
 from everypoint.artifacts.stored_tracks import Tracks, describe
@@ -21,8 +22,8 @@ from everypoint.artifacts.video import VideoMeta
 from everypoint.config.cost import OVERLAP_FRAMES, WINDOW_FRAMES
 from everypoint.config.trackers import Preset
 from everypoint.errors import InputError, TrainingError
-from everypoint.geometry import queries_to_index, tracks_to_original
-from everypoint.track_arrays import Follow, TracksWithError
+from everypoint.geometry import queries_to_index, scale_index, tracks_to_original
+from everypoint.track_arrays import Follow, TracksWithError, cut
 from everypoint.tracking.base import TrackInputs
 from everypoint.tracking.corrections import correct, pin, with_queries
 from everypoint.tracking.dense import dense_tracks, followed
@@ -94,6 +95,13 @@ class ClipTracker:
         numbers, read = range(len(self.frames)), self._inputs.originals
         return read(numbers) if read else (self.frames[t] for t in numbers)
 
+    def with_labels(self, labels: Labels) -> ClipTracker:
+        """The tracker that knows these objects. Only motion models use them."""
+        if self._inputs.model is None:
+            return self
+        given = replace(self._inputs, labels=labels), self.meta, self.preset, self.name
+        return ClipTracker(*given, seed=self._seed, device=self.device, threads=self.threads)
+
     def prepare(self) -> None:
         """Compute now what all points share; otherwise the first call of :meth:`track` does.
 
@@ -119,9 +127,7 @@ class ClipTracker:
         asked, corrected = self._to_index(queries, corrections)
         found = self._follow(asked)
         if len(corrections.column):
-            windows = self.preparation.streams or (self.grows and len(self._windowed.windows) > 1)
-            within = self._follow_within if windows else getattr(self._follow, "within", None)
-            found = correct(found, asked, corrected, self._follow, self.preparation.images, within)
+            found = correct(found, asked, corrected, self._follow, self.preparation.images, self._within)
         positions, visible, confidence, error = found = self.in_original(TracksWithError.of(found))
         pin(found, with_queries(queries, corrections), range(len(self.frames)))
         if not np.isfinite(positions).all():
@@ -137,6 +143,22 @@ class ClipTracker:
             fps=self.meta.fps / self.meta.stride,
             meta=self._made,
         )
+
+    def within(self, queries: np.ndarray, frames: range) -> TracksWithError:
+        """The tracks of queries [N, 3] in some frames around them. Both are index points of the working frames."""
+        self.preparation.at_once, asked = True, queries.astype(np.float32)
+        asked[:, 1:] = scale_index(asked[:, 1:], self.meta.size, self._size)
+        if self._within and len(frames) < len(self.frames):
+            found = TracksWithError.of(self._within(asked, frames))
+        else:
+            found = cut(TracksWithError.of(self._follow(asked)), frames, np.arange(len(asked)))
+        return found._replace(tracks=scale_index(found.tracks, self._size, self.meta.size))
+
+    @property
+    def _within(self) -> Callable[[np.ndarray, range], TracksWithError] | None:
+        """What tracks through some frames in less time than through all, if the preset can."""
+        windows = self.preparation.streams or (self.grows and len(self._windowed.windows) > 1)
+        return self._follow_within if windows else getattr(self._follow, "within", None)
 
     def grow(self, queries: np.ndarray, corrections: Corrections = NO_CORRECTIONS) -> GrowingPoints:
         """The same tracks, window by window, for presets that compute cheap flows."""

@@ -46,7 +46,7 @@ class CadexModel(VideoModel):
         self.camera = Pinhole(self.frame_size)
         self.register_buffer("box_centre", torch.zeros(3, dtype=torch.float64))
         self.register_buffer("box_half", torch.ones(3, dtype=torch.float64))
-        self.set_depth(np.full((frames, 1, 1), NO_PRIOR))
+        self._enclose(self.depth.map.detach()[:1])  # all frames are equal
 
     @torch.no_grad()
     def set_depth(self, prior: np.ndarray) -> None:
@@ -55,6 +55,9 @@ class CadexModel(VideoModel):
         row, column = nearest_cells(rows, h), nearest_cells(columns, w)
         maps = torch.from_numpy(prior[:, row[:, None], column].astype(np.float32))
         self.depth.map.copy_(maps)
+        self._enclose(maps)
+
+    def _enclose(self, maps: Tensor) -> None:
         xy = cell_centres(self.depth.size, self.frame_size).expand(*maps.shape, 2)
         centre, half = scene_box(self.camera.lift(xy, maps), BOX)
         self.box_centre.copy_(centre)

@@ -137,7 +137,7 @@ def _passes(model: VideoModel, xy: np.ndarray, *others: np.ndarray | int) -> lis
 @torch.no_grad()
 def depth_map(model: VideoModel, frame: int, size: tuple[int, int], *, colour: bool = False) -> np.ndarray:
     """Depths float32 [h, w] of cells that tile a frame; larger is farther. With ``colour``, their colours [h, w, 3]."""
-    device, values = next(model.parameters()).device, model.colour if colour else model.depth
+    device, values = next(model.parameters()).device, model.colour if colour else model.guide or model.depth
     parts = cell_centres(size, model.frame_size).reshape(-1, 2).to(device).split(points_at_once(model, device))
     found = [values(xy, torch.full((len(xy),), frame, device=device)) for xy in parts]
     return torch.cat(found).unflatten(0, size).float().cpu().numpy()
@@ -147,7 +147,7 @@ class Nearness:
     """Small pictures of a model's depth, in which a grey means the same in all frames."""
 
     def __init__(self, model: VideoModel) -> None:
-        side = RAY_SIDE if model.has_rays else SIDE
+        side = RAY_SIDE if model.has_rays and not model.guide else SIDE
         self._model, self._size = model, small_size(model.frame_size, side)
         frames = np.linspace(0, model.frames - 1, SAMPLED).astype(int).tolist()
         self._known = {t: depth_map(model, t, self._size) for t in frames}

@@ -13,6 +13,7 @@ from everypoint.motion.inference.excerpt import Excerpt
 from everypoint.motion.inference.fusion import RefinedModelTracker
 from everypoint.motion.inference.legacy import Refinement
 from everypoint.motion.inference.readout import model_tracks
+from everypoint.motion.inputs.long_tracks.layers import with_objects
 from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel
 from everypoint.numerics.reproducible import products_in
@@ -60,6 +61,7 @@ class OneModel:
         self._calibrated: ConfidenceEstimator | RefinedModelTracker | None = None
         self._refine: FlowChains | Refinement | None = None
         if tracks is not None and model.calibrated:
+            tracks = with_objects(tracks, inputs.labels(range(model.frames))) if inputs.labels else tracks
             alone = ConfidenceEstimator(model, tracks, median)
             self._calibrated = RefinedModelTracker(alone, tracks, inputs) if preset.refine else alone
             self._median = alone.median

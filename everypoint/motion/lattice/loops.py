@@ -1,4 +1,4 @@
-"""The chain of lattice couplings and its gradient as compiled loops, for training on a CPU.
+"""The chain of lattice couplings and its gradient as compiled loops, for a CPU.
 
 :meth:`everypoint.motion.lattice.model.LatticeBijection.couple` is the plain form.
 """

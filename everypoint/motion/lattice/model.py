@@ -17,7 +17,7 @@ from everypoint.motion.layers.grids import DepthGrid, bilinear_rows
 from everypoint.motion.model import Transported, VideoModel
 from everypoint.numerics import bilinear
 
-COMPILED = ("cpu",)  # devices on which training uses compiled loops
+COMPILED = ("cpu",)  # devices that use compiled loops
 LEVELS = ((8.0, 8.0, 4.0), (8 / 3, 8 / 3, 1.0), (1.0, 1.0, 0.15))  # frames per node, cells per node, weight
 SEEN, ROUND_TRIP = 0.15, 0.1  # a point is seen if its cosine exceeds SEEN + ROUND_TRIP log(1 + px of the round trip)
 UNKNOWN = 0.45  # cosine without features
@@ -91,7 +91,7 @@ class LatticeBijection(Chain):
         return (value - shift) * (root - slope) if inverse else value * (root + slope) + shift
 
     def _coupled(self, coordinates: list[Tensor], frame: Tensor, parts: Tensor, inverse: bool) -> list[Tensor]:
-        if not (torch.is_grad_enabled() and parts.requires_grad and parts.device.type in COMPILED):
+        if parts.device.type not in COMPILED:
             return super()._coupled(coordinates, frame, parts, inverse)
         from everypoint.motion.lattice.loops import Couplings  # slow import
 

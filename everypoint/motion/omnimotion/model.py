@@ -14,6 +14,7 @@ from torch import Tensor, nn
 
 from everypoint.config.models import FieldOptions, RayField
 from everypoint.geometry import denormalise, normalise
+from everypoint.motion.layers.grids import DepthGrid
 from everypoint.motion.layers.linear import by_rays
 from everypoint.motion.model import Anchor, Transported, VideoModel
 from everypoint.motion.omnimotion import rays
@@ -23,6 +24,7 @@ from everypoint.motion.omnimotion.opacity import OpacityGrid
 from everypoint.motion.omnimotion.rays import alpha_of, contract
 
 EPSILON = 1.1  # opacity hides a point only if it lies this many spacings of samples in front of it
+GUIDED, GUIDE_PX = 4, 4  # samples of a ray around a depth map that guides it, and the side of its cells
 GABOR_ALPHA = 3.0  # shape parameter of the distribution of its filters' widths
 
 
@@ -96,9 +98,18 @@ class RayModel(BoxModel):
 
     def samples_of(self, xy: Tensor, frame: Tensor, parts: FrameParts, u: Tensor | None) -> tuple[Tensor, ...]:
         """Depths, local and canonical points of the samples of rays, as in :class:`Ray`."""
-        depths = rays.sample_depths(self.samples, self.near, self.far, u, xy)
+        if self.guide is None:
+            depths = rays.sample_depths(self.samples, self.near, self.far, u, xy)
+        else:
+            reach = (GUIDED - 1) / 2 * (self.far - self.near) / (self.samples - 1)
+            depths = self.guide(xy, frame).detach()[:, None] + rays.sample_depths(GUIDED, -reach, reach, u, xy)
         local = self.along_rays(xy, depths, frame)
         return depths, local, self.bijection.canonical(local, frame, parts)
+
+    def weights_of(self, alpha: Tensor) -> Tensor:
+        """The weights [R, K] of samples with these opacities. A guided ray ends within its samples."""
+        weights = rays.weights_of(alpha)
+        return weights if self.guide is None else F.normalize(weights + 1e-6, p=1, dim=-1)
 
     def ray(
         self,
@@ -111,7 +122,7 @@ class RayModel(BoxModel):
         """Rays through index points [R, 2] of frames [R]; ``u`` and ``near_mask`` as in :meth:`trace`."""
         depths, local, canonical = self.samples_of(xy, frame, parts, u)
         colour, alpha = self.field(canonical.to(xy.dtype))
-        weights = rays.weights_of(rays.mask_near(alpha, near_mask))
+        weights = self.weights_of(rays.mask_near(alpha, near_mask))
         return Ray(depths, local, canonical, weights, rays.composite(weights, colour))
 
     def trace(
@@ -196,13 +207,29 @@ class OmniMotionModel(RayModel):
     def start_without_prior(self) -> None:
         super().start_without_prior()
         self.field.opacity = OpacityGrid()
+        self._add_guide()
+
+    def _add_guide(self) -> None:
+        height, width = (max(2, round(side / GUIDE_PX)) for side in self.frame_size)
+        self.maps = DepthGrid(self.frames, (height, width), self.frame_size).requires_grad_(False)
+
+    @property
+    def guide(self) -> DepthGrid | None:
+        return self._modules.get("maps")
+
+    def _load_from_state_dict(self, state_dict: dict[str, Any], prefix: str, *args: Any) -> None:
+        if self.guide is None and f"{prefix}maps.map" in state_dict:
+            self._add_guide()
+        super()._load_from_state_dict(state_dict, prefix, *args)
 
     def depth(self, xy: Tensor, frame: Tensor) -> Tensor:
-        """With a grid of opacities: the weighted mean of the heaviest sample and its two neighbours."""
+        """With a grid of opacities: the weighted mean of the guided samples, else of the heaviest three."""
         if self.field.opacity is None:
             return super().depth(xy, frame)
         depths, _, canonical = self.samples_of(xy, frame, self.frame_parameters(), None)
-        weights = rays.weights_of(self.field.opacity(canonical.to(xy.dtype))) + 1e-9
+        weights = self.weights_of(self.field.opacity(canonical.to(xy.dtype))) + 1e-9
+        if self.guide is not None:
+            return (weights * depths).sum(-1)
         around = F.avg_pool1d(weights[:, None], 3, 1, 1)[:, 0] + weights / 8
         near = (torch.arange(self.samples, device=xy.device) - around.argmax(-1, keepdim=True)).abs() <= 1
         return (weights * near * depths).sum(-1) / (weights * near).sum(-1)

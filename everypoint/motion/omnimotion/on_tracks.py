@@ -2,7 +2,7 @@
 
 Rays from a random field rarely find a moving animal, and each costs as much as dozens of points. So the bijection first
 learns from points on the surface. Then the field learns that surface while the bijection rests. Finally both learn
-from rays, with OmniMotion's losses.
+from rays, with OmniMotion's losses. Rays have samples only near the surface, so nothing can float in front of it.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from everypoint.config.optimize import OptimizeOptions
 from everypoint.geometry import inside_index
 from everypoint.motion.omnimotion import losses as omnimotion_losses
 from everypoint.motion.omnimotion import rays
-from everypoint.motion.omnimotion.model import OmniMotionModel
+from everypoint.motion.omnimotion.model import GUIDED, OmniMotionModel
 from everypoint.motion.omnimotion.training import acceleration_of, frame_colours
 from everypoint.motion.training import schedules
 from everypoint.motion.training.batches import Batch, mix, random_numbers
@@ -75,8 +75,9 @@ class FieldTrackTrainer(TrackTrainer):
 
     @torch.no_grad()
     def before(self, step: int) -> None:
-        """Before the second phase, lay the grid of opacities around the surface."""
+        """Before the second phase, let the surface guide the rays, and lay the grid of opacities around it."""
         if step == self._begins[1] and self.model.field.opacity is not None:
+            self.write_surface(self.model.guide)
             batch = self.sampler.draw(step + 2**33, 8192)
             local = self.model.along_rays(batch.xy_i, self._surface_of(batch)[:, None], batch.i)
             points = self.model.bijection.canonical(local, batch.i, self.model.frame_parameters())
@@ -88,7 +89,7 @@ class FieldTrackTrainer(TrackTrainer):
     def draw(self, step: int) -> Given:
         """The batches of a step, with the positions of the samples."""
         count, samples = self.sampler.count // POINTS_PER_RAY, self.model.samples
-        sizes = [count * samples, self.sampler.count]
+        sizes = [count * GUIDED, self.sampler.count]
         places, off = random_numbers(mix(self.sampler.seed, 2**61), step, sum(sizes), self.device).float().split(sizes)
         batches = self.sampler.draw(step), self.sampler.draw(step + 2**32, count)
         return Given(*batches, places.view(count, -1), (2 * off - 1) * THICKNESS * 2 / (samples - 1))
@@ -108,7 +109,7 @@ class FieldTrackTrainer(TrackTrainer):
         with torch.no_grad():
             depths, _, canonical = self.model.samples_of(batch.xy_i, batch.i, self.model.frame_parameters(), places)
         colours, alpha = self.model.field(canonical.float())
-        weights = rays.weights_of(alpha)
+        weights = self.model.weights_of(alpha)
         return self._rendering_terms(batch, weights, depths, rays.composite(weights, colours))
 
     def _rendering_terms(self, batch: Batch, weights: Tensor, depths: Tensor, colour: Tensor) -> dict[str, Tensor]:
@@ -150,7 +151,7 @@ class FieldTrackTrainer(TrackTrainer):
         return Trainer.predicted(self, batch, parts) if self._phase else super().predicted(batch, parts)
 
     def write_depth_maps(self) -> None:
-        """Nothing: the field holds the depth."""
+        """Nothing: the maps that guide the rays stay as the field has learned with them."""
 
 
 def trainer_for(tracks: LongTracks, setup: Setup) -> FieldTrackTrainer:

@@ -15,6 +15,7 @@ from everypoint.config.optimize import OptimizeOptions
 from everypoint.geometry import inside_index
 from everypoint.motion.inputs.long_tracks.camera import camera_of, depth_paths
 from everypoint.motion.inputs.long_tracks.first_depth import depth_maps, track_depths
+from everypoint.motion.inputs.long_tracks.layers import layered
 from everypoint.motion.layers.grids import normalise_depth
 from everypoint.motion.model import VideoModel
 from everypoint.motion.training.batches import Batch
@@ -104,10 +105,13 @@ class TrackTrainer(Trainer):
         depth = self.surface.at(self.surface.corners(batch.xy_i, batch.i))
         return self.model.carry(batch.xy_i, self.middle + self.unit * depth, batch.i, batch.j, parts).xy
 
-    @torch.no_grad()
     def write_depth_maps(self) -> None:
         """Write the surface into the model's depth maps."""
-        depth = self.model.depth
+        self.write_surface(self.model.depth)
+
+    @torch.no_grad()
+    def write_surface(self, depth: Any) -> None:
+        """Write it into a module of depth maps."""
         depth.map.copy_((self.middle + self.unit * self.surface.maps(depth.size)).view_as(depth.map))
 
     def tensors(self) -> Iterator[Tensor]:
@@ -139,7 +143,7 @@ def started(tracks: LongTracks, setup: Setup) -> tuple[Any, Surface, TrackLosses
         disparity = -1 / np.maximum(prior[0].astype(np.float32), 1e-3)
         first = normalise_depth(disparity, prior[1], size, -PRIOR_RANGE, PRIOR_RANGE)
     else:
-        first = torch.from_numpy(depth_maps(tracks, track_depths(tracks, camera)))
+        first = torch.from_numpy(depth_maps(tracks, layered(tracks, track_depths(tracks, camera))))
         losses = losses.model_copy(update={"prior": 0.0})
     model.set_camera(camera)
     model.keep(tracks)

@@ -87,7 +87,7 @@ class Keeper:
 
     def _is_renewed(self, job: Job) -> bool:
         """Whether the user has requested this job, or one before it."""
-        return any([self._is_requested(job), *map(self._is_renewed, self._dag.dependencies[job])])
+        return any([self._is_requested(job), *map(self._is_renewed, filter(has_origin, self._dag.dependencies[job]))])
 
     def _is_requested(self, job: Job) -> bool:
         if job not in self._requested:

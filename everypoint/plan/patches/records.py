@@ -56,8 +56,9 @@ class Records(FilePersistence):
         return self._params(job)
 
     def inputs_of(self, job: Job) -> dict[str, Job]:
-        """The input files of a job, each with the job that makes it."""
-        return {file: maker for maker, files in self.dag.dependencies[job].items() for file in files}
+        """The input files of a job, each with the job that makes it; without the objects, which only help a fit."""
+        makers = self.dag.dependencies[job].items()
+        return {file: maker for maker, files in makers if maker.rule.name != "objects" for file in files}
 
     async def finished(self, job: Any) -> None:
         """Record a job that has ended."""

@@ -41,10 +41,12 @@ def consensus(tracks: LongTracks, queries: np.ndarray, first: np.ndarray, span: 
     queries = np.ascontiguousarray(queries, np.float32)
     near, weight = np.zeros((len(queries), neighbours), np.int64), np.zeros((len(queries), neighbours), np.float32)
     for t in np.unique(queries[:, 0]):
-        own, (rows, xy) = queries[:, 0] == t, tracks.shown(int(t))
-        if len(rows):
-            distance, k = cKDTree(xy).query(queries[own, 1:], neighbours)  # infinite where there are too few
-            near[own], weight[own] = rows[np.minimum(k, len(rows) - 1)], (distance + SOFTENING) ** -2
+        asked = np.flatnonzero(queries[:, 0] == t)
+        for some, rows, xy in tracks.by_object(int(t), queries[asked, 1:]):
+            if len(rows):
+                own = asked[some]
+                distance, k = cKDTree(xy).query(queries[own, 1:], neighbours)  # infinite where there are too few
+                near[own], weight[own] = rows[np.minimum(k, len(rows) - 1)], (distance + SOFTENING) ** -2
     shape = len(queries), span
     out = Consensus(np.full((*shape, 2), np.nan, np.float32), *np.zeros((2, *shape), np.float32))
     cells = np.divide(tracks.appearance.shape[1:3], tracks.size)

@@ -106,13 +106,14 @@ def _in_front(depth: np.ndarray, votes: np.ndarray, alike: np.ndarray) -> np.nda
 
 def depth_maps(tracks: LongTracks, depths: np.ndarray) -> np.ndarray:
     """Maps float32 [T, h, w] whose cells tile the frame, each with the median depth of its three nearest tracks."""
-    h, w = (max(2, round(side / CELL)) for side in tracks.size)
+    h, w = (max(2, round(side / CELL)) for side in tracks.size) if tracks.labels is None else tracks.labels.shape[1:]
     centres = (np.mgrid[:h, :w].reshape(2, -1).T + 0.5)[:, ::-1] * np.divide(tracks.size, (h, w))[::-1] - 0.5
     maps, lasting = np.zeros((tracks.frames, h, w), np.float32), tracks.visible.sum(1) >= min(3, tracks.span)
     for t in range(tracks.frames):
-        rows, xy = tracks.shown(t)
-        rows, xy = rows[lasting[rows]], xy[lasting[rows]]
-        if len(rows):
-            nearest = cKDTree(xy, balanced_tree=False).query(centres, [1, 2, 3] if len(rows) > 2 else [1])[1]
-            maps[t] = cv2.medianBlur(np.median(depths[rows[nearest]], axis=1).reshape(h, w).astype(np.float32), 3)
+        for own, rows, xy in tracks.by_object(t, centres):
+            rows, xy = rows[lasting[rows]], xy[lasting[rows]]
+            if len(rows):
+                nearest = cKDTree(xy, balanced_tree=False).query(centres[own], [1, 2, 3] if len(rows) > 2 else [1])[1]
+                maps[t].flat[own] = np.median(depths[rows[nearest]], axis=1)
+        maps[t] = cv2.medianBlur(maps[t], 3)
     return maps
