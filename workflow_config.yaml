@@ -64,6 +64,15 @@ objects:
   # Also write a soft matte per object, and an RGBA cut-out of all.
   cutouts: true
 
+# How paint follows its surface (docs/paint.md).
+paint:
+  # Of each piece. planar: a homography; free: a smooth spline; auto: the stiffest that fits.
+  warp: auto
+  # Paint takes the shadows and highlights that fall on its surface.
+  shading: true
+  # Those of `methods` that propagate. Null: all that can.
+  methods: null
+
 # How tracks are compared with ground truth.
 evaluate:
   # Queries of TAP-Vid. first: where a point is first visible; strided: every few frames.

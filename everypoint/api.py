@@ -7,6 +7,7 @@ and temporary ones while a motion model is fitted.
 
 from __future__ import annotations
 
+import functools
 import logging
 import math
 import os
@@ -27,6 +28,7 @@ from everypoint.arguments import (
     asked_refill,
     checked_device,
     checked_frames,
+    checked_objects,
 )
 from everypoint.artifacts import stored_tracks
 from everypoint.artifacts.memory import free_memory
@@ -38,7 +40,7 @@ from everypoint.config.legacy import successor
 from everypoint.config.load import checked
 from everypoint.config.long_tracks import too_long
 from everypoint.config.presets import load_preset
-from everypoint.config.sections import FramesOptions
+from everypoint.config.sections import FramesOptions, PaintOptions
 from everypoint.config.segmentation import Segmentation
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.errors import ConfigError, InputError
@@ -153,15 +155,16 @@ class Clip(ClipTracker):
         """
         if refill and points is not None:
             raise InputError("only a grid can refill", cure="leave out the points, or refill")
-        where = None
+        where, objects = None, checked_objects(objects, self.meta)
         if objects is not None and points is None and mask is None:
             (points, ids, where), grid = asked_on_objects(self.meta, objects, grid, query_frame, refill), None
         elif refill:
             where, mask = asked_refill(self.meta, self.entry, grid, mask, query_frame, refill)
         asked, roles = asked_points(self.meta, self._source, points, ids, corrections, grid, mask, query_frame)
-        found = super().track(*asked)
-        tracks = self._with_frames(refilled(found, where, super().track) if where else found).with_roles(roles)
-        return tracks if objects is None else objects.label(tracks)
+        follow = functools.partial(ClipTracker.track, self.with_labels(objects.coarse) if objects else self)
+        found = follow(*asked)
+        tracks = self._with_frames(refilled(found, where, follow) if where else found).with_roles(roles)
+        return tracks if objects is None else objects.hold(tracks)
 
     def segment(
         self, marks: Marks = None, masks: Picture | Mapping[int, Picture] | None = None, **options: Any
@@ -184,7 +187,14 @@ class Clip(ClipTracker):
         return replace(found, source=self.entry or (self.frames if self._source is None else self._source))
 
     def propagate(
-        self, image: Picture | Mapping[int, Picture], frame: int | None = None, *, mask: bool = False
+        self,
+        image: Picture | Mapping[int, Picture],
+        frame: int | None = None,
+        *,
+        mask: bool = False,
+        warp: str = "auto",
+        shading: bool = True,
+        objects: Objects | None = None,
     ) -> Propagated:
         """Carry a mask or paint from one frame to all others; see docs/propagate.md.
 
@@ -193,6 +203,9 @@ class Clip(ClipTracker):
                 is paint, uint8 [H, W, 4]. Otherwise it is a mask, int [H, W], with one value or colour per object.
             frame: that one image belongs to, counted from 0 among those in use. None: that of its name, or the first.
             mask: take an image with transparency as a mask.
+            warp: of each piece of paint: ``planar``, ``free``, or ``auto`` for the stiffest that fits.
+            shading: paint takes the shadows and highlights that fall on its surface.
+            objects: of :meth:`segment`. Their mattes are the edges behind which paint passes.
 
         Raises :class:`InputError` for an image that does not fit, and for presets without dense tracks or a model.
         """
@@ -202,7 +215,8 @@ class Clip(ClipTracker):
         if frame is None and isinstance(image, (str, os.PathLike)):
             image = in_use(by_name([Path(image)], self.meta, self.entry), self.meta)
         given = read_annotations(image if isinstance(image, Mapping) else {frame or 0: image}, self.meta, mask=mask)
-        return propagate(self, self.model, given, self.entry)
+        options = checked(PaintOptions, {"warp": warp, "shading": shading}, "propagate")
+        return propagate(self, self.model, given, self.entry, options, checked_objects(objects, self.meta))
 
     def follow(
         self,

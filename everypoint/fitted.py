@@ -13,6 +13,7 @@ import torch
 from numpy.typing import ArrayLike
 
 from everypoint.api import Clip, Video, checked_device, entry_of, open_clip, read_video
+from everypoint.arguments import checked_objects
 from everypoint.artifacts.points import Corrections
 from everypoint.artifacts.stored_tracks import describe
 from everypoint.artifacts.weights import is_model_file
@@ -83,12 +84,19 @@ class Model:
         return replace(with_depth(found, self.network), frames=found.frames if self._has_frames else None)
 
     def propagate(
-        self, image: Picture | Mapping[int, Picture], frame: int | None = None, *, mask: bool = False
+        self,
+        image: Picture | Mapping[int, Picture],
+        frame: int | None = None,
+        *,
+        mask: bool = False,
+        warp: str = "auto",
+        shading: bool = True,
+        objects: Objects | None = None,
     ) -> Propagated:
         """Carry a mask or paint through all frames, as :meth:`everypoint.Clip.propagate` does."""
         if not self._has_frames:
             raise InputError("the model cannot propagate without its video", cure="pass the video to load_model")
-        return self._clip.propagate(image, frame, mask=mask)
+        return self._clip.propagate(image, frame, mask=mask, warp=warp, shading=shading, objects=objects)
 
     def dense(self, frame: int) -> Dense:
         """Track every pixel of a frame through the video, by the model alone."""
@@ -103,6 +111,7 @@ class Model:
     def depth(self, frame: int) -> np.ndarray:
         """The pseudo-depth float32 [H, W] of every pixel of an original frame."""
         size = self._cells(frame, 1)
+        size = self.meta.size if model_at(self.network, frame)[0].guide else size
         cells = torch.from_numpy(depth_map(*model_at(self.network, frame), size))[None, None]
         return torch.nn.functional.interpolate(cells, self.meta.original_size, mode="bilinear")[0, 0].numpy()
 
@@ -131,6 +140,7 @@ def fit(
     options: Mapping[str, Any] | None = None,
     folder: str | os.PathLike[str] | None = None,
     seed: int = 0,
+    objects: Objects | None = None,
     fps: float = STILL_FPS,
     **frames: Any,
 ) -> Model:
@@ -143,6 +153,7 @@ def fit(
         options: changes to the preset, such as ``{"optimize": {"steps": 1000}}``; see docs/config.md.
         folder: keeps what the stages make, so that an interrupted fit continues. None: a temporary one.
         seed: of all random draws.
+        objects: of :func:`everypoint.segment`. The fast models start with each as a layer of their depth.
         fps: frames per second of an array.
         frames: which frames are used and at what size, as in :func:`everypoint.open_clip`.
 
@@ -155,7 +166,10 @@ def fit(
         raise ConfigError(f"the preset {preset} has no model", cure="use everypoint.track, or fit motion-model")
     images, meta, source = read_video(video, fps, frames, "fit", chosen)
     entry = entry_of(video, source)
-    stored = in_process.fit(images, meta, entry, chosen, preset, device, None if folder is None else Path(folder), seed)
+    objects, work = checked_objects(objects, meta), None if folder is None else Path(folder)
+    stored = in_process.fit(
+        images, meta, entry, chosen, preset, device, work, seed, objects.coarse if objects else None
+    )
     return Model(Clip(images, meta, chosen, preset, device, source, stored=stored, seed=seed, entry=entry))
 
 

@@ -5,6 +5,7 @@ use rule torch_stage as window with:
     """Fit the motion model of one temporal window of a long video, or of several short shots."""
     input:
         unpack(lambda wildcards: plan.windows(wildcards.video)),
+        unpack(plan.fitted_objects),
     output:
         temp(directory("<results>/{video}/window/{preset}/{shard}")),
     pathvars:
@@ -84,6 +85,7 @@ use rule torch_stage as propagate with:
     """Carry the mask or paint beside a video through all its frames."""
     input:
         unpack(plan.of("tracks").inputs),
+        unpack(lambda wildcards: plan.objects(wildcards.video)),
     output:
         directory("<results>/{video}/propagate/{preset}"),
     pathvars:
@@ -96,4 +98,5 @@ use rule torch_stage as propagate with:
         options=plan.of("tracks").options,
         shot=plan.shot,
         beside=plan.propagate_content,
+        paint=plan.config.paint.model_dump(exclude={"methods"}),
         version=VERSIONS["propagate"],

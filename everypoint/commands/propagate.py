@@ -34,6 +34,8 @@ def register(subparsers: argparse._SubParsersAction[Any]) -> None:
         help="of each image, counted from 0 (default: by name, or the first)",
     )
     add("--mask", action="store_true", help="take an image with transparency as a mask")
+    add("--warp", choices=("auto", "planar", "free"), default="auto", help="of paint (default: the stiffest that fits)")
+    add("--no-shading", action="store_true", help="keep the colours of paint under shadows and highlights")
     add("--out", type=Path, metavar="FOLDER", help="for the images and the video (default NAME-propagated)")
     add("--method", metavar="NAME", help="quick or a preset with a model (default: SAM 2 for masks, else motion-model)")
     add("--model", type=Path, metavar="FILE", help="read the motion model from this file, or write it there if new")
@@ -50,6 +52,7 @@ def run(arguments: argparse.Namespace) -> int:
         os.environ.update(dict.fromkeys(THREADS, str(arguments.cores)))
     import everypoint
     from everypoint.config.presets import load_preset
+    from everypoint.config.sections import PaintOptions
     from everypoint.exports.formats import check_replaceable
     from everypoint.jobs.device import prepare
     from everypoint.propagate.annotations import by_name, in_use, read_annotations
@@ -74,15 +77,26 @@ def run(arguments: argparse.Namespace) -> int:
     given = read_annotations(in_use(files, meta), meta, mask=arguments.mask)
     check_replaceable(out)
     if given.paint or arguments.method or path or not _segmented(clip, given, out):
+        objects = _objects_beside(clip) if given.paint else None
+        if path and not stored:
+            everypoint.fit(video, method, objects=objects, **used).save(path)
         if not stored:
-            clip = (everypoint.fit if path else everypoint.open_clip)(video, method, **used)
-            if path:
-                clip.save(path)
-        propagate(clip, clip.model, given, clip.entry).save(out)
+            clip = everypoint.open_clip(video, method, checkpoint=path, **used)
+        options = PaintOptions(warp=arguments.warp, shading=not arguments.no_shading)
+        propagate(clip, clip.model, given, clip.entry, options, objects).save(out)
     names = FrameNames(clip.entry)
     origins = shown(some([names[meta.start + meta.stride * t] for t in given.images], 3))
     print(f"{out}: {'paint' if given.paint else 'masks'} of {meta.frames} frames from frame {origins}, and video.mp4")
     return 0
+
+
+def _objects_beside(clip: Any) -> Any:
+    """The objects that are marked beside the video; None, after saying why, if they cannot be segmented."""
+    try:
+        return clip.segment() if clip.entry.objects or clip.entry.drawn_objects else None
+    except (AssetError, InputError, MissingPackageError) as error:
+        print(f"The paint does without the marked objects: {error}")
+        return None
 
 
 def _segmented(clip: Any, given: Any, out: Path) -> bool:

@@ -57,6 +57,16 @@ class EvaluateOptions(Options):
     query_stride: PositiveInt = Field(5, description="Frames between strided queries.")
 
 
+class PaintOptions(Options):
+    """How paint follows its surface."""
+
+    warp: Literal["auto", "planar", "free"] = Field(
+        "auto", description="Of each piece. planar: a homography; free: a smooth spline; auto: the stiffest that fits."
+    )
+    shading: bool = Field(True, description="Paint takes the shadows and highlights that fall on its surface.")
+    methods: Distinct[str] | None = Field(None, description="Those of `methods` that propagate. Null: all that can.")
+
+
 class OverlayOptions(Options):
     """How overlays are drawn."""
 

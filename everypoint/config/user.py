@@ -14,6 +14,7 @@ from everypoint.config.sections import (
     FramesOptions,
     JobsOptions,
     OverlayOptions,
+    PaintOptions,
     QueryOptions,
     ReportOptions,
 )
@@ -57,6 +58,7 @@ class Config(Options):
     frames: FramesOptions = Field(FramesOptions(), description="Which frames are used, and at which size.")
     queries: QueryOptions = Field(QueryOptions(), description="Which points are tracked.")
     objects: Segmentation = Field(Segmentation(), description="How marked objects are segmented (docs/objects.md).")
+    paint: PaintOptions = Field(PaintOptions(), description="How paint follows its surface (docs/paint.md).")
     evaluate: EvaluateOptions = Field(EvaluateOptions(), description="How tracks are compared with ground truth.")
     overlay: OverlayOptions = Field(OverlayOptions(), description="How overlays are drawn.")
     measure: MeasureOptions = Field(MeasureOptions(), description="Speeds, distances and angles (docs/measure.md).")

@@ -85,7 +85,7 @@ def plane_of(tracks: Tracks, corners: ArrayLike | None = None, frame: int | None
         raise InputError("a surface needs four corners", cure="give x and y of each, clockwise from the upper left")
     square = pixel_aspect(tracks), 1
     tolerance = TOLERANCE * max(tracks.frame_size)
-    matrices, support, shares = _followed(xy * square, seen, frame, outline * square, tolerance)
+    matrices, support, shares = followed(xy * square, seen, frame, outline * square, tolerance)
     if shares and (share := float(np.median(shares))) < TOGETHER:
         cure = "track only the surface, with a mask or with points of your own"
         logger.warning("the points do not move together: only %.0f %% follow the surface; %s", 100 * share, cure)
@@ -93,7 +93,7 @@ def plane_of(tracks: Tracks, corners: ArrayLike | None = None, frame: int | None
     return Plane(tracks, frame, matrices, mapped(matrices, outline), support)
 
 
-def _followed(
+def followed(
     xy: np.ndarray, seen: np.ndarray, frame: int, outline: np.ndarray, tolerance: float
 ) -> tuple[np.ndarray, np.ndarray, list[float]]:
     """The homographies and their support; and in frames with many points, the share of these that agree."""

@@ -32,6 +32,8 @@ def make_plan(value: Mapping[str, Any], source: str, cache: str | os.PathLike[st
     cache = None if cache is None else Path(cache)
     found = discover(*_sources(config), cache, Path(os.path.expanduser(config.results)))
     videos = Videos(config, {entry.name: entry for entry in found}, cache)
+    if others := set(config.paint.methods or ()) - set(config.methods):
+        raise ConfigError(f"{source}: paint.methods has {min(others)!r}", cure="add it to methods too")
     for name in config.per_video:
         _check_own_options(videos, name, source)
     for name in videos.entries:

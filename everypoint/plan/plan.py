@@ -47,7 +47,8 @@ class Plan(Rules):
             files += [path("export", name, kind) for kind in self.config.exports]
             if self.videos.entry(video).measure or self.videos.measure_of(video).model_dump(exclude_defaults=True):
                 files.append(path("measure", name, file="measures.csv"))
-            if self.videos.entry(video).propagate and self.presets[name].propagates:
+            paints = self.presets[name].propagates and name in (self.config.paint.methods or [name])
+            if self.videos.entry(video).propagate and paints:
                 files.append(path("propagate", name))
             if self.videos.is_annotated(video):
                 files.append(path("evaluate", name, file="metrics.json"))

@@ -1,5 +1,5 @@
 """Masks and paint that follow the surfaces of a video.
 
 ``annotations`` reads the user's images, and ``lookups`` finds for every pixel its place in an annotated frame. With
-these, ``masks`` and ``paint`` fill the other frames, and ``result`` joins them.
+these, ``masks`` fills the other frames. ``paint`` follows tracks instead, and ``result`` joins annotated frames.
 """

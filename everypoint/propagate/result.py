@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import functools
 import os
 from collections.abc import Iterator, Sequence
 
 import numpy as np
 
 from everypoint.artifacts.video import VideoMeta
+from everypoint.config.sections import PaintOptions
 from everypoint.errors import InputError
 from everypoint.exports.layers import over_frame, save_layers
 from everypoint.flow.warps import resized
@@ -17,7 +19,8 @@ from everypoint.motion.windows import WindowedModel
 from everypoint.propagate.annotations import Annotations
 from everypoint.propagate.lookups import windows
 from everypoint.propagate.masks import propagate_mask
-from everypoint.propagate.paint import propagate_paint
+from everypoint.propagate.paint import Paint
+from everypoint.segmentation.objects import Objects
 from everypoint.tracking.clip import ClipTracker
 from everypoint.video.discover import Entry
 from everypoint.video.masks import decoded, encoded
@@ -38,6 +41,10 @@ class Propagated(Sequence[np.ndarray]):
     def __getitem__(self, t: int) -> np.ndarray:  # type: ignore[override]
         return decoded(self._files[t])
 
+    def file(self, t: int) -> bytes:
+        """The image of a frame as a file; that of paint is a PNG."""
+        return self._files[t]
+
     def over_frames(self) -> Iterator[np.ndarray]:
         """The frames uint8 [H, W, 3] with the paint on them, or with the objects tinted and outlined."""
         return map(over_frame, self, self._clip.original_frames())
@@ -48,28 +55,44 @@ class Propagated(Sequence[np.ndarray]):
 
 
 def propagate(
-    clip: ClipTracker, model: VideoModel | WindowedModel | None, given: Annotations, entry: Entry | None = None
+    clip: ClipTracker,
+    model: VideoModel | WindowedModel | None,
+    given: Annotations,
+    entry: Entry | None = None,
+    options: PaintOptions | None = None,
+    objects: Objects | None = None,
 ) -> Propagated:
     """Each pixel follows the nearest annotated frame that sees it, or else the nearest. Nothing crosses a cut.
 
     An object that a mask leaves out goes on through its frame, unless that mask is empty. Images of frames that the
-    clip does not have are ignored.
+    clip does not have are ignored. ``options`` and ``objects`` concern paint.
     """
     if not clip.preset.propagates:
         raise InputError(f"the preset {clip.name} cannot propagate", cure="use motion-model or quick")
     images = {t: image for t, image in given.images.items() if 0 <= t < clip.meta.frames}
     joined = _Joined(clip.meta.frames, np.zeros_like(next(iter(given.images.values()))), images)
     ways = _ways(sorted(images), clip.meta, NEIGHBOURS if given.paint else 1)
-    carry, arrived = propagate_paint if given.paint else propagate_mask, dict[tuple[int, int], np.ndarray]()
+    arrived, tracker = dict[tuple[int, int], np.ndarray](), clip.with_labels(objects.coarse) if objects else clip
+
+    @functools.lru_cache(1)
+    def paint(start: int) -> Paint:
+        after, before = (way.stop for way in ways if way.start - way.step == start)
+        return Paint(images[start], tracker, start, range(before + 1, after), options or PaintOptions(), objects)
+
+    def carry(image: np.ndarray, way: range) -> Iterator[tuple[np.ndarray, np.ndarray]]:
+        if given.paint:
+            return paint(way.start - way.step).layers(way, windows(clip, model, way), competes=len(images) > 1)
+        return propagate_mask(image, clip.frames, windows(clip, model, way))
+
     with Progress(sum(map(len, ways)), "propagate", unit="frames") as bar:
-        for way in ways:
+        for way in sorted(filter(None, ways), key=lambda way: way.start - way.step) if given.paint else ways:
             start = way.start - way.step
             first = arrived.pop((start, way.step), images[start])
             ids = None if given.paint or not first.any() else np.unique(first)
             onto = ids is not None and way.stop in images and _same_shot(start, way.stop, clip.meta)
             if onto and images[way.stop].any() and not np.isin(first, np.union1d([0], images[way.stop])).all():
                 way = range(way.start, way.stop + way.step, way.step)
-            for t, (image, seen) in zip(way, carry(first, clip.frames, windows(clip, model, way)), strict=False):
+            for t, (image, seen) in zip(way, carry(first, way), strict=False):
                 if t not in images:
                     joined.add(t, image, (min(abs(t - start), UNSEEN - 1) + UNSEEN * ~seen).astype(np.uint16), ids)
                 elif not given.paint:

@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, cast
 
 from everypoint.artifacts import events, notes
 from everypoint.artifacts.video import load_meta
+from everypoint.config.sections import PaintOptions
 from everypoint.config.trackers import parse_preset
 from everypoint.jobs.device import prepare
 from everypoint.stages.frames import frames_for
 from everypoint.video.discover import Entry
 
-VERSION = 2
+VERSION = 3
 
 
 def run(
@@ -28,11 +29,15 @@ def run(
     frames: str | None = None,
     model: str | None = None,
     shot: int = 0,
+    paint: Mapping[str, Any] | None = None,
+    objects: str | None = None,
+    flow: Sequence[str] = (),
 ) -> None:
     """Write a folder with one image per frame and ``video.mp4``. A shot without annotations gets empty images."""
     from everypoint.motion.files import load_model
     from everypoint.propagate.annotations import by_name, frames_in_use, in_use, read_images
     from everypoint.propagate.result import propagate
+    from everypoint.segmentation.stored import load_objects
     from everypoint.tracking.base import TrackInputs
     from everypoint.tracking.clip import ClipTracker
     from everypoint.video.calibration import completed
@@ -47,6 +52,11 @@ def run(
         given = read_images({**in_use(own, video), **others}, video)
     for remark in remarks:
         events.tell("warning", text=remark)
-    inputs = TrackInputs(frames_for(meta, frames, entry), originals=originals_of(entry, video))
-    clip = ClipTracker(inputs, video, parse_preset(options), preset, device=place, threads=threads)
-    propagate(clip, load_model(model, place) if model else None, given, entry).save(output)
+    fitted, chosen = load_model(model, place) if model else None, parse_preset(options)
+    chosen = (
+        chosen.model_copy(update={"refine": False}) if flow and model else chosen
+    )  # by flows that are not read here
+    inputs = TrackInputs(frames_for(meta, frames, entry), model=fitted, originals=originals_of(entry, video))
+    clip = ClipTracker(inputs, video, chosen, preset, device=place, threads=threads)
+    marked = load_objects(objects, video) if objects else None
+    propagate(clip, fitted, given, entry, PaintOptions.model_validate(paint or {}), marked).save(output)
