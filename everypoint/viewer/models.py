@@ -33,6 +33,20 @@ def models_of(video: Video) -> dict[str, Path]:
     )
 
 
+def clip_of(video: Video, frames: FrameCache, path: Path) -> Clip:
+    """A video with the model in a file."""
+    from everypoint.api import Clip  # these take seconds to load, so a page without models does not
+    from everypoint.jobs.device import torch_device
+    from everypoint.motion.files import load_model
+    from everypoint.plan.in_process import preset_of
+
+    model, meta, images = load_model(path, torch_device("auto")), frames.meta, cast(Any, frames)
+    if (model.frames, model.frame_size) != (meta.frames, meta.size):
+        raise InputError(f"{path.parent.name} was fitted to other frames", cure="run the workflow again")
+    stored = TrackInputs(images, model=model)
+    return Clip(images, meta, preset_of(model)[1], path.parent.name, source=video.entry, stored=stored)
+
+
 class Answering:
     """One model, which is loaded when it is first needed. Clicks and depth maps wait for each other."""
 
@@ -42,20 +56,7 @@ class Answering:
 
     @functools.cached_property
     def _clip(self) -> Clip:
-        from everypoint.api import Clip  # these take seconds to load, so a page without models does not
-        from everypoint.jobs.device import torch_device
-        from everypoint.motion.files import load_model
-        from everypoint.plan.in_process import preset_of
-
-        model, meta, images = (
-            load_model(self._path, torch_device("auto")),
-            self._frames.meta,
-            cast(Any, self._frames),
-        )
-        if (model.frames, model.frame_size) != (meta.frames, meta.size):
-            raise InputError(f"{self._path.parent.name} was fitted to other frames", cure="run the workflow again")
-        stored = TrackInputs(images, model=model)
-        return Clip(images, meta, preset_of(model)[1], self._path.parent.name, source=self._video.entry, stored=stored)
+        return clip_of(self._video, self._frames, self._path)
 
     @functools.cached_property
     def _nearness(self) -> Callable[[int], np.ndarray]:

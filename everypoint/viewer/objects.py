@@ -140,10 +140,14 @@ class ObjectTool:
         """The tinted objects of a frame, with transparency."""
         return cv2.imencode(".png", cv2.cvtColor(tinted(self._objects.labels(t)), cv2.COLOR_RGBA2BGRA))[1].tobytes()
 
+    def followed(self) -> Objects:
+        """Waits for the masks of all frames."""
+        self._following.join()
+        return self._objects
+
     def grid(self, number: int, t: int) -> list[list[float]]:
         """Rows (x, y, t) of a grid on an object, refilled wherever ``draft`` loses points. Waits for its masks."""
-        self._following.join()
-        masks, meta = self._objects.packed.get(number), self._meta
+        masks, meta = self.followed().packed.get(number), self._meta
         if masks is None or not masks[t]:
             raise InputError("the object is not in this frame", cure="go to a frame that shows it")
         one = Objects(meta, {number: ""}, {number: masks})

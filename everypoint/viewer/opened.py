@@ -45,6 +45,7 @@ from everypoint.viewer.videos import Video
 
 if TYPE_CHECKING:
     from everypoint.viewer.objects import ObjectTool
+    from everypoint.viewer.paint import PaintTool
 
 logger = logging.getLogger(__name__)
 
@@ -92,7 +93,7 @@ class Opened:
 
     def close(self) -> None:
         """End everything that is at work for this video."""
-        for name in vars(self).keys() & {"_followed", "_originals", "_objects"}:
+        for name in vars(self).keys() & {"_followed", "_originals", "_objects", "_paint"}:
             getattr(self, name).close()
         if self._reading.done() and self._reading.exception() is None:
             self.frames.close()
@@ -237,6 +238,20 @@ class Opened:
         from everypoint.viewer.objects import ObjectTool  # imports torch
 
         return ObjectTool(self.video, self.frames, self.kept)
+
+    @property
+    def paint(self) -> PaintTool:
+        """Carries an image through the video, behind the objects if their tool has been used."""
+        with self._loading:
+            return self._paint
+
+    @functools.cached_property
+    def _paint(self) -> PaintTool:
+        from everypoint.viewer.paint import PaintTool  # imports torch
+
+        return PaintTool(
+            self.video, self.frames, self.kept, lambda: self.objects.followed() if "_objects" in vars(self) else None
+        )
 
     def model(self, preset: str) -> Answering:
         """The motion model of a preset; raises :class:`InputError` if there is none."""

@@ -46,7 +46,7 @@ from everypoint.viewer.sent import (
     tracks_data,
 )
 from everypoint.viewer.study import study_data
-from everypoint.viewer.take_away import python_text, stmaps, taken
+from everypoint.viewer.take_away import painted, python_text, stmaps, taken
 from everypoint.viewer.videos import Video
 
 PAGE = Path(__file__).with_name("page")
@@ -91,6 +91,10 @@ def make_server(
         Route(one + "/objects/{t:int}.png", pages.object_masks),
         Route(one + "/objects/{number:int}/grid/{t:int}", pages.object_grid),
         Route(one + "/objects/save", pages.save_objects, methods=["POST"]),
+        Route(one + "/paint", pages.paint, methods=["GET", "POST"]),
+        Route(one + "/paint/{t:int}.png", pages.paint_layer),
+        Route(one + "/paint/layers", functools.partial(pages.paint_file, layers=True), methods=["POST"]),
+        Route(one + "/paint/video", pages.paint_file, methods=["POST"]),
         Route(one + "/points", pages.points),
         Route(one + "/carried", pages.carried),
         Route(one + "/labels", pages.labels, methods=["POST"]),
@@ -220,6 +224,22 @@ class Pages:
     def save_objects(self, request: Request) -> Response:
         """Write the marks of objects into the file beside the video."""
         return JSONResponse(self._video(request).objects.save())
+
+    async def paint(self, request: Request) -> Response:
+        """The state of the Paint tool, after it has begun to follow the image that is sent."""
+        video, body = self._video(request), await request.body()
+        tool = await run_in_threadpool(lambda: video.paint)
+        if request.method == "POST":
+            await run_in_threadpool(tool.follow, body, request.query_params.get("options", ""))
+        return JSONResponse(tool.state())
+
+    def paint_layer(self, request: Request) -> Response:
+        """The paint of a frame."""
+        return Response(self._video(request).paint.result().file(request.path_params["t"]), media_type="image/png")
+
+    def paint_file(self, request: Request, layers: bool = False) -> Response:
+        """The paint of all frames, to be saved."""
+        return _download(*painted(self._video(request), layers=layers))
 
     def _frame_of(self, video: Opened, t: int) -> int:
         if t >= video.meta.frames:

@@ -68,6 +68,13 @@ def stmaps(video: Opened, frame: int, model: str = "") -> tuple[str, BinaryIO]:
         return _opened(out)
 
 
+def painted(video: Opened, *, layers: bool) -> tuple[str, BinaryIO]:
+    """The name and the open file of the video with its paint, or of a zip file with the ``layers`` too."""
+    with tempfile.TemporaryDirectory() as folder:
+        video.paint.result().save(out := Path(folder) / f"{video.video.name}-paint")
+        return _opened(out) if layers else (f"{out.name}.mp4", _opened(out / "video.mp4")[1])
+
+
 def _opened(out: Path) -> tuple[str, BinaryIO]:
     """A file, or a folder as a zip file. It can still be read when the folder around it is deleted."""
     if out.is_dir():

@@ -286,11 +286,13 @@ export class Actions {
     const response = kind === "stmap"
       ? this.wait(`Making STMaps of frame ${app.number()} …`, post(app.address(`/dense/${app.t}/stmaps${query(app.points.model)}`)))
       : this.wait("Exporting tracks …", post(app.address("/export"), { kind, preset: $("which").value || null, ...sent }));
-    const { headers } = await response;
-    if (kind === LABELS) {
-      app.say(await (await response).json());
-      return;
-    }
+    if (kind === LABELS) app.say(await (await response).json());
+    else await this.download(response);
+  };
+
+  // Save the file that a request will answer with.
+  download = async (response) => {
+    const [{ app }, { headers }] = [this, await response];
     const link = document.createElement("a");
     link.href = URL.createObjectURL(await (await response).blob());
     link.download = decodeURIComponent(headers.get("X-File-Name"));
@@ -320,7 +322,8 @@ export class Actions {
   // Choose nothing; if nothing was chosen, clear the in and out points.
   escape = () => {
     const { app } = this;
-    if (!app.marked.size && !app.boxing && !app.asked && !app.objects.on) app.between();
+    if (!app.marked.size && !app.boxing && !app.asked && !app.objects.on && !app.paint.on) app.between();
+    app.paint.toggle(false);
     app.objects.toggle(false);
     app.asked?.done(null);
     app.marked = new Set();

@@ -66,6 +66,7 @@ export class Choice {
     const { app } = this;
     $("hide").hidden = $("alone").hidden = true;
     if (app.asked) return app.asked.text;
+    if (app.paint.on) return app.paint.hint;
     if (app.objects.on) return app.objects.hint;
     if (app.marked.size) return `${app.marked.size} tracks`;
     if (!app.frames.at(app.t)) return "";

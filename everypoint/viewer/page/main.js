@@ -4,6 +4,7 @@ import { Actions } from "./actions.js";
 import { Choice } from "./choice.js";
 import { Curves } from "./curves.js";
 import { Objects } from "./objects.js";
+import { Paint } from "./paint.js";
 import { after } from "./player.js";
 import { Rows } from "./rows.js";
 import { Timeline } from "./timeline.js";
@@ -76,7 +77,7 @@ const app = {
     app.frames.at(app.t); // is asked for before those that follow
     app.frames.prefetch(app.t, app.playing ? AHEAD : NEAR, app.first, app.last);
     for (const panel of app.panels) panel.colours?.prefetch(app.t, NEAR, app.first, app.last);
-    if (app.playing) app.objects.images?.prefetch(app.t, NEAR, app.first, app.last);
+    if (app.playing) for (const { images } of [app.objects, app.paint]) images?.prefetch(app.t, NEAR, app.first, app.last);
     app.follower.turn(REST);
     videos.keep();
     app.draw();
@@ -90,7 +91,7 @@ const app = {
     let due = performance.now();
     const next = (now) => {
       const t = after(app.t, app.first, app.last);
-      const arrived = app.frames.at(t) && app.panels.every(({ colours, depths }) => [colours, depths, app.objects.images].every((layer) => !layer || layer.at(t)));
+      const arrived = app.frames.at(t) && app.panels.every(({ colours, depths }) => [colours, depths, app.objects.images, app.paint.images].every((layer) => !layer || layer.at(t)));
       if (now >= due && arrived) { // otherwise wait for it; no frame is skipped
         app.show(t);
         due = Math.max(due + 1000 / app.about.fps, now - 100);
@@ -131,6 +132,7 @@ const app = {
       choice.draw();
       tools.draw();
       app.objects.draw();
+      app.paint.draw();
     });
   },
 
@@ -216,13 +218,15 @@ const actions = new Actions(app, choice);
 const curves = new Curves($("curves"), app);
 const tools = new Tools(app, actions);
 app.objects = new Objects(app, actions);
+app.paint = new Paint(app, actions);
 const videos = new Videos(app, () => {
   app.objects.clear();
+  app.paint.clear();
   rows.clear();
   app.asked?.done(null);
   actions.colour(null);
 });
 Object.assign(app, { choose: actions.choose, click: actions.click, grid: actions.grid, drag: actions.drag, fill: actions.fill, showPresets: (names) => videos.showPresets(names) });
 
-actions.listen({ ...tools.buttons, ...app.objects.buttons });
+actions.listen({ ...tools.buttons, ...app.objects.buttons, ...app.paint.buttons });
 videos.list().catch(app.failed);

@@ -37,7 +37,7 @@ export class Objects {
 
   async toggle(on = !this.on) {
     const { app, visit } = this;
-    if (on) app.marked = new Set();
+    if (on) Object.assign(app, { marked: new Set() }).paint.toggle(false);
     this.set({ on, excluding: false });
     if (!on || this.state) return;
     this.looked = app.t;

@@ -110,7 +110,7 @@ export class Panel {
     const [x, y] = this.pixel(at);
     const reach = (touch ? 18 : 9) / app.camera.view(this.canvas).scale;
     if (app.asked || app.objects.on) return null;
-    const handle = app.study.handles(app.t).find(({ xy }) => Math.hypot(xy[0] - x, xy[1] - y) < reach);
+    const handle = [...app.paint.handles, ...app.study.handles(app.t)].find(({ xy }) => Math.hypot(xy[0] - x, xy[1] - y) < reach);
     if (handle) return handle;
     for (const [tracks, without] of [[this.own, undefined], [app.results.get(this.preset), app.replaced]]) {
       const n = tracks ? nearest(tracks, app.t, x, y, reach, without) : -1;
@@ -153,6 +153,7 @@ export class Panel {
     if (press.kind === "pinch") this.pinch(event.pointerId, last, at);
     press.moved ||= press.kind !== "pinch" && Math.hypot(at[0] - press.from[0], at[1] - press.from[1]) > STILL;
     press.to = at;
+    if (press.kind === "point" && press.moved && press.found.live) press.found.move(this.dragged(press));
     if (press.kind === "pan" && press.moved) {
       const { scale } = app.camera.view(this.canvas);
       app.camera.move((last[0] - at[0]) / scale, (last[1] - at[1]) / scale);
@@ -224,6 +225,7 @@ export class Panel {
       if (layer) context.drawImage(layer, ...frame);
     }
     context.globalAlpha = 1;
+    app.paint.paint(context, view, frame);
     app.objects.paint(context, view, frame);
     const shown = onScreen(app, view, this.own);
     const own = radiusOf(shown, app.own.count < MANY ? 5.5 : Math.min(Math.max(frame[2] / 110, 2.5), 5.5));
