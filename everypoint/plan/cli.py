@@ -5,7 +5,6 @@ from __future__ import annotations
 import argparse
 import itertools
 import os
-import shutil
 import sys
 import tempfile
 from pathlib import Path
@@ -13,8 +12,6 @@ from typing import Any
 
 from everypoint.plan.files import workflow_folder
 
-DEMO_CLIP = "bikes"
-DEMO_SCENE = "occluder"
 DEFAULTS = "workflow_config.yaml"
 FRAMES = ("start", "stride", "max_frames")  # keys of the section frames that have an argument
 
@@ -185,23 +182,10 @@ def _base(config: Path | None) -> dict[str, Any]:
 
 def run_demo(arguments: argparse.Namespace) -> int:
     """Make the demo's videos in ``demo/videos`` of the working directory, and run the workflow on them."""
+    from everypoint.plan.demo import prepare_demo
+
     prepare_demo(Path("demo/videos"))
     return snakemake(workflow_folder() / "demo" / "config.yaml", cores=arguments.cores, verbose=arguments.verbose)
-
-
-def prepare_demo(folder: Path) -> None:
-    """The sample clip, fetched, and a rendered scene with exact ground truth, unless they are there already."""
-    from everypoint.artifacts import atomic
-    from everypoint.assets.fetch import fetch
-    from everypoint.scenes import cli as scenes
-
-    clip = folder / f"{DEMO_CLIP}.mp4"
-    if not clip.exists():
-        with atomic.atomic_path(clip) as temporary:
-            shutil.copyfile(fetch(DEMO_CLIP), temporary)
-    if not (folder / f"{DEMO_SCENE}.annotations.npz").exists():  # written last
-        wanted = {"name": DEMO_SCENE, "out": folder, "size": "192x256", "frames": 10, "seed": 0, "points": 256}
-        scenes.run(argparse.Namespace(**wanted))
 
 
 # ---------------------------------------------------------------------------------------- the configuration

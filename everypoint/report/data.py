@@ -103,6 +103,11 @@ class VideoReport:
         return self.results[preset].scores.get(mode, {}) if preset in self.results else {}
 
     @property
+    def rendered(self) -> bool:
+        """Whether its scores are those of a rendered scene, which is easier than a real one."""
+        return any(result.metrics and result.metrics.get("rendered") for result in self.results.values())
+
+    @property
     def failures(self) -> list[tuple[str, Failure]]:
         """(preset, failure) pairs. A failure of the whole video comes first, with an empty preset."""
         own_failure = [("", self.failure)] if self.failure else []

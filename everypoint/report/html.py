@@ -147,7 +147,7 @@ def _video(
         "failures": video.failures,
         "warnings": video.all_warnings,
         "player": player,
-        "best": best_preset(player.tracks, scores, means) if player else "",
+        "best": best_preset(player.depths, scores, means) if player and player.depths else "",
         "overlay": next((relative_link(path, page) for path in overlays if path), ""),
         "propagated": {name: relative_link(of.propagated, page) for name, of in video.results.items() if of.propagated},
         "objects": video.objects and relative_link(video.objects, page),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import contextlib
 import json
 import logging
 import math
@@ -14,6 +15,7 @@ from typing import Any, cast
 import cv2
 import numpy as np
 from markupsafe import Markup
+from PIL import Image
 
 from everypoint.artifacts.atomic import load_npy
 from everypoint.artifacts.rates import as_played
@@ -23,12 +25,14 @@ from everypoint.measure.units import shown_size
 from everypoint.report.colours import choose_points, depth_colours, track_colours
 from everypoint.report.data import VideoReport
 from everypoint.video.lazy import LazyFrames
+from everypoint.video.paths import natural_key
 from everypoint.video.pixels import resize_frame
 
 STEPS = 65535  # a position is a whole number of steps, from one frame size before the frame to one behind it
 TOTAL_MB = 200.0  # browsers still open such a page easily
 MOST_TRACKS = 800  # a usual grid, with the points that refill it
 SIDE = 640  # longest side of a frame in the page, in pixels
+BACKDROP = 215  # grey behind a cut-out
 QUALITY = 74  # of its JPEG
 
 logger = logging.getLogger(__name__)
@@ -69,6 +73,12 @@ class Player:
     tracks: Mapping[str, Tracks]  # by preset
     step: int
     depths: Mapping[str, np.ndarray] = field(default_factory=dict)  # uint8 [T, h, w], by preset
+    layers: Mapping[str, Sequence[Path]] = field(default_factory=dict)  # RGBA images of all frames, by caption
+
+    @property
+    def panels(self) -> int:
+        """How many pictures play side by side."""
+        return len(self.tracks) + bool(self.depths) + len(self.layers)
 
     @property
     def last(self) -> int:
@@ -79,9 +89,16 @@ class Player:
     def data(self) -> Markup:
         """The JSON for the page, made on each access, so that the images of only one video are in memory at a time."""
         first = next(iter(self.tracks.values()))
+        images, layers = [], {name: list[str]() for name in self.layers}
+        for k, frame in enumerate(_stepped(self.frames, self.step)):
+            images.append(_text(_jpeg(frame, first)))
+            for name, files in self.layers.items():
+                below = np.full_like(frame, BACKDROP) if name == "cut-out" else frame
+                layers[name].append(_text(_jpeg(_over(files[k * self.step], below), first)))
         value = {
             "fps": as_played(first).fps / self.step,
-            "images": [_text(_jpeg(frame, first)) for frame in _stepped(self.frames, self.step)],
+            "images": images,
+            "layers": layers,
             "tracks": {preset: track_data(_every(tracks, self.step)) for preset, tracks in self.tracks.items()},
             "depths": {
                 preset: [_text(_jpeg(depth_colours(one), first)) for one in depths[:: self.step]]
@@ -105,8 +122,9 @@ def plan_players(videos: Sequence[VideoReport], most: float) -> dict[str, Player
             continue
         pictures = _read(video, "depth", lambda path: load_npy(path, mmap=True))
         depths = {preset: found for preset, found in pictures if len(found) == len(frames)}
+        layers = dict(_layers(video, len(frames)))
         middle = [
-            next(iter(_stepped(frames, 1, len(frames) // 2))),
+            *[next(iter(_stepped(frames, 1, len(frames) // 2)))] * (1 + len(layers)),
             *(depth_colours(of[len(frames) // 2]) for of in depths.values()),
         ]
         megabytes = (
@@ -114,8 +132,31 @@ def plan_players(videos: Sequence[VideoReport], most: float) -> dict[str, Player
         )
         step = math.ceil(megabytes / most)
         room -= megabytes / step
-        players[video.name] = Player(frames, tracks, step, depths)
+        players[video.name] = Player(frames, tracks, step, depths, layers)
     return players
+
+
+def _layers(video: VideoReport, frames: int) -> Iterator[tuple[str, list[Path]]]:
+    """The images of the objects' cut-out and of the first preset's paint, where they are complete."""
+    painted = next((of.propagated.parent for of in video.results.values() if of.propagated), None)
+    for name, folder in {"cut-out": video.objects and video.objects.parents[1] / "cutout", "paint": painted}.items():
+        files = sorted(folder.glob("*.png"), key=lambda path: natural_key(path.name)) if folder else []
+        if len(files) == frames and _rgba(files[0]):
+            yield name, files
+
+
+def _rgba(path: Path) -> Image.Image | None:
+    """None for a mask, and for a damaged file."""
+    with contextlib.suppress(OSError), Image.open(path) as image:
+        return image.copy() if image.mode == "RGBA" else None
+    return None
+
+
+def _over(path: Path, frame: np.ndarray) -> np.ndarray:
+    picture = Image.fromarray(frame).convert("RGBA")
+    if layer := _rgba(path):
+        picture.alpha_composite(layer.resize(picture.size))
+    return np.array(picture.convert("RGB"))
 
 
 def _frames(video: VideoReport) -> np.ndarray | None:

@@ -60,8 +60,13 @@ def loss_curve(training: Mapping[str, Sequence[Mapping[str, Any]]], slots: Slots
     figures = Markup("")
     for preset, rows in training.items():
         slot, starts = slots[preset], sorted({row.get("phase_start", 1) for row in rows})[1:]
-        label = "step; each phase has its own loss" if starts else "step"
-        figures += _by_step(f"Training loss of {preset}", rows, {preset: "loss"}, slot, (label, "loss"), starts)
+        label, losses = "loss", rows
+        if starts:  # another loss may be larger, which would look like a failure
+            firsts = {row.get("phase_start"): row.get("loss") for row in reversed(rows)}
+            label = "loss, % of each phase's first"
+            losses = [{**row, "loss": 100 * row.get("loss", 0) / (firsts[row.get("phase_start")] or 1)} for row in rows]
+        axes = "step; each phase has its own loss" if starts else "step", label
+        figures += _by_step(f"Training loss of {preset}", losses, {preset: "loss"}, slot, axes, starts)
         errors = {"all points": "error"}
         if any("error_moving" in row for row in rows):
             errors = {"moving points": "error_moving", "still points": "error_still"}

@@ -105,7 +105,8 @@ def memory(megabytes: float | None) -> str:
 def headline(video: VideoReport) -> str:
     """Size, number of frames and frame rate of a video in one line."""
     meta = video.meta
-    return f"{meta.width}×{meta.height} · {meta.frames} frames · {meta.fps:.4g} fps" if meta else ""  # noqa: RUF001
+    kind = " · rendered scene" if video.rendered else ""
+    return f"{meta.width}×{meta.height} · {meta.frames} frames · {meta.fps:.4g} fps{kind}" if meta else ""  # noqa: RUF001
 
 
 def video_facts(video: VideoReport) -> list[tuple[str, str]]:
@@ -147,7 +148,11 @@ def facts(videos: Sequence[VideoReport], presets: Sequence[str], means: Means) -
             scored = group[best].videos
             where = f"on “{scored[0]}”" if len(scored) == 1 else f"mean of {len(scored)} videos with ground truth"
             remark = f"{where}; {'highest: ' * (len(known) > 1)}preset “{best}”, {queries}"
-            tiles.append((f"{100 * known[best]:.1f} %", "accuracy (average Jaccard)", remark))
+            rendered = sum(video.rendered for video in videos if video.name in scored)
+            scenes = ", partly" * (rendered < len(scored)) + (
+                " on rendered scenes" if rendered > 1 else " on a rendered scene"
+            )
+            tiles.append((f"{100 * known[best]:.1f} %", f"accuracy (average Jaccard){scenes * bool(rendered)}", remark))
     seconds = sum(stage.seconds for video in videos for stage in video.stages)
     if seconds:
         peak = max((stage.max_rss_mb or 0.0 for video in videos for stage in video.stages), default=0.0)

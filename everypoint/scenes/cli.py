@@ -101,6 +101,8 @@ def run_heads(arguments: argparse.Namespace) -> None:
 
 def run(arguments: argparse.Namespace) -> None:
     """Render and write a scene. Raises :class:`everypoint.errors.EverypointError` for invalid arguments."""
+    import numpy as np
+
     from everypoint.scenes.presets import preset
     from everypoint.scenes.render import encoded, render
     from everypoint.scenes.truth import annotations
@@ -111,7 +113,9 @@ def run(arguments: argparse.Namespace) -> None:
     files = {arguments.out / name / f"{t:05d}.png": encoded(picture, ".png") for t, picture in enumerate(render(scene))}
     _refuse_others(arguments.out / name, {path.name for path in files})
     changed = sum(_write(path, data) for path, data in files.items())
-    changed += _write_npz(arguments.out / f"{name}.annotations.npz", points=points, occluded=occluded)
+    changed += _write_npz(
+        arguments.out / f"{name}.annotations.npz", points=points, occluded=occluded, rendered=np.array(True)
+    )
     print(f"{arguments.out / name}: {scene.frames} frames, {len(points)} annotated points, {changed} files written")
 
 

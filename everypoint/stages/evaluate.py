@@ -30,4 +30,5 @@ def run(
         chosen.query_stride,
         working_size=meta.size,
     )
+    scores |= {"rendered": True} if truth.get("rendered") else {}
     atomic.write_json(output, {"video": video, "preset": preset, **scores})

@@ -183,5 +183,6 @@ def run(
     mask, refills = entry.mask if chosen[0].mask == "auto" else None, chosen[0].refill and sets[0] == "grid"
     refill = refill_of(meta, chosen[0], found.labels if found else masks_of(mask, entry, meta)) if refills else None
     save_queries(folder / "queries.npz", queries, ids, sets, corrections, roles, refill)
-    atomic.save_npz(folder / "annotations.npz", points=points, occluded=occluded)
+    rendered = np.array(entry.annotations is not None and "rendered" in atomic.load_npz(entry.annotations))
+    atomic.save_npz(folder / "annotations.npz", points=points, occluded=occluded, rendered=rendered)
     atomic.write_json(folder / "query_frames.json", sorted({int(t) for t in queries[:, 0]}))

@@ -14,7 +14,7 @@ from everypoint.report.collect import collect
 from everypoint.report.data import VideoReport
 from everypoint.video.discover import Entry
 
-VERSION = 4
+VERSION = 5
 
 
 def write(results: Path, videos: Sequence[VideoReport], presets: Mapping[str, Any], options: ReportOptions) -> None:

@@ -77,37 +77,35 @@ if (find) {
 
 // Players: frames and tracks on a canvas. Hover or tap a track to follow it alone.
 const play = (root) => {
-  const { fps, images, tracks, depths } = JSON.parse(root.querySelector("script").textContent);
-  const [canvas, label, slider, button] = ["canvas", "output", "input", ".transport button"].map((selector) => root.querySelector(selector));
+  const { fps, images, tracks, depths, layers } = JSON.parse(root.querySelector("script").textContent);
+  const [canvas, slider, button] = ["canvas", "input", ".transport button"].map((selector) => root.querySelector(selector));
   const presets = Object.fromEntries(Object.entries(tracks).map(([preset, data]) => [preset, readTracks(data)]));
   const [height, width] = Object.values(presets)[0].size;
   const tallest = root.closest(".leading") ? 48 : 72; // so that upright videos fit the screen
   for (const picture of all(".picture", root)) picture.style.maxWidth = `${tallest * width / height}vh`;
   const framesOf = (jpegs) => new Frames(jpegs.length, (t) => `data:image/jpeg;base64,${jpegs[t]}`, () => draw());
-  const [frames, beside] = [framesOf(images), root.querySelector(".depth")];
-  const depthFrames = new Map(Object.entries(depths).map(([preset, jpegs]) => [preset, framesOf(jpegs)]));
-  let [shown, hovered, kept, playing] = [root.querySelector(".tabs [aria-pressed=true]").value, null, null, false];
+  const [frames, panels] = [framesOf(images), all(".picture", root)];
+  const [depthFrames, layerFrames] = [depths, layers].map((named) => new Map(Object.entries(named).map(([name, jpegs]) => [name, framesOf(jpegs)])));
+  let [shown, hovered, kept, playing] = [root.querySelector(".tabs [aria-pressed=true]")?.value, null, null, false];
+  const framesIn = ({ dataset }) => (dataset.preset ? frames : layerFrames.get(dataset.layer) ?? depthFrames.get(shown));
 
   const draw = () => {
-    const [t, dots, now] = [Number(slider.value), devicePixelRatio, presets[shown]];
-    if (beside) beside.hidden = !depthFrames.has(shown);
-    const scale = canvas.clientWidth / width;
-    Object.assign(canvas, { width: canvas.clientWidth * dots, height: canvas.clientWidth * dots * height / width });
-    const context = canvas.getContext("2d");
-    context.scale(dots, dots);
-    const picture = frames.at(t);
-    if (picture) context.drawImage(picture, 0, 0, width * scale, height * scale);
-    const depth = depthFrames.get(shown)?.at(t);
-    if (depth) Object.assign(beside.firstChild, { width: canvas.width, height: canvas.height }).getContext("2d").drawImage(depth, 0, 0, canvas.width, canvas.height);
-    const alone = hovered ?? kept;
-    const without = new Set(alone === null ? [] : now.ids.filter((id) => id !== alone));
-    drawTracks(context, now, t, { scale, x: 0, y: 0 }, { without, radius: alone === null ? 3 : 6, trail: alone === null ? 8 : now.frames });
-    label.textContent = alone ?? "";
+    const [t, dots, alone, scale] = [Number(slider.value), devicePixelRatio, hovered ?? kept, canvas.clientWidth / width];
+    for (const panel of panels) {
+      const [picture, now] = [framesIn(panel).at(t), presets[panel.dataset.preset]];
+      const context = Object.assign(panel.firstChild, { width: width * scale * dots, height: height * scale * dots }).getContext("2d");
+      context.scale(dots, dots);
+      if (picture) context.drawImage(picture, 0, 0, width * scale, height * scale);
+      if (!now) continue;
+      const without = new Set(alone === null ? [] : now.ids.filter((id) => id !== alone));
+      drawTracks(context, now, t, { scale, x: 0, y: 0 }, { without, radius: alone === null ? Math.min(3, width * scale / 200) : 6, trail: alone === null ? 8 : now.frames });
+      panel.querySelector("output").textContent = [panels.length > 1 && panel.dataset.preset, alone].filter(Boolean).join(": ");
+    }
   };
   const under = (event) => {
-    const scale = canvas.clientWidth / width;
-    const n = nearest(presets[shown], Number(slider.value), event.offsetX / scale, event.offsetY / scale, 16 / scale);
-    return n < 0 ? null : presets[shown].ids[n];
+    const [scale, now] = [canvas.clientWidth / width, presets[event.target.parentNode.dataset.preset]];
+    const n = nearest(now, Number(slider.value), event.offsetX / scale, event.offsetY / scale, 16 / scale);
+    return n < 0 ? null : now.ids[n];
   };
   const hover = (id) => {
     if (id !== hovered) {
@@ -115,13 +113,15 @@ const play = (root) => {
       draw();
     }
   };
-  canvas.addEventListener("pointermove", (event) => { if (event.pointerType === "mouse") hover(under(event)); });
-  canvas.addEventListener("pointerleave", () => hover(null));
-  canvas.addEventListener("click", (event) => {
-    const id = under(event);
-    kept = id === kept ? null : id;
-    draw();
-  });
+  for (const one of all("[data-preset] canvas", root)) {
+    one.addEventListener("pointermove", (event) => { if (event.pointerType === "mouse") hover(under(event)); });
+    one.addEventListener("pointerleave", () => hover(null));
+    one.addEventListener("click", (event) => {
+      const id = under(event);
+      kept = id === kept ? null : id;
+      draw();
+    });
+  }
   for (const tab of all(".tabs button", root)) {
     tab.addEventListener("click", () => {
       shown = tab.value;
@@ -138,9 +138,9 @@ const play = (root) => {
       return;
     }
     const next = (Number(slider.value) + 1) % images.length;
-    if (now >= due && frames.at(next)) {
+    if (now >= due && panels.every((panel) => framesIn(panel).at(next))) {
       slider.value = next;
-      for (const some of [frames, depthFrames.get(shown)]) some?.prefetch(next, 12);
+      for (const panel of panels) framesIn(panel).prefetch(next, 12);
       draw();
       due = Math.max(due + 1000 / fps, now - 100);
     }
@@ -153,6 +153,11 @@ const play = (root) => {
     button.setAttribute("aria-label", on ? "Pause" : "Play");
   };
   button.addEventListener("click", () => toggle(!playing));
+  slider.addEventListener("pointerdown", () => toggle(false));
+  if (root.closest(".leading")) {
+    slider.value = 0;
+    toggle(!matchMedia("(prefers-reduced-motion: reduce)").matches);
+  }
   draw();
 };
 // A player is made when its section is open: decoding all of a long page would take seconds.

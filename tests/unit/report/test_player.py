@@ -6,6 +6,7 @@ import base64
 
 import numpy as np
 import pytest
+from PIL import Image
 from playwright.sync_api import expect
 
 from everypoint.artifacts import atomic
@@ -76,10 +77,17 @@ def test_the_first_screen_has_the_video_and_its_files(tmp_path):
 
 
 @pytest.mark.slow
-def test_a_page_with_scores_opens_on_the_best_preset_beside_its_pseudo_depth(tmp_path):
+def test_a_page_with_scores_opens_playing_all_presets_beside_the_depth_and_the_paint(tmp_path):
     frames, tracks = player_files(tmp_path)
     atomic.save_npy(tmp_path / "depth.npy", np.full((6, 12, 16), 255, np.uint8))
-    model = PresetReport(metrics(0.8), tracks=tracks, depth=tmp_path / "depth.npy")
+    for t in range(6):
+        Image.new("RGBA", (8, 6), (0, 0, 255, 255)).save(tmp_path / f"{t}.png")
+    model = PresetReport(
+        metrics(0.8) | {"rendered": True},
+        tracks=tracks,
+        depth=tmp_path / "depth.npy",
+        propagated=tmp_path / "video.mp4",
+    )
     video = VideoReport(
         "clip", meta(), {"quick": PresetReport(metrics(0.5), tracks=tracks), "model": model}, frames=frames
     )
@@ -92,8 +100,10 @@ def test_a_page_with_scores_opens_on_the_best_preset_beside_its_pseudo_depth(tmp
             expect(canvas).to_be_in_viewport(ratio=1)
         red = "document.querySelector('.depth canvas').getContext('2d').getImageData(9, 9, 1, 1).data[0]"
         page.wait_for_function(f"() => {red} > 240")
-        page.locator(".tabs button", has_text="quick").click()
-        expect(page.locator(".depth")).to_be_hidden()
+        page.wait_for_function(f"() => {red.replace('.depth', '[data-layer=paint]').replace('[0]', '[2]')} > 240")
+        expect(page.locator("[data-preset] output")).to_have_text(["quick", "model"])
+        expect(page.locator(".transport button")).to_have_attribute("aria-label", "Pause")
+        expect(page.locator(".tiles")).to_contain_text("rendered scene")
 
 
 @pytest.mark.slow
