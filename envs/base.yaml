@@ -10,6 +10,7 @@ dependencies:
       - huggingface-hub==2.4.0
       - imageio-ffmpeg==0.8.1
       - jinja2==3.1.6
+      - llvmlite==0.50.0
       - numba==0.68.1
       - numpy==2.4.6
       - opencv-python-headless==5.0.0.93

@@ -7,6 +7,7 @@ import os
 import platform
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextvars import ContextVar
 from typing import Any, TypeVar
 
 import torch
@@ -79,6 +80,7 @@ def replace_layers(module: nn.Module, fits: Callable[[Any], bool], convert: Call
             replace_layers(child, fits, convert)
 
 
+_SMALL = ContextVar("small", default=0)  # multiplications
 _PRODUCT = getattr(torch.ops.mkldnn, "_linear_pointwise", None) if torch.backends.mkldnn.is_available() else None
 
 
@@ -103,9 +105,14 @@ def fast(x: Tensor) -> bool:
     return available and x.device.type == "cpu" and x.dtype == torch.float32 and x.numel() > 0
 
 
-def trains_small(x: Tensor, weight: Tensor) -> bool:
-    """Whether a product of a training step is so small that oneDNN takes longer to prepare than it saves."""
-    return weight.requires_grad and x.numel() * len(weight) <= 2**23
+@contextlib.contextmanager
+def small_products_by_torch() -> Iterator[None]:
+    """For a block on one thread: leave those products to torch for which oneDNN prepares longer than it saves."""
+    token = _SMALL.set(2**23)
+    try:
+        yield
+    finally:
+        _SMALL.reset(token)
 
 
 def product(x: Tensor, weight: Tensor, bias: Tensor | None = None) -> Tensor:
@@ -113,6 +120,8 @@ def product(x: Tensor, weight: Tensor, bias: Tensor | None = None) -> Tensor:
 
     Both may be transposed views.
     """
+    if x.numel() * len(weight) <= _SMALL.get():
+        return F.linear(x, weight, bias)
     return _PRODUCT(x, weight, bias, "none", [], "")
 
 

@@ -25,7 +25,7 @@ from torch import Tensor
 from torch.autograd.function import once_differentiable
 
 from everypoint.motion.cadex import monotone
-from everypoint.numerics.reproducible import linear, trains_small
+from everypoint.numerics.reproducible import linear
 
 SLOPE = 0.01  # of the leaky rectifiers
 COMPILED = ("cpu",)  # devices on which training uses compiled loops
@@ -198,13 +198,9 @@ def _pass_back(grads: list[Tensor], saved: _Saved, block: BlockWeights, into: Bl
         grads[axis] = grads[axis] + more
 
 
-def _linear(x: Tensor, weight: Tensor, bias: Tensor | None) -> Tensor:
-    return (F.linear if trains_small(x, weight) else linear)(x, weight, bias)
-
-
 def _network(hidden: Tensor, block: BlockWeights) -> tuple[Tensor, Tensor]:
     """The second hidden layer [n, width / 2] and the sigmoids [10, n] from the first [n, width]."""
-    second = F.leaky_relu_(_linear(hidden, block.middle, block.middle_bias), SLOPE)
+    second = F.leaky_relu_(linear(hidden, block.middle, block.middle_bias), SLOPE)
     return second, torch.addmm(block.last_bias[:, None], block.last, second.t()).sigmoid_()
 
 
@@ -215,7 +211,7 @@ def _network_back(raw: Tensor, saved: _Saved | _Looped, block: BlockWeights, int
     of_second = _leaky_back(torch.mm(raw.t(), block.last), saved.second)
     into.middle.addmm_(of_second.t(), saved.hidden)
     into.middle_bias.add_(of_second.sum(0))
-    return _leaky_back(_linear(of_second, block.middle.t(), None), saved.hidden)
+    return _leaky_back(linear(of_second, block.middle.t()), saved.hidden)
 
 
 def _planes_back(of_hidden: Tensor, saved: _Saved, table: Tensor, into: Tensor, route: Route) -> list[Tensor]:

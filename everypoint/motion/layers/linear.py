@@ -1,8 +1,8 @@
 """Linear layers with rectifiers, fast on a CPU.
 
 In float32 on a CPU, matrix products use oneDNN, which is up to twice as fast as torch's default library. Its results
-are as precise, and were equal bit for bit for every number of threads. On CUDA and in float64, layers are plain torch,
-and so are small ones in training. :func:`plain` is the reference for tests.
+are as precise, and were equal bit for bit for every number of threads. On CUDA and in float64, layers are plain torch.
+:func:`plain` is the reference for tests.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 from torch.autograd.function import once_differentiable
 
-from everypoint.numerics.reproducible import fast, product, trains_small
+from everypoint.numerics.reproducible import fast, product
 
 ROWS_AT_ONCE = 2048  # rows of a hidden layer that fit a processor's cache: 2 MiB with 256 columns
 
@@ -31,7 +31,7 @@ def dense(
         part: [R, outputs], added to all K rows of each ray.
         slope: of the rectifier for negative values (0: ReLU); None: no rectifier.
     """
-    if not fast(x) or trains_small(x, weight):
+    if not fast(x):
         return plain(x, weight, bias, part, slope)
     return _Dense.apply(x.reshape(-1, x.shape[-1]), weight, bias, part, slope).view(*x.shape[:-1], -1)
 

@@ -23,6 +23,7 @@ from everypoint.motion.training.setup import Setup
 from everypoint.motion.training.surface import CELLS, Surface
 from everypoint.motion.training.track_sampler import TrackSampler
 from everypoint.motion.training.trainer import StepSettings, Trainer
+from everypoint.numerics.reproducible import small_products_by_torch
 
 BEHIND = 0.2  # depth by which an occluded point should lie behind the surface
 SMOOTH = 0.5  # px below which an error counts as its square
@@ -96,7 +97,8 @@ class TrackTrainer(Trainer):
 
     def update(self, given: Any, plan: StepSettings) -> dict[str, Tensor]:
         """Also move the surface."""
-        found = super().update(given, plan)
+        with small_products_by_torch():
+            found = super().update(given, plan)
         self.surface.step(plan.rates[-1])
         return found
 

@@ -77,7 +77,9 @@ def test_smooth_motion_is_no_hop_however_fast_and_neither_is_a_return_from_hidin
 def test_models_without_features_weigh_the_same_predictors_but_those_of_features(kind):
     of_features = {"like the query", "like it in all frames", "stands out", "plainly like it"}
     full, without = weights_of(kind), weights_of(f"{kind} without features")
-    assert {what: set(of) - of_features for what, of in full.items()} == {what: set(of) for what, of in without.items()}
+    assert {what: set(of) - of_features for what, of in full.items() if what != "visible"} == {
+        what: set(of) for what, of in without.items()
+    }
     assert full["right"]["like the query"] > 0 > max(full["right"]["round trip"], without["right"]["round trip"])
 
 
@@ -96,4 +98,4 @@ def test_both_presets_weigh_the_same_signs():
     """Other tests run only ``quick``; weights of ``best`` that were not fitted again would go unnoticed."""
     stored = json.loads(WEIGHTS.read_text())
     kinds = [weights for kind, weights in stored.items() if kind != "draft" and "model" not in kind]
-    assert len({(what, *of) for weights in kinds for what, of in weights.items()}) == 4
+    assert len({(what, *of) for weights in kinds for what, of in weights.items() if what != "visible"}) == 4

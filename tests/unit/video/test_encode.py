@@ -99,7 +99,7 @@ def test_a_failure_leaves_what_was_there(tmp_path):
 
 
 def test_ffmpegs_own_words_are_the_reason(tmp_path, monkeypatch):
-    monkeypatch.setattr(encoding, "_codec", lambda crf: ["-c:v", "no-such-encoder"])
+    monkeypatch.setattr(encoding, "_codec", lambda *_: ["-c:v", "no-such-encoder"])
     with pytest.raises(ResourceError, match="cannot write the video .*a.mp4.*") as caught:
         write_mp4(tmp_path / "a.mp4", smooth(200), 25)
     assert "encoder" in str(caught.value).lower() or "output" in str(caught.value).lower()
