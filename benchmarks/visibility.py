@@ -40,6 +40,7 @@ FITTED = {
 }
 PREDICTORS = "always", "confidence", "like the query", "like lately"
 PER_CLIP, FAR, OFF_MASK_PX = 1500, 32, 4  # positions that a clip counts as; frames from which they count thrice
+MOST_RISE = 1.0  # points by which the share of positions off their mask may rise
 ON_SUBJECT = 60  # points of the first mask
 END, ANNOTATED, JOINT, SUBJECT = range(4)
 
@@ -123,7 +124,11 @@ def fit(seen: list[dict[str, np.ndarray]]) -> dict[str, float]:
         {name: one[name] for name in (*PREDICTORS, "off")} | {"count": of} for one, of in zip(seen, counts, strict=True)
     ]
     table = Table.of(columns, [of > 0 for of in counts])
-    return table.logistic(table.signs.pop("off") <= NEAR, PER_CLIP * table.signs.pop("count"))
+    weights = table.logistic(table.signs.pop("off") <= NEAR, PER_CLIP * table.signs.pop("count"))
+    real = [one for one in seen if SUBJECT in one["kind"]]
+    while shares(real, weights)[-1] > shares(real, None)[-1] + MOST_RISE:
+        weights["always"] = round(weights["always"] - 0.05, 3)
+    return weights
 
 
 def shares(seen: list[dict[str, np.ndarray]], weights: dict[str, float] | None) -> list[float]:

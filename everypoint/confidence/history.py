@@ -13,7 +13,7 @@ from everypoint.alignment.appearance import FeatureVolume
 from everypoint.confidence.regression import Predictors, Weights, weighted
 from everypoint.track_arrays import TracksWithError
 
-SURE, SAME_COSINE = 0.5, 0.8  # confidence, or cosine with its recent appearance, from which a frame renews that
+SURE = 0.8  # cosine with the recent appearance, plus half the confidence, from which a frame renews that appearance
 RENEWAL = 0.3  # share of such a frame
 VISIBLE_ABOVE = (16, 64), (0.5, 0.35)  # probability by frames from the query; far from it, people miss a point more
 
@@ -44,7 +44,7 @@ def predictors_of(found: TracksWithError, queries: np.ndarray, features: Feature
             now, before = features.at(t, found.tracks[t, rows]), recent[rows]
             like[t, rows] = np.vecdot(now, first[rows])
             lately[t, rows] = np.vecdot(now, before) / np.sqrt(np.vecdot(before, before) + 1e-12)
-            sure = (found.confidence[t, rows] > SURE) | (lately[t, rows] > SAME_COSINE)
+            sure = lately[t, rows] + found.confidence[t, rows] / 2 > SURE
             recent[rows[sure]] += RENEWAL * (now - before)[sure]
     return {
         "frames": np.abs(frames[:, None] - own),
