@@ -6,18 +6,19 @@ else, that is in front of it.
 
 from __future__ import annotations
 
-import itertools
 from dataclasses import replace
 
 import cv2
 import numpy as np
+from scipy.spatial import cKDTree
 
 from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.geometry import inside_index
 
 GAP = 0.35  # depth between an occluder and what it occludes, before all is scaled into the range
 RELIEF = 0.5  # share of their own differences that the depths of one object keep
 AHEAD = (-6, -3, -1, 1, 3, 6)  # frames by which masks are moved
-MIN_COVERS, MIN_SEEN = 4, 0.9  # of a track of the scene in front of an object: votes, and share of visible frames
+NEIGHBOURS, MAJORITY = 16, 0.5  # tracks around a place of the scene, and the share of them that puts it in front
 
 
 def with_objects(tracks: LongTracks, labels: np.ndarray) -> LongTracks:
@@ -41,26 +42,50 @@ def layered(tracks: LongTracks, depths: np.ndarray) -> np.ndarray:
         k = left.pop(wins[np.ix_(left, left)].sum(1).argmin())
         behind = [own.get(0, 1.0), *(layer[other] for other in layer if wins[k, other])]
         layer[k] = min(own[k], min(behind) - GAP)
-    found, steady = depths.copy(), (owners == 0) & (tracks.visible.mean(1) >= MIN_SEEN)
+    found = depths.copy()
     for k, depth in layer.items():
         found[owners == k] = depth + np.clip(RELIEF * (depths[owners == k] - own[k]), -GAP / 2, GAP / 2)
-        found = np.where(steady & (covers[:, k] >= MIN_COVERS), np.minimum(found, depth - GAP), found)
+        found = np.where(
+            _occluders(tracks, tracks.labels == k, owners == 0, covers[:, k]), np.minimum(found, depth - GAP), found
+        )
     return np.interp(found, (min(found.min(), -0.8), 1), (-0.8, 1))
 
 
 def _occlusions(tracks: LongTracks, labels: np.ndarray, owners: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-    """In how many cells [K, K] each object covers each other, and how often [N, K] each track covers them."""
+    """In how many cells [K, K] each object covers each other, and which tracks [N, K] cover them.
+
+    A track does so if it lies where both earlier and later masks expect the object.
+    """
     count, scale = int(labels.max()) + 1, np.divide(labels.shape[1:], tracks.size)[::-1]
-    votes, covers = np.zeros((count, count)), np.zeros((len(owners), count), np.int16)
-    for t, ahead in itertools.product(range(tracks.frames), AHEAD):
-        if not 0 <= t + ahead < tracks.frames:
-            continue
-        (rows, here, there), (others, places) = tracks.shown(t, t + ahead), tracks.shown(t + ahead)
-        on_scene = tracks.cells_at(labels[t + ahead], places) == 0
-        for k in np.setdiff1d(owners[rows], [0]):
-            shift = np.column_stack([np.eye(2), scale * np.median((there - here)[owners[rows] == k], axis=0)])
-            inner = cv2.erode((labels[t] == k).view(np.uint8), np.ones((3, 3)))
-            expected = cv2.warpAffine(inner, shift, inner.shape[::-1]) > 0
-            votes[:, k] += np.bincount(labels[t + ahead][expected], minlength=count)
-            covers[others, k] += tracks.cells_at(expected, places) & on_scene
+    votes, covers = np.zeros((count, count)), np.zeros((len(owners), count), bool)
+    for t in range(tracks.frames):
+        others, places = tracks.shown(t)
+        sides = np.zeros((2, len(others), count), bool)
+        for source in (t + ahead for ahead in AHEAD if 0 <= t + ahead < tracks.frames):
+            rows, here, there = tracks.shown(source, t)
+            for k in np.setdiff1d(owners[rows], [0]):
+                shift = np.column_stack([np.eye(2), scale * np.median((there - here)[owners[rows] == k], axis=0)])
+                inner = cv2.erode((labels[source] == k).view(np.uint8), np.ones((3, 3)))
+                expected = cv2.warpAffine(inner, shift, inner.shape[::-1]) > 0
+                votes[:, k] += np.bincount(labels[t][expected], minlength=count)
+                sides[int(source > t), :, k] |= tracks.cells_at(expected, places)
+        covers[others] |= sides.all(0)
     return votes, covers
+
+
+def _occluders(tracks: LongTracks, masks: np.ndarray, scene: np.ndarray, covers: np.ndarray) -> np.ndarray:
+    """Which tracks [N] of the ``scene`` are in front of the object with these masks [T, h, w].
+
+    A swinging limb is not where it is expected either. But it covers that place at another time, and an occluder never.
+    """
+    front = scene & covers & (tracks.visible | ~inside_index(tracks.xy, *tracks.size)).all(1)
+    for t, mask in enumerate(masks):
+        rows, xy = tracks.shown(t)
+        front[rows] &= ~tracks.cells_at(mask, xy)
+    agree = np.zeros(len(front))
+    for t in range(0, tracks.frames, 4):
+        rows, xy = tracks.shown(t)
+        rows, xy = rows[scene[rows]], xy[scene[rows]]
+        if front[rows].any() and len(rows) >= NEIGHBOURS:
+            agree[rows] += front[rows[cKDTree(xy).query(xy, NEIGHBOURS)[1]]].mean(1) - MAJORITY
+    return agree > 0

@@ -73,3 +73,13 @@ def test_a_fit_with_objects_keeps_their_order(name, windows):
     assert model.track([(0, 20, 30)], objects=objects).objects.tolist() == ["square"]
     with pytest.raises(InputError, match="not the objects of"):
         everypoint.fit(frames, name, "cpu", objects=objects, start=1)
+
+
+def test_the_scene_behind_a_limb_that_swings_away_stays_behind():
+    labels = labels_of(layers := (STILL, made.SQUARE))
+    labels[::2, 32:] = 0
+    tracks = made.exact_tracks(layers)
+    tracks.visible[tracks.xy[:, 0, 1] > 32] = True  # tracks bridge such short occlusions
+    tracks = with_objects(tracks, labels)
+    still = (np.ptp(tracks.xy, axis=1).sum(1) == 0) & (tracks.owners == 0)
+    assert layered(tracks, 0.7 - tracks.owners)[still].min() > 0.5
