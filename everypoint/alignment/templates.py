@@ -91,7 +91,7 @@ def placed(
     """The tracks of flows and patches together, and where the patch :func:`wins`."""
     won = wins(fits, found, appearance, surfaces.plain)
     xy = np.where(won[..., None], fits.warp[..., 2], averaged(fits, found.tracks))
-    for t, rows in enumerate(won & surfaces.line):  # a patch finds its line again, but not its place on it
+    for t, rows in enumerate((xy != found.tracks).any(-1) & surfaces.line):  # a patch cannot tell its place on a line
         if rows.any():
             xy[t, rows] = slid(images[t], xy[t, rows], found.tracks[t, rows])
     return TrackArrays(xy, found.visible | won, found.confidence), won
