@@ -18,8 +18,8 @@ TOLERANCE_PX = 2.0  # of a track that lies on the plane
 FLAT = 0.02  # share of a piece's side by which tracks may miss its plane in the median, if that is more
 BENDS = 0.4  # share of that miss which a spline may leave; reflections and drift are not that smooth
 ASTRAY_PX = 6.0  # from the spline, beyond which a track lies on another surface
-EARLY_FRAMES = 8  # on either side, which tell the tracks of a surface; later, shadows and occluders drag some away
-SLACK = 0.01  # px of further tolerance per px from the paint
+EARLY_FRAMES = 8  # on either side, in which that is judged; later, shadows and occluders drag tracks away
+ON_PLANE, ON_PLANE_PX = 0.2, 3.0  # share of a piece's tracks, so near the plane of its surroundings, that puts it there
 STEADY_FRAMES = 1.5  # over which shape is averaged. Position, rotation and scale are not, because cameras shake
 NOISE = 0.1  # variance of a track, in units of that of the spline
 NODES = 32  # along each side of a piece's box, at which the spline is evaluated
@@ -39,11 +39,8 @@ class Shape:
     ) -> None:
         self._corner, self._sides, self._home = np.array(box[:2]), np.array(box[2:]), xy[start]
         self._outline = self._corner + self._sides * np.array([(0.0, 0), (1, 0), (1, 1), (0, 1)])
-        early = slice(first := max(0, start - EARLY_FRAMES), start + EARLY_FRAMES + 1)
-        self.own, away = under, cdist(self._home, self._home[under]).min(1)
-        for _ in range(3):  # the surface grows outwards
-            usual = _usual(length(self._fit_plane(xy[early], visible[early], self.own, start - first)), visible[early])
-            self.own = under | ((usual < TOLERANCE_PX + SLACK * away) & (visible[early].mean(0) > 0.5))
+        early = slice(max(0, start - EARLY_FRAMES), start + EARLY_FRAMES + 1)
+        self.own = self._surface(xy, visible, under, start)
         off = self._fit_plane(xy, visible, self.own, start)
         self._reach = max(16.0, self._sides.max() / 5)
         kernel = self._kernel(self._home)
@@ -53,6 +50,20 @@ class Shape:
         bends = before > max(TOLERANCE_PX / 2, FLAT * self._sides.max(), after / BENDS)
         self.astray = np.mean(_usual(bent[early], visible[early])[under] > ASTRAY_PX)  # share of the piece
         self._weights = _steady(weights, start) if warp == "free" or (warp == "auto" and bends) else None
+
+    def _surface(self, xy: np.ndarray, visible: np.ndarray, under: np.ndarray, start: int) -> np.ndarray:
+        """Which tracks [N] lie on the piece's surface.
+
+        The plane of all comes first, because a shadow or an occluder can drag most of those under the paint away.
+        """
+        usual = _usual(length(self._fit_plane(xy, visible, np.ones_like(under), start)), visible)
+        if np.mean(usual[under] < ON_PLANE_PX) >= ON_PLANE:
+            return under | (usual < ASTRAY_PX)
+        own = under
+        for _ in range(2):  # the surface grows outwards
+            usual = _usual(length(self._fit_plane(xy, visible, own, start)), visible)
+            own = under | (usual < max(ON_PLANE_PX, 2 * np.median(usual[under])))
+        return own
 
     def _fit_plane(self, xy: np.ndarray, visible: np.ndarray, some: np.ndarray, start: int) -> np.ndarray:
         """Set the homographies by some tracks. Returns how all [T, N, 2] miss them, as seen in the painted frame."""

@@ -22,8 +22,8 @@ PLANE = np.array([mapped(np.array([[1, 0.01 * t, 9 * (t % 2)], [0, 1, t], [2e-4 
 BENT = PLANE + np.arange(10)[:, None, None] * np.sin(HOME[:, ::-1] / 18)
 
 
-def shaped(xy, warp="auto"):
-    shape = Shape(xy, np.ones(xy.shape[:2], bool), np.ones(len(HOME), bool), 0, (0, 0, 100, 100), warp)
+def shaped(xy, warp="auto", under=True):
+    shape = Shape(xy, np.ones(xy.shape[:2], bool), np.ones(len(HOME), bool) & under, 0, (0, 0, 100, 100), warp)
     return shape, np.array([shape.forth(t, HOME[None])[0] for t in range(len(xy))])
 
 
@@ -31,6 +31,13 @@ def test_a_shaking_plane_stays_flat_although_a_fifth_of_its_tracks_follow_a_refl
     xy = PLANE + np.random.default_rng(0).normal(0, 0.3, PLANE.shape) * (np.arange(10) > 0)[:, None, None]
     xy[:, 40:64, 0] += 4 * np.arange(10)[:, None]
     assert abs(shaped(xy)[1] - PLANE).max() < 0.5
+
+
+def test_paint_stays_when_a_shadow_drags_most_of_its_tracks_and_goes_when_its_object_leaves():
+    under, away = (abs(HOME - 50) < 25).all(1), np.multiply.outer(np.arange(10), [[5, 0]])
+    dragged = PLANE + away * (under & (HOME[:, 0] < 55))[:, None]
+    assert abs(shaped(dragged, under=under)[1] - PLANE).max() < 0.5
+    assert abs(shaped(PLANE + away * under[:, None], under=under)[1] - PLANE - away).max() < 0.5
 
 
 def test_a_surface_that_bends_gets_a_spline_unless_it_must_be_planar():
