@@ -20,7 +20,7 @@ CYCLIST = "object,t,x,y,x2,y2\ncyclist,76,372,45,515,272\n"
 def prepare_demo(folder: Path) -> None:
     """The sample clip with a box around its cyclist and a painted word, and a rendered scene with exact truth."""
     word = cv2.putText(
-        np.zeros((272, 640), np.uint8), "HELLO", (500, 88), cv2.FONT_HERSHEY_DUPLEX, 1.3, 255, 3, cv2.LINE_AA
+        np.zeros((272, 640), np.uint8), "HELLO", (490, 70), cv2.FONT_HERSHEY_DUPLEX, 1.3, 255, 3, cv2.LINE_AA
     )
     paint = np.dstack([np.full((*word.shape, 3), (0, 215, 255), np.uint8), word])
     files = {"mp4": lambda: fetch("bikes").read_bytes(), "propagate.png": cv2.imencode(".png", paint)[1].tobytes}
