@@ -15,6 +15,8 @@ NOISE = 2.0  # variance of a plain surface, in levels
 SAME_LEVELS, HUE_LEVELS = 12.0, 10.0  # by which a colour may change, and leave those that light can give it
 RECENT = 0.5  # share of a new frame in the recent appearance
 CRUMB_PX = 300  # area below which a part is neither an occluder nor a gap in one
+BY_TRACKS, BY_TINT = 1.5, 1.8  # weights of their evidence
+RELIT = 0.15  # logarithm of the change of brightness from which the tint counts
 CERTAIN = 2.0  # evidence for an occluder that no track needs to confirm
 BINS, MEMORY = 17, 0.95  # per axis of the histograms of colour changes, and their share that a frame keeps
 TINTS = np.array([(2.0, 2, 2), (16, 0, -16), (12, -24, 12)])  # from logarithms of RGB to these bins
@@ -36,7 +38,9 @@ class Surface:
 
     def matte(self, patch: np.ndarray, tracked: np.ndarray) -> np.ndarray:
         """How far [h, w] the next patch shows the surface, given the share [h, w] of its tracks that are visible."""
-        evidence = np.maximum(_evidence(patch, self._first), _evidence(patch, self._recent)) + 1.5 * (tracked - 0.5)
+        evidence = np.maximum(_evidence(patch, self._first), _evidence(patch, self._recent)) + BY_TRACKS * (
+            tracked - 0.5
+        )
         evidence += self._learned(patch, evidence)
         likely = along_edges((0.5 + evidence[..., None]).clip(0, 1), patch)[..., 0]
         occluded = ~_parts(blurred(likely, 1.5) > 0.5, evidence > 0)
@@ -52,9 +56,8 @@ class Surface:
         cell = (cv2.transform(ratios, TINTS) + BINS / 2).clip(0, BINS - 1).astype(int) @ [BINS**2, BINS, 1]
         new = [np.bincount(cell[side * evidence > 0.5], minlength=BINS**3) for side in (1, -1)]
         self._counts = MEMORY * self._counts + new
-        return (1.8 * (self._counts[0] - self._counts[1]) / (self._counts.sum(0) + 50))[cell] * (
-            abs(_grey(ratios)) > 0.15
-        )
+        surface, occluder = self._counts
+        return (BY_TINT * (surface - occluder) / (surface + occluder + 50))[cell] * (abs(_grey(ratios)) > RELIT)
 
     def light(self, patch: np.ndarray, matte: np.ndarray) -> np.ndarray:
         """Since the painted frame: the factor of shadows and the levels that highlights add, [h, w, 2]."""

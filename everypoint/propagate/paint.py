@@ -28,8 +28,9 @@ from everypoint.tracking.clip import ClipTracker
 
 JOINED = 12 / 854  # of the longer side: strokes that touch after growing so far are one piece, as a word's letters are
 AROUND = 7  # times as far lie further tracks, which carry a piece on their surface while it is occluded
-MARGIN_PX = 8  # around that, in which occluders are seen coming
+MARGIN_PX = 8  # around a grown piece, in which occluders are seen coming
 POINTS, ALL_POINTS, SPACING_PX = 240, 1500, 4  # tracks per piece and in all, at most; least distance between them
+MIN_UNDER = 6  # tracks under a piece; a thinner one takes those right beside it too
 SURE = 0.4  # confidence from which a track places a piece
 TORN = 0.015  # share of the frame that a piece may cover of other surfaces; a moving shadow looks like one
 MAX_PIECES = 50  # with a warp of their own, the largest first
@@ -40,7 +41,7 @@ class Piece(NamedTuple):
     """A connected part of the paint."""
 
     grid: np.ndarray  # float32 [h, w, 2], the index points of its box in the working frame
-    layer: np.ndarray  # uint8 [H, W, 4], premultiplied: that box at the paint's own size
+    layer: np.ndarray  # uint8 [H, W, 4], premultiplied: the piece at the paint's own size
     corner: np.ndarray  # (x, y) of the layer in the paint
     shape: Shape
     visible: np.ndarray  # bool [T, N], of its tracks
@@ -77,17 +78,11 @@ class Paint:
         labels = objects.labels(start, self._size) if objects else 0 * painted
         owners = cv2.resize(parts, image.shape[1::-1], interpolation=cv2.INTER_NEAREST_EXACT)
         for k, xy, end in zip(numbers, points, np.cumsum([*map(len, points)]), strict=True):
-            own, under = found.columns(np.arange(end - len(xy), end)), inner[xy[:, 1], xy[:, 0]]
-            under = (under | (under.sum() < 6)) & (parts[xy[:, 1], xy[:, 0]] == k)
+            own, near = found.columns(np.arange(end - len(xy), end)), parts[xy[:, 1], xy[:, 0]] == k
+            under, sure = near & inner[xy[:, 1], xy[:, 0]], own.visible & (own.confidence > SURE)
+            under = under if under.sum() >= MIN_UNDER else near
             box = _box(np.array([stats[k, :2], stats[k, :2] + stats[k, 2:4]]), MARGIN_PX, self._size)
-            shape = Shape(
-                own.tracks.astype(float),
-                own.visible & (own.confidence > SURE),
-                under,
-                start - frames.start,
-                box,
-                options.warp,
-            )
+            shape = Shape(own.tracks.astype(float), sure, under, start - frames.start, box, options.warp)
             torn = options.warp == "auto" and shape.astray * np.mean(inner & (parts == k)) > TORN
             if torn or not (where := find_objects((owners == k).view(np.uint8))):
                 continue
@@ -154,10 +149,7 @@ def _spread(region: np.ndarray, count: int) -> np.ndarray:
 
 def _box(xy: np.ndarray, margin: int, size: tuple[int, ...]) -> tuple[int, ...]:
     """Left, top, width and height of the pixels of a frame (H, W) around index points [N, 2]."""
-    low, high = (
-        np.maximum(xy.min(0) - margin, 0).astype(int),
-        np.minimum(xy.max(0) + margin + 2, size[::-1]).astype(int),
-    )
+    low, high = np.clip([xy.min(0) - margin, xy.max(0) + margin + 2], 0, size[::-1]).astype(int)
     return *low.tolist(), *(high - low).tolist()
 
 

@@ -24,6 +24,7 @@ from everypoint.propagate.annotations import Annotations
 from everypoint.propagate.result import Propagated, propagate
 from everypoint.segmentation.objects import Objects
 from everypoint.video.frame_cache import FrameCache
+from everypoint.video.views import window
 from everypoint.viewer.kept import Kept
 from everypoint.viewer.models import clip_of, models_of
 from everypoint.viewer.videos import Video
@@ -106,7 +107,8 @@ class PaintTool:
         if not self._path.is_file():
             frames, preset, entry = cast(Any, self._frames), cast(Any, load_preset(PRESET)), self._video.entry
             folder = self._kept.folder / "fit" if self._kept.flows else None
-            stored = in_process.fit(frames, frames.meta, entry, preset, PRESET, "auto", folder, 0)
+            view = window(frames, range(len(frames)))  # a fit in temporal windows would close the page's own frames
+            stored = in_process.fit(view, frames.meta, entry, preset, PRESET, "auto", folder, 0)
             self._kept.write(lambda: save_model(self._path, stored.model))
             if not self._path.is_file():
                 return Clip(frames, frames.meta, preset, PRESET, source=entry, stored=stored)

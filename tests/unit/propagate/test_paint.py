@@ -99,6 +99,18 @@ def test_a_dot_a_line_and_nothing_are_paint_too(where):
     assert np.array_equal(found[1:, :-2], image[:-1, 2:, 3] > 0)
 
 
+def test_a_dot_beside_a_large_piece_has_tracks_of_its_own():
+    for x in range(84, 88):
+        assert len(paint_of(painted(stripe(0) | ((x, 30) == PIXELS).all(-1))).pieces) == 2
+
+
+@pytest.mark.parametrize("scale", [0, 1, 1000])
+def test_tracks_that_collapse_or_scatter_still_give_a_warp(scale):
+    xy = scale * np.random.default_rng(0).normal(size=PLANE[:4].shape)
+    xy[0] = HOME
+    assert np.isfinite(shaped(xy, "free")[1]).all()
+
+
 @pytest.mark.slow
 def test_paint_returns_from_an_occlusion_at_the_seam_of_two_windows():
     layers = (-999, -999, 9999, 9999, 0, 0), (-40, -9, 40, 99, 7, 0)
