@@ -93,7 +93,7 @@ class Dis(FlowMethod):
     needs_device: ClassVar[bool] = False
 
     quality: Literal["ultrafast", "fast", "lean", "medium"] = Field(
-        "medium", description="OpenCV's preset. `lean` is `medium` with fewer patches and steps, in half the time."
+        "medium", description="OpenCV's preset, or `lean`: our faster search, with fewer patches than `medium`."
     )
     composed: Annotated[int, Field(ge=0)] = Field(
         0,

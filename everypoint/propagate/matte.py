@@ -29,19 +29,31 @@ def blurred(image: np.ndarray, deviation: float) -> np.ndarray:
     return cv2.GaussianBlur(image, (2 * round(2.5 * deviation) + 1,) * 2, deviation)
 
 
+class _Appearance:
+    """What is compared of a patch: its smoothed colours, and its texture with the local variance of that."""
+
+    def __init__(self, patch: np.ndarray) -> None:
+        grey = _grey(patch)
+        detail = blurred(grey, 0.7) - blurred(grey, 2)
+        self.texture = detail / np.sqrt(blurred(detail * detail, 1.5) + NOISE / 4)  # or one edge would fill the window
+        self.variance = blurred(self.texture * self.texture, WINDOW_PX)
+        self.colours = blurred(patch, 0.8)
+
+
 class Surface:
     """Follows the appearance of the painted frame's ``patch`` float32 [h, w, 3] through the frames on one side."""
 
     def __init__(self, patch: np.ndarray) -> None:
         self._first, self._recent = patch, patch
+        self._painted = _Appearance(patch)
         self._counts = np.zeros((2, BINS**3))  # of the changes of colour on the surface, and on occluders
 
     def matte(self, patch: np.ndarray, tracked: np.ndarray) -> np.ndarray:
         """How far [h, w] the next patch shows the surface, given the share [h, w] of its tracks that are visible."""
-        evidence = np.maximum(_evidence(patch, self._first), _evidence(patch, self._recent)) + BY_TRACKS * (
-            tracked - 0.5
-        )
-        evidence += self._learned(patch, evidence)
+        now = _Appearance(patch)
+        alike = np.maximum(_evidence(now, self._painted), _evidence(now, _Appearance(self._recent)))
+        evidence = alike + BY_TRACKS * (tracked - 0.5)
+        evidence += self._learned(now.colours, evidence)
         likely = along_edges((0.5 + evidence[..., None]).clip(0, 1), patch)[..., 0]
         occluded = ~_parts(blurred(likely, 1.5) > 0.5, evidence > 0)
         visible = ~_parts(occluded, (tracked < 0.5) | (evidence < -CERTAIN))
@@ -50,9 +62,9 @@ class Surface:
         soft = along_edges(visible[..., None].astype(np.float32), patch)[..., 0]
         return (2 * blurred(soft, 0.8) - 0.5).clip(0, 1)
 
-    def _learned(self, patch: np.ndarray, evidence: np.ndarray) -> np.ndarray:
+    def _learned(self, colours: np.ndarray, evidence: np.ndarray) -> np.ndarray:
         """More evidence, from other pixels whose colours have changed alike: one shadow has one tint."""
-        ratios = np.log(blurred(patch, 0.8) + 8) - np.log(blurred(self._first, 0.8) + 8)
+        ratios = np.log(colours + 8) - np.log(self._painted.colours + 8)
         cell = (cv2.transform(ratios, TINTS) + BINS / 2).clip(0, BINS - 1).astype(int) @ [BINS**2, BINS, 1]
         new = [np.bincount(cell[side * evidence > 0.5], minlength=BINS**3) for side in (1, -1)]
         self._counts = MEMORY * self._counts + new
@@ -70,13 +82,11 @@ def _grey(image: np.ndarray) -> np.ndarray:
     return cv2.cvtColor(image, cv2.COLOR_RGB2GRAY)
 
 
-def _evidence(patch: np.ndarray, known: np.ndarray) -> np.ndarray:
+def _evidence(patch: _Appearance, known: _Appearance) -> np.ndarray:
     """Positive [h, w] where a patch shows the surface of a known one."""
-    a, b = (blurred(of, 0.7) - blurred(of, 2) for of in map(_grey, (patch, known)))
-    a, b = (of / np.sqrt(blurred(of * of, 1.5) + NOISE / 4) for of in (a, b))  # or one edge would fill the window
-    aa, ab, bb = (blurred(of, WINDOW_PX) for of in (a * a, a * b, b * b))
-    texture = 3 * (ab - 0.35 * np.sqrt(aa * bb))
-    now, then = blurred(patch, 0.8), blurred(known, 0.8)
+    covariance = blurred(patch.texture * known.texture, WINDOW_PX)
+    texture = 3 * (covariance - 0.35 * np.sqrt(patch.variance * known.variance))
+    now, then = patch.colours, known.colours
     light, before = _grey(now)[..., None], _grey(then)[..., None]
     relit = np.where(light < before, then * light / (before + 1e-3), then + light - before)
     change, hue = (_grey(cv2.absdiff(now, of)) for of in (then, relit))

@@ -20,6 +20,7 @@ from everypoint.video.discover import Entry
 from everypoint.video.sizes import source_sizes
 
 if TYPE_CHECKING:
+    from everypoint.segmentation.objects import Objects
     from everypoint.segmentation.prompts import Mark, Marked
 
 VERSION = 2
@@ -45,6 +46,15 @@ def marked_objects(
     if some and not found:
         raise InputError(f"no object is marked in the frames of {meta.name} that are in use", cure="click one")
     return found
+
+
+def objects_in(listing: str | None, meta: VideoMeta) -> Objects | None:
+    """This stage's result, for a later stage that may have ``objects.json`` among its inputs."""
+    if not listing:
+        return None
+    from everypoint.segmentation.stored import load_objects
+
+    return load_objects(listing, meta)
 
 
 def run(

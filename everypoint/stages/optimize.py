@@ -13,6 +13,7 @@ from everypoint.artifacts.video import VideoMeta, load_meta
 from everypoint.artifacts.window_models import save_windows
 from everypoint.config.trackers import parse_preset
 from everypoint.jobs.device import prepare
+from everypoint.stages.objects import objects_in
 
 VERSION = 3
 
@@ -56,11 +57,8 @@ def run(
 
 def labels_in(listing: str | None, video: VideoMeta) -> Labels | None:
     """Those of the objects that their stage has listed, if it has."""
-    if not listing:
-        return None
-    from everypoint.segmentation.stored import load_objects
-
-    return load_objects(listing, video).coarse
+    found = objects_in(listing, video)
+    return None if found is None else found.coarse
 
 
 def join(models: Sequence[Path], video: VideoMeta, features: dict[str, Any] | None, output: Path) -> None:

@@ -12,6 +12,7 @@ from everypoint.config.sections import PaintOptions
 from everypoint.config.trackers import parse_preset
 from everypoint.jobs.device import prepare
 from everypoint.stages.frames import frames_for
+from everypoint.stages.objects import objects_in
 from everypoint.video.discover import Entry
 
 VERSION = 3
@@ -37,7 +38,6 @@ def run(
     from everypoint.motion.files import load_model
     from everypoint.propagate.annotations import by_name, frames_in_use, in_use, read_images
     from everypoint.propagate.result import propagate
-    from everypoint.segmentation.stored import load_objects
     from everypoint.tracking.base import TrackInputs
     from everypoint.tracking.clip import ClipTracker
     from everypoint.video.calibration import completed
@@ -53,10 +53,9 @@ def run(
     for remark in remarks:
         events.tell("warning", text=remark)
     fitted, chosen = load_model(model, place) if model else None, parse_preset(options)
-    chosen = (
-        chosen.model_copy(update={"refine": False}) if flow and model else chosen
-    )  # by flows that are not read here
+    if flow and model:  # its refinement would need these flows, which are not read here
+        chosen = chosen.model_copy(update={"refine": False})
     inputs = TrackInputs(frames_for(meta, frames, entry), model=fitted, originals=originals_of(entry, video))
     clip = ClipTracker(inputs, video, chosen, preset, device=place, threads=threads)
-    marked = load_objects(objects, video) if objects else None
+    marked = objects_in(objects, video)
     propagate(clip, fitted, given, entry, PaintOptions.model_validate(paint or {}), marked).save(output)

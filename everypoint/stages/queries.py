@@ -15,6 +15,7 @@ from everypoint.artifacts.points import NO_CORRECTIONS, Corrections, Refill, Rol
 from everypoint.artifacts.video import VideoMeta, load_meta
 from everypoint.config.sections import EvaluateOptions, QueryOptions
 from everypoint.errors import InputError
+from everypoint.stages.objects import objects_in
 from everypoint.video.discover import Entry
 from everypoint.video.paths import shown
 
@@ -153,11 +154,8 @@ def collect(
 
 def _objects(listing: str | None, meta: VideoMeta) -> Objects | None:
     """Those on which the grid lies. A shot may have none."""
-    if listing is None:
-        return None
-    from everypoint.segmentation.stored import load_objects
-
-    return found if (found := load_objects(listing, meta)).names else None
+    found = objects_in(listing, meta)
+    return found if found is not None and found.names else None
 
 
 def run(

@@ -15,6 +15,7 @@ from everypoint.artifacts.video import load_meta
 from everypoint.config.trackers import ModelPreset, parse_preset
 from everypoint.jobs.device import prepare
 from everypoint.stages.frames import frames_for
+from everypoint.stages.objects import objects_in
 from everypoint.video.discover import Entry
 
 VERSION = 19
@@ -62,11 +63,7 @@ def run(
         from everypoint.motion.files import load_model
 
         fitted = load_model(model, place)
-    marked = None
-    if objects:
-        from everypoint.segmentation.stored import load_objects
-
-        marked = load_objects(objects, video)
+    marked = objects_in(objects, video)
     stored = TrackInputs(
         frames=images,
         flows=FlowStore([Path(item) for item in flow]) if flow else None,
