@@ -172,6 +172,13 @@ def give_way() -> None:
         psutil.Process().nice(psutil.BELOW_NORMAL_PRIORITY_CLASS) if sys.platform == "win32" else os.nice(NICE)
 
 
+def fork() -> int:
+    """Fork this process, without output that both would write. Not on Windows."""
+    sys.stdout.flush()
+    sys.stderr.flush()
+    return os.fork()
+
+
 def allow_forks() -> None:
     """End the idle threads of OpenCV and OpenMP before each fork. Both start new ones when they need them.
 

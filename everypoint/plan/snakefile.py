@@ -10,6 +10,7 @@ from everypoint.plan.advice import advise
 from everypoint.plan.estimate import warn_of_disk
 from everypoint.plan.make import CACHE
 from everypoint.plan.needs import Needs
+from everypoint.plan.patches.forks import fork_jobs
 from everypoint.plan.patches.scripts import start_from_any_folder
 from everypoint.plan.patches.slurm import patch_slurm_plugin
 from everypoint.plan.plan import Plan
@@ -47,4 +48,5 @@ def start_run(workflow: Any, needs: Needs) -> None:
     advise(needs, coming)
     workflow.persistence.keeper.begin()
     patch_slurm_plugin()
+    fork_jobs()
     driver.drop_rate_limit(workflow.scheduler)

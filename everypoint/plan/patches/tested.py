@@ -1,6 +1,6 @@
 """The versions of Snakemake that the workflow runs with.
 
-``records.py``, ``keeper.py`` and ``scripts.py`` replace private parts of Snakemake, which any minor release may change
+The modules of this package replace private parts of Snakemake, which any minor release may change
 without an error: old results would pass for new ones, or models would be trained again. pyproject.toml allows only the
 tested releases, but clusters and conda often bring their own. CONTRIBUTING.md explains how to allow another one.
 """
