@@ -126,6 +126,7 @@ use rule torch_stage as long_tracks with:
     resources:
         **needs.of("long_tracks"),
     params:
+        job=lambda wildcards: plan.job("long_tracks", wildcards),
         options=plan.of("long_tracks").options,
         file=plan.of("long_tracks").file,
         content=plan.of("long_tracks").content,

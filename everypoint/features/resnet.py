@@ -17,9 +17,10 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from everypoint.artifacts.weights import check_fit, load_tensors
+from everypoint.config.cost import Size
 from everypoint.features.base import FeatureBackend
 from everypoint.networks.winograd import Winograd
-from everypoint.numerics.reproducible import replace_layers, replace_pointwise, side_by_side
+from everypoint.numerics.reproducible import full_precision, replace_layers, replace_pointwise, side_by_side
 
 CELL = 8
 MEAN, DEVIATION = np.array([[0.485, 0.456, 0.406], [0.229, 0.224, 0.225]])  # of ImageNet's colours
@@ -35,6 +36,7 @@ THIRD = {
     "layer3.0.": {"conv1": (256, 128, 3, 2), "conv2": (256, 256, 3, 1), "downsample.0": (256, 128, 1, 2)},
     "layer3.1.": {"conv1": (256, 256, 3, 1), "conv2": (256, 256, 3, 1)},
 }
+LAYER2 = slice(64, 192)  # among the channels of three stages
 NORMS = {"conv1": "bn1", "conv2": "bn2", "downsample.0": "downsample.1"}  # which follows which convolution
 OF_NORM = ("weight", "bias", "running_mean", "running_var")
 
@@ -119,6 +121,15 @@ class ThreeStages(ResNetFeatures):
     """``layer1`` to ``layer3`` in the cells of ``layer2``: 448 channels, of length 1 per stage."""
 
     deep = True
+
+    def in_bytes(self, frames: np.ndarray) -> np.ndarray:
+        """The features times 255 as uint8, in half the memory. None of them is negative."""
+        h, w, _ = self._options.map_size(Size(*frames.shape[:3]))
+        found = np.empty((len(frames), h, w, 448), np.uint8)
+        with full_precision():
+            for out, cells in zip(found, self.maps(frames, h, w), strict=True):
+                out[:] = torch.from_numpy(cells).mul(255).round_().byte().numpy()
+        return found
 
     def _cells(self, *stages: Tensor) -> Tensor:
         (fine, middle, coarse), (h, w) = stages, stages[1].shape[2:]

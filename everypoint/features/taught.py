@@ -15,14 +15,16 @@ import torch.nn.functional as F
 
 from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.features.compact import CHANNELS, LENGTH
-from everypoint.numerics.reproducible import one_thread
+from everypoint.geometry import scale_index
+from everypoint.numerics import bilinear
+from everypoint.numerics.reproducible import linear, one_thread
 
 FRAMES = 32  # that teach; their features are in memory together
 AT_ONCE = 4  # frames that are encoded at a time
 PAIRS = 20_000  # of points on one track, from which the directions are estimated
 RIDGE = 0.02  # of the mean variance along tracks, added to that of every direction
 
-Maps = Callable[[np.ndarray], np.ndarray]  # frame numbers [n] -> their features float16 [n, h, w, C]
+Maps = Callable[[np.ndarray], np.ndarray]  # frame numbers [n] -> their features, of any type and scale, [n, h, w, C]
 
 
 def taught_features(tracks: LongTracks, maps_of: Maps, channels: int = CHANNELS) -> np.ndarray | None:
@@ -36,10 +38,11 @@ def taught_features(tracks: LongTracks, maps_of: Maps, channels: int = CHANNELS)
     others = np.setdiff1d(np.arange(tracks.frames), teaching)
     with one_thread(maps[0]):  # the last bits depend on their number
         a, b = (_at(maps, k, tracks.xy[rows, teaching[k] - tracks.first[rows]], tracks.size) for k in ends)
-        mean, basis = a.mean(0), _directions(a, b)[:, -channels:]
+        basis = _directions(a, b).T[-channels:].contiguous()
+        offset = -basis @ a.mean(0)
     for t, cells in zip([*teaching, *others], itertools.chain(maps, _encoded(maps_of, others)), strict=True):
         with one_thread(cells):
-            found[t] = (LENGTH * F.normalize((cells.float() - mean) @ basis, dim=-1)).round().numpy()
+            found[t] = (LENGTH * F.normalize(linear(cells.float(), basis, offset), dim=-1)).round().numpy()
     return found
 
 
@@ -61,11 +64,13 @@ def _pairs(tracks: LongTracks, frames: np.ndarray) -> tuple[np.ndarray, np.ndarr
 
 def _at(maps: list[torch.Tensor], frame: np.ndarray, xy: np.ndarray, size: tuple[int, int]) -> torch.Tensor:
     """Bilinear features float32 [P, C] at index points [P, 2] of the maps ``frame`` [P]."""
-    grid = torch.from_numpy((2 * (xy + 0.5) / size[::-1] - 1).astype(np.float32))
-    found = torch.empty(len(xy), maps[0].shape[2])
+    h, w, channels = maps[0].shape
+    x, y = torch.from_numpy(scale_index(xy, size, (h, w)).astype(np.float32)).T
+    (corners, across, down), found = bilinear.tensor_corners(x, y, h, w), torch.empty(len(xy), channels)
     for k, cells in enumerate(maps):
-        own, image = torch.from_numpy(frame == k), cells.permute(2, 0, 1)[None].float()
-        found[own] = F.grid_sample(image, grid[own][None, None], padding_mode="border", align_corners=False)[0, :, 0].T
+        own = torch.from_numpy(np.flatnonzero(frame == k))
+        a, b, c, d = (cells.flatten(0, 1).index_select(0, rows).float() for rows in corners[:, own])
+        found[own] = a.lerp_(b, across[own, None]).lerp_(c.lerp_(d, across[own, None]), down[own, None])
     return found
 
 

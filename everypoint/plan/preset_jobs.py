@@ -32,6 +32,7 @@ class Job:
     runtime: dict[str, Any]  # options that never affect it
     inputs: Mapping[str, Job | list[Job]]  # by the stage's argument
     file: str | None = None  # the name of a user's file or folder that it reads; empty: the one beside the video
+    absorbed: Job | None = None  # a job whose work this one does itself; for keys and origins it counts as an input
 
     @property
     def result(self) -> str:
@@ -83,7 +84,7 @@ def jobs_of(name: str, preset: Preset) -> list[Job]:
 
 def window_options(job: Job) -> dict[str, Any]:
     """All that the temporal windows of a job of the stage optimize depend on."""
-    inputs = sorted({one.key for one in job.with_inputs() if one is not job})
+    inputs = sorted({of.key for one in job.with_inputs() for of in (one, one.absorbed) if of and of is not job})
     features = job.of.features and job.of.features.depends()
     return {"frames": job.of.window_frames, "model": job.options, "inputs": inputs, "features": features}
 
@@ -146,8 +147,12 @@ def _long_tracks(preset: ModelPreset) -> Job:
     }
     key = key_of(preset.flow.kind if preset.flow else next(iter(sources)), method_key(preset.features), options)
     runtime: dict[str, Any] = {"sparse": {name: source.runtime() for name, source in preset.track_sources.items()}}
-    runtime |= {"resnet": preset.features.weights} if isinstance(preset.features, ResNet) else {}  # the key covers them
     flow, features = _method("flow", preset.stored_flows.get("flow")), _method("features", preset.feature_maps)
+    if isinstance(
+        preset.features, ResNet
+    ):  # the job needs its deeper stages too, so stored features would save nothing
+        runtime["resnet"] = preset.features.weights  # the key covers them
+        return Job("long_tracks", key, preset, options, runtime, _given(flow=flow), _track_file(preset), features)
     return Job("long_tracks", key, preset, options, runtime, _given(flow=flow, features=features), _track_file(preset))
 
 

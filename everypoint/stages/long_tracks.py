@@ -39,7 +39,7 @@ def run(
 
     ``options`` are the sections ``long_tracks``, ``flow`` and ``sparse`` of a preset. ``flow`` lists the shards of
     stored flows, and ``file`` is the user's file of tracks. With a ``refusal`` the video is too long, for this reason.
-    ``options["resnet"]`` names the weights of the features if they are ResNet's, whose deeper stages are taught too.
+    ``options["resnet"]`` names the weights of the features if they are ResNet's, which are computed here.
     """
     sections = {name: of for name, of in options.items() if name != "resnet"}
     folder, preset = Path(frames).parent, ModelPreset.model_validate(sections | {"refine": False})
@@ -51,7 +51,7 @@ def run(
         raise InputError(f"{meta.name} is too long for one model", why, "set the preset's windows.above to 0")
 
     from everypoint.features.compact import compact
-    from everypoint.features.resnet import ThreeStages
+    from everypoint.features.resnet import LAYER2, ThreeStages
     from everypoint.features.stored import load_features
     from everypoint.features.taught import taught_features
     from everypoint.motion.inputs.long_tracks.chained import chained_tracks
@@ -60,8 +60,11 @@ def run(
     from everypoint.motion.inputs.sources.base import SparseVideo
 
     images, place = load_frames(folder), prepare(device if preset.track_sources else "cpu", threads)
-    maps = load_features(features) if features else None
-    appearance = compact(maps) if maps is not None else np.zeros((meta.frames, 1, 1, 0), np.int8)
+    maps = checked = load_features(features) if features else None
+    if weights := options.get("resnet"):
+        maps = ThreeStages(ResNet(weights=weights), place).in_bytes(images)
+        checked = maps[..., LAYER2]
+    appearance = compact(checked) if checked is not None else np.zeros((meta.frames, 1, 1, 0), np.int8)
     if maps is not None:
         atomic.release(maps)
     shape = 0, min(chosen.span, meta.frames)
@@ -75,9 +78,7 @@ def run(
         found = source.open(preset.sparse.per_pair, place).tracks(SparseVideo(images, meta, place=file), seed)
         parts += [given_tracks(xy, visible, none, preset.sparse.appearance_threshold) for xy, visible in found]
     tracks = joined(parts)
-    if weights := options.get("resnet"):
-        deep = ThreeStages(ResNet(weights=weights), place)
-        tracks = replace(tracks, taught=taught_features(tracks, lambda times: deep.features(images[times])))
-    elif maps is not None:
+    if maps is not None:
         tracks = replace(tracks, taught=taught_features(tracks, maps.__getitem__))
+    del maps, checked
     save_long_tracks(output, rejoined(tracks, chained, meta.cuts))

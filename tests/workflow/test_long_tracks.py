@@ -30,7 +30,7 @@ def workflow(workspace):
 
 
 def test_one_set_of_tracks_teaches_all_and_a_second_run_does_nothing(workflow):
-    assert [workflow.first.rules.count(rule) for rule in ("features", "long_tracks", "optimize")] == [1, 1, 3]
+    assert [workflow.first.rules.count(rule) for rule in ("features", "long_tracks", "optimize")] == [0, 1, 3]
     assert workflow.finished().jobs == []
     for name in METHODS:
         scores = atomic.read_json(workflow.results / "scene" / "evaluate" / name / "metrics.json")["modes"]["strided"]

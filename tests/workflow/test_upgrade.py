@@ -166,9 +166,7 @@ def test_the_command_finishes_other_videos_if_one_cannot_be_decoded(tmp_path):
     assert (tmp_path / "results" / "good" / "tracks" / "chain" / "tracks.csv").exists()
 
 
-@pytest.mark.parametrize(("release", "limit"), [("b5fb520", 0.2), ("0d68d41", 0.05)])
-def test_results_of_a_release_keep_their_models(release, limit, tmp_path):
-    """The first release predicted lost points by another vote of support points, so a few positions differ slightly."""
+def upgraded(release, tmp_path):
     old = shared(f"promises/results-{release}")
     shutil.copytree(old, tmp_path, dirs_exist_ok=True, copy_function=shutil.copyfile)
     for folder, _, _ in os.walk(tmp_path):
@@ -179,6 +177,20 @@ def test_results_of_a_release_keep_their_models(release, limit, tmp_path):
     work.defaults = {}
     keys = yaml.safe_load((old / "workflow_config.yaml").read_text())
     work.configure(**deep_merge(keys, {"overlay": {"enabled": False}}))
+    return old, work
+
+
+@pytest.mark.parametrize("release", ["d4aa83e", "7f844f5"])
+def test_models_that_were_fitted_with_stored_features_are_kept(release, tmp_path):
+    planned = upgraded(release, tmp_path)[1].finished("-n")
+    assert "tracks" in planned.rules
+    assert not {"features", "long_tracks", "window", "optimize"} & set(planned.rules)
+
+
+@pytest.mark.parametrize(("release", "limit"), [("b5fb520", 0.2), ("0d68d41", 0.05)])
+def test_results_of_a_release_keep_their_models(release, limit, tmp_path):
+    """The first release predicted lost points by another vote of support points, so a few positions differ slightly."""
+    old, work = upgraded(release, tmp_path)
     for folder in work.results.glob("*/optimize/*"):  # so that the models are queried again
         shutil.rmtree(folder.parents[1] / "tracks" / folder.name)
     assert not expensive(work.finished())

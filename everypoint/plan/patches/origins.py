@@ -101,15 +101,22 @@ class Origins:
         """Neither the names of inputs nor shards count, so a result stays valid when work is split in another way."""
         known = self._origins[job.wildcards.video]
         if job not in known:
-            inputs = set()
-            for file, maker in self._records.inputs_of(job).items():
-                if maker.rule.name != "features_part":
-                    self._adopt(maker)
-                    made = self._files(maker).get(self._name(maker, file))
-                    inputs.add((self._origin(maker), made.edition if made else 0))
+            makers = self._records.inputs_of(job).items()
+            inputs = {self._input(maker, file) for file, maker in makers if maker.rule.name != "features_part"}
+            if own := getattr(job.params.get("job"), "absorbed", None):  # as in releases where it was a job of its own
+                frames = sorted({self._input(maker, file) for file, maker in makers if maker.rule.name in DECODING})
+                origin = fingerprint_of([own.stage, own.key, [fingerprint_of(own.options)], frames])
+                inputs.add((origin, self._edition(job, f"{own.stage}/{own.key}/{own.result}")))
             options = without_version(self._records.parameters(job), job.params.version)
             known[job] = fingerprint_of([stage_of(job), job.wildcards.get("key"), options, sorted(inputs)])
         return known[job]
+
+    def _input(self, maker: Job, file: str) -> tuple[str, int]:
+        self._adopt(maker)
+        return self._origin(maker), self._edition(maker, self._name(maker, file))
+
+    def _edition(self, job: Job, name: str) -> int:
+        return made.edition if (made := self._files(job).get(name)) else 0
 
     # ------------------------------------------------------------------------------------------------ changes
 
@@ -168,7 +175,7 @@ class Origins:
 
     def _set(self, job: Job, file: str, made: Made) -> None:
         files, name = self._files(job), self._name(job, file)
-        if made.edition != (files[name].edition if name in files else 0):
+        if made.edition != self._edition(job, name):
             self._origins.pop(job.wildcards.video, None)
         files[name] = made
         self._unsaved.add(job.wildcards.video)

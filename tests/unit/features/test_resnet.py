@@ -8,7 +8,7 @@ import torch.nn.functional as F
 
 from everypoint.config.features import ResNet
 from everypoint.errors import AssetError
-from everypoint.features.resnet import ThreeStages, _image
+from everypoint.features.resnet import LAYER2, ThreeStages, _image
 
 
 def random_resnet(folder, name="resnet18"):
@@ -52,3 +52,11 @@ def test_three_stages_are_those_of_timm_in_the_cells_of_the_second(tmp_path):
     found = np.split(ThreeStages(ResNet(weights=path)).features(frame[None])[0, 2, 4], [64, 192])
     for ours, theirs in zip(found, (fine[:, 3:6, 7:10].mean((1, 2)), middle[:, 2, 4], coarse[:, 1, 2])):
         np.testing.assert_allclose(ours, F.normalize(theirs, dim=0), atol=1e-3)  # float16
+
+
+def test_three_stages_in_bytes_contain_the_features_of_two(tmp_path):
+    options = ResNet(weights=random_resnet(tmp_path)[1])
+    frames = np.random.default_rng(0).integers(0, 255, (2, 40, 56, 3), np.uint8)
+    found = ThreeStages(options).in_bytes(frames) / 255
+    np.testing.assert_allclose(found, ThreeStages(options).features(frames), atol=0.57 / 255)  # rounded, in float16
+    np.testing.assert_allclose(found[..., LAYER2], options.open("cpu").features(frames), atol=0.57 / 255)

@@ -44,9 +44,9 @@ def stages(needs, video="a"):
     return sorted(job.stage for job in jobs_of(needs, video) if job.stage not in ("frames", "queries", "tracks"))
 
 
-def test_the_fast_presets_share_features_and_long_tracks():
+def test_the_fast_presets_share_their_long_tracks():
     needs = needs_of("motion-model", "cadex-fast", "omnimotion-fast")
-    assert stages(needs) == ["features", "long_tracks", "optimize", "optimize", "optimize"]
+    assert stages(needs) == ["long_tracks", "optimize", "optimize", "optimize"]
     assert {name for preset in needs.plan.presets.values() for _, name in preset.weights_used()} == {"resnet18"}
     other = needs_of("motion-model", "cadex-fast", **{"cadex-fast": {"long_tracks": {"losses": {"depth": 1}}}})
     assert other.plan.jobs["long_tracks"].keys() == needs.plan.jobs["long_tracks"].keys()
@@ -74,7 +74,7 @@ def lengths(monkeypatch):
 def test_a_long_video_has_one_job_per_window_and_no_stored_frames(lengths):
     lengths |= {"a": 600, "b": 601}
     needs = needs_of("motion-model")
-    assert stages(needs, "a") == ["features", "long_tracks", "optimize"]
+    assert stages(needs, "a") == ["long_tracks", "optimize"]
     assert stages(needs, "b") == ["optimize"] + 8 * ["window"]
     assert [needs.plan.stores_frames(video) for video in "ab"] == [True, False]
     assert weights_of(needs.plan, [("window", "motion-model")]) == ["resnet18"]
@@ -165,7 +165,7 @@ def test_a_finished_model_keeps_its_recipe_until_its_folder_is_deleted(caplog):
         torch.save(content, f"results/{video}/optimize/motion-model/model.pt")
     needs = needs_of("motion-model")
     assert needs.plan.preset("a", "motion-model") == load_preset("planes")
-    assert stages(needs, "b") == ["features", "long_tracks", "optimize"]
+    assert stages(needs, "b") == ["long_tracks", "optimize"]
     advise(needs, ())
     assert "motion-model of a keeps the recipe" in caplog.text
     Path("results/a/optimize/motion-model/model.pt").unlink()  # as Snakemake does before a job on a cluster plans again
