@@ -24,6 +24,7 @@ from everypoint.motion.layers.couplings import Chain
 from everypoint.motion.layers.linear import DrawnLinear, by_rays, dense
 from everypoint.motion.omnimotion.hashgrid import HashNet
 from everypoint.motion.omnimotion.networks import GaborNet, Periodic
+from everypoint.numerics.reproducible import fast
 
 SLOPE = 0.01  # of the leaky rectifiers
 LOG_SCALE_LIMIT = 8.0
@@ -44,6 +45,7 @@ class FrameParts(NamedTuple):
 
     blocks: tuple[Tensor, ...]  # per coupling: the code's half of the first layer, with the bias [T, hidden]
     affine: Tensor | None  # the time's half of the affine map's first layer, with the bias [T, 256]
+    compiled: bool = False  # whether a CPU may use compiled loops, which round in another way
 
 
 class Conditioner(nn.Module):
@@ -74,6 +76,11 @@ class Conditioner(nn.Module):
         """(s, t) [R, K, 2] from kept coordinates [R, K, 2] and each ray's frame part [R, hidden]."""
         first = self.first.weight[:, self.code_features :].contiguous()
         return by_rays(lambda *piece: self._network(*piece, first), kept, part)
+
+    def layers(self, parts: Tensor) -> list[Tensor]:
+        """Weight and bias of each layer; that of the second are the parts [T, hidden] of all frames."""
+        later = [tensor for layer in (*self.middle, self.last) for tensor in (layer.weight, layer.bias)]
+        return [self.point.weight, self.point.bias, self.first.weight[:, self.code_features :], parts, *later]
 
     def _network(self, kept: Tensor, part: Tensor, first: Tensor) -> Tensor:
         hidden = dense(self.encode(kept), self.point.weight, self.point.bias, slope=SLOPE)
@@ -201,6 +208,17 @@ class NvpBijection(Chain):
         scale = log_scale.clamp(-LOG_SCALE_LIMIT, LOG_SCALE_LIMIT).exp().double()  # equal in both directions
         shift = bounded(shift, SHIFT_LIMIT).double()
         return value * scale + shift if inverse else (value - shift) / scale
+
+    def _coupled(self, coordinates: list[Tensor], frame: Tensor, parts: FrameParts, inverse: bool) -> list[Tensor]:
+        if not (parts.compiled and fast(parts.blocks[0]) and len(frame)):
+            return super()._coupled(coordinates, frame, parts, inverse)
+        from everypoint.motion.omnimotion.loops import Couplings  # slow import
+
+        points, blocks = torch.stack(coordinates), range(len(self.axes))[:: -1 if inverse else 1]
+        route = [self.axes[k] for k in blocks], inverse, SLOPE, (LOG_SCALE_LIMIT, SHIFT_LIMIT)
+        layers = [tensor for k in blocks for tensor in self.conditioners[k].layers(parts.blocks[k])]
+        frames = frame.repeat_interleave(points[0, 0].numel())
+        return list(Couplings.apply(points.flatten(1), frames, route, *layers).view_as(points))
 
     def planar(self, x: Tensor, y: Tensor, z: Tensor, frame: Tensor, parts: FrameParts, inverse: bool) -> tuple:
         if self.affine is None:

@@ -99,15 +99,18 @@ class FieldTrackTrainer(TrackTrainer):
         field_alone, together = plan.flags
         if field_alone:
             return self._field_terms(given.rays, given.places), None
-        parts = self.model.frame_parameters()
+        parts = self._parts()
         terms = self.surface_terms(given.points, parts, given.off)
         return (terms | self._ray_terms(given.rays, given.places, parts) if together else terms), None
+
+    def _parts(self) -> Any:
+        return self.model.frame_parameters()._replace(compiled=True)
 
     def _field_terms(self, batch: Batch, places: Tensor) -> dict[str, Tensor]:
         beside = (2 * places[:, :2] - 1) * (SCATTER * max(self.model.frame_size))  # tracks alone leave gaps
         batch = batch._replace(xy_i=batch.xy_i + beside)
         with torch.no_grad():
-            depths, _, canonical = self.model.samples_of(batch.xy_i, batch.i, self.model.frame_parameters(), places)
+            depths, _, canonical = self.model.samples_of(batch.xy_i, batch.i, self._parts(), places)
         colours, alpha = self.model.field(canonical.float())
         weights = self.model.weights_of(alpha)
         return self._rendering_terms(batch, weights, depths, rays.composite(weights, colours))
