@@ -14,6 +14,7 @@ import numpy as np
 from everypoint.artifacts.video import VideoMeta
 from everypoint.flow.warps import resized
 from everypoint.segmentation.carry import Stretch
+from everypoint.segmentation.instances import instances
 from everypoint.segmentation.prompts import Marked, digest, nothing_found
 from everypoint.segmentation.sam2 import POINTERS, Answer, Memory, Sam2
 from everypoint.segmentation.views import CERTAIN, View, logits_of, overlap, packed
@@ -57,7 +58,7 @@ class Follower:
             prior = found[choice].logits
         if not ambiguous or len(points) > 1:
             found = self._sam.decode(image, view.within(points), prior)
-            found, choice = [max(found, key=lambda one: one.quality)], 0
+            found, choice = [max(found, key=lambda one: one.quality + _fills_box(_pasted(view, one), points))], 0
         masks = [_pasted(view, one) for one in found]
         if masks[choice].max() <= 0 and (t == self._first or points[0, 2]):
             raise nothing_found(self._marked.name, t, self._meta)
@@ -94,7 +95,7 @@ class Follower:
         ended = drawn is not None and not drawn.any() and not len(points)  # by an empty mask
         known = [b""] * len(times) if ended else self._ways.setdefault((first, own, times.step), [])
         yield from zip(times[1:], known, strict=False)
-        new = itertools.islice(self._sweep(times), len(known), None)
+        new = itertools.islice(self._sweeps(times), len(known), None)
         for t, mask in zip(times[1 + len(known) :], new, strict=False):
             known.append(packed(mask))
             yield t, known[-1]
@@ -110,15 +111,26 @@ class Follower:
             closer = self._sam.decode(features, inside if len(inside) else None, view.cut(mask))
             closest = max((_pasted(view, one) for one in closer), key=lambda one: overlap(one, mask))
             mask = closest if overlap(closest, mask) > 0.5 else mask
+        return self._start_from(image, mask)
 
+    def _start_from(self, image: np.ndarray, mask: np.ndarray) -> _Start:
         def memory(crop: View) -> Memory:
             return self._sam.remember(self._sam.encode(crop.cut(image), keep=True), crop.cut(mask))
 
         return _Start(mask, View.around(mask), functools.cache(memory))
 
-    def _sweep(self, times: range) -> Iterator[np.ndarray]:
-        """The masks of :meth:`_way`. The more a mask has changed against the flows, the sooner comes a key frame."""
-        starts, most = [self._start(t) for t in dict.fromkeys((self._first, times[0]))], self._sam.options.max_gap
+    def _sweeps(self, times: range) -> Iterator[np.ndarray]:
+        """The masks of :meth:`_way`. The things in a drawn mask are followed side by side, each in its own crop."""
+        groups, image = [[self._start(t) for t in dict.fromkeys((self._first, times[0]))]], self._frames[times[0]]
+        _, _, drawn = self._marked.prompts[times[0]]
+        if drawn is not None and len(pieces := instances(self._sam, image, groups[0][-1].mask)) > 1:
+            groups = [[self._start_from(image, piece)] for piece in pieces]
+        for masks in zip(*(self._sweep(times, starts) for starts in groups), strict=True):
+            yield functools.reduce(np.maximum, masks)
+
+    def _sweep(self, times: range, starts: list[_Start]) -> Iterator[np.ndarray]:
+        """Those of one thing. The more a mask has changed against the flows, the sooner comes a key frame."""
+        most = self._sam.options.max_gap
         (mask, view, _), starts = starts[-1], [start for start in starts if start.mask.max() > 0]
         recent, gap = deque[Memory](maxlen=POINTERS), SHORTEST
         while len(times) > 1:
@@ -158,6 +170,16 @@ class _Start(NamedTuple):
 
 def _pasted(view: View, answer: Answer) -> np.ndarray:
     return view.paste(answer.logits if answer.present else np.full_like(answer.logits, -CERTAIN))
+
+
+def _fills_box(mask: np.ndarray, points: np.ndarray) -> float:
+    """The intersection over union of a mask's box with the prompt's, if it has one."""
+    if points[0, 2] != 2:
+        return 0.0
+    own = np.reshape(cv2.boundingRect((mask > 0).view(np.uint8)), (2, 2)).cumsum(0) / mask.shape[::-1]
+    boxes = np.stack([own, points[:2, :2]])
+    shared = (boxes[:, 1].min(0) - boxes[:, 0].max(0)).clip(0).prod()
+    return float(shared / max(np.diff(boxes, axis=1).prod(2).sum() - shared, 1e-9))
 
 
 def _reconciled(answers: list[Answer], view: View, carried: np.ndarray, trust: np.ndarray) -> tuple[Answer, np.ndarray]:

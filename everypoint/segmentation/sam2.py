@@ -116,7 +116,7 @@ class Sam2(Pretrained):
 
     @torch.no_grad()
     def decode(self, image: Features, points: np.ndarray | None = None, prior: Any = None) -> list[Answer]:
-        """The masks in features of :meth:`recall`: three where the prompt is ambiguous, else one.
+        """The masks in features of :meth:`recall`: three for at most one click or box, else one.
 
         Args:
             image: the features.
@@ -135,7 +135,7 @@ class Sam2(Pretrained):
             image_positional_embeddings=net.get_image_wide_positional_embeddings(),
             sparse_prompt_embeddings=sparse,
             dense_prompt_embeddings=dense,
-            multimask_output=len(points) == 1,
+            multimask_output=int(np.count_nonzero(points[:, 2] != 3)) == 1,
             high_resolution_features=image.maps[:-1],
         )
         each = zip(masks[0, 0].float().cpu().numpy(), quality[0, 0].tolist(), tokens[0, 0], strict=True)

@@ -17,7 +17,7 @@ from everypoint.errors import ArtifactError
 from everypoint.segmentation.objects import Objects
 from everypoint.segmentation.prompts import Marked, digest
 
-VERSION = 2  # of the method; raise that of the stage with it
+VERSION = 3  # of the method; raise that of the stage with it
 
 
 def file_of(marked: Marked, meta: VideoMeta, options: Segmentation) -> str:

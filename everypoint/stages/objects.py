@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from everypoint.segmentation.objects import Objects
     from everypoint.segmentation.prompts import Mark, Marked
 
-VERSION = 2
+VERSION = 3
 
 
 def marked_objects(

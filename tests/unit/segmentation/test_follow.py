@@ -5,8 +5,11 @@ import pytest
 
 from everypoint.errors import InputError
 from everypoint.segmentation.follow import Follower
+from everypoint.segmentation.instances import instances
 from everypoint.segmentation.prompts import Mark, objects_of
+from everypoint.segmentation.sam2 import Answer
 from everypoint.segmentation.segment import segment
+from everypoint.segmentation.views import logits_of
 from tests.unit.segmentation.made import BALL, BODY, DOOR, ByColour, car, meta_of, overlap, scene
 
 LEFTS = range(4, 44, 2)
@@ -104,3 +107,28 @@ def test_an_object_added_later_leaves_the_others_alone(tmp_path):
 def test_a_click_that_finds_nothing_gets_a_sentence():
     with pytest.raises(InputError, match="nothing was found where the object 'car' is marked in frame 3; click"):
         followed([Mark("car", 3, 60, 44)])
+
+
+def test_a_box_takes_the_answer_that_fills_it_although_a_part_is_rated_better():
+    class Ambiguous(ByColour):
+        def decode(self, image, points=None, prior=None):
+            masks = image[0] == BODY, car(image[0]), image[0] >= 0
+            return [
+                Answer(logits_of(mask), rating, True, None) for mask, rating in zip(masks, (0.9, 0.7, 0.8), strict=True)
+            ]
+
+    assert worst(followed([Mark("car", 0, 4, 12, True, 20, 24)], FRAMES[:1], Ambiguous()), car(PARTS[:1])) == 1
+
+
+def test_one_of_two_things_under_one_number_comes_back_after_an_occlusion():
+    frames, parts = scene(LEFTS, hidden=range(3, 14))
+    meta = meta_of(frames)
+    found = segment(ByColour(), frames, meta, objects_of([], {0: np.uint8(parts[0] > 0)}, meta, 20))
+    assert min(overlap(found[t] > 0, parts[t] > 0) for t in (0, 2, 8, 18, 19)) > 0.85
+
+
+def test_one_thing_behind_a_pole_is_not_split():
+    image, mask = FRAMES[0].copy(), car(PARTS[0])
+    image[:, 11:13], mask[:, 11:13] = 0, False
+    assert len(instances(ByColour(), image, logits_of(mask))) == 1
+    assert len(instances(ByColour(), image, logits_of(mask & False))) == 1
