@@ -113,7 +113,7 @@ class Dis(FlowMethod):
     @property
     def seconds_per_megapixel(self) -> float:
         """Core seconds of one flow that is searched at half resolution."""
-        return {"medium": 0.14, "lean": 0.07}.get(self.quality, 0.05)
+        return {"medium": 0.14, "lean": 0.03}.get(self.quality, 0.05)
 
     def cost(self, size: Size) -> Cost:
         pixels = size.megapixels

@@ -99,7 +99,9 @@ def overlay(size: Size, max_side: int, points: int) -> Cost:
     longer = max(size.height, size.width)
     scale = 2.0 if 2 * longer <= max_side else min(1.0, max_side / longer)
     memory = PLAIN_MB + 100 + 20 * size.megapixels + 80e-6 * size.frames * points
-    return Cost(0.6 * size.frames * size.megapixels, memory, START, disk=OVERLAY * size.frames * size.pixels * scale**2)
+    return Cost(
+        0.25 * size.frames * size.megapixels, memory, START, disk=OVERLAY * size.frames * size.pixels * scale**2
+    )
 
 
 def propagate(size: Size, preset: Preset, source: Size) -> Cost:
@@ -169,7 +171,7 @@ def long_tracks(size: Size, preset: ModelPreset) -> Cost:
         seconds += 0.8 * size.frames * size.megapixels
         if size.frames > JOINED_ABOVE:
             seconds += 1e-5 * preset.long_tracks.per_frame * size.frames * span * size.megapixels
-        memory = max(memory, 14 * min(size.frames, 64) * size.megapixels)
+        memory += 7 * (size.frames + min(size.frames, 32)) * size.megapixels
     disk = _long_tracks_bytes(size, preset)
     chaining = 1.2e-5 * preset.long_tracks.per_frame * size.frames * span
     return Cost(seconds, TORCH_MB + 300 + memory + 3 * disk / 1e6, single=chaining, disk=disk)
@@ -193,7 +195,7 @@ def optimize(size: Size, preset: ModelPreset) -> Cost:
     step, chosen = preset.model.step_cost(size), preset.optimize
     if preset.long_tracks:
         (steps, batch), tracks = preset.work(size.frames), _long_tracks_bytes(size, preset)
-        more = batch / preset.model.batch
+        more = batch / preset.model.batch * (0.45 if preset.model.has_rays else 1)  # few of its steps trace rays
         seconds = min(steps * more * (0.004 + step.seconds), chosen.max_seconds or math.inf)
         memory = TORCH_MB + 200 + step.megabytes + 4 * tracks / 1e6 + 5 * size.frames * size.megapixels
         return Cost(seconds, memory, disk=preset.model.disk(size) + tracks + 300 * steps / chosen.log_every)
@@ -219,7 +221,7 @@ def tracks_in_windows(size: Size, preset: ModelPreset, points: int) -> Cost:
 
 def pseudo_depth(size: Size, preset: ModelPreset) -> Cost:
     """Small pictures of a model's depth; see :mod:`everypoint.motion.inference.readout`."""
-    rays = preset.model.has_rays
+    rays = preset.model.has_rays and not preset.long_tracks  # else it has depth maps
     cells = size.frames * size.pixels * min(1.0, (96 if rays else 256) / max(size.height, size.width)) ** 2
     each = preset.model.step_cost(size).seconds / preset.model.batch / 8 if rays else 2e-7
     return Cost(each * cells, TORCH_MB + 300 + 2 * preset.model.disk(size) / 1e6, disk=cells + NOTES)
@@ -248,9 +250,9 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
         return walk._replace(seconds=seconds, megabytes=walk.megabytes + TRAINED_MB, start=START_TORCH)
     video, (flows, memory) = 4 * size.frames * size.megapixels, _live_flows(size, preset)
     carried = size.frames * points
-    if isinstance(preset, ModelPreset) and preset.long_tracks and preset.refine:
+    if isinstance(preset, ModelPreset) and preset.long_tracks:
         return Cost(
-            3e-4 * carried, TORCH_MB + 400 + video + 3 * _long_tracks_bytes(size, preset) / 1e6 + 1e-4 * carried
+            1e-4 * carried, TORCH_MB + 400 + video + 3 * _long_tracks_bytes(size, preset) / 1e6 + 1e-4 * carried
         )
     if isinstance(preset, ModelPreset):
         walk, held = _walk(size, preset, points) if preset.refine else (0.0, 0.0)
