@@ -21,6 +21,7 @@ logger = logging.getLogger(__name__)
 
 # Sums may be reordered for vector instructions. Infinities and NaN keep their meaning.
 OPTIONS: dict[str, Any] = {"nogil": True, "error_model": "numpy", "fastmath": {"reassoc", "contract"}}
+INTRINSICS = Path(__file__).with_name("vectors.py").read_bytes()  # of which a loop's own code has only the names
 
 
 def compiled(function: Callable[..., Any]) -> Callable[..., Any]:
@@ -73,7 +74,7 @@ class _Cache(FunctionCache):
         kinds = [(str(kind), getattr(kind, "fields", None)) for kind in sig]  # of named tuples
         place = function.__module__, kinds, codegen.magic_tuple(), sys.implementation.cache_tag, numba.__version__
         target = f"{function.__name__}-{_hash(place)}"
-        name = f"{target}-{_hash(list(_parts(self._loop, set())))}"
+        name = f"{target}-{_hash([INTRINSICS, *_parts(self._loop, set())])}"
         self._cache_file = IndexDataCacheFile(self.cache_path, name, name)
         return target, name
 
