@@ -2,6 +2,7 @@
 
     python benchmarks/answers.py                          # 90 and 300 frames of 1920x1080
     python benchmarks/answers.py --frames 90 300 10000    # a long video, too
+    python benchmarks/answers.py --objects                # the Object tool instead of points
 
 The clip is a real one that runs forwards and backwards, scaled up and stored as H.264. A Chromium without a window is
 open before; the page is visited as soon as the command prints its address. A click is answered when the page shows
@@ -21,7 +22,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import cv2
@@ -39,6 +40,8 @@ from tests.browser import browser
 CLICKS, CORRECTIONS = 9, 5
 PLACES = np.random.default_rng(0).uniform(0.2, 0.8, (CLICKS, 2))
 AWAY = 160.0  # px of the video by which corrections drag a point
+THINKING = 2000  # ms before each click on an object, in which the viewer begins to follow it
+MASKED = """(n) => performance.getEntriesByType("resource").some(({ name }) => name.split("version=")[1] >= n)"""
 OPEN = """() => document.querySelector("#panels canvas") && document.querySelector("#busy").hidden"""
 SLIDE = """(value) => Object.assign(document.querySelector("#frame"), { value }).dispatchEvent(new Event("input"))"""
 SHOWN = """(t) => performance.getEntriesByType("resource").some(({ name }) => name.endsWith(`/${t}.jpg`))"""
@@ -108,8 +111,9 @@ class Visit:
         return time.perf_counter() - began
 
 
-def waits(chromium: Browser, clip: Path, count: int) -> tuple[float, float, list[float], list[float], list[float]]:
-    """Seconds to the first answer, to its last frame, for each later click, correction, and click in the middle."""
+@contextmanager
+def visiting(chromium: Browser, clip: Path) -> Iterator[tuple[Visit, float]]:
+    """The page of a new viewer, and the time of its command."""
     page = chromium.new_context(viewport={"width": 1200, "height": 800}).new_page()
     page.wait_for_timeout(3000)  # a new window keeps both cores busy for about a second
     command = [sys.executable, "-m", "everypoint", "view", str(clip), "--no-browser", "--cache", "0"]
@@ -118,7 +122,31 @@ def waits(chromium: Browser, clip: Path, count: int) -> tuple[float, float, list
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=environment) as running, ExitStack() as end:
         end.callback(running.terminate)
         page.goto(re.findall(r"http\S+", running.stdout.readline())[0], wait_until="commit")
-        visit = Visit(page)
+        yield Visit(page), began
+    page.context.close()
+
+
+def object_waits(chromium: Browser, clip: Path) -> list[float]:
+    """Seconds from choosing Object to the first mask; the median and the longest wait for a correcting click."""
+    seconds = []
+    with visiting(chromium, clip) as (visit, _):
+        visit.page.wait_for_timeout(THINKING)
+        for k, (x, y) in enumerate([(0.5, 0.5), *PLACES[:CORRECTIONS]]):
+            began = time.perf_counter()
+            if not k:
+                visit.page.click("#object")
+            with visit.page.expect_response(lambda answer: answer.request.method == "POST") as marked:
+                visit.page.mouse.click(*visit.window(x * WIDTH, y * HEIGHT))
+            visit.page.wait_for_function(MASKED, arg=marked.value.json()["version"], polling=10)
+            seconds.append(time.perf_counter() - began)
+            visit.page.wait_for_timeout(THINKING)
+    return [seconds[0], statistics.median(seconds[1:]), max(seconds[1:])]
+
+
+def waits(chromium: Browser, clip: Path, count: int) -> tuple[float, float, list[float], list[float], list[float]]:
+    """Seconds to the first answer, to its last frame, for each later click, correction, and click in the middle."""
+    with visiting(chromium, clip) as (visit, began):
+        page = visit.page
         places = PLACES * [WIDTH, HEIGHT]
         visit.click(*places[0])
         first = time.perf_counter() - began
@@ -133,7 +161,6 @@ def waits(chromium: Browser, clip: Path, count: int) -> tuple[float, float, list
         corrections = [visit.correct() for _ in range(CORRECTIONS)]
         visit.go(count // 2)
         middle = [visit.click(*place) for place in places + AWAY / 3]
-    page.context.close()
     return first, whole, clicks, corrections, middle
 
 
@@ -141,11 +168,11 @@ def write(clip: Path, count: int) -> None:
     """Write a clip of so many frames. A long one repeats its first 300."""
     once = clip.with_suffix(".once.mp4")
     write_mp4(once, pictures(min(count, 300)), 25.0)
-    loop = [FFMPEG[0], "-v", "error", "-stream_loop", str(-(-count // 300) - 1), "-i", str(once)]
+    loop = [FFMPEG[0], "-y", "-v", "error", "-stream_loop", str(-(-count // 300) - 1), "-i", str(once)]
     subprocess.run([*loop, "-c", "copy", "-frames:v", str(count), str(clip)], check=True)
 
 
-def table(counts: Sequence[int]) -> str:
+def table(counts: Sequence[int], objects: bool = False) -> str:
     """All waits for clips with so many frames."""
     compileall.compile_dir(ROOT / "everypoint", quiet=1)  # as pip does, whatever PYTHONDONTWRITEBYTECODE says
     rows = []
@@ -153,6 +180,9 @@ def table(counts: Sequence[int]) -> str:
         for count in counts:
             clip = Path(folder) / f"clip-{count}.mp4"
             write(clip, count)
+            if objects:
+                rows.append([str(count), *(f"{value:.2f} s" for value in object_waits(chromium, clip))])
+                continue
             began = time.perf_counter()
             subprocess.run([*FFMPEG, str(clip), "-f", "null", "-"], check=True)
             decoding = time.perf_counter() - began
@@ -167,16 +197,17 @@ def table(counts: Sequence[int]) -> str:
             rows.append([str(count), *("" if math.isnan(value) else f"{value:.2f} s" for value in seconds)])
     header = ["frames", "ffmpeg decodes the clip", "command to first answer", "to its last frame"]
     header += ["later click, median", "correction, median", "click in the middle, median", "slowest"]
-    return markdown(header, rows)
+    return markdown(["frames", "first mask", "correction, median", "slowest"] if objects else header, rows)
 
 
 def main() -> None:
     """Print the table."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--frames", type=int, nargs="+", default=[90, 300])
+    parser.add_argument("--objects", action="store_true")
     arguments = parser.parse_args()
     print(provenance())
-    print(table(arguments.frames))
+    print(table(arguments.frames, arguments.objects))
 
 
 if __name__ == "__main__":

@@ -40,7 +40,7 @@ Distinct = Annotated[tuple[Value, ...], Field(min_length=1), AfterValidator(_eac
 class Options(BaseModel):
     """Base of all options. Unknown keys are errors, and values never change after validation."""
 
-    model_config = ConfigDict(extra="forbid", frozen=True)
+    model_config = ConfigDict(extra="forbid", frozen=True, defer_build=True)
 
     def depends(self) -> dict[str, Any]:
         """All values that a result depends on, as JSON-like values: everything but ``Runtime`` options."""

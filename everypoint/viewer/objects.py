@@ -13,7 +13,6 @@ import cv2
 import numpy as np
 
 from everypoint.artifacts import atomic
-from everypoint.config.presets import load_preset
 from everypoint.config.sections import QueryOptions
 from everypoint.config.segmentation import Segmentation
 from everypoint.errors import ArtifactError, EverypointError, InputError
@@ -29,7 +28,6 @@ from everypoint.segmentation.views import packed
 from everypoint.stages.objects import marked_objects
 from everypoint.stages.queries import grid_on_objects, refill_of
 from everypoint.tracking.base import TrackInputs
-from everypoint.tracking.clip import ClipTracker
 from everypoint.tracking.refill import refilled
 from everypoint.video.frame_cache import FrameCache
 from everypoint.video.paths import shown
@@ -147,6 +145,9 @@ class ObjectTool:
 
     def grid(self, number: int, t: int) -> list[list[float]]:
         """Rows (x, y, t) of a grid on an object, refilled wherever ``draft`` loses points. Waits for its masks."""
+        from everypoint.config.presets import load_preset  # the first mask does not wait for these
+        from everypoint.tracking.clip import ClipTracker
+
         masks, meta = self.followed().packed.get(number), self._meta
         if masks is None or not masks[t]:
             raise InputError("the object is not in this frame", cure="go to a frame that shows it")

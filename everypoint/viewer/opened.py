@@ -9,7 +9,7 @@ import logging
 import tempfile
 import threading
 from collections.abc import Sequence
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -49,6 +49,7 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
+PAGE_LOADS = 1.0  # s in which distant frames are not decoded, because the browser needs the processor
 GRID = 32  # points along the longer side of the frame, of which a mask keeps some
 SAME = 0.5  # px: a query this near to an annotated point belongs to that point's track
 
@@ -76,10 +77,14 @@ class Opened:
         self._gigabytes, self._start = gigabytes, start
         self._opening = ThreadPoolExecutor(1, thread_name_prefix=video.name)
         self._reading = self._opening.submit(open_frames, video)
-        self._first = self._opening.submit(lambda: self.frames[0])
+        self._first = self._opening.submit(self._first_frame)
         self._lock, self._loading = threading.Lock(), threading.Lock()
         self._answering: dict[str, Answering] = {}
         self._colours: dict[str, tuple[threading.Lock, dict[int, Colours]]] = {}  # by model, of its last two frames
+
+    def _first_frame(self) -> np.ndarray:
+        self.frames.pause(PAGE_LOADS)
+        return self.frames[0]
 
     @property
     def frames(self) -> FrameCache:
@@ -103,7 +108,7 @@ class Opened:
 
         ``stage`` is reading, ready or failed (with the sentence ``error``).
         """
-        if not self._first.done():
+        if not wait([self._first], PAGE_LOADS).done:
             return {"stage": "reading"}
         error = self._first.exception()
         if error is None:

@@ -13,9 +13,9 @@ from typing import Any, BinaryIO
 from pydantic import ValidationError
 from starlette.applications import Starlette
 from starlette.concurrency import run_in_threadpool
+from starlette.datastructures import MutableHeaders
 from starlette.exceptions import HTTPException
 from starlette.middleware import Middleware
-from starlette.middleware.base import BaseHTTPMiddleware, RequestResponseEndpoint
 from starlette.middleware.trustedhost import TrustedHostMiddleware
 from starlette.requests import Request
 from starlette.responses import (
@@ -26,6 +26,7 @@ from starlette.responses import (
     StreamingResponse,
 )
 from starlette.routing import Mount, Route
+from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from everypoint.config.exports import DERIVED, FORMATS, PROGRAMS, STMAP
 from everypoint.errors import EverypointError, InputError
@@ -115,7 +116,7 @@ def make_server(
         routes=[Mount(f"/{token}", routes=routes), *([Route(f"/{ticket}", _once(f"/{token}/"))] if ticket else [])],
         middleware=[
             Middleware(TrustedHostMiddleware, allowed_hosts=HOSTS),
-            Middleware(BaseHTTPMiddleware, dispatch=_safely),
+            Middleware(_safely),
         ],
         exception_handlers={EverypointError: _refused, ValidationError: _refused},
     )
@@ -363,11 +364,18 @@ def _once(address: str) -> Callable[[Request], Response]:
     return answer
 
 
-async def _safely(request: Request, answer: RequestResponseEndpoint) -> Response:
+def _safely(app: ASGIApp) -> ASGIApp:
     """Add :data:`HEADERS` to every answer."""
-    response = await answer(request)
-    response.headers.update(HEADERS)
-    return response
+
+    async def answer(scope: Scope, receive: Receive, send: Send) -> None:
+        async def with_headers(message: Message) -> None:
+            if message["type"] == "http.response.start":
+                MutableHeaders(scope=message).update(HEADERS)
+            await send(message)
+
+        await app(scope, receive, with_headers)
+
+    return answer
 
 
 def _download(name: str, file: BinaryIO) -> Response:
