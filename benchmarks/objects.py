@@ -1,10 +1,11 @@
 """Masks of twelve whole clips from a prompt in the first frame, against DAVIS's masks of all other frames.
 
-    python benchmarks/objects.py mask box sam2 [--clips NAME ...]
+    python benchmarks/objects.py mask box click sam2 [--clips NAME ...]
     python benchmarks/objects.py joined --clips india gold-fish
 
-"mask" starts from the first mask, "box" from a box around each object, and "joined" from one mask that holds all
-objects under one number. "sam2" is SAM 2.1 tiny alone: the video session of transformers, at 512 px, on every frame.
+"mask" starts from the first mask, "box" from a box around each object, "click" from the first answer to a click on its
+thickest part, and "joined" from one mask that holds all objects under one number. "sam2" is SAM 2.1 tiny alone: the
+video session of transformers, at 512 px, on every frame.
 A cell has the intersection over union and the boundary F-measure in %, as means over objects and frames, and the
 processor time in RAFT pairs per object and 90 frames, on one thread in float32.
 
@@ -83,7 +84,10 @@ def measured(name: str, method: str) -> list[float]:
     ids, sam = np.unique(true[0])[1:], network(512 if method == "sam2" else Segmentation().size)
     boxes = {k: cv2.boundingRect(np.uint8(true[0] == k)) for k in ids}
     marks = {k: [(0, x, y, x + width, y + height)] for k, (x, y, width, height) in boxes.items()}
-    marked = asked_objects(clip.meta, None, *((marks, None) if method == "box" else (None, true[0])))
+    if method == "click":
+        depths = {k: cv2.distanceTransform(np.uint8(true[0] == k), cv2.DIST_L2, 5) for k in ids}
+        marks = {k: [(0, *cv2.minMaxLoc(depth)[3])] for k, depth in depths.items()}
+    marked = asked_objects(clip.meta, None, *((marks, None) if method in ("box", "click") else (None, true[0])))
     began = time.process_time()
     found = sam2_alone(sam, clip.frames, true[0]) if method == "sam2" else segment(sam, clip.frames, clip.meta, marked)
     labels = np.uint8(list(found))
@@ -105,7 +109,7 @@ def kept(name: str, method: str) -> np.ndarray:
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("methods", nargs="+", choices=["mask", "box", "joined", "sam2"])
+    parser.add_argument("methods", nargs="+", choices=["mask", "box", "click", "joined", "sam2"])
     parser.add_argument("--clips", nargs="+", default=TUNING + HELD_OUT, choices=TUNING + HELD_OUT)
     given = parser.parse_args()
     torch.set_num_threads(1)

@@ -13,6 +13,7 @@ import numpy as np
 
 from everypoint.artifacts.video import VideoMeta
 from everypoint.flow.warps import resized
+from everypoint.segmentation.answers import best_answer, of_clicks
 from everypoint.segmentation.carry import Stretch
 from everypoint.segmentation.instances import instances
 from everypoint.segmentation.prompts import Marked, digest, nothing_found
@@ -52,15 +53,11 @@ class Follower:
         corrects = t != self._first and prior is None and points[0, 2] < 2
         memories = [self._start(self._first).memory(self._whole)] if corrects else []
         image = self._sam.recall(self._sam.encode(view.cut(self._frames[t]), keep=True), memories)
-        if ambiguous := t == self._first and prior is None and points[0, 2] == 1:
-            found = self._sam.decode(image, points[:1])
-            found.sort(key=lambda one: -np.count_nonzero(one.logits > 0))  # it rates a whole car below its door
-            prior = found[choice].logits
-        if not ambiguous or len(points) > 1:
-            found = self._sam.decode(image, view.within(points), prior)
-            found, choice = [max(found, key=lambda one: one.quality + _fills_box(_pasted(view, one), points))], 0
+        ambiguous = t == self._first and prior is None and points[0, 2] == 1
+        sam, within = self._sam, view.within(points)
+        found = of_clicks(sam, image, within, choice) if ambiguous else [best_answer(sam, image, within, prior)]
         masks = [_pasted(view, one) for one in found]
-        if masks[choice].max() <= 0 and (t == self._first or points[0, 2]):
+        if masks[min(choice, len(masks) - 1)].max() <= 0 and (t == self._first or points[0, 2]):
             raise nothing_found(self._marked.name, t, self._meta)
         return masks
 
@@ -170,16 +167,6 @@ class _Start(NamedTuple):
 
 def _pasted(view: View, answer: Answer) -> np.ndarray:
     return view.paste(answer.logits if answer.present else np.full_like(answer.logits, -CERTAIN))
-
-
-def _fills_box(mask: np.ndarray, points: np.ndarray) -> float:
-    """The intersection over union of a mask's box with the prompt's, if it has one."""
-    if points[0, 2] != 2:
-        return 0.0
-    own = np.reshape(cv2.boundingRect((mask > 0).view(np.uint8)), (2, 2)).cumsum(0) / mask.shape[::-1]
-    boxes = np.stack([own, points[:2, :2]])
-    shared = (boxes[:, 1].min(0) - boxes[:, 0].max(0)).clip(0).prod()
-    return float(shared / max(np.diff(boxes, axis=1).prod(2).sum() - shared, 1e-9))
 
 
 def _reconciled(answers: list[Answer], view: View, carried: np.ndarray, trust: np.ndarray) -> tuple[Answer, np.ndarray]:

@@ -91,6 +91,7 @@ export class Objects {
 
   // Add a click { x, y, inside } or a box { x, y, x2, y2 } in this frame. A box replaces the one before.
   mark(place) {
+    this.app.play(false);
     const t = this.app.number();
     this.change((marks) => {
       const object = this.chosen || String(Math.max(0, ...this.state.objects.map(([number]) => number), ...marks.map((mark) => Number(mark.object) || 0)) + 1);

@@ -132,3 +132,16 @@ def test_one_thing_behind_a_pole_is_not_split():
     image[:, 11:13], mask[:, 11:13] = 0, False
     assert len(instances(ByColour(), image, logits_of(mask))) == 1
     assert len(instances(ByColour(), image, logits_of(mask & False))) == 1
+
+
+def test_a_click_whose_mask_fades_gets_the_whole_thing_and_keeps_it_after_another():
+    class Nearsighted(ByColour):
+        def decode(self, image, points=None, prior=None):
+            found = super().decode(image, points, prior)
+            if points[0, 2] == 1 and image[0].shape == PARTS[0].shape:
+                for one in found:
+                    one.logits[image[0] == DOOR] = one.logits[-1, -1] = -1  # the box must leave this speck out
+            return found
+
+    for marks in ([click(0)], [click(0), click(0, 6)]):
+        assert worst(followed(marks, FRAMES[:1], Nearsighted()), car(PARTS[:1])) == 1

@@ -1,0 +1,57 @@
+"""The masks that clicks and boxes mean. Prompts are rows (x, y, label), as for :meth:`Sam2.decode`."""
+
+from __future__ import annotations
+
+import cv2
+import numpy as np
+
+from everypoint.segmentation.sam2 import Answer, Features, Sam2
+
+POSSIBLE = -2.0  # logit from which a pixel may still belong to a clicked thing
+STABLE = 0.8  # SAM's stability score, the area above a logit of 1 over that above -1, from which a mask is one thing
+
+
+def of_clicks(sam: Sam2, image: Features, points: np.ndarray, choice: int) -> list[Answer]:
+    """The three answers to one click, the whole thing first. With further clicks, the chosen one as they correct it."""
+    found = sorted(sam.decode(image, points[:1]), key=_area, reverse=True)  # it rates a whole car below its door
+    if _area(found[0]):
+        found[0] = _completed(sam, image, found[0])
+    if len(points) == 1:
+        return found
+    before, inside = found[choice].logits, points[1:, 2]
+    new = best_answer(sam, image, points, before)
+    if inside.all() or not inside.any():  # clicks inside only add, and clicks outside only remove
+        new = new._replace(logits=(np.maximum if inside.all() else np.minimum)(new.logits, before))
+    return [new]
+
+
+def best_answer(sam: Sam2, image: Features, points: np.ndarray, prior: np.ndarray | None) -> Answer:
+    """The answer that is rated best, and fills the box if there is one."""
+
+    def score(answer: Answer) -> float:
+        if points[0, 2] != 2:
+            return answer.quality
+        boxes = np.stack([_box(answer.logits > 0), points[:2]])[..., :2]
+        shared = (boxes[:, 1].min(0) - boxes[:, 0].max(0)).clip(0).prod()
+        return answer.quality + float(shared / max(np.diff(boxes, axis=1).prod(2).sum() - shared, 1e-9))
+
+    return max(sam.decode(image, points, prior), key=score)
+
+
+def _completed(sam: Sam2, image: Features, clicked: Answer) -> Answer:
+    """A click's mask fades far from the click. A box around all that it may cover gives the rest of the thing."""
+    islands = cv2.connectedComponents((clicked.logits > POSSIBLE).view(np.uint8))[1]
+    whole = max(sam.decode(image, _box(islands == islands.flat[clicked.logits.argmax()])), key=_area)
+    if _area(whole, 1) <= STABLE * _area(whole, -1):
+        return clicked
+    return clicked._replace(logits=np.maximum(clicked.logits, whole.logits))
+
+
+def _area(answer: Answer, above: float = 0) -> int:
+    return int(np.count_nonzero(answer.logits > above))
+
+
+def _box(inside: np.ndarray) -> np.ndarray:
+    """The prompt of the box around pixels bool [h, w]."""
+    corners = np.reshape(cv2.boundingRect(inside.view(np.uint8)), (2, 2)).cumsum(0)
+    return np.column_stack([corners / inside.shape[::-1], (2, 3)])
