@@ -2,8 +2,8 @@
 
     python benchmarks/waiting.py OTHER_CHECKOUT [--methods python quick ...]
 
-"python" is `quick` from Python, with its imports. The others are whole workflows, with overlays and the report. Both
-checkouts run at the same time, so that they meet the same load. A small run before compiles their loops.
+"python" is `quick` from Python, with its imports. The others are whole workflows, with overlays and the report, and
+"demo" has its own videos. Both checkouts start each method at the same time. A small run before compiles their loops.
 """
 
 from __future__ import annotations
@@ -20,13 +20,15 @@ from pathlib import Path
 from peers import CLIP, alone, raft_pair
 from runs import ROOT, markdown, provenance
 
-METHODS = ("python", "quick", "motion-model", "cadex-fast", "omnimotion-fast")
+MODELS = ("motion-model", "cadex-fast", "omnimotion-fast")
+METHODS = ("python", "chain", "draft", "quick", *MODELS, "demo")
 TRACK = "import sys, everypoint; everypoint.track(sys.argv[1])"
 
 
-def seconds(checkout: Path, *methods: str, **config: object) -> float:
-    """Of a command and all its children."""
-    words = ["-m", "everypoint", "run", str(CLIP), "--cores", "1", "--methods", *methods]
+def cost(checkout: Path, *methods: str, **config: object) -> tuple[float, float, float]:
+    """The seconds of a command and all its children, the MB of the largest of them, and the MB of its files."""
+    words = ["demo"] if methods == ("demo",) else ["run", str(CLIP), "--methods", *methods]
+    words = ["-m", "everypoint", *words, "--cores", "1"]
     command = [sys.executable, *(["-c", TRACK, str(CLIP)] if methods == ("python",) else words)]
     names = {
         "PYTHONPATH": str(checkout),
@@ -38,16 +40,16 @@ def seconds(checkout: Path, *methods: str, **config: object) -> float:
         Path(folder, "workflow_config.yaml").write_text(json.dumps({"seed": 0} | config))
         with subprocess.Popen(command, cwd=folder, env=os.environ | names, stdout=subprocess.DEVNULL) as process:
             _, status, usage = os.wait4(process.pid, 0)
+        disk = sum(path.stat().st_size for path in Path(folder).rglob("*") if path.is_file())
     if status:
         sys.exit(f"{methods} has failed in {checkout}")
-    return usage.ru_utime + usage.ru_stime
+    return usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024, disk / 1e6
 
 
-def measured(checkout: Path, methods: list[str]) -> list[float]:
-    """The seconds of each method."""
-    few = {name: {"optimize": {"steps": 3}} for name in METHODS[2:4] if name in methods}
-    seconds(checkout, "quick", *few, frames={"max_frames": 6}, overrides=few)
-    return [seconds(checkout, method) for method in methods]
+def warm_up(checkout: Path) -> None:
+    """Compile its loops."""
+    few = {name: {"optimize": {"steps": 3}} for name in MODELS}
+    cost(checkout, "quick", *few, frames={"max_frames": 6}, overrides=few)
 
 
 if __name__ == "__main__":
@@ -55,9 +57,12 @@ if __name__ == "__main__":
     parser.add_argument("other", type=Path)
     parser.add_argument("--methods", nargs="+", default=METHODS, choices=METHODS)
     given, pair = parser.parse_args(), alone(raft_pair)
+    both, rows = (given.other.resolve(), ROOT), []
     with ThreadPoolExecutor(2) as pool:
-        both = zip(given.methods, *pool.map(measured, (given.other.resolve(), ROOT), [given.methods] * 2), strict=True)
-    rows = [
-        [name, f"{other:.0f}", f"{own:.0f}", f"{own / other:.0%}", f"{own / pair:.1f}"] for name, other, own in both
-    ]
-    print(provenance(), markdown(["", "other, s", "this, s", "share", f"RAFT pairs of {pair:.1f} s"], rows), sep="\n\n")
+        list(pool.map(warm_up, both))
+        for name in given.methods:
+            (other, *_), (own, *sizes) = pool.map(cost, both, [name] * 2)
+            times = f"{other:.1f}", f"{own:.1f}", f"{own / other:.0%}", f"{own / pair:.1f}"
+            rows.append([name, *times, *(f"{size:.0f}" for size in sizes)])
+    header = ["", "other, s", "this, s", "share", f"RAFT pairs of {pair:.1f} s", "memory MB", "disk MB"]
+    print(provenance(), markdown(header, rows), sep="\n\n")
