@@ -19,6 +19,7 @@ from torch import Tensor, nn
 from everypoint.artifacts.weights import check_fit, load_tensors
 from everypoint.config.cost import Size
 from everypoint.features.base import FeatureBackend
+from everypoint.host.progress import Progress
 from everypoint.networks.winograd import Winograd
 from everypoint.numerics.reproducible import full_precision, replace_layers, replace_pointwise, side_by_side
 
@@ -126,9 +127,10 @@ class ThreeStages(ResNetFeatures):
         """The features times 255 as uint8, in half the memory. None of them is negative."""
         h, w, _ = self._options.map_size(Size(*frames.shape[:3]))
         found = np.empty((len(frames), h, w, 448), np.uint8)
-        with full_precision():
+        with full_precision(), Progress(len(frames), "features", unit="frames") as progress:
             for out, cells in zip(found, self.maps(frames, h, w), strict=True):
                 out[:] = torch.from_numpy(cells).mul(255).round_().byte().numpy()
+                progress.advance()
         return found
 
     def _cells(self, *stages: Tensor) -> Tensor:

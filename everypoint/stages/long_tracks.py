@@ -17,9 +17,11 @@ from everypoint.config.features import ResNet
 from everypoint.config.long_tracks import MOST_FRAMES, LongTrackOptions, too_long
 from everypoint.config.trackers import ModelPreset
 from everypoint.errors import InputError
+from everypoint.host.progress import within
 from everypoint.jobs.device import prepare
 
 VERSION = 2
+FEATURES = 0.35  # ResNet's share of the job's progress
 
 
 def run(
@@ -62,7 +64,8 @@ def run(
     images, place = load_frames(folder), prepare(device if preset.track_sources else "cpu", threads)
     maps = checked = load_features(features) if features else None
     if weights := options.get("resnet"):
-        maps = ThreeStages(ResNet(weights=weights), place).in_bytes(images)
+        with within(0, FEATURES):
+            maps = ThreeStages(ResNet(weights=weights), place).in_bytes(images)
         checked = maps[..., LAYER2]
     appearance = compact(checked) if checked is not None else np.zeros((meta.frames, 1, 1, 0), np.int8)
     if maps is not None:
@@ -72,7 +75,8 @@ def run(
     parts = [none]
     if preset.flow is not None:
         source: Any = FlowStore([Path(shard) for shard in flow]) if flow else preset.flow
-        parts.append(chained_tracks(images, source, appearance, chosen, seed, threads))
+        with within(FEATURES if weights else 0, 1):
+            parts.append(chained_tracks(images, source, appearance, chosen, seed, threads))
     chained = len(parts[-1].xy)  # the other sources know their own occlusions
     for source in preset.track_sources.values():
         found = source.open(preset.sparse.per_pair, place).tracks(SparseVideo(images, meta, place=file), seed)

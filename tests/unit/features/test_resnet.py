@@ -54,9 +54,12 @@ def test_three_stages_are_those_of_timm_in_the_cells_of_the_second(tmp_path):
         np.testing.assert_allclose(ours, F.normalize(theirs, dim=0), atol=1e-3)  # float16
 
 
-def test_three_stages_in_bytes_contain_the_features_of_two(tmp_path):
+def test_three_stages_in_bytes_contain_the_features_of_two(tmp_path, monkeypatch):
+    shares = []
+    monkeypatch.setattr("everypoint.host.progress.listeners", [shares.append])
     options = ResNet(weights=random_resnet(tmp_path)[1])
     frames = np.random.default_rng(0).integers(0, 255, (2, 40, 56, 3), np.uint8)
     found = ThreeStages(options).in_bytes(frames) / 255
+    assert shares == [0.5, 1]
     np.testing.assert_allclose(found, ThreeStages(options).features(frames), atol=0.57 / 255)  # rounded, in float16
     np.testing.assert_allclose(found[..., LAYER2], options.open("cpu").features(frames), atol=0.57 / 255)

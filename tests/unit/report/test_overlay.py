@@ -170,3 +170,13 @@ def test_the_file_decodes_to_the_right_count_and_size(tmp_path: Path, trails: bo
     assert shapes == [(76, 100, 3)] * 7 or shapes == [(74, 100, 3)] * 7
     assert shapes[0][:2] == overlay.overlay_size(75, 101, 120)
     assert [file.name for file in path.parent.iterdir()] == ["overlay.mp4"]
+
+
+def test_trails_are_their_faded_strokes_composited_in_order():
+    random, canvas, true = np.random.default_rng(0), overlay._TrailCanvas((9, 13), 4), np.zeros((9, 13, 4))
+    for _ in range(40):
+        alpha = random.integers(0, 256, (9, 13, 1)) * (random.random((9, 13, 1)) < 0.1)
+        drawn = np.dstack([alpha * random.random((9, 13, 3)), alpha]).astype(np.uint8)
+        canvas.add(drawn, np.zeros(2, int))
+        true = drawn + true * overlay.TRAIL_END ** (1 / 4) * (1 - alpha / 255)
+        np.testing.assert_allclose(canvas.layer, true, atol=0.011)  # fainter pixels are left as they are
