@@ -5,6 +5,7 @@ from __future__ import annotations
 import cv2
 import numpy as np
 
+from everypoint.flow.warps import resized
 from everypoint.segmentation.sam2 import Answer, Features, Sam2
 
 POSSIBLE = -2.0  # logit from which a pixel may still belong to a clicked thing
@@ -31,7 +32,7 @@ def best_answer(sam: Sam2, image: Features, points: np.ndarray, prior: np.ndarra
     def score(answer: Answer) -> float:
         if points[0, 2] != 2:
             return answer.quality
-        fine = cv2.resize(answer.logits, None, fx=4, fy=4)  # whole cells would outweigh a small lead in the rating
+        fine = resized(answer.logits, (sam.options.size,) * 2)  # whole cells would outweigh a small lead in the rating
         boxes = np.stack([_box(fine > 0), points[:2]])[..., :2]
         shared = (boxes[:, 1].min(0) - boxes[:, 0].max(0)).clip(0).prod()
         return answer.quality + float(shared / max(np.diff(boxes, axis=1).prod(2).sum() - shared, 1e-9))
