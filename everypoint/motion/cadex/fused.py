@@ -25,11 +25,11 @@ from torch import Tensor
 from torch.autograd.function import once_differentiable
 
 from everypoint.motion.cadex import monotone
+from everypoint.motion.layers.couplings import has_compiled_loops
 from everypoint.numerics.reproducible import linear
 
 SLOPE = 0.01  # of the leaky rectifiers
-COMPILED = ("cpu",)  # devices on which training uses compiled loops
-VECTOR = 32  # those loops are twice as fast over a multiple of this many channels, so zeros are added
+VECTOR = 32  # compiled loops are twice as fast over a multiple of this many channels, so zeros are added
 POINTS_AT_ONCE = 16384  # on a CPU; with fewer, the additional calls cost more than the cache saves
 
 
@@ -70,7 +70,7 @@ def run(route: Route, points: Tensor, frames: Tensor, blocks: tuple[BlockWeights
         frames: int64 [legs, N], the points' frames.
         blocks: the weights.
     """
-    looped = torch.is_grad_enabled() and points.device.type in COMPILED and blocks[0].table.dtype == torch.float32
+    looped = torch.is_grad_enabled() and has_compiled_loops(points.device) and blocks[0].table.dtype == torch.float32
     if looped:
         more = 0, -blocks[0].table.shape[1] % VECTOR
         blocks = tuple(of._replace(table=F.pad(of.table, more), middle=F.pad(of.middle, more)) for of in blocks)

@@ -12,12 +12,11 @@ from torch import Tensor, nn
 from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.config.models import Lattice
 from everypoint.geometry import denormalise, normalise
-from everypoint.motion.layers.couplings import Chain
+from everypoint.motion.layers.couplings import Chain, has_compiled_loops
 from everypoint.motion.layers.grids import DepthGrid, bilinear_rows
 from everypoint.motion.model import Transported, VideoModel
 from everypoint.numerics import bilinear
 
-COMPILED = ("cpu",)  # devices that use compiled loops
 LEVELS = ((8.0, 8.0, 4.0), (8 / 3, 8 / 3, 1.0), (1.0, 1.0, 0.15))  # frames per node, cells per node, weight
 SEEN, ROUND_TRIP = 0.15, 0.1  # a point is seen if its cosine exceeds SEEN + ROUND_TRIP log(1 + px of the round trip)
 UNKNOWN = 0.45  # cosine without features
@@ -91,7 +90,7 @@ class LatticeBijection(Chain):
         return (value - shift) * (root - slope) if inverse else value * (root + slope) + shift
 
     def _coupled(self, coordinates: list[Tensor], frame: Tensor, parts: Tensor, inverse: bool) -> list[Tensor]:
-        if parts.device.type not in COMPILED:
+        if not has_compiled_loops(parts.device):
             return super()._coupled(coordinates, frame, parts, inverse)
         from everypoint.motion.lattice.loops import Couplings  # slow import
 

@@ -7,6 +7,13 @@ from typing import Any
 import torch
 from torch import Tensor, nn
 
+COMPILED = ("cpu",)
+
+
+def has_compiled_loops(device: torch.device) -> bool:
+    """Whether the couplings of any model may run as compiled loops there. Other devices use plain torch."""
+    return device.type in COMPILED
+
 
 class Chain(nn.Module):
     """M: (local point, frame) <-> canonical point. Exactly invertible, so i -> j -> k equals i -> k.

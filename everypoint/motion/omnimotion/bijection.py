@@ -20,13 +20,12 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from everypoint.config.models import NvpOptions
-from everypoint.motion.layers.couplings import Chain
+from everypoint.motion.layers.couplings import Chain, has_compiled_loops
 from everypoint.motion.layers.linear import DrawnLinear, by_rays, dense
 from everypoint.motion.omnimotion.hashgrid import HashNet
 from everypoint.motion.omnimotion.networks import GaborNet, Periodic
 from everypoint.numerics.reproducible import fast
 
-COMPILED = ("cpu",)  # devices that may use compiled loops
 SLOPE = 0.01  # of the leaky rectifiers
 LOG_SCALE_LIMIT = 8.0
 SHIFT_LIMIT = 8.0  # the box of a frame is 2 wide
@@ -211,7 +210,7 @@ class NvpBijection(Chain):
         return value * scale + shift if inverse else (value - shift) / scale
 
     def _coupled(self, coordinates: list[Tensor], frame: Tensor, parts: FrameParts, inverse: bool) -> list[Tensor]:
-        if not (parts.compiled and frame.device.type in COMPILED and fast(parts.blocks[0]) and len(frame)):
+        if not (parts.compiled and has_compiled_loops(frame.device) and fast(parts.blocks[0]) and len(frame)):
             return super()._coupled(coordinates, frame, parts, inverse)
         from everypoint.motion.omnimotion.loops import Couplings  # slow import
 

@@ -47,7 +47,7 @@ def test_compiled_loops_agree_with_torch(wild, monkeypatch):
     made, (i, j), found = bijection(FRAMES, wild=wild, blocks=6), frames(500), []
     points = (box_points(500) * 2).requires_grad_()  # also in both tails
     for devices in (("cpu",), ()):
-        monkeypatch.setattr(fused, "COMPILED", devices)
+        monkeypatch.setattr("everypoint.motion.layers.couplings.COMPILED", devices)
         out = made.carry(points, i, j, made.frame_parts())
         found.append((out.detach(), *gradients(out, points, *made.parameters())))
     assert not torch.equal(found[0][1], found[1][1])

@@ -16,10 +16,7 @@ import pytest
 import torch
 
 from everypoint.config.presets import load_preset
-from everypoint.motion.cadex import fused
 from everypoint.motion.fit import prepare
-from everypoint.motion.lattice import model as lattice
-from everypoint.motion.omnimotion import bijection
 from everypoint.motion.training.trainer import Trainer
 from tests.unit.motion.inputs.long_tracks import made as of_tracks
 from tests.unit.motion.training.made import SIZE, camera_matches, tiny_preset, with_long_range
@@ -36,8 +33,7 @@ READS = (
 @pytest.fixture(autouse=True)
 def as_on_cuda(monkeypatch):
     """Where steps have code for a CPU alone, that for CUDA is watched."""
-    for module in (fused, lattice, bijection):
-        monkeypatch.setattr(module, "COMPILED", ())
+    monkeypatch.setattr("everypoint.motion.layers.couplings.COMPILED", ())
 
 
 class ReadError(Exception):

@@ -97,7 +97,7 @@ def test_compiled_lattices_agree_with_torch(monkeypatch):
     points = (2.6 * torch.rand(300, 3, generator=generator, dtype=torch.float64) - 1.3).requires_grad_()  # also outside
     (i, j), weight = torch.randint(5, (2, 300), generator=generator), torch.randn(300, 3, generator=generator)
     for devices in (("cpu",), ()):
-        monkeypatch.setattr(lattice, "COMPILED", devices)
+        monkeypatch.setattr("everypoint.motion.layers.couplings.COMPILED", devices)
         parts = chain.frame_parts()
         out = chain.local(chain.canonical(points, i, parts), j, parts)
         found.append((out.detach(), *torch.autograd.grad((out * weight).sum(), (points, *chain.parameters()))))
