@@ -13,7 +13,7 @@ from everypoint.motion.cadex.features import FractionGrid, Plane, TimeGrid
 from everypoint.motion.cadex.fused import BlockWeights, Route, Stop
 from everypoint.motion.cadex.monotone import MonotonePiecewiseLinear
 from everypoint.motion.layers.couplings import Chain
-from everypoint.motion.layers.linear import DrawnLinear, dense
+from everypoint.motion.layers.linear import DrawnLinear
 
 PER_FRAME = {"factors": (2.5, 7.5, 20), "scale": 0.1}  # time grids that tell all frames apart from the first step on
 GUARD = 1e-3  # least spacing of the knots, and half of the least outer slope
@@ -129,9 +129,7 @@ class CadexBijection(Bijection):
 def _ready(conditioner: PlaneConditioner, time: Tensor) -> BlockWeights:
     """Weights of one block, with the first layer already applied to the planes and to the time."""
     columns = conditioner.spatial.weight.split([plane.table.shape[1] for plane in conditioner.planes], 1)
-    tables = [
-        dense(plane.table, weight.contiguous()) for plane, weight in zip(conditioner.planes, columns, strict=True)
-    ]
+    tables = [plane.table @ weight.T for plane, weight in zip(conditioner.planes, columns, strict=True)]
     return BlockWeights(
         torch.cat([*tables, conditioner.time(time) + conditioner.spatial.bias]),
         conditioner.middle.weight,

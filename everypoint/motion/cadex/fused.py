@@ -8,7 +8,7 @@
   tables are accumulated in place, in one buffer per step.
 * The piecewise-linear functions have explicit gradients (:mod:`everypoint.motion.cadex.monotone`).
 
-Training on a CPU runs all but the matrix products as compiled loops (:mod:`everypoint.motion.cadex.loops`).
+Training on a CPU runs as compiled loops (:mod:`everypoint.motion.cadex.loops`).
 
 No shape depends on a value, so the host never waits for the device. Coordinates keep their type; the networks run in
 the type of their weights.
@@ -29,7 +29,6 @@ from everypoint.motion.layers.couplings import has_compiled_loops
 from everypoint.numerics.reproducible import linear
 
 SLOPE = 0.01  # of the leaky rectifiers
-VECTOR = 32  # compiled loops are twice as fast over a multiple of this many channels, so zeros are added
 POINTS_AT_ONCE = 16384  # on a CPU; with fewer, the additional calls cost more than the cache saves
 
 
@@ -72,10 +71,22 @@ def run(route: Route, points: Tensor, frames: Tensor, blocks: tuple[BlockWeights
     """
     looped = torch.is_grad_enabled() and has_compiled_loops(points.device) and blocks[0].table.dtype == torch.float32
     if looped:
-        more = 0, -blocks[0].table.shape[1] % VECTOR
-        blocks = tuple(of._replace(table=F.pad(of.table, more), middle=F.pad(of.middle, more)) for of in blocks)
+        blocks = tuple(map(_padded, blocks))
     flat = (tensor for block in blocks for tensor in block)
     return _Chain.apply(route._replace(looped=looped), points.contiguous(), frames, *flat)
+
+
+def _padded(block: BlockWeights) -> BlockWeights:
+    """The same network with zeros that fill the last vector of both hidden layers."""
+    from everypoint.numerics.vectors import LANES  # slow import
+
+    second, first = (-width % LANES for width in block.middle.shape)
+    return block._replace(
+        table=F.pad(block.table, (0, first)) if first else block.table,
+        middle=F.pad(block.middle, (0, first, 0, second)),
+        middle_bias=F.pad(block.middle_bias, (0, second)),
+        last=F.pad(block.last, (0, second)),
+    )
 
 
 class _Cells(NamedTuple):
@@ -102,11 +113,9 @@ class _Looped(NamedTuple):
     """What the compiled loops keep for the backward pass."""
 
     stop: Stop
-    frame: Tensor
-    kept: Tensor  # [2, n] tanh of the other coordinates
-    hidden: Tensor
-    second: Tensor
-    slopes: Tensor  # [11, n] derivatives of the result by the raw parameters and by the coordinate
+    inputs: tuple  # of the network, with its second layer
+    by_raw: np.ndarray  # [n, 10] derivatives of the result by the raw parameters
+    by_value: Tensor  # [n]
 
 
 def _cells(kept: tuple[Tensor, Tensor], resolutions: tuple[int, ...], kind: torch.dtype) -> _Cells:
@@ -204,7 +213,7 @@ def _network(hidden: Tensor, block: BlockWeights) -> tuple[Tensor, Tensor]:
     return second, torch.addmm(block.last_bias[:, None], block.last, second.t()).sigmoid_()
 
 
-def _network_back(raw: Tensor, saved: _Saved | _Looped, block: BlockWeights, into: BlockWeights) -> Tensor:
+def _network_back(raw: Tensor, saved: _Saved, block: BlockWeights, into: BlockWeights) -> Tensor:
     """The gradient [n, width] of the first layer from that of the raw parameters [10, n]."""
     into.last.addmm_(raw, saved.second)
     into.last_bias.add_(raw.sum(1))
@@ -227,28 +236,30 @@ def _looped(stop: Stop, coordinates: list[Tensor], block: BlockWeights, frame: T
     """:func:`_pass` with compiled loops."""
     from everypoint.motion.cadex import loops  # slow import
 
-    value, table = coordinates[stop.axis], block.table.detach()
-    kept = torch.stack(coordinates[: stop.axis] + coordinates[stop.axis + 1 :]).float().tanh_()
-    hidden, slopes = table.new_empty(len(value), table.shape[1]), table.new_empty(11, len(value))
-    where = table.numpy(), np.array(route.resolutions), kept.numpy(), frame.numpy()
-    loops.look_up(*where, np.float32(SLOPE), hidden.numpy())
-    second, share = _network(hidden, block)
-    coordinates[stop.axis] = out = torch.empty_like(value)
-    loops.monotone(value.detach().numpy(), share.numpy(), route.guard, stop.inverse, out.numpy(), slopes.numpy())
-    return _Looped(stop, frame, kept, hidden, second, slopes)
+    kept = _columns([of.float().tanh() for axis, of in enumerate(coordinates) if axis != stop.axis])
+    second, by_value = kept.new_empty(len(kept), len(block.middle)), kept.new_empty(len(kept))
+    times = frame.numpy() + _nodes(route)
+    layout = loops.Layout(route.resolutions, tuple(range(block.table.shape[1] // loops.LANES)))
+    inputs = _arrays(block), layout, kept.numpy(), times, np.float32(SLOPE), second.numpy()
+    loops.network(*inputs)
+    share = F.linear(second, block.last, block.last_bias).sigmoid_().numpy()
+    coordinates[stop.axis] = value = coordinates[stop.axis].clone()
+    loops.monotone(value.numpy(), share, route.guard, stop.inverse, by_value.numpy())
+    return _Looped(stop, inputs, share, by_value)
 
 
 def _looped_back(grads: list[Tensor], saved: _Looped, block: BlockWeights, into: BlockWeights, route: Route) -> None:
     """:func:`_pass_back` with compiled loops."""
     from everypoint.motion.cadex import loops
 
-    axis, of_kept = saved.stop.axis, torch.empty_like(saved.kept)
-    chained = saved.slopes * grads[axis]
-    of_hidden = _network_back(chained[:10], saved, block, into)
-    where = block.table.detach().numpy(), np.array(route.resolutions), saved.kept.numpy(), saved.frame.numpy()
-    loops.look_up_back(*where, of_hidden.numpy(), into.table.numpy(), of_kept.numpy())
-    grads[:] = [grad + more for grad, more in zip(grads[:axis] + grads[axis + 1 :], of_kept, strict=True)]
-    grads.insert(axis, chained[10])
+    grad = grads.pop(saved.stop.axis)
+    of_kept = torch.from_numpy(loops.network_back(*saved.inputs, saved.by_raw, grad.numpy(), _arrays(into)))
+    grads[:] = [other + more for other, more in zip(grads, of_kept.unbind(1), strict=True)]
+    grads.insert(saved.stop.axis, grad * saved.by_value)
+
+
+def _arrays(block: BlockWeights) -> tuple[np.ndarray, ...]:
+    return tuple(tensor.detach().numpy() for tensor in block)
 
 
 class _Chain(torch.autograd.Function):

@@ -1,19 +1,32 @@
-"""All of a CaDeX++ coupling but its matrix products as compiled loops, for training on a CPU.
+"""A CaDeX++ coupling as compiled loops, for training on a CPU.
 
 :mod:`everypoint.motion.cadex.fused` has the same in torch, and :mod:`everypoint.motion.cadex.monotone` the
-formulas of the piecewise-linear function.
+formulas of the piecewise-linear function. ``block`` is the arrays of its ``BlockWeights``, whose widths are multiples
+of ``LANES``. A few points at a time pass through the whole network, so its layers stay in the processor's cache.
 """
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 import numpy as np
 
-from everypoint.numerics.compiled import compiled
+from everypoint.numerics.compiled import compiled, inlined
+from everypoint.numerics.vectors import LANES, larger, load, store, total, zeros
 
 ONE, ZERO = np.float32(1), np.float32(0)
+TILE = 64  # points
+Arrays = tuple[np.ndarray, ...]
 
 
-@compiled
+class Layout(NamedTuple):
+    """Of the first layer's table."""
+
+    sizes: tuple[int, ...]  # nodes per side of the planes
+    vectors: tuple[int, ...]  # of a row. The compiler knows the length of a tuple, and unrolls loops over a row
+
+
+@inlined
 def _cell(coordinate: np.float32, size: int) -> tuple[int, np.float32]:
     """The lower node of a coordinate in [-1, 1] and the position after it. NaN stays a value and is never an index."""
     where = (coordinate + ONE) * np.float32((size - 1) / 2)
@@ -22,75 +35,153 @@ def _cell(coordinate: np.float32, size: int) -> tuple[int, np.float32]:
 
 
 @compiled
-def look_up(
-    table: np.ndarray, sizes: np.ndarray, kept: np.ndarray, frames: np.ndarray, slope: np.float32, out: np.ndarray
+def _look_up(
+    table: np.ndarray, layout: Layout, kept: np.ndarray, times: np.ndarray, slope: np.float32, out: np.ndarray
 ) -> None:
-    """Write the first hidden layer [n, width] at ``kept`` [2, n], from planes of these sizes and then the times."""
-    nodes, width = (sizes * sizes).sum(), table.shape[1]
+    """Write the first hidden layer [n, width] at ``kept`` [n, 2], from the planes and the rows ``times``."""
+    width = LANES * len(layout.vectors)
     for n in range(len(out)):
-        hidden, first = out[n], 0
-        time = table[nodes + frames[n]]
-        for k in range(width):
-            hidden[k] = time[k]
-        for size in sizes:
-            (row, a), (column, b) = _cell(kept[0, n], size), _cell(kept[1, n], size)
-            at, first = first + row * size + column, first + size * size
-            upper, lower = table[at : at + 2], table[at + size : at + size + 2]
+        for k in range(0, width, LANES):
+            store(out, n * width + k, load(table, times[n] * width + k))
+    first = 0
+    for size in layout.sizes:
+        for n in range(len(out)):
+            (row, a), (column, b) = _cell(kept[n, 0], size), _cell(kept[n, 1], size)
+            upper = (first + row * size + column) * width
+            lower = upper + size * width
             w00, w01, w10, w11 = (ONE - a) * (ONE - b), (ONE - a) * b, a * (ONE - b), a * b
-            for k in range(width):
-                hidden[k] += w00 * upper[0, k] + w01 * upper[1, k] + w10 * lower[0, k] + w11 * lower[1, k]
-        for k in range(width):
-            hidden[k] = hidden[k] * (ONE if hidden[k] > 0 else slope)
+            for k in range(0, width, LANES):
+                part = load(out, n * width + k) + w00 * load(table, upper + k) + w01 * load(table, upper + width + k)
+                store(out, n * width + k, part + w10 * load(table, lower + k) + w11 * load(table, lower + width + k))
+        first += size * size
+    for k in range(0, out.size, LANES):
+        store(out, k, larger(slope * load(out, k), load(out, k)))
+
+
+@inlined
+def _add(array: np.ndarray, index: int, vector: np.ndarray) -> None:
+    store(array, index, load(array, index) + vector)
 
 
 @compiled
-def look_up_back(
+def _look_up_back(
     table: np.ndarray,
-    sizes: np.ndarray,
+    layout: Layout,
     kept: np.ndarray,
-    frames: np.ndarray,
+    times: np.ndarray,
     grad: np.ndarray,
     of_table: np.ndarray,
     of_kept: np.ndarray,
 ) -> None:
-    """From the gradient [n, width] before the rectifier, add the table's and write that [2, n] before the tanh."""
-    nodes, width = (sizes * sizes).sum(), table.shape[1]
+    """From the gradient [n, width] before the rectifier, add the table's and that [n, 2] before the tanh."""
+    width = LANES * len(layout.vectors)
     for n in range(len(grad)):
-        given, first, by_a, by_b = grad[n], 0, ZERO, ZERO
-        time = of_table[nodes + frames[n]]
-        for k in range(width):
-            time[k] += given[k]
-        for size in sizes:
-            (row, a), (column, b) = _cell(kept[0, n], size), _cell(kept[1, n], size)
-            at, first = first + row * size + column, first + size * size
-            upper, lower = table[at : at + 2], table[at + size : at + size + 2]
-            d00, d01, d10, d11 = ZERO, ZERO, ZERO, ZERO
-            for k in range(width):
-                d00, d01 = d00 + given[k] * upper[0, k], d01 + given[k] * upper[1, k]
-                d10, d11 = d10 + given[k] * lower[0, k], d11 + given[k] * lower[1, k]
-            by_a += np.float32((size - 1) / 2) * ((d10 - d00) * (ONE - b) + (d11 - d01) * b)
-            by_b += np.float32((size - 1) / 2) * ((d01 - d00) * (ONE - a) + (d11 - d10) * a)
-            for corner in range(4):
-                into = of_table[at + (corner >> 1) * size + (corner & 1)]
-                weight = (a if corner >> 1 else ONE - a) * (b if corner & 1 else ONE - b)
-                for k in range(width):
-                    into[k] += weight * given[k]
-        of_kept[0, n], of_kept[1, n] = by_a * (ONE - kept[0, n] ** 2), by_b * (ONE - kept[1, n] ** 2)
+        for k in range(0, width, LANES):
+            _add(of_table, times[n] * width + k, load(grad, n * width + k))
+    first = 0
+    for size in layout.sizes:
+        half = np.float32((size - 1) / 2)
+        for n in range(len(grad)):
+            (row, a), (column, b) = _cell(kept[n, 0], size), _cell(kept[n, 1], size)
+            upper = (first + row * size + column) * width
+            lower = upper + size * width
+            d00 = d01 = d10 = d11 = zeros()
+            for k in range(0, width, LANES):
+                given = load(grad, n * width + k)
+                d00, d01 = d00 + given * load(table, upper + k), d01 + given * load(table, upper + width + k)
+                d10, d11 = d10 + given * load(table, lower + k), d11 + given * load(table, lower + width + k)
+                _add(of_table, upper + k, (ONE - a) * (ONE - b) * given)
+                _add(of_table, upper + width + k, (ONE - a) * b * given)
+                _add(of_table, lower + k, a * (ONE - b) * given)
+                _add(of_table, lower + width + k, a * b * given)
+            of_kept[n, 0] += half * (ONE - kept[n, 0] ** 2) * total((d10 - d00) * (ONE - b) + (d11 - d01) * b)
+            of_kept[n, 1] += half * (ONE - kept[n, 1] ** 2) * total((d01 - d00) * (ONE - a) + (d11 - d10) * a)
+        first += size * size
 
 
 @compiled
-def monotone(
-    value: np.ndarray, share: np.ndarray, guard: float, inverse: bool, out: np.ndarray, slopes: np.ndarray
+def _leaky_back(grad: np.ndarray, out: np.ndarray, slope: np.float32) -> None:
+    for k in range(grad.size):
+        grad.flat[k] *= ONE if out.flat[k] > 0 else slope
+
+
+@compiled
+def _add_product(into: np.ndarray, grad: np.ndarray, inputs: np.ndarray) -> None:
+    product = np.dot(grad.T, inputs)
+    for k in range(0, into.size, LANES):
+        _add(into, k, load(product, k))
+
+
+@compiled
+def network(
+    block: Arrays, layout: Layout, kept: np.ndarray, times: np.ndarray, slope: np.float32, second: np.ndarray
 ) -> None:
-    """Write f(v) [n] of the sigmoids ``share`` [10, n], and its derivatives [11, n] by the raw parameters and by v."""
-    a, b = (4, 0) if inverse else (0, 4)  # first rows of the spacings in the argument and in the value
+    """Write the second hidden layer [n, width / 2]."""
+    table, middle, bias = block[0], np.ascontiguousarray(block[1].T), block[2]
+    room = np.empty((TILE, table.shape[1]), np.float32)
+    for first in range(0, len(kept), TILE):
+        out = second[first : first + TILE]
+        hidden = room[: len(out)]
+        _look_up(table, layout, kept[first:], times[first:], slope, hidden)
+        np.dot(hidden, middle, out)
+        for row in range(0, out.size, len(bias)):
+            for k in range(0, len(bias), LANES):
+                value = load(out, row + k) + load(bias, k)
+                store(out, row + k, larger(slope * value, value))
+
+
+@compiled
+def network_back(
+    block: Arrays,
+    layout: Layout,
+    kept: np.ndarray,
+    times: np.ndarray,
+    slope: np.float32,
+    second: np.ndarray,
+    by_raw: np.ndarray,
+    grad: np.ndarray,
+    into: Arrays,
+) -> np.ndarray:
+    """The gradient [n, 2] before the tanh from that of the result [n]. Those of the weights are added to ``into``."""
+    table, middle, _, last, _ = block
+    of_table, of_middle, of_bias, of_last, of_last_bias = into
+    of_kept = np.zeros_like(kept)
+    for first in range(0, len(kept), TILE):
+        tile = slice(first, first + TILE)
+        of_raw = np.empty_like(by_raw[tile])
+        for n in range(len(of_raw)):
+            for k in range(10):
+                of_raw[n, k] = by_raw[first + n, k] * grad[first + n]
+                of_last_bias[k] += of_raw[n, k]
+        _add_product(of_last, of_raw, second[tile])
+        of_second = np.dot(of_raw, last)
+        _leaky_back(of_second, second[tile], slope)
+        for row in range(0, of_second.size, len(of_bias)):
+            for k in range(0, len(of_bias), LANES):
+                _add(of_bias, k, load(of_second, row + k))
+        of_hidden = np.dot(of_second, middle)
+        hidden = np.empty_like(of_hidden)
+        _look_up(table, layout, kept[tile], times[tile], slope, hidden)  # again, which is faster than storing it
+        _add_product(of_middle, of_second, hidden)
+        _leaky_back(of_hidden, hidden, slope)
+        _look_up_back(table, layout, kept[tile], times[tile], of_hidden, of_table, of_kept[tile])
+    return of_kept
+
+
+@compiled
+def monotone(value: np.ndarray, share: np.ndarray, guard: float, inverse: bool, slope_at: np.ndarray) -> None:
+    """Replace v [n] by f(v), and the sigmoids ``share`` [n, 10] by its derivatives by the raw parameters.
+
+    ``slope_at`` [n] gets those by v.
+    """
+    a, b = (4, 0) if inverse else (0, 4)  # first columns of the spacings in the argument and in the value
     for n in range(len(value)):
         v, rest = value[n], 1 - guard
-        a0, a1 = guard + rest * share[a, n], guard + rest * share[a + 1, n]
-        a2, a3 = guard + rest * share[a + 2, n], guard + rest * share[a + 3, n]
-        b0, b1 = guard + rest * share[b, n], guard + rest * share[b + 1, n]
-        b2, b3 = guard + rest * share[b + 2, n], guard + rest * share[b + 3, n]
-        left, right = 2 * guard + (2 - 4 * guard) * share[8, n], 2 * guard + (2 - 4 * guard) * share[9, n]
+        a0, a1 = guard + rest * share[n, a], guard + rest * share[n, a + 1]
+        a2, a3 = guard + rest * share[n, a + 2], guard + rest * share[n, a + 3]
+        b0, b1 = guard + rest * share[n, b], guard + rest * share[n, b + 1]
+        b2, b3 = guard + rest * share[n, b + 2], guard + rest * share[n, b + 3]
+        left, right = 2 * guard + (2 - 4 * guard) * share[n, 8], 2 * guard + (2 - 4 * guard) * share[n, 9]
         t0, t1, t2, below, above = 1.0, 1.0, 0.0, 0.0, 0.0
         if v < -a1 - a0:
             t0, t1, below, slope = 0.0, 0.0, v + a1 + a0, 1 / left if inverse else left
@@ -102,11 +193,11 @@ def monotone(
             t2, slope = (v - a2) / a3, b3 / a3
         else:
             t2, above, slope = 1.0, v - a2 - a3, 1 / right if inverse else right
-        out[n] = (t0 - 1) * b0 + (t1 - 1) * b1 + t1 * b2 + t2 * b3 + slope * (below + above)
+        value[n] = (t0 - 1) * b0 + (t1 - 1) * b1 + t1 * b2 + t2 * b3 + slope * (below + above)
         for k, by_b in enumerate((t0 - 1, t1 - 1, t1, t2)):
-            slopes[a + k, n], slopes[b + k, n] = -slope * rest * by_b, rest * by_b
+            share[n, a + k] *= (ONE - share[n, a + k]) * np.float32(-slope * rest * by_b)
+            share[n, b + k] *= (ONE - share[n, b + k]) * np.float32(rest * by_b)
         tail = (2 - 4 * guard) * (-slope * slope if inverse else 1.0)
-        slopes[8, n], slopes[9, n], slopes[10, n] = tail * below, tail * above, slope
-    for k in range(10):
-        for n in range(len(value)):
-            slopes[k, n] *= share[k, n] * (ONE - share[k, n])
+        share[n, 8] *= (ONE - share[n, 8]) * np.float32(tail * below)
+        share[n, 9] *= (ONE - share[n, 9]) * np.float32(tail * above)
+        slope_at[n] = slope
