@@ -11,7 +11,17 @@ import numpy as np
 from everypoint.segmentation.answers import is_backdrop
 from everypoint.segmentation.history import Click
 from everypoint.segmentation.sam2 import Sam2
-from everypoint.segmentation.views import View, area_of, disc, logits_of, packed, unpacked, with_part
+from everypoint.segmentation.views import (
+    View,
+    area_of,
+    depth_of,
+    disc,
+    logits_of,
+    packed,
+    unpacked,
+    with_part,
+    without_crumbs,
+)
 
 SUPPORT_POINTS = 3  # on the shown mask, which tell the network what stays
 CENTRAL = 0.5  # a click's distance from the edge of the part that it means, over that of the part's middle, at least
@@ -43,6 +53,9 @@ def corrected(
             mask = np.maximum(mask, found) if click.inside else found
             if not click.inside or not view.cuts_off(view.cut(mask)):
                 break
+        if not click.inside:
+            clean = without_crumbs(shown, mask)
+            mask = clean if all(one.holds(clean) for one in kept) else mask
     return mask
 
 
@@ -91,7 +104,7 @@ def _proposals(
 
 def _support(mask: np.ndarray, click: Click) -> list[Click]:
     """Points deep inside a mask, far from the click and from each other."""
-    depth, (height, width) = _depth(mask > 0), mask.shape
+    depth, (height, width) = depth_of(mask > 0), mask.shape
     rows, columns = np.nonzero(depth)
     y, x = click.pixel(mask.shape)
     away = np.full(len(rows), np.inf)
@@ -111,10 +124,6 @@ def _offer(mask: np.ndarray, proposed: np.ndarray, click: Click) -> _Offer:
     thick = cv2.morphologyEx(differs.view(np.uint8), cv2.MORPH_OPEN, disc(1))
     parts = cv2.connectedComponents(thick if thick[at] else differs.view(np.uint8), connectivity=4)[1]
     part = parts == parts[at]
-    depth = _depth(part)
+    depth = depth_of(part)
     changed = with_part(mask, proposed, part, DAB * area_of(mask) ** 0.5, adds=click.inside)
     return _Offer(changed, area_of(part), bool(depth[at] >= CENTRAL * depth.max()))
-
-
-def _depth(inside: np.ndarray) -> np.ndarray:
-    return cv2.distanceTransform(np.pad(inside.view(np.uint8), 1), cv2.DIST_L2, 5)[1:-1, 1:-1]

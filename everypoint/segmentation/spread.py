@@ -5,7 +5,7 @@ from __future__ import annotations
 import cv2
 import numpy as np
 
-from everypoint.segmentation.views import area_of, disc, with_part
+from everypoint.segmentation.views import area_of, disc, with_part, without_crumbs
 
 SLIVER = 0.01  # radius of differences that are only another guess at the same edge, over the root of the object's area
 REACH = 0.1  # how far a part moves against its object from one frame to the next, in the same unit
@@ -46,7 +46,8 @@ class Change:
             self._part = part
             self._centre = centre
             self._largest = max(self._largest, area_of(part))
-        return with_part(shown, proposed, part, 3 * SLIVER * self._scale, adds=self._adds)
+        changed = with_part(shown, proposed, part, 3 * SLIVER * self._scale, adds=self._adds)
+        return changed if self._adds else without_crumbs(shown, changed)
 
     def _difference(self, old: np.ndarray, new: np.ndarray) -> np.ndarray:
         differs = (new > 0) & (old <= 0) if self._adds else (new <= 0) & (old > 0)

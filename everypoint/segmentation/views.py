@@ -14,6 +14,8 @@ CERTAIN = 6.0  # the largest logit that is kept
 MARGIN = 1.5  # sides of a crop over those of the object's box
 SQUARE = 0.7  # the shorter side of a crop over the longer, at least
 LEAST = 0.2  # its sides over the frame's longer side, at least
+CRUMB = 0.25  # area and thickness of a leftover over those of what was removed, at most
+SPECK = 0.008  # radius of a leftover that is always one, over the frame's longer side
 
 
 class View(NamedTuple):
@@ -90,6 +92,26 @@ def with_part(mask: np.ndarray, other: np.ndarray, part: np.ndarray, margin: flo
     """A mask with what another ``adds`` to it, or else removes, within ``margin`` px of the pixels of ``part``."""
     near = cv2.dilate(part.view(np.uint8), disc(max(margin, 2)))
     return np.where(near, np.maximum(mask, other) if adds else np.minimum(mask, other), mask)
+
+
+def depth_of(inside: np.ndarray) -> np.ndarray:
+    """How far pixels bool [H, W] are from the nearest one outside."""
+    return cv2.distanceTransform(np.pad(inside.view(np.uint8), 1), cv2.DIST_L2, 5)[1:-1, 1:-1]
+
+
+def without_crumbs(before: np.ndarray, after: np.ndarray) -> np.ndarray:
+    """A mask from which a part was removed, without the small, thin islands beside it. Each would take a click."""
+    left, speck = after > 0, SPECK * max(after.shape)
+    removed = (before > 0) & ~left
+    if not removed.any():
+        return after
+    count, islands, stats, _ = cv2.connectedComponentsWithStats(left.view(np.uint8))
+    near = cv2.dilate(removed.view(np.uint8), disc(2 * speck)) > 0
+    thick = depth_of(left) > max(speck, CRUMB * depth_of(removed).max())
+    crumbs = stats[:, cv2.CC_STAT_AREA] <= max(np.pi * speck**2, CRUMB * area_of(removed))
+    crumbs &= np.bincount(islands[near & left], minlength=count) > 0
+    crumbs[islands[thick]] = False
+    return np.where(crumbs[islands], np.float32(-CERTAIN), after)
 
 
 def overlap(one: np.ndarray, other: np.ndarray) -> float:
