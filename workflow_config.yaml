@@ -149,6 +149,9 @@ jobs:
   # Jobs that share one GPU, for small videos. Also start Snakemake with --resources gpu=N, where N is
   # this number times your GPUs.
   per_gpu: 1
+  # On a cluster, successive jobs of a video that need no GPU share a submission if one core takes
+  # less than this for all of them. 0: every job has its own.
+  group_minutes: 10.0
   # Store the frames of a video if they take at most this many megabytes. Longer videos are decoded
   # again whenever they are needed, unless a preset needs all frames at once.
   frames_mb: 500.0

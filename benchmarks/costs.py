@@ -22,7 +22,7 @@ from everypoint.plan.make import make_plan
 from everypoint.plan.needs import Needs
 from everypoint.plan.plan import Plan
 
-KEYED = ("flow", "features", "features_part", "depth", "sparse", "matches", "long_tracks")
+KEYED = ("flow", "features", "features_part", "depth", "sparse", "matches", "networks", "long_tracks")
 
 
 def wildcards_of(name: str, video: str) -> tuple[str, SimpleNamespace]:

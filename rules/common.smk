@@ -3,6 +3,7 @@
 import re
 
 from everypoint.plan.partial import partial as partial_report
+from everypoint.plan.placement import Placement
 from everypoint.plan.plan import stage_versions
 
 
@@ -17,6 +18,8 @@ wildcard_constraints:
 # What every job carries besides its options: raised when a stage would write something else, see everypoint/stages.
 VERSIONS = stage_versions()
 
+placement = Placement(workflow, needs)
+
 
 def products_of(video):
     """The input function for everything of one video that the report shows."""
@@ -27,3 +30,10 @@ def products_of(video):
         return plan.products(plan.videos.parts(video))
 
     return products
+
+
+def source_of(wildcards):
+    """The parameter source. A dry run does not read a new video, for there is no result to compare it with."""
+    if workflow.dryrun and plan.videos.is_new(wildcards.video):
+        return []
+    return plan.source(wildcards)

@@ -83,6 +83,8 @@ use rule torch_stage as sparse with:
         statistics="<results>/{video}/sparse/{key}/sparse.json",
     pathvars:
         job="sparse.{key}",
+    conda:
+        placement.environment("sparse")
     threads: 2
     resources:
         **needs.of("sparse"),
@@ -113,15 +115,41 @@ use rule torch_stage as matches with:
         version=VERSIONS["matches"],
 
 
+use rule torch_stage as networks with:
+    """The part of the long tracks that keeps a GPU busy. Where no GPU pays, the rule long_tracks does it."""
+    input:
+        **plan.frames("{video}"),
+    output:
+        temp(directory("<results>/{video}/networks/{key}")),
+    pathvars:
+        job="networks.{key}",
+    conda:
+        placement.environment("networks")
+    threads: 4
+    resources:
+        **needs.of("networks"),
+    params:
+        options=plan.of("long_tracks").options,
+        file=plan.of("long_tracks").file,
+        content=plan.of("long_tracks").content,
+        seed=plan.video_seed,
+        version=VERSIONS["networks"],
+
+
 use rule torch_stage as long_tracks with:
     """Thousands of long tracks, from which the fast models learn."""
     input:
         unpack(plan.of("long_tracks").inputs),
+        unpack(needs.networks),
         **plan.frames("{video}"),
     output:
         "<results>/{video}/long_tracks/{key}/long_tracks.npz",
     pathvars:
         job="long_tracks.{key}",
+    group:
+        placement.group("long_tracks")
+    conda:
+        placement.environment("long_tracks")
     threads: 4
     resources:
         **needs.of("long_tracks"),

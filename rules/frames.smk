@@ -16,7 +16,7 @@ checkpoint shots:
         **needs.of("shots"),
     params:
         entry=plan.entry,
-        source=plan.source,
+        source=source_of,
         options=plan.frames_options,
         version=VERSIONS["shots"],
     script:
@@ -32,11 +32,13 @@ use rule stage as frames with:
         meta="<results>/{video}/frames/video.json",
     pathvars:
         job="frames",
+    group:
+        placement.group("frames")
     resources:
         **needs.of("frames"),
     params:
         entry=plan.entry,
-        source=plan.source,
+        source=source_of,
         shot=plan.shot,
         options=plan.frames_options,
         version=VERSIONS["frames"],
@@ -97,7 +99,7 @@ use rule stage as queries with:
     localrule: True
     params:
         entry=plan.entry,
-        source=plan.source,
+        source=source_of,
         shot=plan.shot,
         beside=plan.beside,
         options=plan.query_options,

@@ -21,6 +21,8 @@ use rule stage as overlay with:
         ),
     pathvars:
         job="overlay.{preset}",
+    group:
+        placement.group("overlay")
     resources:
         **needs.of("overlay"),
     params:

@@ -11,6 +11,8 @@ use rule torch_stage as window with:
         temp(directory("<results>/{video}/window/{preset}/{shard}")),
     pathvars:
         job="window.{preset}.{shard}",
+    conda:
+        placement.environment("window")
     threads: 1
     resources:
         **needs.of("window"),
@@ -31,6 +33,8 @@ use rule torch_stage as optimize with:
         training="<results>/{video}/optimize/{preset}/train.jsonl",
     pathvars:
         job="optimize.{preset}",
+    conda:
+        placement.environment("optimize")
     threads: 1
     resources:
         **needs.of("optimize"),
@@ -56,6 +60,10 @@ use rule torch_stage as tracks with:
         table="<results>/{video}/tracks/{preset}/tracks.csv",
     pathvars:
         job="tracks.{preset}",
+    group:
+        placement.group("tracks")
+    conda:
+        placement.environment("tracks")
     threads: 4
     resources:
         **needs.of("tracks"),
@@ -75,6 +83,8 @@ use rule torch_stage as pseudo_depth with:
         "<results>/{video}/pseudo_depth/{preset}/pseudo_depth.npy",
     pathvars:
         job="pseudo_depth.{preset}",
+    group:
+        placement.group("pseudo_depth")
     threads: 1
     resources:
         **needs.of("pseudo_depth"),

@@ -64,7 +64,9 @@ def _search(colours: np.ndarray, core: np.ndarray, around: np.ndarray, price: np
     side, wide, places = int(np.sqrt(core.shape[1])), int(np.sqrt(around.shape[2])), len(price)
     total = np.empty((places - 1) * wide + places, np.float32)  # rows as wide as those of ``around``: one long loop
     for n in range(len(best)):
-        total[:], least, counted = 0, FAINT * core[n].max(), 0.0
+        total[:], least, counted = 0, 0.0, 0.0
+        for weight in core[n]:  # numba compiles an array's own maximum for a second
+            least = max(least, FAINT * weight)
         for p in range(0, side * side, 2):  # a chessboard
             if core[n, p] >= least:
                 first, weight, own = p // side * wide + p % side, core[n, p], colours[n, :, p]

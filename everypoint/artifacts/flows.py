@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import os
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -28,6 +29,8 @@ def encode_flow(flow: np.ndarray) -> np.ndarray:
     """
     with np.errstate(over="ignore"):  # the largest floats overflow to infinity, which is not representable either
         steps = np.round(np.asarray(flow, np.float32) * SCALE)
+    if steps.size and steps.min() >= -32767 and steps.max() <= 32767:
+        return steps.astype(np.int16)
     bad = ~(np.abs(steps) <= 32767)
     return np.where(bad, NOT_REPRESENTABLE, np.where(bad, 0, steps).astype(np.int16))
 
@@ -161,6 +164,11 @@ class FlowStore:
         path, row = self._where[source, target]
         self._check(path)
         return np.asarray(atomic.load_npy(path, mmap=True))[row]  # indexing a plain array is faster than a memmap
+
+    def check_all(self, threads: int) -> None:
+        """Compare all files with their hashes now, side by side."""
+        with ThreadPoolExecutor(threads) as pool:
+            list(pool.map(self._check, list(self._unchecked)))
 
     def _check(self, path: Path) -> None:
         """Compare a file with the hash in its manifest, the first time it is read."""

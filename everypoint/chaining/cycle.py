@@ -29,6 +29,7 @@ def step(store: Flows, i: int | np.ndarray, j: int | np.ndarray, xy: np.ndarray)
     there = xy + store.sample(i, j, xy)
     back = there + store.sample(j, i, there)
     error = length(back - xy)
-    lost = ~np.isfinite(error)
-    there[~np.isfinite(there).all(-1)] = xy[~np.isfinite(there).all(-1)]
-    return there.astype(np.float32), np.where(lost, np.inf, error).astype(np.float32)
+    if (lost := ~np.isfinite(error)).any():
+        error[lost] = np.inf
+        there = np.where(np.isfinite(there).all(-1, keepdims=True), there, xy)
+    return there.astype(np.float32, copy=False), error.astype(np.float32, copy=False)

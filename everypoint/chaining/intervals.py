@@ -39,12 +39,12 @@ class Arrivals(NamedTuple):
 
 
 def walk_tracks(
-    evidence: Evidence, queries: np.ndarray, frames: int, direct: LearnedTracks | None = None
+    evidence: Evidence, queries: np.ndarray, frames: int, direct: LearnedTracks | None = None, at_once: int = 0
 ) -> TrackArrays:
     """Track queries [N, 3] (t, x, y index) through ``frames`` frames, forwards and backwards in time.
 
     Every interval of the evidence's options that its flows hold is used. ``direct`` are tracks of the same queries by a
-    trained tracker, one more way to arrive in any frame.
+    trained tracker, one more way to arrive in any frame. ``at_once`` replaces ``ROWS_AT_ONCE``.
     """
     out = empty_tracks(frames, queries)
     cost = np.full((frames, len(queries)), np.inf, np.float32)
@@ -55,7 +55,7 @@ def walk_tracks(
         ahead, back = np.flatnonzero(start + away < frames), np.flatnonzero(start >= away)
         rows = np.concatenate([ahead, back])
         direction = np.repeat([1, -1], [len(ahead), len(back)])
-        for part in batches(len(rows), ROWS_AT_ONCE):
+        for part in batches(len(rows), at_once or ROWS_AT_ONCE):
             step = _Step(rows[part], start[rows[part]], direction[part], away)
             _arrive(evidence, out, cost, step, appearance, direct)
     return out

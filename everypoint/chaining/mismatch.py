@@ -44,11 +44,14 @@ def mismatched(
 
 
 def _traced(evidence: Evidence, i: np.ndarray, j: np.ndarray, xy: np.ndarray) -> np.ndarray:
-    """Points [n, 2] of frames i carried to frames j, one frame at a time; NaN where a flow on the way fails."""
-    at, xy = i.copy(), xy.copy()
-    while len(rows := np.flatnonzero((at != j) & np.isfinite(xy[:, 0]))):
-        to = at[rows] + np.sign(j - at)[rows]
-        there, error = step(evidence.store, at[rows], to, xy[rows])
-        holds = (error < evidence.options.cycle_threshold) & inside_index(there, *evidence.size)
-        at[rows], xy[rows] = to, np.where(holds[:, None], there, np.nan)
-    return xy
+    """Points [n, 2] of frames i carried to other frames j, one frame at a time; NaN where a flow on the way fails."""
+    found, rows = np.full_like(xy, np.nan), np.arange(len(xy))
+    while len(rows):
+        to = i + np.sign(j - i)
+        xy, error = step(evidence.store, i, to, xy)
+        holds = (error < evidence.options.cycle_threshold) & inside_index(xy, *evidence.size)
+        arrived = np.flatnonzero(holds & (to == j))
+        found[rows[arrived]] = xy[arrived]
+        going = np.flatnonzero(holds & (to != j))
+        rows, i, j, xy = (of.take(going, 0) for of in (rows, to, j, xy))
+    return found

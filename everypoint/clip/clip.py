@@ -29,7 +29,7 @@ from everypoint.config.sections import PaintOptions
 from everypoint.config.segmentation import Segmentation
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.variants import preset_of
-from everypoint.jobs import costs
+from everypoint.jobs import costs, devices
 from everypoint.jobs.device import torch_device
 from everypoint.live import LiveTracks, Rank, fields_of, rated_of
 from everypoint.numerics.modes import default_modes
@@ -131,7 +131,9 @@ class Clip:
         if footage is None:
             footage = Footage(frames, meta, entry if source is None else source, resized=source is None)
             footage = footage.with_options(device=device, seed=seed)
-        place = torch_device(footage.config.device) if preset.needs_device else "cpu"
+        device = footage.config.device
+        on_gpu = preset.uses_torch and device != "cpu" and devices.likely()  # which spares the import of torch
+        place = torch_device(device) if preset.needs_device or on_gpu else "cpu"
         inputs = stored or TrackInputs(frames, model=checkpoint)
         if isinstance(preset, ModelPreset) and isinstance(inputs.model, Path):
             from everypoint.motion.files import load_model

@@ -11,8 +11,9 @@ from typing import Any
 from everypoint.config.base import Method, Options
 from everypoint.config.checking import checked
 from everypoint.config.effects import warn_of_ignored
+from everypoint.config.features import Vit
 from everypoint.config.legacy import FORMER, FORMER_SECTIONS, successor, with_successors
-from everypoint.config.trackers import TRACKERS, Preset
+from everypoint.config.trackers import TRACKERS, ModelPreset, Preset
 from everypoint.config.yaml_file import read_yaml
 from everypoint.errors import ConfigError, nearest
 
@@ -82,10 +83,21 @@ def changed_preset(
     preset: Preset, name: str, changes: Mapping[str, Any], source: str, *, only_known: bool = False
 ) -> Preset:
     """Options that come from the preset ``name``, with checked changes; see :func:`laid_over`."""
+    if isinstance(preset, ModelPreset) and changes.get("source") == "cotracker":
+        preset = _parsed(laid_over(preset, _from_cotracker(preset)), source)
     value = laid_over(preset, changes, only_known=only_known)
     if name == "quick" and changes.get("points", ...) is None and "features" not in changes:
         value["features"] = None  # `points: null` has always meant that quick needs no weights
     return _parsed(value, source)
+
+
+def _from_cotracker(preset: ModelPreset) -> dict[str, Any]:
+    """The changes for which ``source: cotracker`` stands."""
+    changes = {"flow": None, "features": Vit(model="dinov2-vits14")}
+    if preset.long_tracks:  # whose features are whitened, which lowers all cosines
+        sparse = {"cotracker": {"grid": 48}, "appearance_threshold": 0.3}
+        return changes | {"sparse": sparse, "long_tracks": {"raft": None}}
+    return changes | {"sparse": {"cotracker": {"grid": 48}, "appearance_threshold": 0.5}, "refine": False}
 
 
 def check_overrides_for_all(changes: Mapping[str, Any], source: str) -> None:

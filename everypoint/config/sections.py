@@ -121,6 +121,11 @@ class ResourceOptions(Options):
 class JobsOptions(ResourceOptions):
     """How work is split into jobs, and the resources each job requests. Results do not depend on it."""
 
+    group_minutes: Annotated[float, Field(ge=0)] = Field(
+        10.0,
+        description="On a cluster, successive jobs of a video that need no GPU share a submission if one core takes "
+        "less than this for all of them. 0: every job has its own.",
+    )
     frames_mb: Annotated[float, Field(ge=0)] = Field(
         STORED_MB,
         description="Store the frames of a video if they take at most this many megabytes. Longer videos are decoded "

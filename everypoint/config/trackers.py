@@ -47,6 +47,11 @@ class Preset(Options):
         return True
 
     @property
+    def uses_torch(self) -> bool:
+        """Whether it can use a GPU, even if it would not keep one busy."""
+        return self.needs_device
+
+    @property
     def propagates(self) -> bool:
         """Whether it can carry masks and paint, for which it needs a motion model or dense tracks."""
         return self.follows_all or self.tracker == "model" or (self.tracker == "walk" and self.live_flow is not None)
@@ -157,6 +162,10 @@ class WalkPreset(FlowPreset):
         large = None if isinstance(self.features, ResNet) else self.features  # the flows take longer than ResNet
         return any(part is not None for part in (large, self.points, self.looks, self.alltracker))
 
+    @property
+    def uses_torch(self) -> bool:
+        return self.needs_device or self.features is not None
+
     def tracked_size(self, size: tuple[int, int]) -> tuple[int, int]:
         """Small frames are enlarged, see :mod:`everypoint.video.enlarged`.
 
@@ -176,6 +185,11 @@ class ModelPreset(Preset):
     implementation: ClassVar[str] = "everypoint.motion.inference.tracker"
 
     faster: Runtime[str] = Field("", description="The preset that a run suggests if this one would take hours.")
+    source: Runtime[Literal["cotracker"] | None] = Field(
+        None,
+        description="cotracker: learn from CoTracker's tracks instead of flows, checked by cycle consistency and "
+        "DINOv2. This sets `flow`, `features` and `sparse`, which further keys can change again.",
+    )
     flow: Flow | None = Field(Raft(), description="Optical flow. Null: matches come from `sparse` alone.")
     rival: Flow | None = Field(
         None, description="Flows of a second network, which carry a point where they fit its surroundings better."

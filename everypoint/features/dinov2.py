@@ -44,13 +44,15 @@ class Dinov2:
         state.pop("mask_token", None)
         check_fit(state, weight_shapes(), str(weights), MODEL)
         self._state = {key: tensor.float().to(device) for key, tensor in state.items()}
+        self._colours = torch.tensor([IMAGENET_MEAN, NETWORK.std], dtype=torch.float32, device=device)
         self._device = device
 
     def __call__(self, image: np.ndarray) -> np.ndarray:
         """The last tokens float32 [h, w, C] of an image uint8 [14 h, 14 w, 3] RGB."""
-        pixels = (image / np.float32(255) - np.array(IMAGENET_MEAN, np.float32)) / np.array(NETWORK.std, np.float32)
+        mean, deviation = self._colours
+        pixels = (torch.tensor(image, device=self._device) / 255 - mean) / deviation
         h, w = (side // NETWORK.patch for side in image.shape[:2])
-        patches = torch.from_numpy(pixels).to(self._device).view(h, NETWORK.patch, w, NETWORK.patch, 3)
+        patches = pixels.view(h, NETWORK.patch, w, NETWORK.patch, 3)
         weight, bias = self._layer("patch_embed.proj")
         x = linear(patches.permute(0, 2, 4, 1, 3).reshape(1, h * w, -1), weight.flatten(1), bias)
         x = torch.cat([self._state["cls_token"], x], 1) + position_table(self._state["pos_embed"], MODEL, (h, w))

@@ -64,6 +64,16 @@ class KeyFrames:
         self.times = times
         self.known = known
 
+    @staticmethod
+    def from_arrays(key_times: np.ndarray, key_edges: np.ndarray, key_cells: np.ndarray) -> KeyFrames:
+        """The inverse of :meth:`arrays`."""
+        frames = []
+        for edges, cells in zip(key_edges, key_cells, strict=True):
+            grid = Grid(*(np.append(0, ends[ends > 0]) for ends in edges))
+            h, w = grid.shape
+            frames.append(KeyFrame(grid, cells[: h * w].reshape(h, w, -1)))
+        return KeyFrames(key_times, dict(enumerate(frames)))
+
     def provide(self, keys: Iterable[int]) -> bool:
         """Make these key frames known; returns whether that was possible."""
         return True
@@ -91,12 +101,7 @@ def stored_key_frames(tracks: LongTracks) -> KeyFrames | None:
     """Those that long tracks have within their frames, if any."""
     if tracks.key_times is None or tracks.key_edges is None or tracks.key_cells is None:
         return None
-    frames = []
-    for edges, cells in zip(tracks.key_edges, tracks.key_cells, strict=True):
-        grid = Grid(*(np.append(0, ends[ends > 0]) for ends in edges))
-        h, w = grid.shape
-        frames.append(KeyFrame(grid, cells[: h * w].reshape(h, w, -1)))
-    return KeyFrames(tracks.key_times, dict(enumerate(frames))).within(range(tracks.frames))
+    return KeyFrames.from_arrays(tracks.key_times, tracks.key_edges, tracks.key_cells).within(range(tracks.frames))
 
 
 class LiveKeyFrames(KeyFrames):

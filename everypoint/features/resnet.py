@@ -7,7 +7,7 @@ ten convolutions are written out here, because importing timm takes as long as t
 from __future__ import annotations
 
 import functools
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import cv2
@@ -106,10 +106,14 @@ class ResNetFeatures(FeatureBackend):
 
     def maps(self, frames: np.ndarray, h: int, w: int) -> Iterator[np.ndarray]:
         """Several frames are encoded side by side on a CPU."""
+        return self._converted(frames, h, w, lambda cells: cells)
 
+    def _converted(
+        self, frames: np.ndarray, h: int, w: int, convert: Callable[[Tensor], Tensor]
+    ) -> Iterator[np.ndarray]:
         def encode(t: int) -> np.ndarray:
             image = torch.from_numpy(_image(frames[t], h, w)).to(self._device).permute(2, 0, 1)
-            return self._cells(*trunk(image[None])).half().cpu().numpy()
+            return convert(self._cells(*trunk(image[None])).half()).cpu().numpy()
 
         trunk = self.trunk
         return side_by_side(encode, range(len(frames)), self._device)
@@ -128,8 +132,9 @@ class ThreeStages(ResNetFeatures):
         h, w, _ = self._options.map_size(Size(*frames.shape[:3]))
         found = np.empty((len(frames), h, w, 448), np.uint8)
         with full_precision(), Progress(len(frames), "features", unit="frames") as progress:
-            for out, cells in zip(found, self.maps(frames, h, w), strict=True):
-                out[:] = torch.from_numpy(cells).mul(255).round_().byte().numpy()
+            maps = self._converted(frames, h, w, lambda cells: cells.mul(255).round_().byte())
+            for out, cells in zip(found, maps, strict=True):
+                out[:] = cells
                 progress.advance()
         return found
 

@@ -111,8 +111,13 @@ class LiveFlows:
             if other._holds(theirs) and not self._holds(number):
                 self.held.put(number, other.held.flow(theirs))
 
-    def prepare(self, threads: int) -> None:
-        """Compute the flows of DIS that stay in memory, on several threads."""
+    @property
+    def is_complete(self) -> bool:
+        """Whether all flows are in memory, so that several threads may read them."""
+        return bool(self.held.has(np.arange(len(self._pairs))).all())
+
+    def prepare(self, threads: int, *, with_network: bool = False) -> None:
+        """Compute the flows of DIS that stay in memory, on several threads, and then perhaps those of the network."""
         missing = np.flatnonzero(~self.held.has(np.arange(self.held.staying)))
         pairs = [pair for pair in (self._pairs[number] for number in missing) if not self._of_network(pair)]
         sessions = [DisSession(self._frames, self.options) for _ in range(threads)]  # a search serves one thread
@@ -121,20 +126,22 @@ class LiveFlows:
                 waiting = list(same)
                 for some in (waiting[first : first + 8 * threads] for first in range(0, len(waiting), 8 * threads)):
                     parts = [some[worker::threads] for worker in range(threads)]
-                    for part, flows in zip(parts, pool.map(self._several, sessions, parts), strict=True):
-                        for pair, flow in zip(part, flows, strict=True):
-                            self._hold(self._number[pair], flow)
+                    list(pool.map(self._hold_several, sessions, parts))
+                    self.computed += len(some)
                     progress.advance(len(some))
+        for pair in filter(self._of_network, self._pairs) if with_network else ():
+            self._coarse(*pair)
 
-    def _several(self, session: DisSession, pairs: Sequence[tuple[int, int]]) -> list[CoarseFlow]:
-        """Flows of a session of its own; changes nothing that other threads read."""
+    def _hold_several(self, session: DisSession, pairs: Sequence[tuple[int, int]]) -> None:
+        """Compute flows that stay in memory, with a session of its own. Other threads read only shorter ones."""
 
         def read(source: int, target: int) -> CoarseFlow:
             # not with this function again: what refers to itself, and to a session's buffers, is freed late
             number = self._number.get((source, target))
             return self.held.flow(number) if self._holds(number) else session.coarse(source, target)
 
-        return [session.coarse(*pair, read) for pair in pairs]
+        for pair in pairs:
+            self.held.put(self._number[pair], session.coarse(*pair, read))
 
     def _of_network(self, pair: tuple[int, int]) -> bool:
         """Whether the network computes this flow."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import sys
+import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
@@ -12,6 +13,7 @@ from types import TracebackType
 from typing import Any
 
 LOG_SECONDS = 60.0
+saved = threading.Event()  # set by a checkpoint, from which another process could continue
 listeners: list[Callable[[float], None]] = []  # are called with the finished share of a loop, 0 to 1
 
 

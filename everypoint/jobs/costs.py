@@ -27,6 +27,7 @@ from everypoint.config.cost import (
     Cost,
     Size,
 )
+from everypoint.config.features import ResNet
 from everypoint.config.flow import Dis, count_pairs
 from everypoint.config.long_tracks import JOINED_ABOVE
 from everypoint.config.matches import SparseOptions
@@ -42,12 +43,15 @@ GPU_SPEED = {  # cores of the reference machine that one GPU replaces; not measu
     "objects": 30.0,
     "sparse": 30.0,
     "matches": 15.0,
-    "long_tracks": 30.0,
+    "networks": 30.0,
     "optimize": 60.0,
     "window": 60.0,
     "pseudo_depth": 60.0,
     "tracks": 8.0,
 }
+# The same by kind of model, such that the published schedules take their authors' times: 8.5 hours for OmniMotion on an
+# A100, and under one hour for CaDeX++ on an RTX 2080 Ti. The slack covers OmniMotion's 13 hours on an RTX 4090.
+PUBLISHED_SPEED, PUBLISHED_SLACK = {"field": 8.5, "cadex": 7.0}, 1.55
 GPU_PAYS = 600.0  # core seconds from which a job of a fast preset waits for a GPU
 TRAINED, TRAINED_MB = 60.0, 2500  # core seconds per frame of a megapixel, and memory of a trained tracker
 MOST_SHARDS = 1024
@@ -58,9 +62,9 @@ OVERLAY = 0.22  # bytes per pixel of a drawn frame, both videos together
 PAGE, POSTER, EMBEDDED = 30e3, 35e3, 200e6  # bytes of the report, of a clip's still, and of all clips in it at most
 
 
-def minutes(cost: Cost, cores: float, speed: float, attempt: int) -> int:
+def minutes(cost: Cost, cores: float, speed: float, attempt: int, slack: float = TIME_SLACK) -> int:
     """Minutes that a job requests on machines that are ``speed`` times as fast as the reference."""
-    wanted = TIME_SLACK * cost.elapsed(cores) / speed / 60
+    wanted = slack * cost.elapsed(cores) / speed / 60
     return math.ceil(max(LEAST_MINUTES, wanted) * 2 ** (attempt - 1))
 
 
@@ -141,8 +145,9 @@ def _source_bytes(size: Size, options: SparseOptions) -> float:
 def matches(size: Size, preset: ModelPreset) -> Cost:
     """The filter and the table."""
     seconds = _pairs(size, preset) * size.megapixels * (0.45 if preset.matches.chain else 0.15)
+    host = _pairs(size, preset) * (0.008 + 0.02 * size.megapixels)
     table = table_bytes(size, preset)
-    return Cost(seconds, TORCH_MB + 800 * size.megapixels + 2 * table / 1e6, disk=table + 4 * NOTES)
+    return Cost(seconds, TORCH_MB + 800 * size.megapixels + 2 * table / 1e6, single=host, disk=table + 4 * NOTES)
 
 
 def _pairs(size: Size, preset: ModelPreset) -> int:
@@ -157,30 +162,50 @@ def table_bytes(size: Size, preset: ModelPreset) -> float:
 
 
 def long_tracks(size: Size, preset: ModelPreset) -> Cost:
-    """Flows of DIS, their chaining, and the trained trackers. Two windows of flows are in memory at a time."""
+    """Their networks and their chaining in one job."""
+    first, then = networks(size, preset), chaining(size, preset)
+    return then._replace(seconds=first.seconds + then.seconds, megabytes=first.megabytes + then.megabytes - TORCH_MB)
+
+
+def networks(size: Size, preset: ModelPreset) -> Cost:
+    """ResNet, DINOv2, RAFT and the trained trackers of long tracks."""
+    pixels, seconds, memory, disk = size.frames * size.megapixels, 0.0, 0.0, 0.0
+    for name in preset.track_sources.keys() - {"tracks"}:
+        seconds += preset.track_sources[name].seconds_per_megapixel * pixels
+        memory += TRAINED_MB
+    if isinstance(preset.features, ResNet):
+        seconds += 0.7 * pixels
+        memory += 7 * pixels
+        disk += 7e6 * pixels
+    if preset.long_tracks.raft:
+        seconds += 26 * pixels  # four flows per frame, and its encoding
+        memory += 400 + 30 * min(size.frames, preset.long_tracks.span) * size.megapixels
+        disk += 12e6 * pixels
+    if search := preset.semantic_search:
+        seconds += search.seconds(size)
+        memory += search.megabytes(size)
+        disk += search.disk(size)
+    host = (0.4 if preset.long_tracks.raft else 0.1) * pixels
+    return Cost(seconds, TORCH_MB + memory, single=host, disk=disk)
+
+
+def chaining(size: Size, preset: ModelPreset) -> Cost:
+    """The rest of long tracks. Two windows of flows are in memory at a time."""
     span, seconds, memory = min(size.frames, preset.long_tracks.span), 0.0, 0.0
     if isinstance(preset.flow, Dis):
         walk = WalkPreset(flow=preset.flow)
         window = Size(span, *walk.tracked_size((size.height, size.width)))
         seconds, memory = _live_flows(window, walk)
-        seconds, memory = seconds * size.frames / span, memory * min(2, size.frames / span)
-    for name, source in preset.track_sources.items():
-        seconds += source.seconds_per_megapixel * size.frames * size.megapixels
-        memory += TRAINED_MB * (name != "tracks")
-    if preset.features is not None:  # the taught features
-        seconds += 0.8 * size.frames * size.megapixels
-        if size.frames > JOINED_ABOVE:
-            seconds += 1e-5 * preset.long_tracks.per_frame * size.frames * span * size.megapixels
+        seconds *= size.frames / span
+    elif preset.flow:
+        memory = min(HELD_MB, 4 * size.megapixels * count_pairs(span, preset.long_tracks.chaining.intervals))
+    memory *= min(2, size.frames / span)
+    positions, single = preset.long_tracks.per_frame * size.frames * span, 0.0
+    if preset.features is not None:  # the discriminant features, and the searches for lost tracks
+        single = (0.06 * size.frames + 1e-5 * positions * (size.frames > JOINED_ABOVE)) * size.megapixels
         memory += 7 * (size.frames + min(size.frames, 32)) * size.megapixels
-    if preset.long_tracks.raft:
-        seconds += 26 * size.frames * size.megapixels  # four flows per frame, and its encoding
-        memory += 400 + 30 * span * size.megapixels
-    if search := preset.semantic_search:
-        seconds += 1.5 * search.seconds(size)
-        memory += search.megabytes(size)
     disk = _long_tracks_bytes(size, preset)
-    chaining = 1.2e-5 * preset.long_tracks.per_frame * size.frames * span
-    return Cost(seconds, TORCH_MB + 300 + memory + 3 * disk / 1e6, single=chaining, disk=disk)
+    return Cost(seconds + 2e-5 * positions, TORCH_MB + 300 + memory + 3 * disk / 1e6, single=single, disk=disk)
 
 
 def _long_tracks_bytes(size: Size, preset: ModelPreset) -> float:

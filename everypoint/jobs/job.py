@@ -89,11 +89,19 @@ def arguments_of(snakemake: Any, stage: Callable[..., None], runtime: Mapping[st
     """
     values = {"inputs": list(snakemake.input), "output": snakemake.output[0], "threads": snakemake.threads}
     values["device"] = snakemake.config["runtime"]["device"]
-    if values["device"] == "auto" and getattr(getattr(snakemake, "resources", None), "gpu", None) == 0:
+    if not _has_gpu(snakemake, values["device"]):
         values["device"] = "cpu"  # else it would wait for a GPU that it has not reserved
     for named in (snakemake.wildcards, snakemake.output, snakemake.input, snakemake.params):
         values |= dict(named.items())
     return arguments_from(values, stage, runtime)
+
+
+def _has_gpu(snakemake: Any, device: str) -> bool:
+    """Whether a job may look for a GPU. Some sites request one by other resources, with ``gpu: 0``."""
+    resources = getattr(snakemake, "resources", None)
+    if getattr(resources, "gpu", None) != 0 or "gpu" in str(getattr(resources, "gres", "")):
+        return True
+    return device == "cuda" and (snakemake.rule not in ("long_tracks", "tracks") or slurm.has_gpu())
 
 
 def arguments_from(values: dict[str, Any], stage: Callable[..., None], runtime: Mapping[str, Any]) -> dict[str, Any]:
@@ -106,8 +114,9 @@ def arguments_from(values: dict[str, Any], stage: Callable[..., None], runtime: 
 
 def _failure_of(snakemake: Any, stage: Callable[..., None], arguments: dict[str, Any]) -> str | None:
     """Run the stage; returns the sentence for the user if it fails."""
+    submitted = snakemake.config.get("runtime", {}).get("submitted", False)
     try:
-        with slurm.back_into_the_queue(), _cleaning(snakemake):
+        with slurm.back_into_the_queue(submitted=submitted), _cleaning(snakemake):
             stage(**arguments)
     except KeyboardInterrupt:
         logger.warning("interrupted")

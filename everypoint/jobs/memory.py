@@ -38,6 +38,7 @@ LOWER = {
     "depth": _SHORTER,
     "sparse": f"sparse.cotracker.points_at_once, sparse.alltracker.memory_gib, sparse.per_pair, {_SHORTER}",
     "matches": f"matches.budget_mb, matches.per_pair, {_SHORTER}",
+    "networks": f"sparse.cotracker.points_at_once, long_tracks.span, {_SHORTER}",
     "long_tracks": f"long_tracks.span, long_tracks.per_frame, {_SHORTER}",
     "window": "windows.frames or frames.max_side",
     "pseudo_depth": _SHORTER,

@@ -14,7 +14,7 @@ from typing import Any
 from everypoint.artifacts import atomic
 from everypoint.artifacts.checkpoint import Checkpoints
 from everypoint.errors import EXIT_TRY_AGAIN, MissingPackageError, TrainingError, require
-from everypoint.host import system
+from everypoint.host import progress, system
 
 logger = logging.getLogger(__name__)
 
@@ -89,6 +89,7 @@ class Loop:
         if self.writes:
             path = self.checkpoints.save(step, {**self.trainer.state(), **self.state(), "rows": self.rows})
             logger.info("saved a checkpoint: %s", path)
+            progress.saved.set()
         self._write_rows()
         self.anywhere(False)  # no process ends before the checkpoint is written
 

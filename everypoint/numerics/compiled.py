@@ -18,6 +18,8 @@ from numba.core.caching import CompileResultCacheImpl, FunctionCache, IndexDataC
 from numba.core.runtime import rtsys
 from numba.extending import is_jitted
 
+from everypoint.numerics import first_use
+
 logger = logging.getLogger(__name__)
 
 # Sums may be reordered for vector instructions. Infinities and NaN keep their meaning.
@@ -28,15 +30,19 @@ INTRINSICS = Path(__file__).with_name("vectors.py").read_bytes()  # of which a l
 
 def compiled(function: Callable[..., Any]) -> Callable[..., Any]:
     """Compile a function on its first call, and keep the machine code for later processes if a folder is writable."""
-    loop: Any = numba.njit(**OPTIONS)(function)
+    loop: Any = numba.njit(no_cfunc_wrapper=True, **OPTIONS)(function)
     with contextlib.suppress(RuntimeError, OSError):  # numba has found no folder for its cache
         loop._cache = _Cache(loop, function)
     return loop
 
 
 def inlined(function: Callable[..., Any]) -> Callable[..., Any]:
-    """A small function for compiled ones, whose loops stay vectorised when they call it."""
-    return numba.njit(forceinline=True, **OPTIONS)(function)
+    """A small function for compiled ones, whose loops stay vectorised when they call it.
+
+    Python cannot call a private one: the wrapper for that takes as long to compile as the function.
+    """
+    private = function.__name__.startswith("_")
+    return numba.njit(forceinline=True, no_cfunc_wrapper=True, no_cpython_wrapper=private, **OPTIONS)(function)
 
 
 class _Installed(_InTree):  # type: ignore[misc,valid-type]
@@ -66,6 +72,7 @@ class _Cache(FunctionCache):
         self._loop = loop
 
     def load_overload(self, sig: Any, target_context: Any) -> Any:
+        first_use.wait_for_helper(self._loop.__module__)
         try:
             rtsys.initialize(target_context)  # numba would also load all of its compiler, for half a second
             installed = Path(self._loop.py_func.__code__.co_filename).with_name("__pycache__")
@@ -75,6 +82,7 @@ class _Cache(FunctionCache):
                     return found
         except Exception as error:  # noqa: BLE001 - a damaged file can raise anything
             logger.info("compiling %s again, because its cache cannot be read: %r", self._loop.__name__, error)
+        first_use.begin_compiling(self._loop.__module__, self.cache_path)
         return None
 
     def save_overload(self, sig: Any, data: Any) -> None:

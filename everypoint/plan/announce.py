@@ -17,6 +17,7 @@ from everypoint.config.cost import START
 from everypoint.errors import ArtifactError
 from everypoint.plan.estimate import estimate
 from everypoint.plan.needs import Needs
+from everypoint.plan.placement import is_for_a_cluster
 from everypoint.plan.rule_names import rule_of
 from everypoint.plan.videos import UNKNOWN
 from everypoint.plan.weights import downloads
@@ -88,7 +89,7 @@ class Jobs(logging.Handler):
     def _forecast(self) -> str:
         """What the run that a dry run stands for will take and download."""
         workflow, plan = self._workflow, self._needs.plan
-        lines = estimate(plan, to_be_made(workflow), cluster=_is_for_a_cluster(workflow)).lines
+        lines = estimate(plan, to_be_made(workflow), cluster=is_for_a_cluster(workflow)).lines
         kept = workflow.persistence.keeper.notice()
         return "\n".join(["", *lines, *kept, *downloads(plan, stages_to_run(workflow)), ""])
 
@@ -112,11 +113,6 @@ class Jobs(logging.Handler):
         if video and self._needs.plan.videos.source_size(video) is not UNKNOWN:  # else it is probably broken
             seconds = self._needs.seconds(rule.removesuffix("_part"), wildcards, job.threads)
         return {"log": str(job.log[0]), "video": video, "stage": stage, "seconds": round(seconds, 2)}
-
-
-def _is_for_a_cluster(workflow: Any) -> bool:
-    """Whether a dry run has replaced a remote executor. Snakemake keeps no name of it, only these two settings."""
-    return workflow.resource_settings.nodes is not None and workflow.execution_settings.use_threads
 
 
 def _sentence(log: str | None) -> str:

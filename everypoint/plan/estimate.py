@@ -65,7 +65,9 @@ def jobs_of(needs: Needs, video: str, outdated: Container[str] = ()) -> list[Job
         if result.job not in found:
             joined = plan.videos.path(result.video, "optimize", result.key, file="model.pt")
             kept = [result, joined] if result.stage == "window" else [result]
-            found[result.job] = _job(needs, result, done=any(os.path.exists(of) and of not in outdated for of in kept))
+            done = any(os.path.exists(of) and of not in outdated for of in kept)
+            parts = needs.networks(result).values() if result.stage == "long_tracks" else ()
+            found |= {of.job: _job(needs, of, done=done) for of in (result, *parts)}
             wanted += plan.inputs(result)
     return list(found.values())
 
@@ -82,7 +84,7 @@ def _job(needs: Needs, result: Result, *, done: bool) -> Job:
         pairs = count_pairs(size.frames, preset.flow.gaps)
     if stage == "window" and (preset := plan.preset(result.video, result.preset)).flow:
         pairs = count_pairs(costs.windows(size, preset)[0].frames, preset.flow.gaps)
-    temporary = stage in ("features", "window") and result.shard
+    temporary = stage == "networks" or (stage in ("features", "window") and result.shard)
     disk = LOGS + (0.0 if temporary else cost.disk)
     work = Work(pairs, disk, gpu_seconds=seconds) if on_gpu else Work(pairs, disk, core_seconds=seconds)
     return Job(stage, work, done, cost.disk if stage == "window" else 0.0)

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import partial
 from typing import Any
 
+from everypoint.artifacts.result import Result
 from everypoint.config.cost import START, Cost, Size
 from everypoint.config.features import ResNet
 from everypoint.config.trackers import ModelPreset
@@ -44,14 +44,25 @@ class Needs:
         if stage in plan.methods:
             joins = stage == "features" and not getattr(wildcards, "shard", "") and plan.feature_parts(wildcards)
             return plan.methods[stage][wildcards.key].needs_device and not joins
-        if stage == "long_tracks":
-            return _gains(plan.job(stage, wildcards))
-        return stage != "tracks" or plan.presets[wildcards.preset].needs_device
+        if stage == "networks":
+            return self.cost(stage, wildcards).seconds > 0
+        if stage != "tracks":
+            return True
+        preset = plan.presets[wildcards.preset]
+        return preset.needs_device or (preset.uses_torch and plan.config.device == "cuda" and self._here())
+
+    def networks(self, wildcards: Any) -> dict[str, Result]:
+        """The input of the rule long_tracks with the outputs of its networks; empty unless these get a GPU."""
+        if not self.on_gpu("networks", wildcards) or self.plan.refusal(wildcards):
+            return {}
+        return {"networks": self.plan.videos.path(wildcards.video, "networks", wildcards.key)}
 
     def _pays(self, stage: str, wildcards: Any) -> bool:
         """Whether a GPU is worth its queue. For the short jobs of the fast presets it is not, except for a training."""
         if stage == "features":
             fast = isinstance(self.plan.methods[stage][wildcards.key], ResNet)
+        elif stage == "networks":
+            fast = not self._here() and not self.plan.job("long_tracks", wildcards).of.long_tracks_need_device
         elif stage in ("window", "tracks", "pseudo_depth"):
             preset = self.plan.preset(wildcards.video, wildcards.preset)
             fast = isinstance(preset, ModelPreset) and preset.long_tracks is not None
@@ -62,7 +73,16 @@ class Needs:
         return not fast or self.cost(stage, wildcards).seconds > costs.GPU_PAYS
 
     def _cores(self, stage: str, wildcards: Any, threads: int) -> float:
-        return costs.GPU_SPEED[stage] if self.on_gpu(stage, wildcards) else max(1, threads)
+        if not self.on_gpu(stage, wildcards):
+            return max(1, threads)
+        return self._published_speed(stage, wildcards) or costs.GPU_SPEED[stage]
+
+    def _published_speed(self, stage: str, wildcards: Any) -> float | None:
+        """The cores that a GPU replaces in a training whose authors report its time."""
+        if stage not in ("optimize", "window"):
+            return None
+        preset = self.plan.job("optimize", wildcards).of
+        return None if preset.long_tracks else costs.PUBLISHED_SPEED.get(preset.model.kind)
 
     def seconds(self, stage: str, wildcards: Any, threads: int = 1) -> float:
         """How long a job probably takes, without any reserve."""
@@ -70,13 +90,21 @@ class Needs:
 
     def of(self, stage: str) -> dict[str, Ask]:
         """The resources of a rule."""
-        gpu = {"gpu": lambda wildcards: int(self.on_gpu(stage, wildcards))} if stage in costs.GPU_SPEED else {}
-        return gpu | {"mem_mb": partial(self.megabytes, stage), "runtime": partial(self.minutes, stage)}
+        gpu = (
+            {"gpu": lambda wildcards: int(self.on_gpu(stage, wildcards))}
+            if stage in (*costs.GPU_SPEED, "long_tracks")
+            else {}
+        )
+        return gpu | {  # Snakemake inspects these for every job, which is slow for partial functions
+            "mem_mb": lambda wildcards, attempt=1: self.megabytes(stage, wildcards, attempt),
+            "runtime": lambda wildcards, attempt=1, threads=1: self.minutes(stage, wildcards, attempt, threads),
+        }
 
     def minutes(self, stage: str, wildcards: Any, attempt: int = 1, threads: int = 1) -> int:
         """A job's ``runtime``."""
         cores = self._cores(stage, wildcards, threads)
-        return costs.minutes(self.cost(stage, wildcards), cores, self.plan.config.jobs.speed, attempt)
+        slack = costs.PUBLISHED_SLACK if self._published_speed(stage, wildcards) else costs.TIME_SLACK
+        return costs.minutes(self.cost(stage, wildcards), cores, self.plan.config.jobs.speed, attempt, slack)
 
     def megabytes(self, stage: str, wildcards: Any, attempt: int = 1) -> int:
         """A job's ``mem_mb``."""
@@ -94,6 +122,10 @@ class Needs:
             return self._of_method(stage, wildcards, plan.methods[stage][wildcards.key].cost(size))
         if stage in ("window", "optimize", "pseudo_depth") and plan.window_jobs(video, wildcards.preset):
             return self._of_windows(stage, wildcards)
+        if stage == "networks":
+            return costs.networks(size, plan.job("long_tracks", wildcards).of)
+        if stage == "long_tracks" and self.networks(wildcards):
+            return costs.chaining(size, plan.job(stage, wildcards).of)
         if stage in ("sparse", "matches", "long_tracks", "optimize"):
             return _cost_of(plan.job(stage, wildcards), size)
         if stage == "pseudo_depth":
@@ -137,7 +169,7 @@ class Needs:
         """Of windows that are fitted one after another, each with all its stages."""
         jobs = {(of.stage, of.key): of for of in job.with_inputs()}.values()
         source = self.plan.videos.source_size(video)
-        parts = [(_cost_of(one, size), _gains(one)) for size in sizes for one in jobs]
+        parts = [part for size in sizes for one in jobs for part in _parts_of(one, size)]
         parts += [(costs.frames(size, source._replace(frames=size.frames)), False) for size in sizes]
         return Cost(
             seconds=sum(cost.seconds for cost, gains in parts if gains),
@@ -165,6 +197,10 @@ def _cost_of(job: Job, size: Size) -> Cost:
     return getattr(costs, job.stage)(size, job.of)
 
 
-def _gains(job: Job) -> bool:
-    """Whether a job up to the model gains from a GPU. Of long tracks only those of trained trackers do."""
-    return job.of.long_tracks_need_device if job.stage == "long_tracks" else job.of.needs_device
+def _parts_of(job: Job, size: Size) -> list[tuple[Cost, bool]]:
+    """The costs of a job up to the model, each with whether a GPU shortens it."""
+    cost = _cost_of(job, size)
+    if job.stage != "long_tracks":
+        return [(cost, job.of.needs_device)]
+    networks = costs.networks(size, job.of).seconds
+    return [(cost._replace(seconds=cost.seconds - networks), False), (Cost(networks, 0, disk=0), True)]

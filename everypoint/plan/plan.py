@@ -24,10 +24,11 @@ from everypoint.video.discover import Entry
 
 STAGES = (
     *("shots", "frames", "scan", "extract", "objects", "queries", *OF_PRESETS),
-    *("window", "pseudo_depth", "propagate", "overlay", "export", "measure", "evaluate", "report"),
+    *("networks", "window", "pseudo_depth", "propagate", "overlay", "export", "measure", "evaluate", "report"),
 )
 LOGS = {  # of the stages with more than one rule or job, by key
     "flow": ("flow.{}.*",),
+    "long_tracks": ("networks.{}", "long_tracks.{}"),
     "optimize": ("window.{}.*", "optimize.{}", "pseudo_depth.{}"),
     "features": ("features_part.{}.*", "features.{}"),
 }
@@ -119,6 +120,7 @@ class Plan(Rules):
         ``options`` are those of each stage that never affect a result, by key or preset.
         """
         options = {stage: {key: job.runtime for key, job in jobs.items()} for stage, jobs in self.jobs.items()}
+        options["networks"] = options["long_tracks"]
         return runtime_of(self.config) | {"options": options}
 
 

@@ -13,6 +13,7 @@ from everypoint.plan.needs import Needs
 from everypoint.plan.patches.forks import fork_jobs
 from everypoint.plan.patches.scripts import start_from_any_folder
 from everypoint.plan.patches.slurm import patch_slurm_plugin
+from everypoint.plan.placement import is_for_a_cluster
 from everypoint.plan.plan import STAGES, Plan
 from everypoint.plan.results import hold_lock, open_results
 from everypoint.plan.rule_names import register_rules
@@ -29,12 +30,13 @@ def load_plan(workflow: Any) -> tuple[Plan, Needs]:
     plan = driver.checked_plan(keys, source, cache=CACHE)
     workflow.register_pathvars(results=plan.results)
     settings.check_paths(workflow, plan.results)
-    needs = Needs(plan, here=lambda: workflow.local_exec and not workflow.dryrun)
+    needs = Needs(plan, here=lambda: not is_for_a_cluster(workflow))
     if settings.is_first_import(workflow, keys):
         keep_records_in(plan.results, plan.config)
         announce.announce_jobs(workflow, needs)
     rules = register_rules((*STAGES, "features_part"), workflow.modifier.avail_rulename)
-    workflow.globals["config"] = keys | {"runtime": plan.runtime() | {"rules": rules}}  # a module's may be shared
+    runtime = plan.runtime() | {"rules": rules, "submitted": workflow.remote_exec}
+    workflow.globals["config"] = keys | {"runtime": runtime}  # a module's may be shared
     return plan, needs
 
 

@@ -26,6 +26,7 @@ from everypoint.video.paths import reordered, source_name
 from everypoint.video.sizes import is_streamed, source_sizes, working
 from everypoint.video.tiff import interleaves_ome
 
+NO_OPTIONS = VideoOptions()
 UNKNOWN = Size(100, 480, 854)  # of a video whose header tells nothing; its jobs report what is wrong with it
 
 
@@ -95,11 +96,11 @@ class Videos:
 
     def methods_of(self, name: str) -> tuple[str, ...] | None:
         """The methods that track a video or shot; None: all."""
-        own = (self.config.per_video.get(key, VideoOptions()).methods for key in (name, self.parent(name)[0]))
+        own = (self.config.per_video.get(key, NO_OPTIONS).methods for key in (name, self.parent(name)[0]))
         return next(filter(None, own), None)
 
     def _section(self, section: str, name: str) -> Any:
-        own = [self.config.per_video.get(key, VideoOptions()) for key in (self.parent(name)[0], name)]
+        own = [self.config.per_video.get(key, NO_OPTIONS) for key in (self.parent(name)[0], name)]
         changes = getattr(own[0], section) | getattr(own[1], section)
         return part(self.config, section, changes, f"per_video.{name}")
 
@@ -113,6 +114,10 @@ class Videos:
     def entry(self, name: str) -> Entry:
         """The source of a video or shot."""
         return self.entries[self.parent(name)[0]]
+
+    def is_new(self, name: str) -> bool:
+        """Whether a video has no results yet, nor have its shots."""
+        return not any(os.path.exists(f"{self.results}/{folder}") for folder in (name, f"{name}-shot01"))
 
     def content(self, *paths: Path) -> str:
         """A digest of files and folders, see :mod:`everypoint.video.content`. Within one plan it stays the same."""
@@ -160,10 +165,14 @@ class Videos:
         names = (re.escape(name) + (r"(?:-shot\d+)?" if self.is_split(name) else "") for name in sorted(self.streamed))
         return "|".join(names) or "(?!)"
 
+    @functools.cached_property
+    def _working_sizes(self) -> dict[str, Size]:
+        return {video: working(self.source_size(video), self.frames_of(video)) for video in self.entries}
+
     def size(self, name: str) -> Size:
         """The size of the used frames of a video or shot. It comes from the header, so it may err by some frames."""
         video, shot = self.parent(name)
-        whole = working(self.source_size(video), self.frames_of(video))
+        whole = self._working_sizes[video]
         if not shot:
             return Size(max(2, whole.frames), whole.height, whole.width)
         try:

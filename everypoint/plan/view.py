@@ -31,6 +31,7 @@ class View:
         self._live = Live(console=console, auto_refresh=False, transient=True) if console.is_interactive else None
         self._started = self._said = started
         self._warnings: list[str] = []
+        self._waits: set[str] = set()  # that have been explained
 
     def __enter__(self) -> View:
         if self._live is not None:
@@ -50,6 +51,10 @@ class View:
             if event.get("in_summary", True):
                 self._warnings.append(event["text"])
             self.say(event["text"], event["time"])
+        elif event["event"] == "wait":
+            if self._live is not None and event["text"] not in self._waits:
+                self._waits.add(event["text"])
+                self.say(event["text"], event["time"])
         elif first:
             before, jobs = len(self.status.finished_before()), count(len(self.status.jobs), "job")
             videos = count(before + len(self.status.busy()), "video") + (

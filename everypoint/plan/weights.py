@@ -18,6 +18,7 @@ from everypoint.assets.registry import Asset, registry
 from everypoint.config.base import Options
 from everypoint.config.features import ResNet, Vit
 from everypoint.config.matches import CotrackerOptions
+from everypoint.config.packages import COTRACKER, TINY_CUDA_NN, Package
 from everypoint.config.semantic import DEFAULT_WEIGHTS, SemanticOptions, without_weights
 from everypoint.config.trackers import ModelPreset
 from everypoint.errors import AssetError, ends_with_a_sentence
@@ -76,8 +77,8 @@ def _parts(plan: Plan, stage: str, key: str) -> Iterator[Options]:
     elif stage == "window":
         for job in plan.jobs["optimize"][key].with_inputs():
             yield from _parts(plan, job.stage, job.key)
-    elif stage == "long_tracks":
-        preset = plan.jobs[stage][key].of
+    elif stage in ("networks", "long_tracks"):
+        preset = plan.jobs["long_tracks"][key].of
         yield from preset.track_sources.values()
         yield from filter(None, (preset.long_tracks.raft, preset.semantic_search))
         yield from [preset.features] if isinstance(preset.features, ResNet) else []  # for its deeper stages
@@ -85,11 +86,23 @@ def _parts(plan: Plan, stage: str, key: str) -> Iterator[Options]:
         yield plan.presets[key]
 
 
+def packages_of(plan: Plan, stages: Stages) -> list[Package]:
+    """The optional packages that these jobs import."""
+    packages = [COTRACKER] if any(isinstance(method, CotrackerOptions) for _, method in _used(plan, stages)) else []
+    models = [plan.jobs["optimize"][key].of.model for stage, key in stages if stage in ("optimize", "window")]
+    if any(
+        (model.nvp.code, model.nvp.hash_grid) == ("hash", "tinycudann") for model in models if hasattr(model, "nvp")
+    ):
+        packages.append(TINY_CUDA_NN)
+    return packages
+
+
 def missing_packages(plan: Plan, stages: Stages) -> Iterator[str]:
-    """A sentence if these jobs need CoTracker and it is missing. It is no error: jobs may have another environment."""
-    needed = any(isinstance(method, CotrackerOptions) for _, method in _used(plan, stages))
-    if needed and not (sys.modules.get("cotracker") or importlib.util.find_spec("cotracker")):
-        yield f"CoTracker is not installed, so its jobs will fail; {CURE}."
+    """A sentence per package that these jobs need and that is missing. Jobs may have their own, so it is no error."""
+    for package in packages_of(plan, stages):
+        if not (sys.modules.get(package.module) or importlib.util.find_spec(package.module)):
+            cure = CURE if package is COTRACKER else f"run `{package.install}`"
+            yield f"{package.name} is not installed, so its jobs will fail unless Snakemake uses conda; {cure}."
 
 
 def downloads(plan: Plan, stages: Stages) -> Iterator[str]:

@@ -52,6 +52,7 @@ def run(
     kept: dict[str, Any] = {"options": dict(options["matches"])}
     if flow:
         store, rules = FlowStore([Path(folder) for folder in flow]), MatchOptions.model_validate(kept["options"])
+        store.check_all(threads)
         images = load_frames(Path(frames).parent) if frames else None
         mask = load_depth(depth)[1] if depth else None
         dense, kept = build_matches(

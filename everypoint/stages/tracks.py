@@ -46,7 +46,7 @@ def run(
     from everypoint.clip.clip import Clip
 
     chosen = parse_preset(options)
-    prepare(device, threads, network=chosen.needs_device)
+    prepare(device, threads, network=chosen.needs_device or (chosen.uses_torch and device != "cpu"))
     footage = of_job(frames or meta, frames, entry or original, resized=original is None, device=device, seed=seed)
     video = footage.meta
     unfinished = Path(output).with_name(f"unfinished-{VERSION}")

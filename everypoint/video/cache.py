@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import logging
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
@@ -48,11 +49,20 @@ def stamp_of(path: Path) -> list[int]:
 
 def of_files(paths: Iterable[Path], read: Callable[[Path], T], kind: Any, cache: Path | None) -> dict[Path, T]:
     """The sizes that ``read`` finds in files, of the type ``kind``. Each is remembered until its file changes."""
+    return of_batches(paths, lambda some: [read(*some)], 1, kind, cache)
+
+
+def of_batches(
+    paths: Iterable[Path], read: Callable[[list[Path]], Iterable[T]], batch: int, kind: Any, cache: Path | None
+) -> dict[Path, T]:
+    """The same with a function that reads up to ``batch`` files at once."""
     known = (cache and recall(cache, dict[str, tuple[list[int], kind]])) or {}
     stamps = {path: stamp_of(path) for path in paths}
     missing = [path for path, stamp in stamps.items() if known.get(str(path), [None])[0] != stamp]
+    batches = [missing[first : first + batch] for first in range(0, len(missing), batch)]
     with ThreadPoolExecutor(AT_ONCE) as pool:
-        known |= {str(path): (stamps[path], of) for path, of in zip(missing, pool.map(read, missing), strict=True)}
+        found = itertools.chain.from_iterable(pool.map(read, batches))
+        known |= {str(path): (stamps[path], of) for path, of in zip(missing, found, strict=True)}
     if cache and missing:
         remember(cache, known, "the sizes of videos are")
     return {path: known[str(path)][1] for path in stamps}

@@ -7,21 +7,23 @@ process is limited in memory, file size and time, and frames that are too large 
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import os
 import re
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 import numpy as np
 
-from everypoint.errors import InputError
+from everypoint.errors import EverypointError, InputError
 from everypoint.video.colours import BT709, HDR, Colours, parse_colours
 from everypoint.video.containers import CONTAINERS, container_of
 from everypoint.video.images import SAMPLES, levels_of
 from everypoint.video.paths import shown
 from everypoint.video.pixels import MAX_PIXELS, check_pixels
-from everypoint.video.process import Child, Listed, Log, available, ffmpeg_path
+from everypoint.video.process import Child, InputLogs, Listed, Log, available, ffmpeg_path
 
 MAX_RATE = 1000.0  # higher rates are the resolution of time stamps, not frame rates
 LEAST_FRAME = 8  # bytes of a frame in a file, with what its container adds; a repeated picture takes more
@@ -97,16 +99,39 @@ def probe(path: Path) -> Stream:
     container = container_of(path)
     with examine(path, container) as child:
         child.finish()
-    name, log = shown(path.name), child.log
     if child.timed_out:
-        raise InputError(f"{name} cannot be read", f"its header took more than {PROBE_SECONDS:.0f} s")
-    videos = [listed for listed in log.streams if listed.kind == "Video" and "(attached pic)" not in listed.text]
-    if not videos:
-        raise InputError(f"{name} cannot be read", log.reason("it has no video stream"), "replace or remove it")
-    stream = _stream(path, container, max(videos, key=_pixels), log)  # the first one of the largest
+        raise InputError(f"{shown(path.name)} cannot be read", f"its header took more than {PROBE_SECONDS:.0f} s")
+    stream = _largest_video(path, container, child.log)
     if _DEEP.match(stream.pixels) and stream.colours.transfer not in HDR:
         stream = dataclasses.replace(stream, levels=_levels_seen(stream))
     return dataclasses.replace(stream, fields=_fields_seen(stream)) if stream.fields else stream
+
+
+def headers_of(paths: Sequence[Path]) -> dict[Path, Stream]:
+    """The headers of a few files from one ffmpeg, which takes ten times as long to start as to read one.
+
+    No frames are examined. Files that cannot be read are left out, and so are those after one at which ffmpeg stops.
+    """
+    containers, streams = {}, {}
+    for path in paths:
+        with contextlib.suppress(InputError, OSError):
+            containers[path] = container_of(path)
+    options = [option for given in containers.items() for option in input_options(*given)]
+    logs = InputLogs(count=len(containers))
+    with contextlib.suppress(EverypointError, OSError):
+        with Child([ffmpeg_path(), *QUIET, *options], PROBE_SECONDS, memory=4 * _GIB, log=logs) as child:
+            child.finish()
+        for (path, container), log in zip(containers.items(), logs.inputs, strict=False):
+            streams[path] = _largest_video(path, container, log)
+    return streams
+
+
+def _largest_video(path: Path, container: str, log: Log) -> Stream:
+    name = shown(path.name)
+    videos = [listed for listed in log.streams if listed.kind == "Video" and "(attached pic)" not in listed.text]
+    if not videos:
+        raise InputError(f"{name} cannot be read", log.reason("it has no video stream"), "replace or remove it")
+    return _stream(path, container, max(videos, key=_pixels), log)  # the first one of the largest
 
 
 def _levels_seen(stream: Stream) -> tuple[float, float] | None:

@@ -71,8 +71,9 @@ class Child:
         read: bool = False,
         write: bool = False,
         side: int = subprocess.DEVNULL,
+        log: Log | None = None,
     ) -> None:
-        self.log = Log()
+        self.log = log or Log()
         self.timed_out = False
         self.process = subprocess.Popen(
             command,
@@ -158,7 +159,7 @@ class Log:
             self._take(line.decode("utf-8", "replace").rstrip())
 
     def _take(self, line: str) -> None:
-        listed = r"\[info\]   (?:  )?Stream #0:(\d+)\S*: (\w+): (.*)"  # indented more where streams form a group
+        listed = r"\[info\]   (?:  )?Stream #\d+:(\d+)\S*: (\w+): (.*)"  # indented more where streams form a group
         if self.listing and (match := re.match(listed, line)):
             if len(self.streams) < 64:
                 self.streams.append(Listed(int(match[1]), match[2], match[3]))
@@ -200,3 +201,17 @@ class Log:
             cure = "unset IMAGEIO_FFMPEG_EXE, or let it name ffmpeg 5.1 or newer"
             raise MissingPackageError(f"{ffmpeg_path()} is too old", self.errors[0], cure)
         return shown(self.errors[0]) if self.errors else otherwise
+
+
+@dataclass
+class InputLogs(Log):
+    """The messages of an ffmpeg that opens ``count`` files, with one log for each that it could open."""
+
+    count: int = 0
+    inputs: list[Log] = field(default_factory=list)
+
+    def _take(self, line: str) -> None:
+        if len(self.inputs) < self.count and line.startswith(f"[info] Input #{len(self.inputs)}, "):
+            self.inputs.append(Log())
+        elif self.inputs:
+            self.inputs[-1]._take(line)

@@ -8,18 +8,23 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from everypoint.config.cost import Size
 from everypoint.config.sections import FramesOptions
 from everypoint.errors import EverypointError
-from everypoint.video.cache import of_files
+from everypoint.video.cache import of_batches
 from everypoint.video.discover import Entry
 from everypoint.video.image_header import image_size
 from everypoint.video.paths import bytes_of, image_files
 from everypoint.video.tapvid import sizes_of
 
+if TYPE_CHECKING:
+    from everypoint.video.ffmpeg import Stream
+
 HEADER = 1 << 18  # bytes of an image file that include its size, even after an EXIF thumbnail
 CACHE = "sizes.json"
+HEADERS_AT_ONCE = 16
 MAX_FRAMES = 100_000  # in use, per video
 
 
@@ -59,7 +64,7 @@ def source_sizes(entries: Iterable[Entry], cache_folder: Path | None = None) -> 
     """
     entries = list(entries)
     files = [entry.path for entry in entries if entry.kind == "video"]
-    videos = of_files(files, _probed, Size | None, cache_folder and cache_folder / CACHE)
+    videos = of_batches(files, _all_probed, HEADERS_AT_ONCE, Size | None, cache_folder and cache_folder / CACHE)
     pickles = {entry.path for entry in entries if entry.kind == "tapvid"}
     items = {path: sizes_of(path, cache_folder) for path in pickles}
 
@@ -81,6 +86,13 @@ def _of_images(folder: Path) -> Size | None:
     return Size(len(files), *size) if size else None
 
 
+def _all_probed(paths: list[Path]) -> list[Size | None]:
+    from everypoint.video.ffmpeg import headers_of  # only needed for video files
+
+    known = headers_of(paths) if len(paths) > 1 else {}
+    return [_size_of(known[path]) if path in known else _probed(path) for path in paths]
+
+
 def _probed(path: Path) -> Size | None:
     from everypoint.video import tiff  # only needed for video files
     from everypoint.video.ffmpeg import probe
@@ -92,5 +104,9 @@ def _probed(path: Path) -> Size | None:
         stream = probe(path)
     except (EverypointError, OSError):
         return None
+    return _size_of(stream)
+
+
+def _size_of(stream: Stream) -> Size | None:
     frames = stream.expected_frames
     return Size(frames, *stream.size) if frames else None

@@ -12,7 +12,7 @@ slurm-partition-config: partitions.yaml # beside this file: the names of your pa
 #   depth: *gpu
 #   sparse: *gpu
 #   matches: *gpu
-#   long_tracks: *gpu
+#   networks: *gpu
 #   optimize: *gpu
 #   window: *gpu
 #   pseudo_depth: *gpu
@@ -28,6 +28,7 @@ local-cores: 2 # for the few small rules that run beside the driver: queries, ev
 default-resources:
   mem_mb: 4000 * attempt
   runtime: 60 * attempt # minutes
+  disk_mb: 1000 # never requested from SLURM; Snakemake's default would look at every input of every job
   # slurm_account: "'name'"
 
 # --- what to do when something goes wrong

@@ -83,6 +83,7 @@ def test_environments_have_the_versions_of_the_lock(path):
     lock = locked()
     content = yaml.safe_load(path.read_text())
     pins = next(item for item in content["dependencies"] if isinstance(item, dict))["pip"]
+    pins = [pin for pin in pins if not pin.startswith("git+")]
     assert pins == [f"{name}=={lock[name][0]}" for name in (pin.split("==")[0] for pin in pins)]
     minimum = PROJECT["project"]["requires-python"].removeprefix(">=")
     assert f"python={minimum}" in content["dependencies"]

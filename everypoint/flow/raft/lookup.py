@@ -23,6 +23,7 @@ Source: Teed and Deng, RAFT, ECCV 2020, section 3.2 and the memory-efficient var
 
 from __future__ import annotations
 
+import itertools
 from typing import Protocol
 
 import torch
@@ -79,20 +80,20 @@ class TiledLevel:
         """See :class:`Level`."""
         batch, h, w, _ = centres.shape
         result = centres.new_empty(batch, h, w, self.offsets[..., 0].numel())
-        for y in range(0, h, self.side):
-            for x in range(0, w, self.side):
-                tile = slice(y, y + self.side), slice(x, x + self.side)
-                boxes = self._boxes(centres[:, *tile])
-                for b, box in enumerate(boxes):
-                    result[b, *tile] = self._tile(self.f1[b, *tile], self.f2[b], centres[b, *tile], box)
+        corners = itertools.product(range(batch), range(0, h, self.side), range(0, w, self.side))
+        for (b, y, x), box in zip(corners, self._boxes(centres), strict=True):
+            tile = b, slice(y, y + self.side), slice(x, x + self.side)
+            result[tile] = self._tile(self.f1[tile], self.f2[b], centres[tile], box)
         return result
 
     def _boxes(self, centres: Tensor) -> list[list[int]]:
-        """Bounding boxes (x0, y0, x1, y1), inclusive, of the target cells needed for centres [B, th, tw, 2]."""
+        """Bounding boxes (x0, y0, x1, y1), inclusive, of the target cells that each tile of [B, h, w, 2] needs."""
         size = centres.new_tensor([self.f2.shape[2] - 1, self.f2.shape[1] - 1])
-        flat = centres.flatten(1, 2).nan_to_num()
-        low = (flat.amin(1).floor() - self.radius).minimum(size - 1).clamp(min=0)  # at least two cells, if possible
-        high = (flat.amax(1).floor() + self.radius + 1).minimum(size).maximum(low + 1)
+        signed = torch.cat([-centres, centres], -1).nan_to_num().permute(0, 3, 1, 2)
+        extremes = F.max_pool2d(signed, self.side, ceil_mode=True).permute(0, 2, 3, 1).reshape(-1, 4)
+        least, most = -extremes[:, :2], extremes[:, 2:]
+        low = (least.floor() - self.radius).minimum(size - 1).clamp(min=0)  # at least two cells, if possible
+        high = (most.floor() + self.radius + 1).minimum(size).maximum(low + 1)
         return torch.cat([low, high], 1).long().tolist()
 
     def _tile(self, f1: Tensor, f2: Tensor, centres: Tensor, box: list[int]) -> Tensor:

@@ -19,6 +19,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
+from everypoint.config.packages import TINY_CUDA_NN
 from everypoint.errors import MissingPackageError, ResourceError
 
 LEVELS, FEATURES = 16, 2  # of the grid; features per level
@@ -40,7 +41,7 @@ NETWORK = {
     "n_neurons": NEURONS,
     "n_hidden_layers": HIDDEN_LAYERS,
 }
-INSTALL = "pip install --no-build-isolation git+https://github.com/NVlabs/tiny-cuda-nn/#subdirectory=bindings/torch"
+INSTALL = TINY_CUDA_NN.install
 _PRIMES = (1, 2654435761, 805459861, 3674653429)
 _BITS32 = 0xFFFFFFFF
 _PADDING = 16  # the outputs are padded to a multiple of this

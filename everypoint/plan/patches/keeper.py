@@ -11,7 +11,7 @@ from typing import Any
 from everypoint.artifacts import atomic
 from everypoint.assets.hub import link_or_copy
 from everypoint.errors import ends_with_a_sentence, some
-from everypoint.plan.patches.origins import DECODING, EXPENSIVE, Job, Origins, stage_of
+from everypoint.plan.patches.origins import DECODING, EXPENSIVE, PARTS, Job, Origins, stage_of
 from everypoint.plan.rule_names import rule_of
 
 PREVIOUS = "model.previous.pt"  # a model that is being replaced, until its successor is complete
@@ -84,6 +84,8 @@ class Keeper:
 
     def _is_another_shard(self, job: Job) -> bool:
         """Whether a job is new only because the work is now split in another way."""
+        if rule_of(job) == "networks":  # which a run on a CPU may have left behind with other options
+            return not self._is_renewed(job)
         return bool(job.wildcards.get("shard")) and not (self._origins.is_known(job) or self._is_renewed(job))
 
     def _is_renewed(self, job: Job) -> bool:
@@ -122,7 +124,11 @@ class Keeper:
         ]
 
     def _outdated(self) -> list[Job]:
-        return [job for job in self._kept if job in self._dag.jobs and self._origins.is_outdated(job)]
+        return [
+            job
+            for job in self._kept
+            if job in self._dag.jobs and rule_of(job) != "networks" and self._origins.is_outdated(job)
+        ]
 
     @ends_with_a_sentence()
     def begin(self) -> None:
@@ -134,7 +140,7 @@ class Keeper:
             self._origins.note_told(job)
         for job in set(filter(has_origin, self._dag.needrun_jobs())) - self._running:
             self._running.add(job)
-            parts = [maker for maker in self._dag.dependencies[job] if rule_of(maker) == "features_part"]
+            parts = [maker for maker in self._dag.dependencies[job] if rule_of(maker) in PARTS]
             if rule_of(job) in EXPENSIVE and any(map(self._is_requested, [job, *parts])):
                 self._origins.discard(job)  # so that the next run finishes what was requested
             if rule_of(job) == "optimize" and os.path.exists(job.output.model):

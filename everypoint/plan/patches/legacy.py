@@ -49,7 +49,7 @@ class AdoptingOrigins(Origins):
 
     def _had_the_same_inputs(self, job: Job, record: Any) -> bool:
         """Whether a record names the inputs that a job has now, and none of them has changed since."""
-        inputs = self._records.inputs_of(job)
+        inputs = {file: of for file, of in self._records.inputs_of(job).items() if rule_of(of) != "networks"}
         own = f"{job.wildcards.video}/{stage_of(job)}/"  # parts of features
         then, now = (
             {SHARD.sub("", name) for name in names if not name.startswith(own)}

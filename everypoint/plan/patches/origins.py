@@ -26,7 +26,8 @@ from everypoint.plan.rule_names import rule_of
 from everypoint.video.cache import recall
 
 DECODING = ("shots", "frames", "scan", "extract")
-EXPENSIVE = ("flow", "features_part", "features", "depth", "sparse", "matches", "long_tracks", "window", "optimize")
+PARTS = ("features_part", "networks")  # the job that completes them could do their work itself
+EXPENSIVE = ("flow", *PARTS, "features", "depth", "sparse", "matches", "long_tracks", "window", "optimize")
 STAGE_OF = {"scan": "frames", "extract": "frames", "features_part": "features"}  # rules that do a part of a stage
 FRAMES = "frames/frames.npy"
 
@@ -103,7 +104,7 @@ class Origins:
         known = self._origins[job.wildcards.video]
         if job not in known:
             makers = self._records.inputs_of(job).items()
-            inputs = {self._input(maker, file) for file, maker in makers if rule_of(maker) != "features_part"}
+            inputs = {self._input(maker, file) for file, maker in makers if rule_of(maker) not in PARTS}
             if own := getattr(job.params.get("job"), "absorbed", None):  # as in releases where it was a job of its own
                 frames = sorted({self._input(maker, file) for file, maker in makers if rule_of(maker) in DECODING})
                 origin = fingerprint_of([own.stage, own.key, [fingerprint_of(own.options)], frames])

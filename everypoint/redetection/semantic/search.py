@@ -73,6 +73,7 @@ class SemanticSearch:
     keys: KeyFrames
     cuts: Sequence[int] = ()
     labels: Labels | None = None
+    threads: int = 1
 
     def redetect(self, found: TrackArrays | TracksWithError, queries: np.ndarray) -> TracksWithError:
         """The tracks [T, N] of queries [N, 3] (t, x, y index), with their lost points found again."""
@@ -83,10 +84,24 @@ class SemanticSearch:
         if not self.keys.provide(np.flatnonzero(used).tolist()):
             return found
         out = TracksWithError(*map(np.array, found))
-        for some in (rows[part] for part in batches(len(rows), POINTS_AT_ONCE)):
-            old = found.columns(some)
-            out.put(some, self._rated(old, self.matches(old, queries[some])))
+        parts = batches(len(rows), POINTS_AT_ONCE)
+
+        def search(part: slice) -> None:
+            old = out.columns(rows[part])
+            out.put(rows[part], self._rated(old, self.matches(old, queries[rows[part]])))
+
+        if self.threads > 1 and self._share_flows():
+            from everypoint.numerics.reproducible import side_by_side  # torch is needed for networks only
+
+            list(side_by_side(search, list(parts), "cpu"))
+        else:
+            list(map(search, parts))
         return out
+
+    def _share_flows(self) -> bool:
+        """Compute all flows; returns whether several threads may then read them."""
+        self._flows.prepare(self.threads)
+        return self._flows.is_complete
 
     def lost(self, found: TracksWithError, queries: np.ndarray) -> np.ndarray:
         """The numbers of the points that are searched, in the order of their queries' frames."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from pathlib import Path
 
 import cv2
 import numpy as np
@@ -12,20 +13,19 @@ import torch
 
 from everypoint.artifacts.flows import FlowStore
 from everypoint.artifacts.long_tracks import LongTracks, joined
-from everypoint.chaining.evidence import Cut, Evidence
+from everypoint.chaining.cycle import Flows
+from everypoint.chaining.evidence import Evidence
 from everypoint.chaining.intervals import walk_tracks
 from everypoint.config.flow import Dis
-from everypoint.config.long_tracks import ComposedRaftOptions, LongTrackOptions
-from everypoint.config.trackers import WalkPreset
+from everypoint.config.long_tracks import LongTrackOptions
 from everypoint.features.compact import as_features
 from everypoint.flow.live import LiveFlows
-from everypoint.flow.pairs import plan_pairs
-from everypoint.flow.raft.composed import ComposedRaft
-from everypoint.flow.raft.frames import EncodedFrames
+from everypoint.flow.loaded import LoadedFlows
 from everypoint.geometry import inside_index, scale_index
 from everypoint.host.progress import Progress
 from everypoint.motion.inputs.long_tracks.consensus import Consensus, consensus
-from everypoint.video.views import enlarged
+from everypoint.motion.inputs.long_tracks.flows import WindowFlows
+from everypoint.track_arrays import TrackArrays
 from everypoint.windows.ranges import sliding_windows
 
 EVERY = 2  # frames between those in which tracks start
@@ -33,6 +33,7 @@ SPACING = 4  # px between the places where they may start
 FAST = 4.0  # px per frame against the camera; faster places are not preferred any further
 NEIGHBOURS = 32  # that correct a track
 AGREEMENT = 3.0  # px from the consensus within which a track keeps its own position
+ROWS_AT_ONCE = 4096  # with fewer, threads mostly wait for the interpreter
 FOUND = 0.7  # evidence from which the consensus replaces a track's own position
 
 
@@ -44,23 +45,29 @@ def chained_tracks(
     seed: int,
     threads: int,
     device: torch.device | str = "cpu",
+    stored: Path | None = None,
 ) -> LongTracks:
     """Long tracks of frames uint8 [T, H, W, 3], from stored flows or from those of DIS, which are computed here.
 
-    ``appearance`` is as in :class:`LongTracks`. ``device`` is that of RAFT.
+    ``appearance`` is as in :class:`LongTracks`. ``device`` is that of RAFT, unless its flows are ``stored``.
     """
     size, parts, random = (frames.shape[1], frames.shape[2]), [], np.random.default_rng(seed)
     windows = sliding_windows(len(frames), options.span)
+    sources: Iterator[tuple[Flows, np.ndarray]]
+    if isinstance(flow, Dis):
+        sources = WindowFlows(frames, flow, options, threads, device).complete(windows, stored)
+    else:
+        flow.check_all(threads)
+        sources = ((LoadedFlows(flow, of, options.chaining.intervals), frames[of.start : of.stop]) for of in windows)
     with Progress(len(windows), "long tracks", unit="windows") as progress:
-        sources = _flows(frames, flow, windows, threads, options.raft, device)
         for number, followed in enumerate(windows):
             with progress.item():
                 (store, images), starting = next(sources), windows.own(number)
                 features = as_features(appearance[followed.start : followed.stop])
-                evidence = Evidence(store, options.chaining, features, images)  # type: ignore[arg-type]
+                evidence = Evidence(store, options.chaining, features, images)
                 times = [t - followed.start for t in starting if t % EVERY == 1] or [starting.start - followed.start]
                 queries = np.concatenate([_starts(evidence, t, len(followed), options, random) for t in times])
-                found = walk_tracks(evidence, queries, len(followed))
+                found = _followed(evidence, queries, len(followed), threads)
                 xy = scale_index(found.tracks.swapaxes(0, 1), store.size, size)
                 visible, first = found.visible.T & inside_index(xy, *size), np.full(len(xy), followed.start)
                 tracks = LongTracks(xy.astype(np.float32, "C"), visible.copy(), first, appearance, size)
@@ -68,29 +75,14 @@ def chained_tracks(
     return joined(parts)
 
 
-def _flows(
-    frames: np.ndarray,
-    flow: Dis | FlowStore,
-    followed: list[range],
-    threads: int,
-    raft: ComposedRaftOptions | None,
-    device: torch.device | str,
-) -> Iterator[tuple[LiveFlows | Cut, np.ndarray]]:
-    """The flows and frames of each window. DIS gets small frames enlarged, and reuses the last window's flows."""
-    size, before = WalkPreset().tracked_size((frames.shape[1], frames.shape[2])), None
-    for k, window in enumerate(followed):
-        part = slice(window.start, window.stop)
-        if not isinstance(flow, Dis):
-            yield Cut(flow, window.start), frames[part]
-            continue
-        images = enlarged(frames, size)[part]
-        network = ComposedRaft(EncodedFrames(images, raft.weights, device), raft.iterations) if raft else None
-        live = LiveFlows(images, flow, plan_pairs(len(window), flow.gaps), network=network)
-        if before is not None:
-            live.adopt(before, window.start - followed[k - 1].start)
-        before = live
-        live.prepare(threads)
-        yield live, images
+def _followed(evidence: Evidence, queries: np.ndarray, frames: int, threads: int) -> TrackArrays:
+    """Threads share out the queries, unless reading a flow may have to compute it again."""
+    if isinstance(evidence.store, LiveFlows) and not evidence.store.is_complete:
+        threads = 1
+    parts = np.array_split(queries, min(threads, len(queries)))
+    with ThreadPoolExecutor(threads) as pool:
+        found = pool.map(lambda some: walk_tracks(evidence, some, frames, at_once=ROWS_AT_ONCE), parts)
+        return TrackArrays(*(np.concatenate(of, 1) for of in zip(*found, strict=True)))
 
 
 def _starts(

@@ -17,7 +17,9 @@ BRIDGED_FRAMES = 8  # a model bridges so short a loss more exactly than a match 
 SEARCHED_SHARE = 0.25  # of the tracks, at most
 
 
-def mended(tracks: LongTracks, count: int, images: np.ndarray, keys: KeyFrames, cuts: Sequence[int]) -> LongTracks:
+def mended(
+    tracks: LongTracks, count: int, images: np.ndarray, keys: KeyFrames, cuts: Sequence[int], threads: int = 1
+) -> LongTracks:
     """The tracks with their key frames, in which those of the first ``count`` that move and get lost were searched."""
     lost_frames = (~tracks.visible[:count]).sum(1)
     if (lost_frames < MIN_LOST_FRAMES).all() or not keys.provide(range(len(keys.times))):
@@ -30,7 +32,7 @@ def mended(tracks: LongTracks, count: int, images: np.ndarray, keys: KeyFrames, 
         rows = lost[tracks.first[lost] == first]
         frames = range(first, first + tracks.span)
         own_cuts = [cut - first for cut in cuts]
-        search = SemanticSearch(images[first : frames.stop], keys.within(frames), own_cuts)
+        search = SemanticSearch(images[first : frames.stop], keys.within(frames), own_cuts, threads=threads)
         queries = np.column_stack([home[rows] - first, tracks.xy[rows, home[rows] - first]])
         visible = tracks.visible[rows].T
         found = search.redetect(TrackArrays(tracks.xy[rows].swapaxes(0, 1), visible, CONFIDENCE * visible), queries)

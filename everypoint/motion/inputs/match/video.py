@@ -16,6 +16,7 @@ from everypoint.motion.inputs.match.appearance import FeatureMap
 from everypoint.motion.inputs.match.filter import PairFlows, PointClasses, classify
 
 FEATURE_MAPS = 16  # frames whose features are kept as float32 rows
+GPU_MAPS_BYTES = 2**30  # a GPU keeps more, since every source frame reads all of them
 
 
 def encoded(flow: Tensor) -> Tensor:
@@ -36,10 +37,11 @@ def feature_maps(
 
     ``features`` are float16 [T, h, w, C] and cover frames of ``size`` (H, W).
     """
+    on_gpu = 0 if torch.device(device).type == "cpu" else GPU_MAPS_BYTES // (4 * features[0].size)
 
-    @functools.lru_cache(maxsize=FEATURE_MAPS)
+    @functools.lru_cache(maxsize=max(FEATURE_MAPS, on_gpu))
     def read(frame: int) -> FeatureMap:
-        return FeatureMap(torch.from_numpy(np.array(features[frame])).to(device), size)
+        return FeatureMap(torch.tensor(features[frame], device=device), size)
 
     return read
 
@@ -82,7 +84,7 @@ class MatchVideo:
 
     def flow(self, i: int, j: int) -> Tensor:
         """The flow of a pair as a field [2, H, W]."""
-        stored = torch.from_numpy(np.array(self.store.encoded(i, j))).to(self._device)
+        stored = torch.tensor(self.store.encoded(i, j), device=self._device)
         return decoded(stored.permute(2, 0, 1).contiguous())
 
     def adjacent_cycle(self, i: int, j: int) -> Tensor:
@@ -104,7 +106,9 @@ class MatchVideo:
 
     def image(self, frame: int) -> Tensor:
         """Colours of a frame, float32 [3, H, W] in 0..1."""
-        return torch.from_numpy(np.array(self._images[frame])).to(self._device).permute(2, 0, 1).float() / 255
+        return (
+            torch.tensor(np.ascontiguousarray(self._images[frame]), device=self._device).permute(2, 0, 1).float() / 255
+        )
 
     def map(self, frame: int) -> FeatureMap | None:
         """The features of a frame; None if there are none."""

@@ -1,0 +1,29 @@
+# torch.yaml with CoTracker (CC-BY-NC 4.0: not for commercial use), for the jobs that run it.
+channels:
+  - conda-forge
+  - nodefaults
+dependencies:
+  - python=3.11
+  - pip
+  - pip:
+      - filelock==4.2.11
+      - huggingface-hub==2.4.0
+      - imageio-ffmpeg==0.8.1
+      - llvmlite==0.50.0
+      - numba==0.68.1
+      - numpy==2.4.6
+      - opencv-python-headless==5.0.0.93
+      - pillow==13.0.0
+      - platformdirs==4.14.5
+      - psutil==7.2.2
+      - pydantic==2.14.3
+      - pyyaml==6.0.3
+      - safetensors==0.8.0
+      - scipy==1.17.1
+      - tensorboard==2.21.0
+      - timm==1.0.31
+      - torch==2.11.0
+      - torchvision==0.26.0
+      - tqdm==4.70.1
+      - transformers==5.23.0
+      - git+https://github.com/facebookresearch/co-tracker@82e02e8029753ad4ef13cf06be7f4fc5facdda4d

@@ -1,0 +1,75 @@
+"""The flows from which long tracks are chained, one temporal window after another."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+import numpy as np
+import torch
+
+from everypoint.artifacts import atomic
+from everypoint.config.flow import Dis, Gaps, gaps_within
+from everypoint.config.long_tracks import LongTrackOptions
+from everypoint.config.trackers import WalkPreset
+from everypoint.flow.live import LiveFlows
+from everypoint.flow.pairs import plan_pairs
+from everypoint.flow.raft.composed import ComposedRaft
+from everypoint.flow.raft.frames import EncodedFrames
+from everypoint.video.views import enlarged
+
+
+@dataclass
+class WindowFlows:
+    """Those of DIS and of composed RAFT, which runs on ``device``. Small ``frames`` uint8 [T, H, W, 3] are enlarged."""
+
+    frames: np.ndarray
+    flow: Dis
+    options: LongTrackOptions
+    threads: int
+    device: torch.device | str
+
+    def complete(self, windows: Sequence[range], stored: Path | None = None) -> Iterator[tuple[LiveFlows, np.ndarray]]:
+        """All flows and the frames of each window. ``stored`` is a folder of :meth:`write_short`."""
+        for window, flows, images in self._in_turn(windows, self.flow.gaps):
+            if stored and self.options.raft:
+                flows.adopt(self._read_short(images, _file(stored, window)), 0)
+            flows.prepare(self.threads, with_network=True)
+            yield flows, images
+
+    def write_short(self, windows: Sequence[range], folder: Path) -> None:
+        """Write RAFT's flows, and those between neighbouring frames from which it starts."""
+        for window, flows, _ in self._in_turn(windows, self._short_gaps):
+            flows.prepare(self.threads, with_network=True)
+            atomic.save_npz(_file(folder, window), compressed=False, **flows.held.arrays())
+
+    def _read_short(self, images: np.ndarray, path: Path) -> LiveFlows:
+        flows = self._open(images, self._short_gaps)
+        flows.held.restore(atomic.load_npz(path))
+        return flows
+
+    @property
+    def _short_gaps(self) -> tuple[int, ...]:
+        return 1, *filter(self.flow.is_composed, gaps_within(len(self.frames), self.flow.gaps))
+
+    def _in_turn(self, windows: Sequence[range], gaps: Gaps) -> Iterator[tuple[range, LiveFlows, np.ndarray]]:
+        """Each window starts with the flows that it shares with the one before."""
+        size = WalkPreset().tracked_size((self.frames.shape[1], self.frames.shape[2]))
+        before = None
+        for k, window in enumerate(windows):
+            images = enlarged(self.frames, size)[window.start : window.stop]
+            flows = self._open(images, gaps)
+            if before is not None:
+                flows.adopt(before, window.start - windows[k - 1].start)
+            before = flows
+            yield window, flows, images
+
+    def _open(self, images: np.ndarray, gaps: Gaps) -> LiveFlows:
+        raft = self.options.raft
+        network = ComposedRaft(EncodedFrames(images, raft.weights, self.device), raft.iterations) if raft else None
+        return LiveFlows(images, self.flow, plan_pairs(len(images), gaps), network=network)
+
+
+def _file(folder: Path, window: range) -> Path:
+    return folder / f"flows-{window.start}.npz"

@@ -1,0 +1,88 @@
+"""All that networks contribute to long tracks. A job on a GPU can store it, so that no GPU waits for the chaining."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import numpy as np
+import torch
+
+from everypoint.artifacts import atomic
+from everypoint.config.features import ResNet
+from everypoint.config.flow import Dis
+from everypoint.config.long_tracks import LongTrackOptions
+from everypoint.config.semantic import MIN_SIDE_PX
+from everypoint.config.trackers import ModelPreset
+from everypoint.features.key_frames import KeyFrames, LiveKeyFrames
+from everypoint.features.resnet import ThreeStages
+from everypoint.motion.inputs.long_tracks.flows import WindowFlows
+from everypoint.motion.inputs.sources.base import SparseVideo
+from everypoint.windows.ranges import sliding_windows
+
+RESNET, KEY_FRAMES = "resnet.npy", "key_frames.npz"
+
+
+class Networks:
+    """Runs the networks of a preset on a video, each when its outputs are needed."""
+
+    folder: Path | None = None  # of stored outputs
+
+    def __init__(self, video: SparseVideo, preset: ModelPreset, seed: int, device: torch.device | str) -> None:
+        self.video = video
+        self.preset = preset
+        self.options = preset.long_tracks or LongTrackOptions()
+        self.device = device
+        self._seed = seed
+
+    def resnet(self) -> np.ndarray | None:
+        """The features uint8 [T, h, w, C] of ResNet's three stages, if the preset uses them."""
+        if not isinstance(self.preset.features, ResNet):
+            return None
+        return ThreeStages(self.preset.features, self.device).in_bytes(self.video.frames)
+
+    def key_frames(self) -> KeyFrames | None:
+        """DINOv2's, if lost points are searched."""
+        if not self.preset.semantic_search or min(self.video.meta.size) < MIN_SIDE_PX:
+            return None
+        return LiveKeyFrames(self.video.frames, self.preset.semantic_search, self.device)
+
+    def tracks(self) -> Iterator[tuple[np.ndarray, np.ndarray]]:
+        """Groups of index points [T, N, 2] and their visibility [T, N], from the sources besides the flows."""
+        for source in self.preset.track_sources.values():
+            yield from source.open(self.preset.sparse.per_pair, self.device).tracks(self.video, self._seed)
+
+    def write_all(self, folder: Path, threads: int) -> None:
+        """Write what :class:`StoredNetworks` reads."""
+        folder.mkdir(parents=True, exist_ok=True)
+        if (maps := self.resnet()) is not None:
+            atomic.save_npy(folder / RESNET, maps)
+        del maps
+        if (keys := self.key_frames()) and keys.provide(range(len(keys.times))):
+            atomic.save_npz(folder / KEY_FRAMES, **keys.arrays())
+        for number, (xy, visible) in enumerate(self.tracks()):
+            atomic.save_npz(folder / f"tracks-{number:06d}.npz", xy=xy, visible=visible)
+        if self.options.raft and isinstance(self.preset.flow, Dis):
+            flows = WindowFlows(self.video.frames, self.preset.flow, self.options, threads, self.device)
+            flows.write_short(sliding_windows(len(self.video.frames), self.options.span), folder)
+
+
+class StoredNetworks(Networks):
+    """The same outputs from a folder."""
+
+    folder: Path
+
+    def __init__(self, video: SparseVideo, preset: ModelPreset, folder: Path) -> None:
+        super().__init__(video, preset, 0, "cpu")
+        self.folder = folder
+
+    def resnet(self) -> np.ndarray | None:
+        return atomic.load_npy(self.folder / RESNET) if isinstance(self.preset.features, ResNet) else None
+
+    def key_frames(self) -> KeyFrames | None:
+        path = self.folder / KEY_FRAMES
+        return KeyFrames.from_arrays(**atomic.load_npz(path)) if path.exists() else None
+
+    def tracks(self) -> Iterator[tuple[np.ndarray, np.ndarray]]:
+        for group in map(atomic.load_npz, sorted(self.folder.glob("tracks-*.npz"))):
+            yield group["xy"], group["visible"]

@@ -1,0 +1,40 @@
+"""What the jobs of a fast model request from a real cluster, and what a time limit costs."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from tests.slurm.conftest import overrides
+from tests.unit.motion.inputs.long_tracks.made import small
+from tests.workflow.conftest import add_scene
+
+pytestmark = pytest.mark.slurm
+
+
+def test_a_fast_model_takes_three_submissions_and_one_gpu(workspace):
+    options = {"motion-model": small("motion-model", 20)}
+    folder = workspace(methods=["motion-model"], overrides=options, overlay={"enabled": True})
+    add_scene(folder.videos, "clip", frames=4, truth=False)
+    folder.on_slurm()
+    numbers = re.findall(r"submitted with SLURM jobid (\d+)", folder.output)
+    assert ["gres:gpu:1" in folder.cluster.shown(number) for number in numbers] == [False, True, False], folder.output
+    assert (folder.results / "clip/overlay/motion-model/overlay.mp4").exists()
+    folder.submit("-n")
+    assert "Nothing to be done" in folder.succeeded().output
+
+
+def test_a_training_that_runs_out_of_time_goes_on_without_a_retry(workspace):
+    folder = workspace(methods=["motion-model"], overrides=overrides(10**7))
+    add_scene(folder.videos, "alpha", frames=4, truth=False)
+    folder.finished("--until", "matches", "queries")
+    folder.submit("--retries", "0", "--set-resources", "optimize:runtime=1")
+    number = folder.job("optimize alpha motion-model")
+    try:
+        folder.until(lambda: folder.resumed_after("alpha"), "its second turn")
+        assert folder.submissions("optimize alpha motion-model") == [number]
+        assert "Restarts=1" in folder.cluster.shown(number)
+    finally:
+        folder.cluster.call("scancel", number)
+        folder.wait()
