@@ -1,34 +1,40 @@
-"""The host's share of each stage of a model: what no GPU can shorten. It runs on the tests' mock CUDA device.
+"""The host's share of each job of a preset: what no GPU can shorten. It runs on the tests' mock CUDA device.
 
-    python benchmarks/host.py PRESET [--frames 8] [--until STAGE] [--overrides YAML]
+    python benchmarks/host.py PRESET [--frames 8] [--until RULE] [--overrides YAML]
 
 The time is the processor time outside torch's calls on the device, so it lacks the launches and the copies to and from
-it. The CPU computes what the device would, so choose few frames and steps.
+it, and imports. The CPU computes what the device would, so choose few frames, updates and steps.
+With PYTHONPATH set to another checkout, it measures that one.
 """
 
 from __future__ import annotations
 
 import argparse
+import contextlib
 import importlib
-import sys
+import os
+import runpy
 import tempfile
 import time
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import torch
 import yaml
-from runs import ROOT, markdown
+from runs import ROOT, markdown, provenance
 from torch.overrides import TorchFunctionMode
 from torch.utils._pytree import tree_leaves
 from tracking import CLIPS
 
-import everypoint
 from everypoint.config.presets import load_preset
+from everypoint.plan.alone import job_of
+from everypoint.plan.files import workflow_folder
 from everypoint.plan.preset_jobs import jobs_of
-from everypoint.stages.sequence import Stages
 
-LOADED = ("timm", "everypoint.motion.inputs.match.table", "everypoint.motion.fit")  # before the clock starts
+CLIP, CONFIG = "goat", "config.yaml"
+LOADED = ("timm", "everypoint.motion.fit", "everypoint.tracking.clip")  # before the clock starts
+fake_cuda = runpy.run_path(str(ROOT / "tests/fakes/cuda.py"))["fake_cuda"]
 
 
 class DeviceClock(TorchFunctionMode):
@@ -45,32 +51,59 @@ class DeviceClock(TorchFunctionMode):
         return result
 
 
+def jobs_in_order(preset: str, overrides: dict[str, Any]) -> Iterator[Any]:
+    """What the scripts of the clip's jobs get from Snakemake."""
+    yield job_of("frames", CONFIG, video=CLIP)
+    yield job_of("queries", CONFIG, video=CLIP)
+    for job in jobs_of(preset, load_preset(preset, overrides)):
+        wildcards = {"video": CLIP, "preset" if job.key == preset else "key": job.key}
+        made = job_of(job.stage, CONFIG, **wildcards, **{"shard": "1of1"} if job.stage == "flow" else {})
+        if made.input.get("networks"):
+            yield job_of("networks", CONFIG, **wildcards)
+        yield made
+        if job.stage == "optimize":
+            yield job_of("pseudo_depth", CONFIG, **wildcards)
+    yield job_of("overlay", CONFIG, video=CLIP, preset=preset)
+
+
+def measure(job: Any) -> list[float]:
+    """Run a job on one thread. Returns the seconds of host and mock device, the calls on that, and the waits."""
+    job.alone, job.threads = True, 1
+    device = DeviceClock()
+    with contextlib.ExitStack() as mocks:
+        waits = {}
+        if job.resources.get("gpu"):
+            waits = mocks.enter_context(fake_cuda())
+            mocks.enter_context(device)
+        start = sum(os.times()[:4])  # with ffmpeg
+        runpy.run_path(str(workflow_folder() / "scripts/stage.py"), {"snakemake": job})
+        seconds = sum(os.times()[:4]) - start
+    return [seconds - device.seconds, device.seconds, device.calls, sum(waits.values())]
+
+
 def main() -> None:
-    """Print one row per stage."""
+    """Print one row per job."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("preset")
     parser.add_argument("--frames", type=int, default=8)
-    parser.add_argument("--until", default="optimize")
+    parser.add_argument("--until", default="overlay")
     parser.add_argument("--overrides", type=yaml.safe_load, default={})
     asked = parser.parse_args()
-    sys.path.append(str(ROOT))
-    from tests.fakes.cuda import fake_cuda
-
     for name in LOADED:
         importlib.import_module(name)
-    clip = everypoint.open_clip(CLIPS / "goat", "draft", max_frames=asked.frames)
-    rows = []
-    with tempfile.TemporaryDirectory() as folder:
-        stages = Stages(clip.frames, clip.meta, None, Path(folder), "cuda", 1, 0)
-        for job in jobs_of(asked.preset, load_preset(asked.preset, {asked.preset: asked.overrides}))[:-1]:
-            with fake_cuda() as waits, DeviceClock() as device:
-                start = time.process_time()
-                stages.made(job)
-                host = time.process_time() - start - device.seconds
-            rows.append([job.stage, f"{host:.2f}", f"{device.seconds:.1f}", str(device.calls), str(waits.total())])
-            if job.stage == asked.until:
+    overrides = {asked.preset: asked.overrides}
+    config = {"videos": str(CLIPS), "methods": [asked.preset], "overrides": overrides, "device": "cuda"}
+    os.environ.update(EVERYPOINT_DEVICES="0", SLURM_CONF=os.devnull)
+    measured = []
+    with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
+        Path(CONFIG).write_text(yaml.safe_dump(config | {"frames": {"max_frames": asked.frames}}))
+        for job in jobs_in_order(asked.preset, overrides):
+            measured.append([job.rule, *measure(job)])
+            if job.rule == asked.until:
                 break
-    print(markdown(["stage", "host, s", "mock device, s", "calls", "waits"], rows))
+    measured.append(["all", *map(sum, list(zip(*measured, strict=True))[1:])])
+    rows = [[rule, f"{host:.2f}", f"{mock:.1f}", str(calls), str(waits)] for rule, host, mock, calls, waits in measured]
+    print(provenance(), markdown(["job", "host, s", "mock device, s", "calls", "waits"], rows), sep="\n\n")
 
 
 if __name__ == "__main__":

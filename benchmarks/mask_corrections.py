@@ -3,8 +3,9 @@
     python benchmarks/mask_corrections.py [--clips NAME ...] [--frames N]
 
 The user starts with one click on the thickest part of each object. In each of five rounds, each object gets one more:
-in its frame with the lowest intersection over union (IoU), at the middle of the thickest error. The table has the mean
-IoU in % over objects and all frames but the first, and the corrections that lower their own frame by over 2 points.
+in its frame with the lowest intersection over union (IoU), at the middle of the thickest error. Of several frames with
+an IoU of 0, that with the most wrong pixels counts. The table has the mean IoU in % over objects and all frames but
+the first, and the corrections that lower their own frame by over 2 points.
 
 Masks are kept in benchmarks/out/corrections, so a run can be continued; delete it after a change.
 """
@@ -47,15 +48,17 @@ def simulated(name: str, frames: int | None) -> tuple[np.ndarray, np.ndarray]:
     ids = np.unique(true[0])[1:].tolist()
     depths = {k: cv2.distanceTransform(np.uint8(true[0] == k), cv2.DIST_L2, 5) for k in ids}
     marks = [Mark(str(k), 0, *cv2.minMaxLoc(depth)[3]) for k, depth in depths.items()]
-    rounds = []
+    rounds, worst = [], []
     for _ in range(ROUNDS + 1):
         marked = objects_of(marks, {}, clip.meta, len(true))
         shown = list(segment(sam, clip.frames, clip.meta, marked, WORK / name))
         rounds.append([[100 * overlap(a == k, b == k) for a, b in zip(shown, true, strict=True)] for k in ids])
-        for k, t in zip(ids, np.argmin(rounds[-1], 1).tolist(), strict=True):
+        wrong = [[np.count_nonzero((a == k) != (b == k)) for a, b in zip(shown, true, strict=True)] for k in ids]
+        worst.append(np.lexsort([np.negative(wrong), rounds[-1]])[:, 0])
+        for k, t in zip(ids, worst[-1].tolist(), strict=True):
             marks.append(click_on_error(str(k), t, shown[t] == k, true[t] == k))
     scores = np.array(rounds)
-    gains = np.take_along_axis(np.diff(scores, axis=0), scores[:-1].argmin(2, keepdims=True), 2)
+    gains = np.take_along_axis(np.diff(scores, axis=0), np.array(worst)[:-1, :, None], 2)
     return scores[..., 1:].mean((1, 2)), gains.ravel()
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import zlib
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -10,6 +11,7 @@ from typing import Any
 import numpy as np
 
 from everypoint.artifacts import atomic
+from everypoint.artifacts.video import VideoMeta
 from everypoint.errors import ArtifactError
 
 SCHEMA_VERSION = 1
@@ -19,6 +21,11 @@ Labels = Callable[[range], np.ndarray]  # the label images uint8 [n, h, w] of th
 def labels_from(labels: Labels | None, first: int) -> Labels | None:
     """The same, with frames counted from ``first``."""
     return labels and (lambda frames: labels(range(first + frames.start, first + frames.stop)))
+
+
+def labels_key(labels: Labels | None, meta: VideoMeta) -> list[int]:
+    """What objects add to the key of a result: a checksum per frame."""
+    return [zlib.crc32(labels(range(t, t + 1)).data) for t in range(meta.frames)] if labels else []
 
 
 @dataclass(frozen=True)

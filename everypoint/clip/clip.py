@@ -373,7 +373,7 @@ class Clip:
         draft = drafter.track(request.queries, request.ids, request.corrections)
         yield self._finished(draft, request, objects, np.zeros(len(self.frames), bool))
         if self.grows and len(request.queries):
-            growing = self.grow(request.queries, request.corrections)
+            growing = self._tracker_with(objects).grow(request.queries, request.corrections)
             for found, final in self.grown(draft, growing, request.corrections):
                 yield self._finished(found, request, objects, final)
         else:

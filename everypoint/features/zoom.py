@@ -45,6 +45,10 @@ class Grid(NamedTuple):
         sides = [np.interp(cells[..., k] + 0.5, np.arange(len(edges)), edges) for k, edges in enumerate(self)]
         return np.stack(sides, -1).astype(np.float32) - 0.5
 
+    def centres(self) -> np.ndarray:
+        """The index points [h w, 2] of the cells in the frame, row by row."""
+        return self.to_frame(np.indices(self.shape)[::-1].reshape(2, -1).T)
+
     def numbers(self, cells: np.ndarray) -> np.ndarray:
         """In which cell each index point [..., 2] of the grid lies, counted row by row."""
         x, y = np.moveaxis(np.rint(cells).astype(int), -1, 0)

@@ -14,7 +14,7 @@ import cv2
 import numpy as np
 import torch
 
-from everypoint.artifacts.long_tracks import Labels
+from everypoint.artifacts.long_tracks import Labels, labels_key
 from everypoint.artifacts.video import VideoMeta
 from everypoint.clip.clip import Clip
 from everypoint.clip.footage import Footage
@@ -31,7 +31,7 @@ from everypoint.plan.advice import LONG, needs_a_gpu, unproven
 from everypoint.plan.preset_jobs import Job, jobs_of, key_of, optimize_job, window_options
 from everypoint.segmentation.objects import Objects
 from everypoint.stages.optimize import join
-from everypoint.stages.sequence import Stages, labels_key
+from everypoint.stages.sequence import Stages
 from everypoint.stages.video_folder import windows_folder
 from everypoint.stages.window import fit_windows
 from everypoint.video.discover import Entry

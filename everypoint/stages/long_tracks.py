@@ -18,7 +18,7 @@ from everypoint.jobs.device import prepare
 if TYPE_CHECKING:
     from everypoint.motion.inputs.sources.base import SparseVideo
 
-VERSION = 3
+VERSION = 4
 
 
 def run(

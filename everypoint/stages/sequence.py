@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import importlib
-import zlib
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -11,7 +10,7 @@ from typing import Any
 import numpy as np
 
 from everypoint.artifacts.folder import fingerprint_of
-from everypoint.artifacts.long_tracks import Labels
+from everypoint.artifacts.long_tracks import Labels, labels_key
 from everypoint.artifacts.video import VideoMeta, write_video
 from everypoint.jobs.job import arguments_from
 from everypoint.stages.video_folder import video_folder
@@ -19,11 +18,6 @@ from everypoint.video.content import content_of
 from everypoint.video.discover import Entry
 
 Job = Any  # of everypoint.plan.preset_jobs
-
-
-def labels_key(labels: Labels | None, meta: VideoMeta) -> list[int]:
-    """What objects add to the key of a model: a checksum per frame."""
-    return [zlib.crc32(labels(range(t, t + 1)).data) for t in range(meta.frames)] if labels else []
 
 
 class Stages:

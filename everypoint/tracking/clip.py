@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from everypoint.artifacts.folder import fingerprint_of
-from everypoint.artifacts.long_tracks import Labels
+from everypoint.artifacts.long_tracks import Labels, labels_key
 from everypoint.artifacts.points import NO_CORRECTIONS, Corrections
 from everypoint.artifacts.stored_dense import Dense
 from everypoint.artifacts.stored_tracks import Tracks, describe
@@ -98,11 +98,18 @@ class ClipTracker:
         return read(numbers) if read else (self.frames[t] for t in numbers)
 
     def with_labels(self, labels: Labels) -> ClipTracker:
-        """The tracker that knows these objects. Only motion models use them."""
-        if self._inputs.model is None:
+        """The tracker that knows these objects. Motion models and the semantic search use them."""
+        if self._inputs.model is None and not self.preset.semantic_search:
             return self
         given = replace(self._inputs, labels=labels), self.meta, self.preset, self.name
-        return ClipTracker(*given, seed=self._seed, device=self.device, threads=self.threads)
+        return ClipTracker(
+            *given,
+            seed=self._seed,
+            device=self.device,
+            threads=self.threads,
+            unfinished=self._unfinished,
+            keep=self._keep,
+        )
 
     def prepare(self) -> None:
         """Compute now what all points share; otherwise the first call of :meth:`track` does.
@@ -259,7 +266,8 @@ class ClipTracker:
     def _windowed(self) -> WindowedTracker:
         """The tracker of a preset that grows. A short video is one window."""
         video, windows = self.preparation, tracked_windows(len(self.frames))
-        key = fingerprint_of(self.made | {"frames": len(self.frames), "seams": windows.seams})
+        objects = labels_key(self._inputs.labels, self.meta) if self._unfinished else []
+        key = fingerprint_of(self.made | {"frames": len(self.frames), "seams": windows.seams, "objects": objects})
         checkpoint = Checkpoint(self._unfinished, key) if self._unfinished else None
         keep, lazy = self._keep, video.focuses
         return WindowedTracker(video.images, windows, video.open, video.search(), checkpoint, keep=keep, lazy=lazy)

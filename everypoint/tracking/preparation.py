@@ -26,6 +26,7 @@ from everypoint.track_arrays import Follow, TracksWithError
 from everypoint.tracking.base import TrackInputs, open_tracker
 from everypoint.tracking.focus import Focused
 from everypoint.tracking.quick_and_best import redetector_of
+from everypoint.video.cuts import find_cuts
 from everypoint.video.views import enlarged
 from everypoint.windows.tracker import Search, in_blocks
 
@@ -58,6 +59,9 @@ class Preparation:
         self.grows = isinstance(preset, WalkPreset) and preset.live_flow is not None  # whether it tracks in windows
         self.focuses = bool(self.grows and self._walk.focus and (self._walk.features or self._walk.points))  # regions
         self.kept_flows: KeptFlows | None = None  # where flows are kept for the next time
+        self.cut_threshold: float | None = (
+            None  # by which each window finds its cuts, if those of the video are unknown
+        )
         self.lacks_weights = False  # whether lost points could not be searched with DINOv2
         self.in_advance = False  # whether whole frames are prepared, whatever the points
         self.at_once = False  # whether what only some points need is computed before the first of them is followed
@@ -74,7 +78,8 @@ class Preparation:
         if (options := self._walk.semantic_search) is None or min(self._stored.frames.shape[1:3]) < MIN_SIDE_PX:
             return follow
         keys = LiveKeyFrames(inputs.frames, options, self._device)
-        search = SemanticSearch(inputs.frames, keys, inputs.cuts)
+        cuts = inputs.cuts if self.cut_threshold is None else find_cuts(inputs.frames, self.cut_threshold)
+        search = SemanticSearch(inputs.frames, keys, cuts, inputs.labels)
 
         def with_search(queries: np.ndarray) -> TracksWithError:
             with progress.within(0.0, FOLLOWED):

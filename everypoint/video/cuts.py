@@ -96,6 +96,14 @@ class CutDetector:
         return structure, max(colour, 0.0)
 
 
+def find_cuts(frames: np.ndarray, threshold: float) -> list[int]:
+    """The cuts of frames uint8 [T, H, W, 3]."""
+    detector = CutDetector()
+    for t in range(len(frames)):
+        detector.add(frames[t])
+    return detector.cuts(threshold)
+
+
 class _Frame:
     """A frame at a few times the size of a thumbnail, and the box of its picture if it has bars."""
 

@@ -56,7 +56,11 @@ class Improver:
         threading.Thread(target=self._listen, daemon=True).start()
         try:
             frames = open_frames(self._video)
-            clip = Clip.of(footage_of(self._video, frames), PRESET)  # without results, it knows no cuts
+            clip = Clip.of(footage_of(self._video, frames), PRESET)
+            if (
+                not self._video.results and self._video.frames.on_cut != "ignore"
+            ):  # a scan of all frames can take minutes
+                clip.preparation.cut_threshold = self._video.frames.cut_threshold
             clip.preparation.kept_flows = KeptFlows(*self._video.cache) if self._video.cache else None
         except EverypointError as error:
             self._tell(Failed(str(error)))

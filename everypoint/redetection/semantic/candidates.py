@@ -13,7 +13,7 @@ from everypoint.features.key_frames import KeyFrame, KeyFrames, unit
 
 PEAKS = 5  # per key frame: four legs and one more
 SHARPNESS = 10.0  # of the softmax over cosines that places a peak between cells
-QUERY_SHARE = 0.2  # of a point's appearance; the rest is the mean of its examples
+QUERY_SHARE = 0.5  # of a point's appearance; the rest is the mean of its examples
 AROUND = np.mgrid[-1:2, -1:2].reshape(2, 9, 1)
 
 
@@ -46,7 +46,7 @@ def candidates_of(
         rows = np.flatnonzero(searched[k])
         frame = keys.known[k]
         features = np.concatenate(frame.features())
-        cosines = _cosines(typical[rows], features).reshape(len(rows), *frame.grid.shape)
+        cosines = cosines_of(typical[rows], features).reshape(len(rows), *frame.grid.shape)
         places = np.concatenate([frame.grid.to_cells(tracked[k, rows, None]), _peaks(cosines.copy())], 1)
         x, y = np.moveaxis(places, -1, 0)
         cells = frame.grid.numbers(places)
@@ -56,12 +56,12 @@ def candidates_of(
         for key in np.unique(home[rows]):
             own = home[rows] == key
             distinct, which = np.unique(cells[own], return_inverse=True)
-            best = _cosines(features[distinct], at_home[key]).max(1)[which]
+            best = cosines_of(features[distinct], at_home[key]).max(1)[which]
             found.rival[k, rows[own]] = (best - np.vecdot(features[cells[own]], first[rows[own], None])).clip(0)
     return found
 
 
-def _cosines(first: np.ndarray, second: np.ndarray) -> np.ndarray:
+def cosines_of(first: np.ndarray, second: np.ndarray) -> np.ndarray:
     """Of unit vectors [n, C] and [m, C], [n, m]. Unlike numpy's product, its bits do not depend on the threads."""
     import torch
 

@@ -1,7 +1,8 @@
 """Moves lost points to where DINOv2 finds them, and rates these places.
 
 In each key frame a point stays on its track or takes a candidate. The path through all key frames pays for each jump
-that the flows do not explain, which keeps it on one leg. ``benchmarks/semantic_calibration.py`` fits the rating.
+that neither the flows nor its neighbours explain, which keeps it on one leg.
+``benchmarks/semantic_calibration.py`` fits the rating.
 """
 
 from __future__ import annotations
@@ -10,11 +11,11 @@ import contextlib
 import functools
 from collections.abc import Iterator, Sequence
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
 import numpy as np
-from scipy.ndimage import grey_dilation, map_coordinates, uniform_filter1d
+from scipy.ndimage import binary_dilation, grey_dilation, map_coordinates, uniform_filter1d
 from scipy.special import expit
 
 from everypoint.artifacts.long_tracks import Labels
@@ -27,18 +28,19 @@ from everypoint.flow.pairs import plan_pairs
 from everypoint.geometry import inside_index, length, scale_index
 from everypoint.redetection.loop import REDETECTED_CONFIDENCE
 from everypoint.redetection.semantic.candidates import Candidates, candidates_of
+from everypoint.redetection.semantic.shifts import shifts_of
 from everypoint.track_arrays import TrackArrays, TracksWithError, batches, before_and_after, cheapest_path, in_shots_of
 
 SIDE_PX = 854  # of the frames to which all lengths refer
-MIN_LOST_FRAMES = 3  # in which a point is occluded inside the frame, from which it is searched
+MIN_LOST_FRAMES = 3  # in which a point is occluded or no example inside the frame, from which it is searched
 EXAMPLE_FRAMES, EXAMPLE_CONFIDENCE = 15, 0.5  # near its query or where it is searched, a sure track gives examples
 OCCLUDED_COSINE = 0.5  # that a track scores at least, so that a point without a good match stays occluded
 KEEP_COSINE = 0.35  # by which a track is preferred, times its confidence
 RIVAL_SHARE = 0.5  # of a rival's lead that counts against a place
-JUMP_COSINE, JUMP_PX = 0.2, 30.0  # a jump of d px costs JUMP_COSINE log(1 + d / JUMP_PX)
+JUMP_COSINE, JUMP_PX = 0.3, 30.0  # a jump of d px costs JUMP_COSINE log(1 + d / JUMP_PX)
 MIN_MOTION = 0.1  # of a point's best matches; grass and fences match anywhere, and their neighbours place them better
 SAME_PX = 12.0  # within which a match only confirms a track
-VISIBLE_ABOVE = (8, 40), (0.7, 0.35)  # probability by frames from the query, as in confidence.history
+VISIBLE_ABOVE = (8, 40), (0.7, 0.3)  # probability by frames from the query, as in confidence.history
 LONG_GAP_FRAMES = 30  # a short gap in a track is more often a true occlusion
 SMOOTH_FRAMES = 5  # over which that is averaged, so that a point does not blink
 POINTS_AT_ONCE, FLOWS_MB = 512, 64
@@ -74,13 +76,16 @@ class SemanticSearch:
     cuts: Sequence[int] = ()
     labels: Labels | None = None
     threads: int = 1
+    visible_above: tuple[tuple[int, int], tuple[float, float]] = VISIBLE_ABOVE
+    _shifts: dict[tuple[int, int], np.ndarray] = field(default_factory=dict, init=False)
 
     def redetect(self, found: TrackArrays | TracksWithError, queries: np.ndarray) -> TracksWithError:
         """The tracks [T, N] of queries [N, 3] (t, x, y index), with their lost points found again."""
         found = TracksWithError.of(found)
         if not len(rows := self.lost(found, queries)):
             return found
-        used = np.any(self._uses(found.columns(rows), queries[rows]), axis=(0, 2))
+        examples, searched = self._uses(found.columns(rows), queries[rows])
+        used = examples.any(1) | binary_dilation(searched.any(1))  # a jump also looks at the key frame where it starts
         if not self.keys.provide(np.flatnonzero(used).tolist()):
             return found
         out = TracksWithError(*map(np.array, found))
@@ -107,8 +112,8 @@ class SemanticSearch:
         """The numbers of the points that are searched, in the order of their queries' frames."""
         if len(self.keys.times) < 2 or not _WANTED.get():
             return np.zeros(0, int)
-        occluded = ~found.visible & self._possible(found.tracks, queries)
-        rows = np.flatnonzero((occluded.sum(0) >= MIN_LOST_FRAMES) & found.visible[self.keys.times].any(0))
+        unsure = (~found.visible | (found.confidence < EXAMPLE_CONFIDENCE)) & self._possible(found.tracks, queries)
+        rows = np.flatnonzero((unsure.sum(0) >= MIN_LOST_FRAMES) & found.visible[self.keys.times].any(0))
         return rows[np.argsort(queries[rows, 0], kind="stable")]
 
     def matches(self, found: TracksWithError, queries: np.ndarray) -> Matches:
@@ -154,7 +159,7 @@ class SemanticSearch:
         weights = weights_of("semantic")
         confidence, error = predicted(new.predictors, weights)
         likely = expit(weighted(new.predictors, weights["visible"]))
-        margin = likely - np.interp(new.predictors["frames"], *VISIBLE_ABOVE)
+        margin = likely - np.interp(new.predictors["frames"], *self.visible_above)
         shown = uniform_filter1d(margin * new.judged, SMOOTH_FRAMES, 0) > 0
         changed = new.moved | (new.judged & shown)
         return TracksWithError(
@@ -167,6 +172,11 @@ class SemanticSearch:
     @property
     def _px(self) -> float:
         return max(self.images.shape[1:3]) / SIDE_PX
+
+    @functools.cached_property
+    def _shots(self) -> np.ndarray:
+        """The number [T] of each frame's shot."""
+        return np.searchsorted(self.cuts, np.arange(len(self.images)), "right")
 
     def _possible(self, xy: np.ndarray, queries: np.ndarray) -> np.ndarray:
         return inside_index(xy, *self.images.shape[1:3]) & in_shots_of(queries, self.cuts, len(xy))
@@ -204,17 +214,27 @@ class SemanticSearch:
         stay = np.maximum(score[..., 0], OCCLUDED_COSINE) + KEEP_COSINE * confidence
         score[~allowed] = -np.inf
         score[..., 0] = stay
+        shots = self._shots[self.keys.times]
 
         def jumps(k: int) -> np.ndarray:
             before, after = candidates.xy[k - 1 : k + 1]
-            forwards = length(self._carried(before, k - 1, k)[-1][:, :, None] - after[:, None])
-            backwards = length(before[:, :, None] - self._carried(after, k, k - 1)[-1][:, None])
-            at_rest = length(before[:, :, None] - after[:, None])  # a thin leg often gets the flow of the ground
-            price = JUMP_COSINE * np.log1p(np.min([forwards, backwards, at_rest], axis=0) / (JUMP_PX * self._px))
-            price[:, 0, 0] = 0
-            return price
+            if shots[k - 1] != shots[k] or not allowed[k - 1 : k + 1].any():
+                return np.zeros((*before.shape[:2], after.shape[1]))
+            ends = [(before, after)]  # at rest, like a foot on the ground
+            ends += [(moved, after) for moved in self._expected(before, k - 1, k)]
+            ends += [(before, moved) for moved in self._expected(after, k, k - 1)]
+            unexplained = np.min([length(first[:, :, None] - last[:, None]) for first, last in ends], axis=0)
+            return JUMP_COSINE * np.log1p(unexplained / (JUMP_PX * self._px))
 
         return cheapest_path(-score, jumps)
+
+    def _expected(self, xy: np.ndarray, first: int, last: int) -> tuple[np.ndarray, np.ndarray]:
+        """Index points [..., 2] of a key frame in its neighbour: by the flows, and by the matches around them."""
+        source = self.keys.known[first]
+        if (first, last) not in self._shifts:
+            self._shifts[first, last] = shifts_of(source, self.keys.known[last], self._px)
+        cells = source.grid.numbers(source.grid.to_cells(xy))
+        return self._carried(xy, first, last)[-1], xy + self._shifts[first, last][cells]
 
     def _between_keys(self, found: TracksWithError, chosen: np.ndarray) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
         """Places [K, N, 2] of key frames in all frames, where they replace the track, and the px between both ways."""
@@ -227,6 +247,8 @@ class SemanticSearch:
             frames = slice(times[k - 1], times[k] + 1)
             forwards = self._carried(chosen[k - 1], k - 1, k)
             backwards = self._carried(chosen[k], k, k - 1)[::-1]
+            if (later := self._shots[frames] != self._shots[frames.start]).any():  # no flow holds across a cut
+                forwards = backwards = np.where(later[:, None, None], backwards, forwards)
             xy[frames] = forwards + np.linspace(0, 1, len(forwards))[:, None, None] * (backwards - forwards)
             apart[frames] = length(backwards - forwards)
         return xy, self._in_all_frames(away) > found.confidence, apart

@@ -59,8 +59,8 @@ def _step(a: Tensor, b: Tensor, points: Tensor, side: int, motion: Tensor) -> Te
     centre = points.mean(dim=0)
     moved = points @ motion[:2, :2].T + motion[:2, 2]
     cell = (moved - (side - 1) / 2) / side
-    ahead, below = torch.tensor([0.5, 0.0]).to(cell), torch.tensor([0.0, 0.5]).to(cell)
-    inside = ((cell >= 0.5) & (cell <= torch.tensor([w - 1.5, h - 1.5]).to(cell))).all(-1)
+    ahead, below = cell.new_tensor([0.5, 0.0]), cell.new_tensor([0.0, 0.5])
+    inside = ((cell >= 0.5) & (cell <= cell.new_tensor([w - 1.5, h - 1.5]))).all(-1)
     if inside.sum() < 16:
         return motion
     gx = (sample(b, cell + ahead) - sample(b, cell - ahead)) / side

@@ -115,3 +115,17 @@ def test_the_log_says_where_a_job_ran(monkeypatch):
     monkeypatch.setenv("SLURMD_NODENAME", "east")
     monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "1")
     assert slurm.describe() == "SLURM job 7 on east, GPUs 1"
+
+
+@pytest.mark.parametrize(
+    ("fields", "left"),
+    [
+        ("Requeue=1 RunTime=01:00:30 TimeLimit=1-00:00:00", 23 * 3600 - 30 - 60),
+        ("Requeue=1 RunTime=00:00:10 TimeLimit=00:01:00", 35),
+        ("Requeue=0 RunTime=00:00:10 TimeLimit=00:01:00", None),
+        ("Requeue=1 RunTime=00:00:10 TimeLimit=UNLIMITED", None),
+    ],
+)
+def test_a_job_that_may_return_stops_before_its_time_limit(asked, fields, left):
+    asked(RUNNING + fields)
+    assert slurm.seconds_left() == left

@@ -8,13 +8,18 @@ import pytest
 
 import everypoint
 from everypoint.artifacts.long_tracks import LongTracks, load_long_tracks, save_long_tracks
+from everypoint.config.sections import FramesOptions
 from everypoint.config.semantic import SemanticOptions
 from everypoint.errors import AssetError
 from everypoint.features import key_frames
-from everypoint.features.key_frames import LiveKeyFrames, stored_key_frames
+from everypoint.features.key_frames import KeyFrame, LiveKeyFrames, stored_key_frames
+from everypoint.features.zoom import Grid
 from everypoint.geometry import length
 from everypoint.motion.inputs.long_tracks.mended import mended
 from everypoint.redetection.semantic.search import SemanticSearch, without_search
+from everypoint.redetection.semantic.shifts import shifts_of
+from everypoint.scenes.presets import preset
+from everypoint.scenes.render import render
 from everypoint.track_arrays import TracksWithError
 from tests.unit.features.test_resnet import random_resnet
 from tests.unit.flow.scenes import shifted_texture
@@ -87,6 +92,26 @@ def test_the_network_runs_only_for_lost_points_and_once_per_key_frame(encoded):
 def test_a_point_stays_on_its_leg_while_the_other_one_is_more_alike(encoded):
     frames = video((FOOT, RED, range(FRAMES)), (OTHER, RED, range(FRAMES)), (FOOT, DARKER, range(8, 11)))
     assert (length(search_in(frames).redetect(left_behind(), QUERY).tracks[:, 0] - FOOT) < RADIUS).all()
+
+
+def test_neighbours_tell_how_far_a_body_has_jumped_although_its_feet_are_twins():
+    grid = Grid(np.arange(0, 410, 10), np.arange(0, 110, 10))
+    random = np.random.default_rng(0)
+    body = random.normal(size=(4, 6, 32)) + 2 * random.normal(size=32)
+    body[3, 0] = body[3, 5]
+    before = random.normal(size=(10, 40, 32))
+    after = before.copy()
+    before[3:7, 2:8] = after[3:7, 22:28] = body
+    frames = [KeyFrame.of(grid, np.float32(tokens), np.zeros((2, 2))) for tokens in (before, after)]
+    shifts = shifts_of(*frames, px=1.0).reshape(10, 40, 2)
+    np.testing.assert_allclose(shifts[6, [2, 7]], [(200, 0), (200, 0)], atol=8)
+    np.testing.assert_allclose(shifts[0], 0, atol=2)
+
+
+def test_a_point_that_is_shown_without_confidence_is_searched(encoded):
+    old = left_behind()
+    old = old._replace(visible=np.ones_like(old.visible), confidence=np.maximum(old.confidence, 0.2))
+    assert (length(search_in(video()).redetect(old, QUERY).tracks[6:, 0] - FOOT[6:]) < RADIUS).all()
 
 
 def test_an_occluded_point_stays_occluded(encoded):
@@ -175,3 +200,37 @@ def test_a_saved_model_searches_without_the_network(encoded, tmp_path, monkeypat
     assert len(encoded) == 6
     assert "semantic" not in found.meta
     np.testing.assert_array_equal(found.xy, expected.xy)
+
+
+@pytest.fixture
+def searches(monkeypatch):
+    """Those that a tracker has started. They find nothing."""
+    started = []
+    monkeypatch.setattr(SemanticSearch, "redetect", lambda search, found, _: started.append(search) or found)
+    return started
+
+
+@pytest.mark.slow
+def test_quick_gives_its_search_the_objects(searches, tmp_path):
+    clip = everypoint.open_clip(video(), options={"features": {"weights": random_resnet(tmp_path)[1]}})
+    labels = (video()[..., 1] == 0).astype(np.uint8)
+    clip.with_labels(labels.__getitem__).track(QUERY, ["foot"])
+    np.testing.assert_array_equal(searches[0].labels(range(3, 5)), labels[3:5])
+
+
+@pytest.mark.slow
+def test_a_video_that_was_not_scanned_has_the_same_cuts_in_its_search(searches, tmp_path):
+    """As in the viewer."""
+    frames = np.concatenate(
+        [
+            render(preset(name, SIZE, 40, seed), frames=range(5), samples=1)
+            for seed, name in enumerate(("parallax", "occluder"))
+        ]
+    )
+    frames[5:, ..., 0] //= 4
+    options = {"features": {"weights": random_resnet(tmp_path)[1]}}
+    everypoint.open_clip(frames, options=options).track(QUERY)
+    clip = everypoint.open_clip(frames, options=options, on_cut="ignore")
+    clip.preparation.cut_threshold = FramesOptions().cut_threshold
+    clip.track(QUERY)
+    assert [list(search.cuts) for search in searches] == [[5], [5]]

@@ -14,6 +14,7 @@ from everypoint.track_arrays import TrackArrays
 
 CONFIDENCE = 0.55  # of a visible long track, which has none of its own: an example of its point, but not a sure one
 BRIDGED_FRAMES = 8  # a model bridges so short a loss more exactly than a match does
+LEARNED_ABOVE = (8, 40), (0.6, 0.2)  # lower than for people: wrong matches disagree, and the robust loss ignores them
 SEARCHED_SHARE = 0.25  # of the tracks, at most
 
 
@@ -32,7 +33,9 @@ def mended(
         rows = lost[tracks.first[lost] == first]
         frames = range(first, first + tracks.span)
         own_cuts = [cut - first for cut in cuts]
-        search = SemanticSearch(images[first : frames.stop], keys.within(frames), own_cuts, threads=threads)
+        search = SemanticSearch(
+            images[first : frames.stop], keys.within(frames), own_cuts, None, threads, LEARNED_ABOVE
+        )
         queries = np.column_stack([home[rows] - first, tracks.xy[rows, home[rows] - first]])
         visible = tracks.visible[rows].T
         found = search.redetect(TrackArrays(tracks.xy[rows].swapaxes(0, 1), visible, CONFIDENCE * visible), queries)

@@ -1,0 +1,106 @@
+"""Long tracks are the same whether their networks run in the same job or in one before, and on any threads."""
+
+import numpy as np
+import pytest
+import torch
+
+import everypoint
+from everypoint.artifacts.flows import FlowShardWriter, FlowStore
+from everypoint.config.presets import load_preset
+from everypoint.flow import loaded
+from everypoint.flow.pairs import plan_pairs
+from everypoint.motion.inputs.long_tracks.assembly import long_tracks_of
+from everypoint.motion.inputs.long_tracks.networks import Networks, StoredNetworks
+from everypoint.motion.inputs.sources.base import SparseVideo
+from everypoint.plan.preset_jobs import jobs_of
+from tests.fakes import cotracker_weights, install_cotracker
+from tests.fakes.cuda import fake_cuda
+from tests.unit.features.test_resnet import random_resnet
+from tests.unit.features.test_vit import authors_file
+from tests.unit.flow.scenes import shifted_texture
+from tests.unit.flow.weights import formula_weights
+from tests.unit.motion.inputs.long_tracks.made import small
+from tests.unit.redetection import test_semantic
+
+encoded = test_semantic.encoded
+
+
+@pytest.fixture
+def all_networks(tmp_path, monkeypatch, encoded):
+    """A video of two windows, and a preset with ResNet, DINOv2, RAFT and CoTracker."""
+    install_cotracker(monkeypatch)
+    monkeypatch.setattr("everypoint.config.trackers.PIXELS", 1)
+    torch.save(formula_weights(small=True), tmp_path / "raft.pth")
+    raft = {"weights": str(tmp_path / "raft.pth"), "iterations": 1}
+    changes = {
+        "features": {"weights": random_resnet(tmp_path)[1]},
+        "long_tracks": {"raft": raft, "span": 8, "per_frame": 40},
+        "sparse": {"cotracker": {"weights": str(cotracker_weights(tmp_path / "cotracker.pth")), "grid": 4}},
+    }
+    clip = everypoint.open_clip(test_semantic.covered()[4:14], "draft", on_cut="ignore")
+    return SparseVideo(clip.frames, clip.meta), load_preset("best-model", {"best-model": changes})
+
+
+@pytest.mark.slow
+def test_stored_outputs_give_the_same_tracks_without_any_network(all_networks, tmp_path, monkeypatch, encoded):
+    networks = Networks(*all_networks, 0, "cpu")
+    expected = long_tracks_of(networks, None, None, 0, threads=1)
+    networks.write_all(tmp_path / "stored", threads=2)
+    encoded.clear()
+    monkeypatch.delattr(torch.nn.Module, "__call__")
+    found = long_tracks_of(StoredNetworks(*all_networks, tmp_path / "stored"), None, None, 0, threads=3)
+    assert not encoded
+    assert expected.key_times is not None
+    np.testing.assert_equal(vars(found), vars(expected))
+
+
+@pytest.mark.slow
+def test_the_networks_run_on_a_gpu(all_networks, tmp_path):
+    with fake_cuda() as waits:
+        networks = Networks(*all_networks, 0, "cuda")
+        networks.resnet()
+        assert waits["cpu"] == len(networks.video.frames)
+        networks.write_all(tmp_path / "stored", threads=1)
+    found = StoredNetworks(*all_networks, tmp_path / "stored").resnet()
+    np.testing.assert_allclose(found.astype(int), Networks(*all_networks, 0, "cpu").resnet(), atol=1)
+
+
+@pytest.mark.parametrize("megabytes", [0.0, 0.003, 1.0])
+def test_loaded_flows_are_those_of_their_files(tmp_path, monkeypatch, megabytes):
+    monkeypatch.setattr(loaded, "HELD_MB", megabytes)
+    random = np.random.default_rng(0)
+    writer = FlowShardWriter(tmp_path / "flows", "", (12, 16))
+    for source, targets in plan_pairs(6, "all").items():
+        flows = random.normal(size=(len(targets), 12, 16, 2))
+        flows[3, :4] = np.inf
+        writer.write(source, targets, flows)
+    writer.publish()
+    store = FlowStore([tmp_path / "flows"])
+    i, j = random.permuted(np.tile(np.arange(4), (200, 1)), axis=1).T[:2]
+    xy = random.uniform(-2, 17, (200, 2)).astype(np.float32)
+    found = loaded.LoadedFlows(store, range(2, 6), (1, 2)).sample(i, j, xy)
+    assert np.isnan(found).any()
+    np.testing.assert_allclose(found, store.sample(i + 2, j + 2, xy), atol=1e-4)
+
+
+@pytest.mark.parametrize("name", ["motion-model", "best-model", "omnimotion-fast", "omnimotion", "cadex", "planes"])
+@pytest.mark.parametrize("where", ["all", None])
+def test_one_line_replaces_the_flows_by_checked_tracks_of_cotracker(name, where):
+    preset = load_preset(name, {where or name: {"source": "cotracker"}})
+    assert "flow" not in {job.stage for job in jobs_of(name, preset)}
+    assert preset.feature_maps.model == "dinov2-vits14"
+    assert preset.sparse.cotracker.cycle_threshold
+    assert preset.sparse.appearance_threshold
+
+
+@pytest.mark.slow
+def test_a_model_learns_from_cotracker_alone(tmp_path, monkeypatch):
+    install_cotracker(monkeypatch)
+    options = {name: of for name, of in small("motion-model", 60).items() if name in ("model", "optimize")}
+    options["sparse"] = {"cotracker": {"weights": str(cotracker_weights(tmp_path / "cotracker.pth")), "grid": 12}}
+    options["features"] = {"weights": authors_file(tmp_path, "dinov2-vits14")}
+    model = everypoint.fit(
+        shifted_texture(4, (56, 84), (2, 0)), "motion-model", options=options | {"source": "cotracker"}
+    )
+    found = model.track([(0, 30, 20), (0, 40, 30)], refine=False)
+    np.testing.assert_allclose(found.xy[3] - found.xy[0], [(6, 0), (6, 0)], atol=1)
