@@ -1,9 +1,10 @@
 """The host's share of each job of a preset: what no GPU can shorten. It runs on the tests' mock CUDA device.
 
-    python benchmarks/host.py PRESET [--frames 8] [--until RULE] [--overrides YAML]
+    python benchmarks/host.py PRESET [--frames 8] [--until RULE] [--overrides YAML] [--mock-raft]
 
 The time is the processor time outside torch's calls on the device, so it lacks the launches and the copies to and from
 it, and imports. The CPU computes what the device would, so choose few frames, updates and steps.
+For a long clip, --mock-raft lets DIS answer in place of the network in the job flow. The first run also compiles.
 With PYTHONPATH set to another checkout, it measures that one.
 """
 
@@ -19,7 +20,9 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
+import numpy as np
 import torch
 import yaml
 from runs import ROOT, markdown, provenance
@@ -27,7 +30,9 @@ from torch.overrides import TorchFunctionMode
 from torch.utils._pytree import tree_leaves
 from tracking import CLIPS
 
+from everypoint.config.flow import Dis
 from everypoint.config.presets import load_preset
+from everypoint.flow.raft.backend import RaftSession
 from everypoint.plan.alone import job_of
 from everypoint.plan.files import workflow_folder
 from everypoint.plan.preset_jobs import jobs_of
@@ -66,12 +71,27 @@ def jobs_in_order(preset: str, overrides: dict[str, Any]) -> Iterator[Any]:
     yield job_of("overlay", CONFIG, video=CLIP, preset=preset)
 
 
-def measure(job: Any) -> list[float]:
+def mock_raft(clock: DeviceClock) -> contextlib.AbstractContextManager[Any]:
+    """Replaces the network's calls by DIS, whose time counts as the device's."""
+
+    def flows_of(session: RaftSession, call: list[Any]) -> torch.Tensor:
+        start = time.process_time()
+        search = Dis(quality="lean").open().open(session._frames)
+        flows = np.concatenate([search.flows(pair.source, [pair.target]) for pair in call])
+        clock.seconds += time.process_time() - start
+        return torch.from_numpy(flows).cuda()
+
+    return mock.patch.object(RaftSession, "_call", flows_of)
+
+
+def measure(job: Any, *, with_raft: bool) -> list[float]:
     """Run a job on one thread. Returns the seconds of host and mock device, the calls on that, and the waits."""
     job.alone, job.threads = True, 1
     device = DeviceClock()
     with contextlib.ExitStack() as mocks:
         waits = {}
+        if not with_raft:
+            mocks.enter_context(mock_raft(device))
         if job.resources.get("gpu"):
             waits = mocks.enter_context(fake_cuda())
             mocks.enter_context(device)
@@ -88,17 +108,23 @@ def main() -> None:
     parser.add_argument("--frames", type=int, default=8)
     parser.add_argument("--until", default="overlay")
     parser.add_argument("--overrides", type=yaml.safe_load, default={})
+    parser.add_argument("--mock-raft", action="store_true")
     asked = parser.parse_args()
     for name in LOADED:
         importlib.import_module(name)
     overrides = {asked.preset: asked.overrides}
-    config = {"videos": str(CLIPS), "methods": [asked.preset], "overrides": overrides, "device": "cuda"}
+    config = {
+        "videos": str(CLIPS.with_name("davis480_full")),
+        "methods": [asked.preset],
+        "overrides": overrides,
+        "device": "cuda",
+    }
     os.environ.update(EVERYPOINT_DEVICES="0", SLURM_CONF=os.devnull)
     measured = []
     with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
         Path(CONFIG).write_text(yaml.safe_dump(config | {"frames": {"max_frames": asked.frames}}))
         for job in jobs_in_order(asked.preset, overrides):
-            measured.append([job.rule, *measure(job)])
+            measured.append([job.rule, *measure(job, with_raft=not asked.mock_raft)])
             if job.rule == asked.until:
                 break
     measured.append(["all", *map(sum, list(zip(*measured, strict=True))[1:])])

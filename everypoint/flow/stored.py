@@ -6,6 +6,7 @@ import hashlib
 import logging
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -63,11 +64,17 @@ def compute_flows(
     groups = [group for group in groups if todo & group.keys()]
     total, computed = _pairs([plan]), _pairs(groups)
     label = f"{options.kind} flow, shard {shard[0] + 1} of {shard[1]}"
-    with Progress(total, label, unit="pairs", skipped=total - computed, logger=logger) as progress:
+    with (
+        Progress(total, label, unit="pairs", skipped=total - computed, logger=logger) as progress,
+        ThreadPoolExecutor(1) as disk,  # so that a GPU need not wait while a file is written and hashed
+    ):
+        written = disk.submit(lambda: None)
         for group in groups:
             for source, flows in _group_flows(session, group, progress.advance):
                 if source in todo:
-                    writer.write(source, plan[source], flows)
+                    written.result()
+                    written = disk.submit(writer.write, source, plan[source], flows)
+        written.result()
     writer.publish()
     return computed
 
