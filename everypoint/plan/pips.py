@@ -151,7 +151,7 @@ class TrainingPlan:
         return ask
 
     def minutes(self, wildcards: Any, attempt: int = 1) -> int:
-        """``runtime`` of trainings and tests: one day. A longer training continues from its checkpoint in a retry."""
+        """``runtime`` of trainings and tests: one day. A longer training continues from its checkpoint."""
         return math.ceil(24 * 60 / self.config.jobs.speed) * attempt
 
 
