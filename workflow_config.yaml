@@ -142,7 +142,7 @@ jobs:
   # Flows and features are computed in jobs of about this many minutes on a GPU. If you change it,
   # they are computed again.
   minutes: 10.0
-  # Speed of your machines relative to the estimates. 2: jobs request half of the time.
+  # Speed of your machines relative to a Xeon at 2 GHz. 2: jobs request half of the time.
   speed: 1.0
   # Factor on the memory that jobs request.
   memory: 1.0

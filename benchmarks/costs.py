@@ -17,7 +17,6 @@ from typing import Any
 
 from everypoint.config.load import read_yaml
 from everypoint.errors import EverypointError
-from everypoint.jobs import costs
 from everypoint.plan.make import make_plan
 from everypoint.plan.needs import Needs
 from everypoint.plan.plan import Plan
@@ -38,7 +37,7 @@ def wildcards_of(name: str, video: str) -> tuple[str, SimpleNamespace]:
 
 def rows(plan: Plan, gpu: bool) -> dict[str, list[tuple[float, float, float, float]]]:
     """Of every rule: (seconds, estimated seconds, MB, estimated MB) of its jobs that belong to this configuration."""
-    needs, found = Needs(plan), defaultdict(list)
+    needs, found = Needs(plan, here=lambda: not gpu), defaultdict(list)
     for record in sorted(Path(plan.results).glob("*/logs/*.jsonl")):
         video = record.parent.parent.name
         rule, wildcards = wildcards_of(record.name.removesuffix(".jsonl"), video)
@@ -48,9 +47,8 @@ def rows(plan: Plan, gpu: bool) -> dict[str, list[tuple[float, float, float, flo
         except (KeyError, EverypointError):
             continue  # of another configuration
         measured = json.loads(record.read_text().splitlines()[-1])
-        cores = costs.GPU_SPEED.get(stage, 1.0) if gpu else 1.0
         seconds = measured["s"] if gpu else measured["cpu_time"]
-        found[rule].append((seconds, cost.elapsed(cores), measured["max_rss"], cost.megabytes))
+        found[rule].append((seconds, needs.seconds(stage, wildcards), measured["max_rss"], cost.megabytes))
     return found
 
 

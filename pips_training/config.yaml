@@ -156,7 +156,7 @@ test:
 jobs:
   # The export of clips is split into jobs of about this many minutes on one core.
   minutes: 10.0
-  # Speed of your machines relative to the estimates. 2: jobs request half of the time.
+  # Speed of your machines relative to a Xeon at 2 GHz. 2: jobs request half of the time.
   speed: 1.0
   # Factor on the memory that jobs request.
   memory: 1.0

@@ -96,7 +96,7 @@ class Vit(FeatureMethod):
 
     def cost(self, size: Size) -> Cost:
         seconds = _SECONDS.get(self.model, 25.0) * size.frames * size.megapixels
-        return Cost(seconds, TORCH_MB + 400 + 1500 * size.megapixels, disk=self.disk(size))
+        return Cost(seconds, TORCH_MB + 400 + 1500 * size.megapixels, single=0.04 * size.frames, disk=self.disk(size))
 
 
 Features = choice(FeatureMethod)

@@ -82,7 +82,8 @@ class Raft(FlowMethod):
         seconds = pairs * pixels * (1.2 + 0.36 * self.iterations) + 2.5 * size.frames * pixels
         volume = min(5.4 * (pixels * 1e6 / 64) ** 2 * self.batch / 2**20, self.volume_gib * 1024)
         kept = min(4 * pairs * pixels, BLOCK_MB)
-        return Cost(seconds, TORCH_MB + volume + 800 * pixels * self.batch + kept, disk=self.disk(size))
+        memory = TORCH_MB + volume + 800 * pixels * self.batch + kept
+        return Cost(seconds, memory, single=0.03 * pairs * pixels, disk=self.disk(size))
 
 
 class Dis(FlowMethod):
@@ -113,7 +114,7 @@ class Dis(FlowMethod):
     @property
     def seconds_per_megapixel(self) -> float:
         """Core seconds of one flow that is searched at half resolution."""
-        return {"medium": 0.14, "lean": 0.03}.get(self.quality, 0.05)
+        return {"medium": 0.22, "lean": 0.045}.get(self.quality, 0.05)
 
     def cost(self, size: Size) -> Cost:
         pixels = size.megapixels

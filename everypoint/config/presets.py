@@ -93,11 +93,12 @@ def changed_preset(
 
 def _from_cotracker(preset: ModelPreset) -> dict[str, Any]:
     """The changes for which ``source: cotracker`` stands."""
-    changes = {"flow": None, "features": Vit(model="dinov2-vits14")}
-    if preset.long_tracks:  # whose features are whitened, which lowers all cosines
-        sparse = {"cotracker": {"grid": 48}, "appearance_threshold": 0.3}
-        return changes | {"sparse": sparse, "long_tracks": {"raft": None}}
-    return changes | {"sparse": {"cotracker": {"grid": 48}, "appearance_threshold": 0.5}, "refine": False}
+    changes = {
+        "flow": None,
+        "features": Vit(model="dinov2-vits14"),
+        "sparse": {"cotracker": {"grid": 48}, "appearance_threshold": 0.5},
+    }
+    return changes | ({"long_tracks": {"raft": None}} if preset.long_tracks else {"refine": False})
 
 
 def check_overrides_for_all(changes: Mapping[str, Any], source: str) -> None:

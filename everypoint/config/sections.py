@@ -108,7 +108,7 @@ class ResourceOptions(Options):
     )
     speed: PositiveFloat = Field(
         1.0,
-        description="Speed of your machines relative to the estimates. 2: jobs request half of the time.",
+        description="Speed of your machines relative to a Xeon at 2 GHz. 2: jobs request half of the time.",
     )
     memory: PositiveFloat = Field(1.0, description="Factor on the memory that jobs request.")
     per_gpu: PositiveInt = Field(

@@ -1,8 +1,9 @@
 """What jobs cost: seconds, memory and disk of every stage by the size of its video.
 
 The methods of flow, features and depth state their own cost (:mod:`everypoint.config`). The rest is here. Seconds are
-those of one core of the machine that the figures were measured on; ``benchmarks/costs.py`` compares them with the
-records of any run. On a GPU they are divided by ``GPU_SPEED``, a careful guess until it is measured.
+those of one core of a Xeon at 2 GHz; ``benchmarks/costs.py`` compares them with the records of any run. The part that
+stays on the host comes from ``benchmarks/host.py``.
+On a GPU the rest is divided by ``GPU_SPEED``, a careful guess until it is measured.
 
 Jobs request a multiple of the estimate, since a job that is killed for its time or memory costs more than one that
 requested too much. Each new try requests more.
@@ -104,7 +105,7 @@ def overlay(size: Size, max_side: int, points: int) -> Cost:
     scale = 2.0 if 2 * longer <= max_side else min(1.0, max_side / longer)
     memory = PLAIN_MB + 100 + 20 * size.megapixels + 80e-6 * size.frames * points
     return Cost(
-        0.25 * size.frames * size.megapixels, memory, START, disk=OVERLAY * size.frames * size.pixels * scale**2
+        0.35 * size.frames * size.megapixels, memory, START, disk=OVERLAY * size.frames * size.pixels * scale**2
     )
 
 
@@ -145,7 +146,7 @@ def _source_bytes(size: Size, options: SparseOptions) -> float:
 def matches(size: Size, preset: ModelPreset) -> Cost:
     """The filter and the table."""
     seconds = _pairs(size, preset) * size.megapixels * (0.45 if preset.matches.chain else 0.15)
-    host = _pairs(size, preset) * (0.008 + 0.02 * size.megapixels)
+    host = _pairs(size, preset) * (0.015 + 0.04 * size.megapixels)
     table = table_bytes(size, preset)
     return Cost(seconds, TORCH_MB + 800 * size.megapixels + 2 * table / 1e6, single=host, disk=table + 4 * NOTES)
 
@@ -227,10 +228,11 @@ def optimize(size: Size, preset: ModelPreset) -> Cost:
     step, chosen = preset.model.step_cost(size), preset.optimize
     if preset.long_tracks:
         (steps, batch), tracks = preset.work(size.frames), _long_tracks_bytes(size, preset)
-        more = batch / preset.model.batch * (0.45 if preset.model.has_rays else 1)  # few of its steps trace rays
+        more = batch / preset.model.batch * (0.6 if preset.model.has_rays else 1)  # few of its steps trace rays
         seconds = min(steps * more * (0.004 + step.seconds), chosen.max_seconds or math.inf)
         memory = TORCH_MB + 200 + step.megabytes + 4 * tracks / 1e6 + 5 * size.frames * size.megapixels
-        return Cost(seconds, memory, disk=preset.model.disk(size) + tracks + 300 * steps / chosen.log_every)
+        disk = preset.model.disk(size) + tracks + 300 * steps / chosen.log_every
+        return Cost(seconds, memory, single=0.2 * size.frames * size.megapixels, disk=disk)
     seconds = min(chosen.steps * (0.004 + step.seconds), chosen.max_seconds or math.inf)
     memory = TORCH_MB + step.megabytes + 3 * table_bytes(size, preset) / 1e6
     return Cost(seconds, memory, disk=preset.model.disk(size) + 300 * chosen.steps / chosen.log_every)
@@ -287,7 +289,8 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
     carried = size.frames * points
     if isinstance(preset, ModelPreset) and preset.long_tracks:
         return Cost(
-            1e-4 * carried, TORCH_MB + 400 + video + 3 * _long_tracks_bytes(size, preset) / 1e6 + 1e-4 * carried
+            (3.5e-4 if preset.refine else 1e-4) * carried,
+            TORCH_MB + 400 + video + 3 * _long_tracks_bytes(size, preset) / 1e6 + 1e-4 * carried,
         )
     if isinstance(preset, ModelPreset):
         walk, held = _walk(size, preset, points) if preset.refine else (0.0, 0.0)
@@ -295,7 +298,7 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
     if not isinstance(preset, WalkPreset):
         if preset.needs_device:
             return Cost(TRAINED * size.frames * size.megapixels, TORCH_MB + TRAINED_MB)
-        each = 2.5e-4 if isinstance(preset, DraftPreset) else 3e-5  # patches that are aligned, flows that are added
+        each = 4e-4 if isinstance(preset, DraftPreset) else 3e-5  # patches that are aligned, flows that are added
         return Cost(each * carried + flows, PLAIN_MB + video + memory, START)
     walk, held = _walk(size, preset, points)
     if preset.points is None and preset.features is None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable
 from typing import Any
 
@@ -16,6 +17,7 @@ from everypoint.plan.points import count_points
 from everypoint.plan.preset_jobs import Job
 from everypoint.windows.ranges import windows_of
 
+FORKED_SHARE = 0.15  # of a job's start that is left with the fork server
 Ask = Callable[..., int]  # of wildcards, and of Snakemake's attempt and threads where named
 
 
@@ -86,7 +88,10 @@ class Needs:
 
     def seconds(self, stage: str, wildcards: Any, threads: int = 1) -> float:
         """How long a job probably takes, without any reserve."""
-        return self.cost(stage, wildcards).elapsed(self._cores(stage, wildcards, threads)) / self.plan.config.jobs.speed
+        cost = self.cost(stage, wildcards)
+        if self._here() and sys.platform == "linux" and not self.on_gpu(stage, wildcards):
+            cost = cost._replace(start=FORKED_SHARE * cost.start)
+        return cost.elapsed(self._cores(stage, wildcards, threads)) / self.plan.config.jobs.speed
 
     def of(self, stage: str) -> dict[str, Ask]:
         """The resources of a rule."""
@@ -182,7 +187,7 @@ class Needs:
         """The part of a shard, or of the job that joins feature maps."""
         if getattr(wildcards, "shard", ""):
             count = shard_of(wildcards.shard)[1]
-            return cost._replace(seconds=cost.seconds / count, disk=cost.disk / count)
+            return cost._replace(seconds=cost.seconds / count, single=cost.single / count, disk=cost.disk / count)
         if stage == "features" and self.plan.feature_parts(wildcards):
             return cost._replace(seconds=0.0, start=START)
         return cost
