@@ -307,3 +307,11 @@ if sys.platform == "win32":
     Group = _JobObject
 else:
     Group = _ProcessGroup
+
+
+def processors() -> int:
+    """The processors that this process may use, at most 4, and at most ``PYTHON_CPU_COUNT`` if that is set."""
+    most = int(limit) if (limit := os.environ.get("PYTHON_CPU_COUNT", "")).isdecimal() else 4
+    return max(
+        1, min(4, most, len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1)
+    )

@@ -23,6 +23,7 @@ from everypoint.config.load import deep_merge
 from everypoint.errors import EXIT_INTERRUPTED, EXIT_TRY_AGAIN, ArtifactError, EverypointError, ResourceError
 from everypoint.host import progress
 from everypoint.jobs import devices, memory, slurm
+from everypoint.numerics import first_use
 
 logger = logging.getLogger(__name__)
 
@@ -146,6 +147,7 @@ def _start(log: Path, name: str, runtime: dict[str, Any]) -> None:
     logger.info("%s, everypoint %s, %s", name, __version__, place)
     if events.wanted():
         progress.listeners[:] = [_teller(log)]
+        first_use.listeners[:] = [lambda notice: events.tell("wait", text=notice)]
     devices.share(int(runtime.get("per_gpu", 1)))
     if runtime.get("assets"):
         os.environ["EVERYPOINT_ASSETS"] = str(runtime["assets"])

@@ -24,13 +24,14 @@ logger = logging.getLogger(__name__)
 
 # Sums may be reordered for vector instructions. Infinities and NaN keep their meaning.
 OPTIONS: dict[str, Any] = {"nogil": True, "error_model": "numpy", "fastmath": {"reassoc", "contract"}}
+_WRAPPERS: dict[str, Any] = {"no_cfunc_wrapper": True}  # no loop is passed as a C function
 _InTree: Any = getattr(caching, "InTreeCacheLocator", None) or vars(caching)["_InTreeCacheLocator"]  # its older name
 INTRINSICS = Path(__file__).with_name("vectors.py").read_bytes()  # of which a loop's own code has only the names
 
 
 def compiled(function: Callable[..., Any]) -> Callable[..., Any]:
     """Compile a function on its first call, and keep the machine code for later processes if a folder is writable."""
-    loop: Any = numba.njit(no_cfunc_wrapper=True, **OPTIONS)(function)
+    loop: Any = numba.njit(**OPTIONS, **_WRAPPERS)(function)
     with contextlib.suppress(RuntimeError, OSError):  # numba has found no folder for its cache
         loop._cache = _Cache(loop, function)
     return loop
@@ -41,8 +42,8 @@ def inlined(function: Callable[..., Any]) -> Callable[..., Any]:
 
     Python cannot call a private one: the wrapper for that takes as long to compile as the function.
     """
-    private = function.__name__.startswith("_")
-    return numba.njit(forceinline=True, no_cfunc_wrapper=True, no_cpython_wrapper=private, **OPTIONS)(function)
+    wrappers: dict[str, Any] = _WRAPPERS | {"no_cpython_wrapper": function.__name__.startswith("_")}
+    return numba.njit(forceinline=True, **OPTIONS, **wrappers)(function)
 
 
 class _Installed(_InTree):  # type: ignore[misc,valid-type]

@@ -9,22 +9,23 @@ import logging
 import os
 import subprocess
 import sys
+from collections.abc import Callable
 from pathlib import Path
 
-from everypoint.artifacts import events
+from everypoint.host.system import processors
 
 NOTICE = "First use on this kind of processor: compiling the inner loops, which takes up to half a minute."
 FIRST, LATER = "everypoint.flow.", "everypoint.alignment."  # trackers align templates after they have computed flows
+HELPER = "everypoint.alignment.precompile"
 PATIENCE_SECONDS = 120
 
 logger = logging.getLogger(__name__)
+listeners: list[Callable[[str], None]] = []  # get the notice
 _helpers: dict[int, subprocess.Popen[bytes]] = {}  # by the process that started them, since a fork inherits this
 
 
 def begin_compiling(module: str, cache: str) -> None:
     """Called before a loop of a module is compiled into a folder."""
-    from everypoint.video.ffmpeg import processors
-
     _announce()
     is_python = Path(sys.executable or "").name.startswith("python")  # not a program that embeds it
     may_help = is_python and processors() > 1 and os.access(cache, os.W_OK)
@@ -43,17 +44,15 @@ def wait_for_helper(module: str) -> None:
 @functools.cache
 def _announce() -> None:
     logger.info(NOTICE)
-    events.tell("wait", text=NOTICE)
+    for listener in listeners:
+        listener(NOTICE)
     if sys.stderr and sys.stderr.isatty():
         sys.stderr.write(NOTICE + "\n")
 
 
 def _start_helper() -> None:
-    names = {name: value for name, value in os.environ.items() if name != events.VARIABLE}
     quiet = subprocess.DEVNULL
-    helper = subprocess.Popen(
-        [sys.executable, "-P", "-m", __name__], stdin=quiet, stdout=quiet, stderr=quiet, env=names
-    )
+    helper = subprocess.Popen([sys.executable, "-P", "-m", HELPER], stdin=quiet, stdout=quiet, stderr=quiet)
     _helpers[os.getpid()] = helper
     atexit.register(_stop_helper)
 
@@ -62,20 +61,3 @@ def _stop_helper() -> None:
     if helper := _helpers.get(os.getpid()):
         helper.kill()
         helper.wait()
-
-
-def compile_alignment() -> None:
-    """Run the loops of template alignment on one point."""
-    import numpy as np
-
-    from everypoint.alignment import patch_loops, patches
-
-    image = np.zeros((16, 16, 3), np.uint8)
-    warp = np.eye(2, 3, dtype=np.float32)[None]
-    template = patches.cut(image, warp, 2)
-    patch_loops.align(template, image, warp)
-    patch_loops.search(template, image, warp, 1)
-
-
-if __name__ == "__main__":
-    compile_alignment()

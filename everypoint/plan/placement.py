@@ -73,7 +73,7 @@ class Placement:
         wanted = {f"prepare-{video}": self._before_the_fit(video)}
         for run in self._plan.runs_of(video):
             wanted[f"finish-{video}-{run}"] = self._after_the_fit(video, run)
-        groups = {}
+        groups: dict[tuple[str, str], str] = {}
         for name, jobs in wanted.items():
             if jobs and self._are_short(jobs):
                 self._components[name] = len(jobs)

@@ -111,7 +111,7 @@ def without_crumbs(before: np.ndarray, after: np.ndarray) -> np.ndarray:
     crumbs = stats[:, cv2.CC_STAT_AREA] <= max(np.pi * speck**2, CRUMB * area_of(removed))
     crumbs &= np.bincount(islands[near & left], minlength=count) > 0
     crumbs[islands[thick]] = False
-    return np.where(crumbs[islands], np.float32(-CERTAIN), after)
+    return np.where(crumbs[islands.astype(int)], np.float32(-CERTAIN), after)
 
 
 def overlap(one: np.ndarray, other: np.ndarray) -> float:

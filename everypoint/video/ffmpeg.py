@@ -18,6 +18,7 @@ from pathlib import Path
 import numpy as np
 
 from everypoint.errors import EverypointError, InputError
+from everypoint.host.system import processors as processors
 from everypoint.video.colours import BT709, HDR, Colours, parse_colours
 from everypoint.video.containers import CONTAINERS, container_of
 from everypoint.video.images import SAMPLES, levels_of
@@ -267,11 +268,3 @@ def input_options(path: Path, container: str) -> list[str]:
         "-threads", str(threads), "-max_pixels", str(MAX_PIXELS), "-protocol_whitelist", "file",
         "-format_whitelist", formats or demuxer, "-f", demuxer, "-i", f"file:{os.path.abspath(path)}",
     ]  # fmt: skip
-
-
-def processors() -> int:
-    """The processors that this process may use, at most 4, and at most ``PYTHON_CPU_COUNT`` if that is set."""
-    most = int(limit) if (limit := os.environ.get("PYTHON_CPU_COUNT", "")).isdecimal() else 4
-    return max(
-        1, min(4, most, len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1)
-    )

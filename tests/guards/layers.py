@@ -12,7 +12,8 @@ from everypoint.legacy import new_name
 from tests.guards import Finding
 
 LAYERS = (  # from the lowest to the highest; packages in the same layer do not import each other
-    ("errors", "host", "legacy", "numerics"),
+    ("errors", "host", "legacy"),
+    ("numerics",),
     ("geometry", "track_arrays"),
     ("config",),
     ("artifacts",),

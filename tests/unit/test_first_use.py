@@ -3,25 +3,23 @@
 import pytest
 
 import everypoint
-from everypoint.alignment import patch_loops
-from everypoint.artifacts import events
+from everypoint.alignment import patch_loops, precompile
 from everypoint.numerics import first_use
 from tests.unit.flow.scenes import shifted_texture
 
 
 def test_the_wait_is_explained_once(tmp_path, monkeypatch):
-    reader = events.Reader(tmp_path / "events")
-    monkeypatch.setenv(events.VARIABLE, str(reader.path))
+    notices = []
+    monkeypatch.setattr(first_use, "listeners", [notices.append])
     first_use._announce.cache_clear()
     for module in ("one", "another"):
         first_use.begin_compiling(module, str(tmp_path))
-    assert [event["text"] for event in reader.new()] == [first_use.NOTICE]
-    reader.close()
+    assert notices == [first_use.NOTICE]
 
 
 @pytest.mark.slow
 def test_templates_are_compiled_beside_the_flows(tmp_path, monkeypatch):
-    monkeypatch.setattr("everypoint.video.ffmpeg.processors", lambda: 2)
+    monkeypatch.setattr(first_use, "processors", lambda: 2)
     monkeypatch.setattr(first_use, "_helpers", {})
     first_use.begin_compiling("everypoint.flow.inverse_search", str(tmp_path))
     first_use.wait_for_helper("everypoint.alignment.patch_loops")
@@ -30,7 +28,7 @@ def test_templates_are_compiled_beside_the_flows(tmp_path, monkeypatch):
 
 @pytest.mark.slow
 def test_the_second_process_compiles_for_the_types_that_trackers_use():
-    first_use.compile_alignment()
+    precompile.compile_alignment()
     compiled = list(patch_loops._align.signatures)
     everypoint.track(shifted_texture(3, (48, 64), (1, 0)), preset="draft", grid=10)
     assert patch_loops._align.signatures == compiled

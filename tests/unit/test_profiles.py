@@ -47,9 +47,9 @@ def test_tries_are_counted_in_the_profile_alone(slurm):
     assert not any("retries" in text for text in RULES.values())
 
 
-def test_jobs_are_neither_arrays_nor_groups(slurm):
+def test_no_array_or_group_spans_several_videos(slurm):
     assert not any("array" in key or "group" in key for key in slurm)
-    assert not any("group:" in text for text in RULES.values())
+    assert all(text.count("group:") == text.count("placement.group(") for text in RULES.values())
 
 
 def test_the_kind_of_gpu_is_named_for_every_stage_that_asks_for_one():

@@ -34,7 +34,7 @@ from everypoint.track_arrays import TrackArrays, TracksWithError, batches, befor
 SIDE_PX = 854  # of the frames to which all lengths refer
 MIN_LOST_FRAMES = 3  # in which a point is occluded or no example inside the frame, from which it is searched
 EXAMPLE_FRAMES, EXAMPLE_CONFIDENCE = 15, 0.5  # near its query or where it is searched, a sure track gives examples
-OCCLUDED_COSINE = 0.5  # that a track scores at least, so that a point without a good match stays occluded
+OCCLUDED_COSINE = 0.6  # that a track scores at least, so that a point without a good match stays occluded
 KEEP_COSINE = 0.35  # by which a track is preferred, times its confidence
 RIVAL_SHARE = 0.5  # of a rival's lead that counts against a place
 JUMP_COSINE, JUMP_PX = 0.3, 30.0  # a jump of d px costs JUMP_COSINE log(1 + d / JUMP_PX)

@@ -12,7 +12,7 @@ from everypoint.__main__ import main
 from everypoint.config.cost import START_TORCH
 from everypoint.plan import estimate
 from everypoint.plan.make import make_plan
-from everypoint.plan.needs import Needs
+from everypoint.plan.needs import FORKED_SHARE, Needs
 
 HERE = {"videos": "videos", "device": "cpu"}
 
@@ -44,7 +44,7 @@ def test_seconds_of_computing_do_not_depend_on_the_number_of_jobs(videos):
         for minutes in (10, 1e-5)
     )
     assert split.pairs == whole.pairs == 2 * 11
-    starts = (split.core_seconds - whole.core_seconds) / START_TORCH
+    starts = (split.core_seconds - whole.core_seconds) / (FORKED_SHARE * START_TORCH)
     assert starts > 0
     assert round(starts) == pytest.approx(starts)
     assert split.bytes == pytest.approx(whole.bytes, rel=0.05)

@@ -252,7 +252,7 @@ def test_a_missing_package_says_what_it_is_its_licence_and_how_to_install_it(fak
             use(runner(tmp_path))
         text = sentence(error)
         assert "CC-BY-NC 4.0 (non-commercial use)" in text
-        assert "pip install git+https://github.com/facebookresearch/co-tracker`" in text
+        assert "pip install git+https://github.com/facebookresearch/co-tracker@82e02e8" in text
         assert "pip install cotracker" not in text
 
 

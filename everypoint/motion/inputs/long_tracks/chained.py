@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 import cv2
 import numpy as np
@@ -13,7 +13,6 @@ import torch
 
 from everypoint.artifacts.flows import FlowStore
 from everypoint.artifacts.long_tracks import LongTracks, joined
-from everypoint.chaining.cycle import Flows
 from everypoint.chaining.evidence import Evidence
 from everypoint.chaining.intervals import walk_tracks
 from everypoint.config.flow import Dis
@@ -53,7 +52,7 @@ def chained_tracks(
     """
     size, parts, random = (frames.shape[1], frames.shape[2]), [], np.random.default_rng(seed)
     windows = sliding_windows(len(frames), options.span)
-    sources: Iterator[tuple[Flows, np.ndarray]]
+    sources: Any
     if isinstance(flow, Dis):
         sources = WindowFlows(frames, flow, options, threads, device).complete(windows, stored)
     else:
@@ -62,7 +61,8 @@ def chained_tracks(
     with Progress(len(windows), "long tracks", unit="windows") as progress:
         for number, followed in enumerate(windows):
             with progress.item():
-                (store, images), starting = next(sources), windows.own(number)
+                store, images = next(sources)
+                starting = windows.own(number)
                 features = as_features(appearance[followed.start : followed.stop])
                 evidence = Evidence(store, options.chaining, features, images)
                 times = [t - followed.start for t in starting if t % EVERY == 1] or [starting.start - followed.start]
