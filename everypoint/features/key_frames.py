@@ -126,21 +126,29 @@ class LiveKeyFrames(KeyFrames):
             return True
         with Progress(len(missing), "search for lost points", unit="frames") as progress:
             for first in range(0, len(missing), AT_ONCE):
-                grids = {k: self._grid(k) for k in missing[first : first + AT_ONCE]}
-                images = [grid.resample(self._images[int(self.times[k])], PATCH_PX) for k, grid in grids.items()]
-                for k, tokens in zip(grids, side_by_side(network, images, self._device), strict=True):
-                    self.known[k] = KeyFrame.of(grids[k], tokens, self._motion[k])
-                    progress.advance()
+                some = missing[first : first + AT_ONCE]
+                self._measure_motion({k for key in some for k in self._around(key)})
+                images = [(key, self._images[int(self.times[key])]) for key in some]
+                encoded = side_by_side(lambda given: self._encoded(network, *given), images, self._device)
+                self.known.update(zip(some, encoded, strict=True))
+                progress.advance(len(some))
         return True
 
-    def _grid(self, key: int) -> Grid:
-        around = range(len(self.times))[max(key - SMOOTH_KEYS, 0) : key + SMOOTH_KEYS + 1]
-        for k in around:
-            if k not in self._motion:
-                t = int(self.times[k])
-                self._motion[k] = own_motion(self._images[t], self._images[t + 1 if t < self.times[-1] else t - 1])
-        lasting = np.mean([self._motion[k] for k in around], axis=0) ** 2
-        return grid_for(lasting, self._images.shape[1:3], self._options.cells)
+    def _around(self, key: int) -> range:
+        return range(len(self.times))[max(key - SMOOTH_KEYS, 0) : key + SMOOTH_KEYS + 1]
+
+    def _measure_motion(self, keys: set[int]) -> None:
+        from everypoint.numerics.reproducible import side_by_side
+
+        unknown = sorted(keys - self._motion.keys())
+        times = self.times[unknown].tolist()
+        pairs = [(self._images[t], self._images[t + 1 if t < self.times[-1] else t - 1]) for t in times]
+        self._motion.update(zip(unknown, side_by_side(lambda pair: own_motion(*pair), pairs, "cpu"), strict=True))
+
+    def _encoded(self, network: Network, key: int, image: np.ndarray) -> KeyFrame:
+        lasting = np.mean([self._motion[k] for k in self._around(key)], axis=0) ** 2
+        grid = grid_for(lasting, image.shape[:2], self._options.cells)
+        return KeyFrame.of(grid, network(grid.resample(image, PATCH_PX)), self._motion[key])
 
 
 @functools.lru_cache(1)

@@ -124,7 +124,7 @@ class LiveFlows:
         with ThreadPoolExecutor(threads) as pool, Progress(len(pairs), "flows", unit="pairs") as progress:
             for _, same in groupby(pairs, key=_gap):  # longer flows start from shorter ones
                 waiting = list(same)
-                for some in (waiting[first : first + 8 * threads] for first in range(0, len(waiting), 8 * threads)):
+                for some in (waiting[first : first + 16 * threads] for first in range(0, len(waiting), 16 * threads)):
                     parts = [some[worker::threads] for worker in range(threads)]
                     list(pool.map(self._hold_several, sessions, parts))
                     self.computed += len(some)

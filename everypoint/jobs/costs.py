@@ -186,7 +186,7 @@ def networks(size: Size, preset: ModelPreset) -> Cost:
         seconds += search.seconds(size)
         memory += search.megabytes(size)
         disk += search.disk(size)
-    host = (0.4 if preset.long_tracks.raft else 0.1) * pixels
+    host = (0.8 if preset.long_tracks.raft else 0.1) * pixels
     return Cost(seconds, TORCH_MB + memory, single=host, disk=disk)
 
 

@@ -51,7 +51,8 @@ class Needs:
         if stage != "tracks":
             return True
         preset = plan.presets[wildcards.preset]
-        return preset.needs_device or (preset.uses_torch and plan.config.device == "cuda" and self._here())
+        chosen = plan.config.device == "cuda" and self._here() and devices.likely()
+        return preset.needs_device or (preset.uses_torch and chosen)
 
     def networks(self, wildcards: Any) -> dict[str, Result]:
         """The input of the rule long_tracks with the outputs of its networks; empty unless these get a GPU."""

@@ -203,6 +203,7 @@ def fake_cuda() -> Iterator[Counter[str]]:
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv(devices.STAND_INS, "")  # nothing to share with other processes
+        patch.setattr(devices, "likely", lambda: True)
         patch.setattr(torch, "Generator", _Generator)
         replaced = {"is_available": lambda: True, "device_count": lambda: 1, "current_device": lambda: 0}
         replaced |= {name: lambda *_: None for name in ("empty_cache", "is_current_stream_capturing")}

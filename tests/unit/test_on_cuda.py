@@ -17,6 +17,7 @@ import torch
 from torch._subclasses import FakeTensorMode
 from torch.utils._pytree import tree_leaves
 
+import everypoint
 from everypoint.artifacts.flows import decode_flow
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.base import Options, methods_of
@@ -312,6 +313,16 @@ def test_trackers(name, tmp_path, monkeypatch):
     flows = {key: constant_store(tmp_path / key, 3, SIZE, (1, 0)) for key in stored}
     expected, found = on_both(lambda device: _tracked(name, changes, device, FRAMES[:3], **flows))
     assert np.allclose(found, expected, atol=0.1)
+
+
+@pytest.mark.slow
+def test_quick_runs_resnet_on_a_gpu_that_it_finds(tmp_path):
+    options = {"features": {"weights": random_resnet(tmp_path)[1]}}
+    expected = everypoint.track(FRAMES[:3], QUERIES, options=options)
+    with fake_cuda() as waits:
+        found = everypoint.track(FRAMES[:3], QUERIES, options=options)
+    assert waits["cpu"] >= 3  # one download per frame
+    assert np.allclose(found.xy, expected.xy, atol=0.1)
 
 
 @pytest.mark.slow

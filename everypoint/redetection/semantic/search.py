@@ -95,7 +95,7 @@ class SemanticSearch:
             old = out.columns(rows[part])
             out.put(rows[part], self._rated(old, self.matches(old, queries[rows[part]])))
 
-        if self.threads > 1 and self._share_flows():
+        if self.threads > 1 and self._share_motion():
             from everypoint.numerics.reproducible import side_by_side  # torch is needed for networks only
 
             list(side_by_side(search, list(parts), "cpu"))
@@ -103,8 +103,13 @@ class SemanticSearch:
             list(map(search, parts))
         return out
 
-    def _share_flows(self) -> bool:
-        """Compute all flows; returns whether several threads may then read them."""
+    def _share_motion(self) -> bool:
+        """Compute all flows and shifts; returns whether several threads may then read them."""
+        from everypoint.numerics.reproducible import side_by_side
+
+        known = self.keys.known
+        pairs = [(k, other) for k in known for other in (k - 1, k + 1) if other in known]
+        list(side_by_side(lambda pair: self._shifts_between(*pair), pairs, "cpu"))
         self._flows.prepare(self.threads)
         return self._flows.is_complete
 
@@ -231,10 +236,13 @@ class SemanticSearch:
     def _expected(self, xy: np.ndarray, first: int, last: int) -> tuple[np.ndarray, np.ndarray]:
         """Index points [..., 2] of a key frame in its neighbour: by the flows, and by the matches around them."""
         source = self.keys.known[first]
-        if (first, last) not in self._shifts:
-            self._shifts[first, last] = shifts_of(source, self.keys.known[last], self._px)
         cells = source.grid.numbers(source.grid.to_cells(xy))
-        return self._carried(xy, first, last)[-1], xy + self._shifts[first, last][cells]
+        return self._carried(xy, first, last)[-1], xy + self._shifts_between(first, last)[cells]
+
+    def _shifts_between(self, first: int, last: int) -> np.ndarray:
+        if (first, last) not in self._shifts:
+            self._shifts[first, last] = shifts_of(self.keys.known[first], self.keys.known[last], self._px)
+        return self._shifts[first, last]
 
     def _between_keys(self, found: TracksWithError, chosen: np.ndarray) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
         """Places [K, N, 2] of key frames in all frames, where they replace the track, and the px between both ways."""

@@ -18,6 +18,7 @@ from everypoint.config.long_tracks import JOINED_ABOVE
 from everypoint.features.compact import as_features
 from everypoint.geometry import inside_index, length
 from everypoint.motion.inputs.long_tracks.consensus import consensus
+from everypoint.numerics.reproducible import side_by_side
 from everypoint.redetection.by_mutual_match import MUTUAL_PX, SMOOTH_FRAMES, ByMutualMatch, median_track_similarity
 from everypoint.redetection.loop import redetect
 from everypoint.track_arrays import TracksWithError, before_and_after, in_shots_of, rows_of
@@ -26,7 +27,7 @@ MIN_VISIBLE_FRAMES = 3  # of a track that is searched
 NEIGHBOURS, MIN_EVIDENCE = 32, 0.7  # long tracks that a match follows, and their evidence from which it is visible
 MIN_RELATIVE_COSINE = 0.8  # of a new position
 LOOK_ALIKE_FRAMES = 3  # that show a match away from its track, from which it is a look-alike
-AT_ONCE = 8192  # tracks
+AT_ONCE = 3200  # tracks that one thread searches
 
 
 def rejoined(tracks: LongTracks, count: int, cuts: Sequence[int] = ()) -> LongTracks:
@@ -38,16 +39,20 @@ def rejoined(tracks: LongTracks, count: int, cuts: Sequence[int] = ()) -> LongTr
     median, seen = median_track_similarity(features, tracks), tracks.visible[:count].cumsum(1, dtype=np.int16)
     middle = (2 * seen >= seen[:, -1:]).argmax(1)  # of the visible frames; a batch with few of these reads few frames
     order = np.argsort(middle, kind="stable")
-    for first in np.unique(tracks.first[:count]).tolist():
-        for some in rows_of(((seen[:, -1] >= MIN_VISIBLE_FRAMES) & (tracks.first[:count] == first))[order], AT_ONCE):
-            rows = order[some]
-            found = _unrated(tracks.xy[rows].swapaxes(0, 1), tracks.visible[rows].T)
-            queries = np.column_stack([middle[rows], tracks.xy[rows, middle[rows]]]).astype(np.float32)
-            in_shot = in_shots_of(queries, np.subtract(cuts, first), tracks.span)
-            lost = np.isinf(before_and_after(found.visible)).any(0) & in_shot
-            search = _BeyondEnds(found, queries, lost, features.since(first), median)
-            found = redetect(search, functools.partial(_with_neighbours, tracks, first))
-            out.xy[rows], out.visible[rows] = found.tracks.swapaxes(0, 1), found.visible.T
+    searched = seen[:, -1] >= MIN_VISIBLE_FRAMES
+    windows = [searched & (tracks.first[:count] == first) for first in np.unique(tracks.first[:count])]
+
+    def join(rows: np.ndarray) -> None:
+        first = int(tracks.first[rows[0]])
+        found = _unrated(tracks.xy[rows].swapaxes(0, 1), tracks.visible[rows].T)
+        queries = np.column_stack([middle[rows], tracks.xy[rows, middle[rows]]]).astype(np.float32)
+        in_shot = in_shots_of(queries, np.subtract(cuts, first), tracks.span)
+        lost = np.isinf(before_and_after(found.visible)).any(0) & in_shot
+        search = _BeyondEnds(found, queries, lost, features.since(first), median)
+        found = redetect(search, functools.partial(_with_neighbours, tracks, first))
+        out.xy[rows], out.visible[rows] = found.tracks.swapaxes(0, 1), found.visible.T
+
+    list(side_by_side(join, [order[some] for own in windows for some in rows_of(own[order], AT_ONCE)], "cpu"))
     return out
 
 
