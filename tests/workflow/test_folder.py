@@ -131,10 +131,11 @@ def test_a_comment_in_a_script_redoes_nothing(workflow):
 
 @pytest.mark.slow
 def test_jobs_wait_for_a_gpu_only_where_there_is_one(workspace):
-    """What a run counts by; a dry run shows what the plan asks of whatever runs it."""
+    """A dry run shows the requests of its run. On a cluster, the machine that submits needs no GPU of its own."""
     folder = workspace(device="auto", methods=["motion-model"])
     add_scene(folder.videos, "scene")
-    for found, extra, gpus in (("", ["-n"], 1), ("", [], 0), ("0", ["-n"], 1), ("0", [], 1)):
+    cluster = ["-n", "--workflow-profile", str(ROOT / "profiles" / "slurm")]
+    for found, extra, gpus in (("", cluster, 1), ("", ["-n"], 0), ("", [], 0), ("0", ["-n"], 1), ("0", [], 1)):
         run = folder.finished("--until", "optimize", *extra, environment={"EVERYPOINT_DEVICES": found})
         resources = run.output[run.output.index("rule optimize:") :].split("resources:")[1].split("\n")[0]
         assert f"gpu={gpus}" in resources if gpus else "gpu=1" not in resources
