@@ -12,10 +12,12 @@ from everypoint.artifacts.fit_log import collapse, fits_of
 from everypoint.config.experiment import PublishedScores
 from everypoint.config.sections import EvaluateOptions
 from everypoint.errors import some
+from everypoint.evaluate import joints
 from everypoint.report.data import VideoReport, finite, modes_of
-from everypoint.report.scores import MAIN
+from everypoint.report.scores import MAIN, OF_JOINTS
 
-METRICS = MAIN[:4]  # those of the papers: AJ, delta avg, OA and TC
+OF_PAPERS = MAIN[:4]  # AJ, delta avg, OA and TC
+METRICS = *OF_PAPERS, *OF_JOINTS[:2]
 CONFIDENCE = 0.95
 
 
@@ -59,6 +61,11 @@ class Comparison:
     videos: Sequence[VideoReport]
     rows: list[Row] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
+
+    @property
+    def leading(self) -> int:
+        """The index of the metric whose difference the table shows: PCK-T on BADJA, otherwise AJ."""
+        return METRICS.index(OF_JOINTS[0]) if self.mode == joints.MODE else 0
 
 
 def compare(videos: Sequence[VideoReport], experiment: Experiment) -> list[Comparison]:
@@ -158,5 +165,6 @@ def _other_protocol(paper: PublishedScores, table: Comparison, dataset: str) -> 
 
 def _published_rows(paper: PublishedScores) -> Iterator[Row]:
     for name, values in paper.rows.items():
-        scores = [Score(value and value / metric.factor) for value, metric in zip(values, METRICS, strict=True)]
+        scores = [Score(value and value / metric.factor) for value, metric in zip(values, OF_PAPERS, strict=True)]
+        scores += [Score()] * (len(METRICS) - len(scores))
         yield Row(name, scores, source=paper.source)

@@ -18,7 +18,7 @@ from everypoint.report.tables import shared_protocol, time_text
 
 NONE = "\N{EN DASH}"
 MINUS = "\N{MINUS SIGN}"
-HEADINGS = "AJ ↑", "δ avg ↑", "OA ↑", "TC ↓", "ΔAJ", "Seeds", "Training", "Total"
+HEADINGS = "AJ ↑", "δ avg ↑", "OA ↑", "TC ↓", "PCK-T ↑", "PCK-T, shown ↑"
 LATEX = {
     **{sign: f"\\{sign}" for sign in "#$%&_{}"},
     **{sign: f"{{{sign}}}" for sign in "[*"},  # at the start of a row they would be arguments of \\
@@ -49,18 +49,18 @@ class TextTable(NamedTuple):
 def text_table(table: Comparison) -> TextTable:
     """The cells of a comparison, without empty columns."""
     sources = list(dict.fromkeys(row.source for row in table.rows if row.source))
-    head = ["Method", *HEADINGS]
-    rows = [_cells(row, sources) for row in table.rows]
+    head = ["Method", *HEADINGS, f"Δ{METRICS[table.leading].label}", "Seeds", "Training", "Total"]
+    rows = [_cells(row, sources, table.leading) for row in table.rows]
     filled = [k for k in range(len(head)) if any(row[k] != NONE for row in rows)]
     cited = [f"({k}) As published in {source}." for k, source in enumerate(sources, 1)]
     caption = " ".join([*_explanations(table), *cited, *table.notes])
     return TextTable([head[k] for k in filled], [[row[k] for k in filled] for row in rows], caption)
 
 
-def _cells(row: Row, sources: Sequence[str]) -> list[str]:
+def _cells(row: Row, sources: Sequence[str], leading: int) -> list[str]:
     name = f"{row.name} ({sources.index(row.source) + 1})" if row.source else row.name
     times = [time_text(seconds) if seconds else NONE for seconds in (row.training_seconds, row.total_seconds)]
-    return [name, *map(_mean, METRICS, row.scores), _difference(row.scores[0]), str(row.seeds or NONE), *times]
+    return [name, *map(_mean, METRICS, row.scores), _difference(row.scores[leading]), str(row.seeds or NONE), *times]
 
 
 def _mean(metric: Metric, score: Score) -> str:
@@ -78,11 +78,12 @@ def _explanations(table: Comparison) -> list[str]:
     protocols = [of.metrics["protocol"] for video in table.videos for of in video.results.values() if of.metrics]
     protocol = ", ".join(shared_protocol(protocols, table.mode)) if protocols else "no scores"
     sentences = [f"Means over {count} video{'s' * (count != 1)} ({protocol})."]
-    if any(row.scores[0].std is not None for row in table.rows):
+    scores = [row.scores[table.leading] for row in table.rows]
+    if any(score.std is not None for score in scores):
         sentences.append("± is the standard deviation over seeds.")
-    if any(row.scores[0].difference is not None for row in table.rows):
+    if any(score.difference is not None for score in scores):
         interval = f", with its {100 * CONFIDENCE:.0f} % confidence interval over videos" * (count > 1)
-        sentences.append(f"ΔAJ is the paired difference from {table.baseline}{interval}.")
+        sentences.append(f"Δ{METRICS[table.leading].label} is the paired difference from {table.baseline}{interval}.")
     return [*sentences, "Times are elapsed times per video; the total includes shared stages."]
 
 

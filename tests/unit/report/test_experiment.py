@@ -53,6 +53,17 @@ def test_a_table_computed_by_hand_without_the_video_on_which_a_run_failed():
     assert "not every run has a result there: hard" in caption
 
 
+def test_an_ablation_on_badja_compares_pck_t():
+    def scored(share):
+        return PresetReport(metrics(0.5) | {"modes": {"badja": {"pck_t": share, "pck_t_visible": share / 2}}})
+
+    dog = VideoReport("dog", results={"base": scored(0.6), "a_b": scored(0.7), "a_b-seed1": scored(0.74)})
+    head, rows, caption = text_table(*compare([dog], Experiment(RUNS, "base")))
+    assert head == ["Method", "PCK-T ↑", "PCK-T, shown ↑", "ΔPCK-T", "Seeds"]
+    assert rows[1] == ["a_b", "72.0 ± 2.8", "36.0 ± 1.4", "+12.0", "2"]
+    assert "ΔPCK-T is the paired difference from base" in caption
+
+
 @pytest.mark.parametrize(
     ("videos", "sentence"),
     [
