@@ -30,6 +30,7 @@ from everypoint.motion.training.trainer import StepSettings, Trainer
 from everypoint.motion.training.warm_start import nearer_by_motion
 
 DEPTH_CLIP = 10.0  # largest norm of the depth maps' gradient
+SPIKE = 3.0  # largest norm of the bijection's gradient, over its usual norm
 LONG_CUT = 2.0  # from step 2,000 on, long-range matches off by more than this many medians do not count
 SLACK = 1e-7  # px, as published; float32 rounds it away above 2 px, and only then is the largest residual dropped
 CADEX_STEPS = 22_000
@@ -85,7 +86,8 @@ class CadexTrainer(Trainer):
         return self.weighted(terms, weights), None
 
     def clip(self) -> None:
-        """Limit the norm of the depth maps' gradient."""
+        """Limit the norm of the depth maps' gradient, as published, and rare spikes of the bijection's."""
+        self.optimizer.clip_spike(self.optimizer.groups[0], SPIKE)
         torch.nn.utils.clip_grad_norm_(self.model.depth.parameters(), DEPTH_CLIP)
 
     def _dense_terms(self, batch: Batch, weights: Mapping[str, float | Tensor], parts: Parts) -> dict[str, Tensor]:

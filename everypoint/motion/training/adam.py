@@ -61,6 +61,24 @@ class Adam:
                 maximize=False,
             )
 
+    @torch.no_grad()
+    def clip_spike(self, group: Sequence[Tensor], factor: float) -> None:
+        """Limit the norm of a group's gradient to ``factor`` times its root mean square in the earlier steps.
+
+        After one huge gradient, Adam moves each weight by about 30 learning rates, and then hardly at all for
+        thousands of steps.
+        """
+        moments = [self._moments[parameter] for parameter in group if parameter in self._moments]
+        if not moments:
+            return
+        gradients = [parameter.grad for parameter in group if parameter.grad is not None]
+        squares = torch.stack([own["exp_avg_sq"].sum() for own in moments]).sum()
+        usual = (squares / (1 - self._betas[1] ** moments[0]["step"])).sqrt()
+        norm = torch.nn.utils.get_total_norm(gradients)
+        scale = torch.where(usual > 0, factor * usual / norm, 1).clamp(max=1)
+        for gradient in gradients:
+            gradient.mul_(scale)
+
     def state_dict(self) -> dict[str, Any]:
         """Moments by the parameter's index among all, as in torch's class; the tensors themselves, not copies."""
         parameters = enumerate(itertools.chain(*self.groups))

@@ -298,3 +298,19 @@ def test_with_a_median_depth_the_unit_of_the_prior_does_not_matter():
     near, far = (prepare(matches, preset, "cpu", 0, depth=(prior * unit, None)).prior for unit in (1, 16))
     torch.testing.assert_close(near, far)
     assert near.median() == pytest.approx(1, abs=0.1)
+
+
+def test_one_huge_gradient_does_not_stall_the_bijection():
+    """Adam divides all later steps by the root of its second moment."""
+    made = trainer()
+
+    def second_moment():
+        state = made.optimizer.state_dict()["state"]
+        return sum(float(state[n]["exp_avg_sq"].sum()) for n in range(len(made.optimizer.groups[0])))
+
+    for step in range(10):
+        made.step(step)
+    before = second_moment()
+    plan = made.plan(10)
+    made.update(made.draw(10), plan._replace(weights=plan.weights | {"flow": 1e6}))
+    assert before < second_moment() < 2 * before

@@ -118,3 +118,16 @@ print(*sorted({"torchvision", "torch._dynamo", "sympy"} & sys.modules.keys()))
 def test_jobs_of_the_default_presets_import_no_compiler():
     done = subprocess.run([sys.executable, "-c", JOBS], cwd=ROOT, capture_output=True, text=True, check=True)
     assert done.stdout.strip() == ""
+
+
+@pytest.mark.parametrize(("usual", "last", "kept"), [(2, 5, 5), (2, 1e6, 6), (2, 0, 0), (0, 7, 7)])
+def test_only_a_spike_is_clipped(usual, last, kept):
+    made = parameters()
+    optimizer = Adam([made])
+    for size in [usual] * 4 + [last]:
+        for parameter in made:
+            parameter.grad = torch.full_like(parameter, size)
+        optimizer.clip_spike(made, 3.0)
+        optimizer.step([0.1])
+    for parameter in made:
+        torch.testing.assert_close(parameter.grad, torch.full_like(parameter, kept), rtol=1e-4, atol=0)
