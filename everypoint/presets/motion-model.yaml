@@ -1,4 +1,4 @@
-description: Our fastest and most accurate motion model, on any machine. It also estimates where occluded points are.
+description: Our fastest motion model, on any machine. It also estimates where occluded points are.
 tracker: model
 flow: {kind: dis, quality: lean, composed: 4}
 features: {kind: resnet}

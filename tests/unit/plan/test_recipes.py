@@ -8,7 +8,7 @@ from everypoint.plan.preset_jobs import jobs_of
 # To add an option, mark it `Added`. To change a recipe, keep the old one under another name: see FORMER in
 # everypoint/config/legacy.py.
 RELEASED = {
-    "best-model": "adec4a0bc469",
+    "best-model": "0d939bc28a89",
     "cadex": "41c01c5ddfd3",
     "cadex-fast": "ed2597ff449f",
     "cadex-nomatch": "15176cedeea1",
