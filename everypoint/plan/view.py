@@ -19,6 +19,7 @@ from everypoint.plan.status import Job, Status, progress
 MARGIN = 6  # lines of the terminal that the table leaves free
 BAR = 24  # width of a progress bar
 MOST_NOTES = 10  # lines of a summary
+MOST_PRESETS = 6  # that the first line names; an experiment has dozens
 SILENCE = 60.0  # seconds after which plain output names the running jobs
 ORDER = ("running", "failed", "waiting", "done")  # which videos are shown when there is no room for all
 
@@ -60,7 +61,7 @@ class View:
             videos = count(before + len(self.status.busy()), "video") + (
                 f" ({before} finished before)" if before else ""
             )
-            self.say(f"{videos}, preset {', '.join(self.status.presets)}: {jobs}", event["time"])
+            self.say(f"{videos}, preset {some(self.status.presets, MOST_PRESETS)}: {jobs}", event["time"])
         elif job is not None and event["event"] in ("finished", "failed") and self._live is None:
             ended = len(self.status.in_state("finished", "failed"))
             self.say(f"[{ended}/{len(self.status.jobs)}] {_name(job)}{_ending(job)}", event["time"])

@@ -163,6 +163,14 @@ def test_shots_stand_for_their_video():
     assert [line[0] for line in table(2.0, events)] == ["v-shot01", "v-shot02", "0"]
 
 
+def test_the_first_line_of_an_experiment_names_a_few_of_its_runs():
+    screen = console()
+    with View(screen, 0.0) as view:
+        view.take(PLAN | {"presets": list("abcdefghij")})
+        view.take(EVENTS[2])
+    assert screen.file.getvalue() == "3 videos, preset a, b, c, d, e, f and 4 more: 7 jobs\n"
+
+
 def test_a_file_gets_one_line_per_stage_and_a_sign_of_life(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     tracks = tmp_path / "results" / "alpha" / "tracks" / "quick" / "tracks.csv"
