@@ -228,10 +228,11 @@ def _ticks(low: float, high: float, most: int = 5) -> list[float]:
 
 def _log_ticks(low: float, high: float) -> list[float]:
     """Exponents of the labels on a logarithmic axis: powers of ten, with values between them if there are few."""
-    factors = (1,) if high - low > 2.5 else (1, 2, 5) if high - low > 0.5 else (1, 1.5, 2, 3, 4, 5, 6, 7, 8, 9)
+    factors = (1,) if high - low > 2.5 else (1, 2, 5) if high - low > 0.7 else (1, 1.5, 2, 3, 4, 5, 6, 7, 8, 9)
     powers = range(math.floor(low), math.ceil(high) + 1)
     ticks = [power + math.log10(factor) for power in powers for factor in factors]
-    return [tick for tick in ticks if low - 1e-9 <= tick <= high + 1e-9] or [low, high]
+    inside = [tick for tick in ticks if low - 1e-9 <= tick <= high + 1e-9]
+    return inside if len(inside) > 1 else [low, high]
 
 
 def number(value: float) -> str:

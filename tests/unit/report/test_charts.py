@@ -9,7 +9,7 @@ import xml.etree.ElementTree as ElementTree
 import pytest
 
 from everypoint.report import plots
-from everypoint.report.charts import MOST_POINTS, Series, _ticks, bar_chart, line_chart, number
+from everypoint.report.charts import MOST_POINTS, Series, _log_ticks, _ticks, bar_chart, line_chart, number
 from tests.unit.report.made import metrics
 
 SLOTS = {"chain": 0, "best": 1}
@@ -124,3 +124,8 @@ def test_a_loss_curve_breaks_between_its_phases_and_errors_are_apart() -> None:
     assert ">phase 2<" in chart
     assert re.search(r'class="line" d="(.*?)"', chart)[1].count("M") == 2  # and one dot
     assert "moving points" in plots.loss_curve({"best": [rows[0] | {"error_moving": 3, "error_still": 1}]}, SLOTS)
+
+
+def test_a_logarithmic_axis_has_two_labels_or_more():
+    for low in range(100):
+        assert all(len(_log_ticks(low / 100, (low + span) / 100)) >= 2 for span in range(1, 300, 3))
