@@ -34,7 +34,7 @@ def unproven(name: str, preset: ModelPreset) -> str:
     """The sentence for CaDeX++ on pairwise matches; empty for other presets."""
     if preset.model.kind != "cadex" or preset.long_tracks:
         return ""
-    return f"{name} is unproven: in short runs CaDeX++ on pairwise matches was worse than chain. cadex-fast works."
+    return f"{name} learns from pairwise matches, as published. On the one clip measured, cadex-fast is more accurate."
 
 
 def advice(needs: Needs, outdated: Container[str] = ()) -> Iterator[str]:

@@ -158,7 +158,7 @@ def test_hours_without_a_gpu_are_announced():
 
 def test_cadex_as_published_warns_once_for_all_videos():
     (sentence,) = advice(needs_of("cadex", "cadex-fast", device="cuda"))
-    assert sentence.startswith("cadex is unproven")
+    assert sentence.startswith("cadex learns from pairwise matches")
     assert not list(advice(needs_of("cadex", device="cuda", cadex={"long_tracks": {}})))
 
 
