@@ -9,13 +9,12 @@ The shared clips are 854x480, where the papers shrink 1080p. Time is processor t
 from __future__ import annotations
 
 import argparse
-import json
 import time
 from typing import Any
 
 import numpy as np
 from cases import Case
-from runs import SHARED, markdown, provenance
+from runs import SHARED, add_options, markdown, provenance
 
 import everypoint
 from everypoint.config.presets import load_preset
@@ -60,7 +59,7 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("presets", nargs="+", metavar="PRESET")
     parser.add_argument("--clips", nargs="+", default=TUNING + HELD_OUT, choices=TUNING + HELD_OUT)
-    parser.add_argument("--options", type=json.loads, default={}, metavar="JSON", help="overrides of the presets")
+    add_options(parser)
     given = parser.parse_args()
     print(provenance())
     for method in given.presets:

@@ -11,11 +11,12 @@ from __future__ import annotations
 
 import argparse
 import time
+from typing import Any
 
 import numpy as np
 import psutil
 from peers import alone, raft_pair
-from runs import markdown, provenance
+from runs import add_options, markdown, provenance
 from tracking import SHARED
 
 FOOTAGE = SHARED / "data" / "footage"
@@ -23,7 +24,7 @@ WALKING, NEAR, RIGHT = 1000, 6.0, 8.0  # the first frame that is scored; px
 GROUPS = {"head, thorax, eyes": ("head", "thorax", "eye"), "abdomen, wings": ("abdomen", "wing"), "legs": ("leg",)}
 
 
-def measure(preset: str, count: int) -> tuple[list[str], float]:
+def measure(preset: str, count: int, options: dict[str, Any]) -> tuple[list[str], float]:
     """The cells of a row, and the seconds."""
     import everypoint
     from everypoint.artifacts.points import Corrections
@@ -38,7 +39,7 @@ def measure(preset: str, count: int) -> tuple[list[str], float]:
     start = scored.argmax(0), np.arange(len(names))  # a leg that the first frame lacks starts in a later one
     scored[*given] = scored[start] = False
     began = time.process_time()
-    clip = everypoint.open_clip(FOOTAGE / "flies.mp4", preset, "cpu", reuse=False)
+    clip = everypoint.open_clip(FOOTAGE / "flies.mp4", preset, "cpu", options=options, reuse=False)
     found = clip.track(np.column_stack([start[0], truth[start]]), names, corrections)
     me = psutil.Process()
     decoders = me.cpu_times().children_user + sum(child.cpu_times().user for child in me.children())
@@ -61,10 +62,11 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("presets", nargs="+", metavar="PRESET")
     parser.add_argument("--corrections", type=int, default=0, metavar="N", help="per leg")
+    add_options(parser)
     arguments = parser.parse_args()
     pair, rows = alone(raft_pair), []
     for preset in arguments.presets:
-        cells, seconds = alone(measure, preset, arguments.corrections)
+        cells, seconds = alone(measure, preset, arguments.corrections, arguments.options)
         rows.append([preset, *cells, f"{seconds / pair:.1f}"])
     confident = ["confidence 0.9 and more", "of these within 8 px", "while they walk"]
     header = ["", "all but legs", *GROUPS, *confident, "MB", "RAFT pairs"]

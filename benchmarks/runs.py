@@ -108,6 +108,11 @@ def add_overrides(parser: argparse.ArgumentParser) -> None:
     )
 
 
+def add_options(parser: argparse.ArgumentParser) -> None:
+    """The argument ``--options``, for benchmarks that track from Python."""
+    parser.add_argument("--options", type=json.loads, default={}, metavar="JSON", help="overrides of the presets")
+
+
 def read_overrides(given: list[str], methods: list[str]) -> dict[str, Any]:
     """What is given, merged; presets that do not run are left out."""
     merged: dict[str, Any] = {}

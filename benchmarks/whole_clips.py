@@ -11,14 +11,16 @@ from __future__ import annotations
 
 import argparse
 from pathlib import Path
+from typing import Any
 
 import cv2
 import numpy as np
 from long_clips import FULL, NEAR
-from runs import ROOT, SHARED, markdown, provenance
+from runs import ROOT, SHARED, add_options, markdown, provenance
 
 import everypoint
 from everypoint.artifacts import atomic
+from everypoint.artifacts.folder import fingerprint_of
 from everypoint.config.presets import load_preset
 from everypoint.config.trackers import ModelPreset
 from everypoint.evaluate.tapvid import SCORED_SIZE
@@ -34,13 +36,18 @@ def folder_of(name: str) -> Path:
     return (MORE if name in HELD_OUT else FULL) / name / "color"
 
 
-def tracker_of(name: str, preset: str) -> everypoint.Model | everypoint.Clip:
+def stem_of(name: str, preset: str, options: dict[str, Any] | None) -> str:
+    """The name of the files that are kept of a run."""
+    return f"{name}.{preset}" + (f".{fingerprint_of(options)[:6]}" if options else "")
+
+
+def tracker_of(name: str, preset: str, options: dict[str, Any] | None = None) -> everypoint.Model | everypoint.Clip:
     """A clip's model, which is fitted once, or the clip itself for a preset without a model."""
     video = folder_of(name)
     if not isinstance(load_preset(preset), ModelPreset):
-        return everypoint.open_clip(video, preset, "cpu", on_cut="ignore")
-    if not (path := WORK / f"{name}.{preset}.pt").exists():
-        everypoint.fit(video, preset, "cpu", folder=WORK / name, on_cut="ignore").save(path)
+        return everypoint.open_clip(video, preset, "cpu", options=options, on_cut="ignore")
+    if not (path := WORK / f"{stem_of(name, preset, options)}.pt").exists():
+        everypoint.fit(video, preset, "cpu", options=options, folder=WORK / name, on_cut="ignore").save(path)
     return everypoint.load_model(path, video, "cpu")
 
 
@@ -63,20 +70,20 @@ def found_ends(tracker: everypoint.Model | everypoint.Clip, ends: np.ndarray) ->
     return np.stack([xy[-1, :count], xy[0, count:]])
 
 
-def arrived(name: str, preset: str) -> np.ndarray:
+def arrived(name: str, preset: str, options: dict[str, Any]) -> np.ndarray:
     """Whether each point ends where it should, bool [2, N]: forwards and backwards."""
-    if not (path := WORK / f"{name}.{preset}.npz").exists():
-        ends, tracker = true_ends(name), tracker_of(name, preset)
+    if not (path := WORK / f"{stem_of(name, preset, options)}.npz").exists():
+        ends, tracker = true_ends(name), tracker_of(name, preset, options)
         off = found_ends(tracker, ends) - ends[::-1]
         atomic.save_npz(path, off=length(scale_raster(off, tracker.meta.original_size, SCORED_SIZE)))
     return atomic.load_npz(path)["off"] <= NEAR
 
 
-def picture(name: str, preset: str) -> np.ndarray:
+def picture(name: str, preset: str, options: dict[str, Any]) -> np.ndarray:
     """The first and the last frame side by side (BGR), with a line from each true point to where its track ends."""
     files, ends = sorted(folder_of(name).iterdir()), true_ends(name)
     frames = [cv2.imread(str(path)) for path in (files[0], files[-1])]
-    found = found_ends(tracker_of(name, preset), ends)[::-1]
+    found = found_ends(tracker_of(name, preset, options), ends)[::-1]
     for frame, *points in zip(frames, ends.astype(int).tolist(), found.astype(int).tolist(), strict=True):
         for true, tracked in zip(*points, strict=True):
             cv2.line(frame, true, tracked, (0, 255, 255), 2, cv2.LINE_AA)
@@ -94,14 +101,15 @@ if __name__ == "__main__":
     parser.add_argument("presets", nargs="+", metavar="PRESET")
     parser.add_argument("--clips", nargs="+", default=TUNING + HELD_OUT, choices=TUNING + HELD_OUT)
     parser.add_argument("--draw", metavar="FILE", help="also write a picture of the errors, a row per clip and preset")
+    add_options(parser)
     given = parser.parse_args()
     WORK.mkdir(parents=True, exist_ok=True)
-    found = {name: [arrived(name, preset) for preset in given.presets] for name in given.clips}
+    found = {name: [arrived(name, preset, given.options) for preset in given.presets] for name in given.clips}
     for title, names in (("tuning clips", TUNING), ("held-out clips", HELD_OUT)):
         if some := [found[name] for name in names if name in found]:
             found[title] = [np.hstack(of) for of in zip(*some, strict=True)]
     rows = [[name, str(row[0].shape[1]), *map(cell, row)] for name, row in found.items()]
     print(provenance(), markdown(["clip", "points", *given.presets], rows), sep="\n\n")
     if given.draw:
-        drawn = np.vstack([picture(name, preset) for name in given.clips for preset in given.presets])
+        drawn = np.vstack([picture(name, preset, given.options) for name in given.clips for preset in given.presets])
         cv2.imwrite(given.draw, drawn, [cv2.IMWRITE_JPEG_QUALITY, 70])
