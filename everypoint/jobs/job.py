@@ -161,7 +161,7 @@ def _teller(log: Path) -> Callable[[float], None]:
         nonlocal last
         if time.monotonic() - last >= 1.0:
             last = time.monotonic()
-            events.tell("progress", job=log.as_posix(), share=round(share, 3))
+            events.tell("progress", job=log.as_posix(), share=round(share, 6))
 
     return tell
 

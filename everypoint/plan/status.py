@@ -10,6 +10,7 @@ TRUSTED = 10.0  # seconds of work from which on measured times count more than e
 CUT = ("shots", "finished")  # the only job of a video whose shots are tracked
 SHOWN = 0.5  # finished share of a job from which on its own progress alone gives its duration
 LATE = 1.1  # a job that takes longer than expected does not end at once
+STEADY = ("optimize",)  # stages that consist of one loop whose steps take equally long
 
 
 @dataclass
@@ -26,6 +27,7 @@ class Job:
     share: float = 0.0  # finished share of the job, where it tells it
     told: float = 0.0  # when it told that
     sentence: str = ""  # why it failed
+    first_report: tuple[float, float] | None = None  # the time and share of its first progress in this try
 
     def expected(self, now: float, pace: float) -> float:
         """Seconds from start to end: measured, else the estimate times ``pace``, corrected by the job's own progress.
@@ -35,10 +37,19 @@ class Job:
         if self.state in ("finished", "failed"):
             return self.ended - self.started
         seconds = self.seconds * pace
+        if (left := self._steps_left()) is not None:
+            return max(self.told - self.started + left, self.spent(now))
         if self.share:
             weight = min(1.0, self.share / SHOWN)
             seconds += weight * ((self.told - self.started) / self.share - seconds)
         return max(seconds, LATE * self.spent(now))
+
+    def _steps_left(self) -> float | None:
+        """Seconds that a training's remaining steps take at its own pace; None until that has been measured."""
+        if self.stage not in STEADY or self.first_report is None:
+            return None
+        seconds, share = self.told - self.first_report[0], self.share - self.first_report[1]
+        return (1 - self.share) * seconds / share if seconds >= TRUSTED and share > 0 else None
 
     def spent(self, now: float) -> float:
         """Seconds since its start, at most until its end."""
@@ -130,7 +141,9 @@ def _change(job: Job, event: Mapping[str, Any]) -> None:
     """Note in a job what an event tells of it."""
     if event["event"] == "progress":
         job.share, job.told = max(job.share, event["share"]), event["time"]
+        job.first_report = job.first_report or (job.told, job.share)
     elif event["event"] == "started":
         job.state, job.started, job.share, job.sentence = "running", event["time"], 0.0, ""
+        job.first_report = None
     elif event["event"] in ("finished", "failed"):
         job.state, job.ended, job.sentence = event["event"], event["time"], event.get("sentence", "")

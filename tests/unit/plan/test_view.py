@@ -108,6 +108,19 @@ def test_progress_never_falls_and_the_time_left_is_believable():
     assert max(jumps) < 1.5  # it was 12 when the job told a twentieth
 
 
+def test_the_time_left_of_a_training_follows_its_own_pace():
+    """It was estimated at 10 minutes, starts its steps after 40 s, and needs an hour for them."""
+    status = Status()
+    status.apply({**PLAN, "videos": ["v"]})
+    status.apply({"event": "jobs", "time": 0.0, "jobs": [job("v", "optimize", 600.0)]})
+    status.apply({"event": "started", "time": 0.0, "job": log("v", "optimize")})
+    for second in range(41, 3600):
+        share = round((second - 40) / 3600, 6)
+        status.apply({"event": "progress", "time": float(second), "job": log("v", "optimize"), "share": share})
+        _, left = status.progress("v", float(second), status.paces(float(second)))
+        assert second < 60 or left == pytest.approx(3640 - second, rel=0.01)  # shares are rounded
+
+
 def test_what_an_earlier_run_finished_counts():
     """One video of the folder was finished yesterday, the other is broken: again only that one has jobs."""
     events = [
