@@ -39,6 +39,7 @@ use rule torch_stage as optimize with:
     resources:
         **needs.of("optimize"),
     params:
+        annotated=plan.entry,
         options=plan.of("optimize").options,
         seed=plan.run_seed,
         version=VERSIONS["optimize"],

@@ -15,6 +15,8 @@ MISSED = 0.5  # error of moving points as a share of their own motion; a model o
 GOOD_FACTOR = 1.5  # a state is good while its held-out error is within this factor of the lowest so far
 COLLAPSE_FACTOR = 3.0  # it has collapsed beyond this factor ...
 COLLAPSE_PX = 2.0  # ... if the error has also risen by this much
+SNAPSHOTS = "snapshots"  # the folder beside train.jsonl with pictures of the pseudo-depth
+SCORES = {"average_jaccard": "AJ", "average_pts_within_thresh": "δ avg", "occlusion_accuracy": "OA"}  # of a snapshot
 
 
 class Health:
@@ -49,6 +51,11 @@ def load_rows(path: Path) -> list[dict[str, Any]]:
         return [json.loads(line) for line in path.read_text().splitlines()]
     except ValueError as error:
         raise ArtifactError(f"{path} is damaged", str(error)) from error
+
+
+def snapshot_path(folder: Path, step: int) -> Path:
+    """The picture of the pseudo-depth at a step of the fit in ``folder``."""
+    return folder / SNAPSHOTS / f"{step:07d}.png"
 
 
 def held_out_error(row: Mapping[str, Any]) -> float | None:

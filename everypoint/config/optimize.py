@@ -45,6 +45,11 @@ class OptimizeOptions(Options):
         "warn: save the final state. Both report the collapse.",
     )
     log_every: PositiveInt = Field(50, description="Steps between rows of train.jsonl.")
+    score_every: Runtime[PositiveInt | None] = Field(
+        None,
+        description="Steps between snapshots: a picture of the pseudo-depth and, where the video has annotations, "
+        "AJ in train.jsonl. They never change the fit, and a finished model is not fitted again for them. Null: none.",
+    )
     checkpoint_seconds: Runtime[PositiveFloat] = Field(60.0, description="Seconds between checkpoints.")
     capture: Runtime[Literal["auto", "always", "never"]] = Field(
         "auto",

@@ -23,6 +23,7 @@ from everypoint.motion.inputs.long_tracks.layers import with_objects
 from everypoint.motion.training.loop import Fitting
 from everypoint.motion.training.pictures import Pictures
 from everypoint.motion.training.setup import Prior, Setup
+from everypoint.motion.training.snapshots import Annotations, Snapshots
 from everypoint.motion.training.trainer import Trainer
 from everypoint.motion.windows import WindowedModel
 from everypoint.numerics.reproducible import products_in
@@ -42,11 +43,13 @@ def optimize(
     name: str = "",
     labels: np.ndarray | None = None,
     start: Path | None = None,
+    annotations: Annotations | None = None,
 ) -> None:
     """Write ``model.pt``, ``train.jsonl`` and ``events/`` into ``out_folder``, resuming a killed run if there is one.
 
     ``matches_path`` is the file of long tracks if the preset has some, and ``name`` is the preset's. ``labels``
     [T, h, w] of objects order the first depth of such a preset. ``start`` is a finished model to train further.
+    The snapshots of ``optimize.score_every`` are scored against ``annotations``.
 
     Raises :class:`InputError` if the video has too few matches, :class:`TrainingError` if the loss diverges.
     """
@@ -75,7 +78,9 @@ def optimize(
         trainer = prepare(matches, preset, device, seed, images, load_depth(depth_path) if depth_path else None)
         if start:
             _start_from(start, trainer, meta)
-        Fitting(trainer, checkpoints, Pictures(images, preset.optimize.pictures)).train()
+        every = preset.optimize.score_every
+        snapshots = Snapshots(out_folder, every, annotations) if every else None
+        Fitting(trainer, checkpoints, Pictures(images, preset.optimize.pictures), snapshots).train()
     trainer.write_depth_maps()
     trainer.model.video, trainer.model.preset = meta, name
     trainer.model.inference = inference_options(preset)

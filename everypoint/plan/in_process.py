@@ -70,7 +70,8 @@ def fit(
             cleaning.callback(shutil.rmtree, work, ignore_errors=True)
         try:
             if preset.in_windows(len(frames)):
-                inputs = _in_windows(optimize_job(name, preset), frames, meta, work, device, seed, labels)
+                job = optimize_job(name, preset)
+                inputs = _in_windows(job, frames, meta, footage.entry, work, device, seed, labels)
             else:
                 inputs = _whole(tracks, frames, meta, footage.entry, work, device, seed, labels)
         except SystemExit:  # the training has saved a checkpoint
@@ -101,7 +102,14 @@ def _whole(
 
 
 def _in_windows(
-    job: Job, frames: np.ndarray, meta: VideoMeta, folder: Path, device: str, seed: int, labels: Labels | None
+    job: Job,
+    frames: np.ndarray,
+    meta: VideoMeta,
+    entry: Entry | None,
+    folder: Path,
+    device: str,
+    seed: int,
+    labels: Labels | None,
 ) -> dict[str, Any]:
     """Fit the temporal windows of a long video one after another, and join them. ``job`` is of the stage optimize."""
     options = window_options(job)
@@ -109,7 +117,8 @@ def _in_windows(
     folder = windows_folder(folder, meta, lambda video: key_of("windows", job.key, options, video, seed, *objects))
     if not (model := folder / job.result).exists():
         windows, parts = windows_of(meta.frames, options["frames"], meta.cuts), folder / "windows"
-        models = fit_windows(job, frames, meta, windows, parts, folder / "events", device, processors(), seed, labels)
+        events, threads = folder / "events", processors()
+        models = fit_windows(job, frames, meta, windows, parts, events, device, threads, seed, labels, annotated=entry)
         join(models, meta, options["features"], model)
         shutil.rmtree(parts, ignore_errors=True)
     return {"model": model}

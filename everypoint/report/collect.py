@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from everypoint.artifacts import atomic
-from everypoint.artifacts.fit_log import load_rows
+from everypoint.artifacts.fit_log import load_rows, snapshot_path
 from everypoint.artifacts.notes import notes_of
 from everypoint.artifacts.result import Result, record_path
 from everypoint.artifacts.video import load_meta
@@ -76,12 +76,17 @@ def _preset(logs: Path, jobs: Iterable[str], made: Sequence[Result], warnings: l
         return PresetReport(failure=Failure(missing.stage, why, str(logs)))
     files = {Path(item).name: Path(item) for item in made}
     metrics = _read(files.get("metrics.json"), warnings)
+    rows = _read(files.get("train.jsonl"), warnings, load_rows) or ()
+    pictures = {
+        row["step"]: snapshot_path(files["train.jsonl"].parent, row["step"]) for row in rows if "snapshot" in row
+    }
     return PresetReport(
         metrics=metrics if metrics and metrics["modes"] else None,  # there are no modes without ground truth
         overlay=files.get("overlay.mp4"),
         trails=files.get("trails.mp4"),
         filter_stats=_read(files.get("filter.json"), warnings),
-        train_rows=_read(files.get("train.jsonl"), warnings, load_rows) or (),
+        train_rows=rows,
+        snapshots={step: path for step, path in pictures.items() if path.is_file()},
         tracks=files.get("tracks.npz"),
         table=files.get("tracks.csv"),
         exports=sorted({Path(item) for item in made if item.stage == "export"}),

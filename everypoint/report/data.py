@@ -63,6 +63,7 @@ class PresetReport:
         exports: folders with the tracks in other formats.
         measures: path of ``measures.csv``.
         depth: path of ``pseudo_depth.npy``.
+        snapshots: paths of the pictures of the pseudo-depth during training, by step.
         propagated: path of the video with the user's mask or paint.
         seconds: elapsed time of all its jobs between the frames and the tracks, shared ones too.
     """
@@ -80,6 +81,7 @@ class PresetReport:
     depth: Path | None = None
     propagated: Path | None = None
     seconds: float = 0.0
+    snapshots: Mapping[int, Path] = field(default_factory=dict)
 
     @property
     def scores(self) -> Mapping[str, Mapping[str, Any]]:

@@ -201,7 +201,10 @@ def _charts(video: VideoReport, slots: Mapping[str, int]) -> Markup:
         if mode != joints.MODE:
             figures += plots.over_time(metrics, mode, slots) + plots.delta_by_threshold(metrics, mode, slots)
     figures += plots.kept_by_gap(filters, slots)
-    return figures + plots.loss_curve({preset: result.train_rows for preset, result in video.results.items()}, slots)
+    training = {preset: result.train_rows for preset, result in video.results.items()}
+    figures += plots.scores_by_step(training, slots)
+    figures += Markup("").join(plots.depth_by_step(preset, of.snapshots) for preset, of in video.results.items())
+    return figures + plots.loss_curve(training, slots)
 
 
 def relative_link(path: Path, page: Path) -> str:

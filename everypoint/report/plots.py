@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import base64
 from collections.abc import Mapping, Sequence
+from pathlib import Path
 from statistics import fmean
 from typing import Any
 
@@ -14,6 +16,7 @@ from everypoint.report.data import VideoReport
 
 Slots = Mapping[str, int]  # preset -> colour
 APART = 6  # colour of moving points, with that of still ones after it; few reports have so many presets
+MOST_PICTURES = 8  # of the pseudo-depth during one fit
 
 
 def over_time(metrics: Mapping[str, Mapping[str, Any]], mode: str, slots: Slots) -> Markup:
@@ -76,6 +79,29 @@ def loss_curve(training: Mapping[str, Sequence[Mapping[str, Any]]], slots: Slots
             slot = APART
         figures += _by_step(f"Held-out error of {preset}", rows, errors, slot, ("step", "median, px"), starts)
     return figures
+
+
+def scores_by_step(training: Mapping[str, Sequence[Mapping[str, Any]]], slots: Slots) -> Markup:
+    """AJ during training, with one line per preset; empty unless ``optimize.score_every`` has recorded some."""
+    series = []
+    for preset, rows in training.items():
+        scored = [row for row in rows if "average_jaccard" in row]
+        values = _percent([row["average_jaccard"] for row in scored])
+        series.append(Series(preset, [row["step"] for row in scored], values, slots[preset]))
+    return line_chart("AJ of the model during training (strided)", series, "step", "AJ, %", y_range=(0, 100))
+
+
+def depth_by_step(preset: str, pictures: Mapping[int, Path]) -> Markup:
+    """A strip of a fit's pictures of the pseudo-depth, evenly spread from the first to the last; empty without any."""
+    if not pictures:
+        return Markup("")
+    steps = sorted(pictures)
+    shown = sorted({steps[round(k * (len(steps) - 1) / (MOST_PICTURES - 1))] for k in range(MOST_PICTURES)})
+    item = Markup('<li><img src="data:image/png;base64,{}" alt="Pseudo-depth at step {}">{}</li>')
+    encoded = {step: base64.b64encode(pictures[step].read_bytes()).decode() for step in shown}
+    items = Markup("").join(item.format(data, step, f"{step:,}") for step, data in encoded.items())
+    caption = f"Pseudo-depth of {preset} in the middle frame, by step; near is red"
+    return Markup('<figure class="chart strip"><figcaption>{}</figcaption><ol>{}</ol></figure>').format(caption, items)
 
 
 def held_out_by_method(video: VideoReport, runs: Mapping[str, Sequence[str]], slots: Slots) -> Markup:

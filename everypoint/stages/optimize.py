@@ -15,6 +15,7 @@ from everypoint.clip.objects import objects_in
 from everypoint.config.checking import deep_merge
 from everypoint.config.trackers import parse_preset
 from everypoint.jobs.device import prepare
+from everypoint.video.discover import Entry
 
 VERSION = 3
 
@@ -34,12 +35,14 @@ def run(
     objects: str | None = None,
     labels: Labels | None = None,
     start: str | None = None,
+    annotated: Entry | None = None,
 ) -> None:
     """Write ``model.pt``, ``train.jsonl`` and TensorBoard events into the folder of ``output``.
 
     A try that was killed goes on from its last checkpoint. ``matches`` may be a file of long tracks, and ``depth`` is
     the prior that a model starts from. With ``windows``, the folders of the stage window, their models are joined.
     Objects come from the stage's listing ``objects``, or as ``labels``. ``start`` is a model to train further.
+    ``annotated`` is the source, whose annotations score the snapshots of ``optimize.score_every``.
     """
     if windows:
         models = [model for folder in windows for model in sorted(Path(folder).glob("*.pt"))]
@@ -47,6 +50,7 @@ def run(
         return
 
     from everypoint.motion.fit import optimize
+    from everypoint.video.sidecars import read_annotations
 
     place = prepare(device, threads=1)  # torch adds up gradients in an order that depends on the number of threads
     prior = Path(depth) if depth else None
@@ -58,7 +62,8 @@ def run(
     known = labels(range(video.frames)) if labels and chosen.long_tracks else None
     folder = Path(output).parent
     finished = Path(start) if start else None
-    optimize(Path(matches), Path(frames).parent, chosen, folder, place, seed, prior, preset, known, finished)
+    truth = read_annotations(annotated, video) if annotated and chosen.optimize.score_every else None
+    optimize(Path(matches), Path(frames).parent, chosen, folder, place, seed, prior, preset, known, finished, truth)
 
 
 def labels_in(listing: str | None, video: VideoMeta) -> Labels | None:

@@ -24,6 +24,7 @@ class Stages:
     """Runs jobs on frames uint8 [T, H, W, 3], with their results in a folder. Those that are there already are kept.
 
     Other videos and presets may share the folder. ``entry`` is the source, beside which the user's files lie.
+    ``annotated`` is the source whose annotations score a fit; a temporal window has this one, but no ``entry``.
     """
 
     def __init__(
@@ -36,6 +37,7 @@ class Stages:
         threads: int,
         seed: int,
         labels: Labels | None = None,
+        annotated: Entry | None = None,
     ) -> None:
         def write(keep: Callable[[np.ndarray], None]) -> VideoMeta:
             for frame in frames:
@@ -47,6 +49,7 @@ class Stages:
         stored = self._folder / "frames" / "frames.npy"
         self._common: dict[str, Any] = {"frames": str(stored), "meta": str(stored), "shard": "1of1"}
         self._common |= {"device": device, "threads": threads, "seed": seed, "labels": labels}
+        self._common["annotated"] = annotated or entry
         if not stored.with_name("video.json").exists():
             write_video(stored.parent, write)
 

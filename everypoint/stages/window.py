@@ -59,7 +59,7 @@ def run(
     finished = [sha256_of(start)] if start else []
     folder = work / fingerprint_of([options, dataclasses.asdict(video), seed, VERSION, *finished])[:12]
     events, labels = Path(output).with_name("events"), optimize.labels_in(objects, video)
-    models = fit_windows(job, images, video, windows, folder, events, device, threads, seed, labels, start)
+    models = fit_windows(job, images, video, windows, folder, events, device, threads, seed, labels, start, entry)
     shutil.rmtree(output, ignore_errors=True)
     with atomic.atomic_path(output) as temporary:
         temporary.mkdir()
@@ -80,6 +80,7 @@ def fit_windows(
     seed: int,
     labels: Labels | None = None,
     start: str | None = None,
+    annotated: Entry | None = None,
 ) -> list[Path]:
     """Fit the windows that are not yet in ``folder``; returns the model files of all, each beside its training log."""
     from everypoint.video.views import window
@@ -92,7 +93,8 @@ def fit_windows(
                     continue
                 logger.info("frames %d to %d of %d", chosen[0], chosen[-1], video.frames)
                 own = labels_from(labels, chosen.start)
-                stages = Stages(window(frames, chosen), _meta_of(video, chosen), None, work, device, threads, seed, own)
+                meta = _meta_of(video, chosen)
+                stages = Stages(window(frames, chosen), meta, None, work, device, threads, seed, own, annotated)
                 getattr(frames, "close", lambda: atomic.release(frames))()  # the stages read their own copy
                 made = Path(stages.made(job, start))
                 shutil.rmtree(events / model.stem, ignore_errors=True)

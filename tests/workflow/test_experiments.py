@@ -11,6 +11,7 @@ from starlette.testclient import TestClient
 
 import everypoint
 from everypoint.artifacts import atomic
+from everypoint.artifacts.fit_log import load_rows
 from everypoint.artifacts.stored_tracks import load_tracks
 from everypoint.config.load import deep_merge, parse_config, read_yaml
 from everypoint.config.variants import idle_options, runs_of
@@ -177,3 +178,28 @@ def test_fit_takes_the_variants_of_a_run(workflow):
     assert torch.equal(weights_of(everypoint.fit(video, preset="base").network), weights_of(stored))
     with pytest.raises(ConfigError, match="cannot train the model of base further"):
         everypoint.fit(video, preset="more_0.1")
+
+
+@pytest.mark.slow
+def test_scores_during_training_end_at_the_evaluation_and_fit_nothing_again(workspace):
+    def scored(video):
+        rows = load_rows(folder.results / video / "optimize/base/train.jsonl")
+        return [row for row in rows if "average_jaccard" in row]
+
+    watched = deep_merge(VARIANTS["base"], {"optimize": {"score_every": 4, "log_every": 2}})
+    folder = workspace(variants={"base": watched}, methods=["base"], overrides={})
+    add_scene(folder.videos, "short")
+    add_scene(folder.videos, "long", frames=10)  # in two temporal windows
+    folder.finished()
+    assert [row["step"] for row in scored("short")] == [4, 8, 10]
+    assert len({row["window"] for row in scored("long")}) == 2
+    final = atomic.read_json(folder.results / "short/evaluate/base/metrics.json")["modes"]["strided"]
+    assert scored("short")[-1]["average_pts_within_thresh"] == pytest.approx(
+        final["average_pts_within_thresh"], abs=0.01
+    )
+    page = (folder.results / "report.html").read_text("utf-8")
+    assert "AJ of the model during training" in page
+    assert page.count('alt="Pseudo-depth at step') == 3
+
+    folder.configure(**deep_merge(folder.config, {"variants": {"base": {"optimize": {"score_every": 2}}}}))
+    assert not {"optimize", "window"} & set(folder.finished("-n").rules)

@@ -188,7 +188,9 @@ class FieldTrackTrainer(TrackTrainer):
             self.write_surface(self.model.guide)
 
     def write_depth_maps(self) -> None:
-        """Nothing: the maps that guide the rays stay as the field has learned with them."""
+        """In the first phase the rays get the surface. Later their guide stays as the field has learned with it."""
+        if not self._phase and self.model.guide is not None:
+            self.write_surface(self.model.guide)
 
 
 def trainer_for(tracks: LongTracks, setup: Setup) -> FieldTrackTrainer:

@@ -9,6 +9,7 @@ from everypoint.artifacts.checkpoint import Checkpoints
 from everypoint.artifacts.fit_log import Health, collapse, missed_motion
 from everypoint.host.progress import Progress
 from everypoint.motion.training.pictures import Pictures
+from everypoint.motion.training.snapshots import Snapshots, remove_snapshots
 from everypoint.motion.training.trainer import Trainer
 from everypoint.networks.training import Loop
 
@@ -20,9 +21,15 @@ class Fitting(Loop):
 
     rate_option = "optimize.learning_rate"
 
-    def __init__(self, trainer: Trainer, checkpoints: Checkpoints, pictures: Pictures | None = None) -> None:
+    def __init__(
+        self,
+        trainer: Trainer,
+        checkpoints: Checkpoints,
+        pictures: Pictures | None = None,
+        snapshots: Snapshots | None = None,
+    ) -> None:
         super().__init__(trainer, checkpoints)
-        self._pictures = pictures
+        self._pictures, self._snapshots = pictures, snapshots
 
     def train(self) -> None:
         """Also go back to the last good state after a collapse, and warn of a failed fit."""
@@ -39,6 +46,8 @@ class Fitting(Loop):
         self._phase, self._phase_start = state.get("phase", ("", 1))
         self._health = Health(self.rows)
         self._good = state.get("good", {})
+        if not done:
+            remove_snapshots(self.folder)
         if self.trainer.trains_on and not done:  # the first steps may ruin a finished model
             self.rows.append({"step": 0, "phase_start": 1, "seconds": 0.0, **self.trainer.held_out_errors()})
             self._watch(self.rows[-1])
@@ -87,15 +96,28 @@ class Fitting(Loop):
         if self._health.good_step == row["step"] and self.options.on_collapse == "restore":
             self._good = {name: values.clone() for name, values in self.trainer.learned().items()}
 
+    def _snapshot(self, step: int) -> dict[str, float]:
+        """The values of a snapshot if one is due, or if this is the last step. Its time is no training time."""
+        previous_step = self.rows[-1]["step"] if self.rows else 0
+        if not self._snapshots or not (self._snapshots.is_due(previous_step, step) or step == self.options.steps):
+            return {}
+        started = time.monotonic()
+        self.trainer.write_depth_maps()
+        values = self._snapshots.take(self.trainer.model, step)
+        self._started += time.monotonic() - started
+        return values
+
     def _row(self, step: int, seconds: float) -> None:
         """Note the means since the last row, within the present phase. Here the host waits for the device."""
         count, trainer = min((step - 1) % self.options.log_every, step - self._phase_start) + 1, self.trainer
         row, self._sums = {name: float(value) / count for name, value in self._sums.items()}, {}
         self.require_finite(math.isfinite(row["loss"]), step)
         row |= {"seconds": round(seconds, 3), "learning_rate": trainer.rates[0]} | trainer.held_out_errors()
+        row |= self._snapshot(step)
         self.rows.append({"step": step, "phase_start": self._phase_start, **row})
         apart = "; moving points {error_moving:.2f}, still ones {error_still:.2f}" if "motion" in row else ""
-        logger.info("step %d: median error %.2f px%s", step, row["error"], apart.format(**row))
+        score = "; AJ {average_jaccard:.1%}" if "average_jaccard" in row else ""
+        logger.info("step %d: median error %.2f px%s", step, row["error"], (apart + score).format(**row))
         self._watch(self.rows[-1])
         if self._board is not None:
             for name, number in row.items():
