@@ -36,7 +36,7 @@ def check_yaml(files: Iterable[str | os.PathLike[str]]) -> list[str]:
     """The names of these files. Ends the process when one is not YAML, holds a key twice or is read otherwise."""
     for file in files:
         if read_yaml(file) != (yaml.load(Path(file).read_bytes(), SNAKEMAKES) or {}):  # which it hands us
-            why = "Snakemake reads numbers such as 0010, 1:30 and 2026-01-02 in another way"
+            why = "Snakemake reads numbers such as 0010, 1:30 and 2026-01-02, and keys such as off, in another way"
             raise ConfigError(f"{file} cannot be used", why, "put them in quotation marks, or use everypoint run")
     return [str(file) for file in files]
 
