@@ -1,19 +1,26 @@
-"""A throw-away SLURM of this machine alone: a controller and two nodes on loopback, each with two stand-in GPUs.
+"""A throw-away SLURM on this machine: a controller and two nodes on loopback, each with two mock GPUs.
 
-    python -m tests.slurm.cluster install        fetches SLURM with apt if it is missing, or says why not
-    python -m tests.slurm.cluster up FOLDER      starts it
-    python -m tests.slurm.cluster down FOLDER    ends what it started and takes its configuration away again
+    python -m tests.slurm.cluster install        installs SLURM with apt if it is missing, or explains why not
+    python -m tests.slurm.cluster up FOLDER      starts it; with FOLDER/bin first in PATH, sbatch and others use it
+    python -m tests.slurm.cluster down FOLDER    ends what it started
 
 The daemons are the real ones; only the nodes (both are this machine) and the GPUs (copies of /dev/null, which is enough
-for SLURM to hand out CUDA_VISIBLE_DEVICES) are not. Jobs strip SLURM_CONF from their environment, so the configuration
-has to lie in /etc/slurm: one that is not ours is never touched.
+for SLURM to hand out CUDA_VISIBLE_DEVICES) are not. It is as strict as a real site: it kills a job whose processes
+together exceed its memory request, and refuses one that requests more time than its partition allows.
+
+Each cluster has its own folder and ports, so several can run at once. Snakemake removes SLURM_CONF from the environment
+of jobs, but keeps PATH. So ``FOLDER/bin`` has a wrapper for each client that sets the variable again.
 """
 
 from __future__ import annotations
 
 import argparse
 import contextlib
+import fcntl
+import ipaddress
 import os
+import re
+import shlex
 import shutil
 import signal
 import socket
@@ -24,19 +31,21 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-ETC = Path("/etc/slurm")
-FILES = ("slurm.conf", "gres.conf", "cgroup.conf")
-PROGRAMS = ("munged", "slurmctld", "slurmd", "sbatch", "srun", "squeue", "sinfo", "scontrol", "scancel")
+CLIENTS = ("sbatch", "srun", "squeue", "sinfo", "scontrol", "scancel", "sacct", "sacctmgr", "sshare")
+PROGRAMS = ("munged", "slurmctld", "slurmd", *CLIENTS)
 PACKAGES = ("slurm-wlm", "munge")
 NODES = ("east", "west")
 GPUS = 2  # a node
 CPUS = 8  # a node claims, whatever the machine has
 KILL_WAIT = 15  # s between SIGTERM and SIGKILL
 GRACE = 20  # s that a preempted job has
+MAX_MINUTES = {"cpu": 2 * 24 * 60, "gpu": 24 * 60, "spare": 4 * 60, "urgent": 60}  # by partition
 
 SLURM_CONF = r"""# A throw-away cluster of everypoint's tests
 ClusterName=everypoint
-SlurmctldHost={host}(127.0.0.1)
+SlurmctldHost={host}({address})
+# the daemons listen on the address of the host's name, which `absent` has checked
+CommunicationParameters=NoInAddrAny,NoCtldInAddrAny
 SlurmctldPort={ports[0]}
 SlurmUser=root
 SlurmdUser=root
@@ -54,7 +63,12 @@ SlurmdLogFile={folder}/slurmd.%n.log
 # nobody's child, and told to stop at the wrong moment it waits for itself
 ProctrackType=proctrack/pgid
 TaskPlugin=task/none
-JobAcctGatherType=jobacct_gather/none
+# Memory is enforced by polling, because cgroups would take the jobs out of the limits of a container. The resident
+# sizes of a job's processes are added up, with shared libraries and mapped files, which is stricter than a cgroup.
+JobAcctGatherType=jobacct_gather/linux
+JobAcctGatherParams=OverMemoryKill
+JobAcctGatherFrequency=task=1
+EnforcePartLimits=ALL
 SwitchType=switch/none
 MpiDefault=none
 MailProg=/bin/true
@@ -73,12 +87,12 @@ InactiveLimit=0
 KillWait={kill_wait}
 SlurmctldTimeout=30
 SlurmdTimeout=15
-NodeName={nodes} NodeHostname={host} NodeAddr=127.0.0.1 Port=[{ports[1]}-{ports[2]}] \
+NodeName={nodes} NodeHostname={host} NodeAddr={address} Port=[{ports[1]}-{ports[2]}] \
     CPUs={cpus} RealMemory={memory} Gres=gpu:h200:{gpus}
-PartitionName=cpu Nodes=ALL Default=YES MaxTime=INFINITE PriorityTier=5 PreemptMode=OFF
-PartitionName=gpu Nodes=ALL MaxTime=INFINITE PriorityTier=5 PreemptMode=OFF
-PartitionName=spare Nodes=ALL MaxTime=INFINITE PriorityTier=1 PreemptMode=REQUEUE GraceTime={grace}
-PartitionName=urgent Nodes=ALL MaxTime=INFINITE PriorityTier=9 PreemptMode=OFF
+PartitionName=cpu Nodes=ALL Default=YES MaxTime={minutes[cpu]} PriorityTier=5 PreemptMode=OFF
+PartitionName=gpu Nodes=ALL MaxTime={minutes[gpu]} PriorityTier=5 PreemptMode=OFF
+PartitionName=spare Nodes=ALL MaxTime={minutes[spare]} PriorityTier=1 PreemptMode=REQUEUE GraceTime={grace}
+PartitionName=urgent Nodes=ALL MaxTime={minutes[urgent]} PriorityTier=9 PreemptMode=OFF
 """
 CGROUP_CONF = (
     "CgroupPlugin=cgroup/v1\nCgroupAutomount=no\nConstrainCores=no\nConstrainDevices=no\nConstrainRAMSpace=no\n"
@@ -92,12 +106,17 @@ def absent() -> str | None:
     missing = [name for name in PROGRAMS if shutil.which(name) is None]
     if missing:
         return f"the tests on a real SLURM need {', '.join(missing)}: install the packages {' and '.join(PACKAGES)}"
-    if (ETC / "slurm.conf").exists() and not _is_ours(ETC / "slurm.conf"):
-        return f"this machine has a SLURM of its own ({ETC / 'slurm.conf'}), which the tests leave alone"
-    owner = (ETC / "slurm.conf").readlink().parent if (ETC / "slurm.conf").is_symlink() else None
-    if owner is not None and _lives(_pid(owner / "slurmctld.pid")):
-        return f"another one is up: python -m tests.slurm.cluster down {owner}"
+    if not ipaddress.ip_address(_address()).is_loopback:
+        return f"the tests on a real SLURM listen on loopback only: give {socket.gethostname()} 127.0.0.1 in /etc/hosts"
     return None
+
+
+def _address() -> str:
+    """The address of this machine's name, on which SLURM listens; 0.0.0.0 if it has none."""
+    try:
+        return socket.gethostbyname(socket.gethostname())
+    except OSError:
+        return "0.0.0.0"
 
 
 def install() -> str | None:
@@ -114,15 +133,16 @@ def install() -> str | None:
     return absent()
 
 
-def _is_ours(path: Path) -> bool:
-    return path.is_symlink() and SLURM_CONF.splitlines()[0] in path.read_text(errors="replace")
-
-
 class Cluster:
     """The daemons of one folder."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder.resolve()
+
+    @property
+    def path(self) -> str:
+        """The value of PATH with which SLURM's clients use this cluster."""
+        return f"{self.folder / 'bin'}{os.pathsep}{os.environ['PATH']}"
 
     # ------------------------------------------------------------------------------------------ up, down
 
@@ -131,14 +151,19 @@ class Cluster:
         reason = absent()
         if reason:
             raise RuntimeError(reason)
-        self.folder.mkdir(parents=True, exist_ok=True)
-        (self.folder / "state").mkdir(exist_ok=True)
-        self._configure()
-        self._start_munge()
-        self._call("slurmctld", "-c")
-        for node in NODES:
-            self.start_node(node)
-        self.wait(lambda: self.idle() == set(NODES), 60, "the nodes to come up")
+        if _lives(_pid(self.folder / "slurmctld.pid")):
+            raise RuntimeError(f"this cluster is up already: python -m tests.slurm.cluster down {self.folder}")
+        (self.folder / "state").mkdir(parents=True, exist_ok=True)
+        self._write_clients()
+        with open(Path(tempfile.gettempdir(), "everypoint-slurm.lock"), "w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)  # until the daemons listen, another cluster could choose the same ports
+            self._configure()
+            self._start_munge()
+            self._call("slurmctld", "-c")
+            for node in NODES:
+                self.start_node(node)
+            self.wait(lambda: self.idle() == set(NODES), 60, "the nodes to come up")
+        self._start_watchdog()
 
     def start_node(self, name: str) -> None:
         """Start the daemon of a node."""
@@ -152,10 +177,32 @@ class Cluster:
         files = {"key-file": "key", "socket": "socket", "pid-file": "pid", "log-file": "log", "seed-file": "seed"}
         self._call("munged", "--force", *(f"--{option}={self.folder}/munge.{end}" for option, end in files.items()))
 
+    def _start_watchdog(self) -> None:
+        with open(self.folder / "watchdog.log", "w") as log:
+            command = [sys.executable, __file__, "watchdog", str(self.folder)]
+            process = subprocess.Popen(command, stdout=log, stderr=log, cwd=self.folder, start_new_session=True)
+        (self.folder / "watchdog.pid").write_text(str(process.pid))
+
+    def cancel_jobs_over_memory(self) -> None:
+        """Cancel the jobs that a node reports as over their memory, for as long as the cluster is up.
+
+        SLURM 22.05 kills a single step that is too large. If only the sum of a job's steps is, it logs that it cancels
+        the job, but the controller rejects the request with "invalid JobId".
+        """
+        cancelled: set[str] = set()
+        while _lives(_pid(self.folder / "munge.pid")):
+            for job in self.over_memory() - cancelled:
+                with contextlib.suppress(RuntimeError):  # the controller is down
+                    self._call("scancel", "--signal=KILL", job)
+                    cancelled.add(job)
+            time.sleep(1)
+
     def _configure(self) -> None:
         memory = max(2048, os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") // 2**20 - 512)
         text = SLURM_CONF.format(
             host=socket.gethostname().split(".")[0],
+            address=_address(),
+            minutes=MAX_MINUTES,
             folder=self.folder,
             ports=_free_ports(1 + len(NODES)),
             nodes=",".join(NODES),
@@ -171,12 +218,14 @@ class Cluster:
         lines = (f"NodeName={','.join(NODES)} Name=gpu Type=h200 File={device}\n" for device in devices)
         (self.folder / "gres.conf").write_text("".join(lines))
         (self.folder / "cgroup.conf").write_text(CGROUP_CONF)
-        ETC.mkdir(exist_ok=True)
-        for name in FILES:
-            link = ETC / name
-            if link.is_symlink():
-                link.unlink()  # of a cluster of ours that was killed
-            link.symlink_to(self.folder / name)
+
+    def _write_clients(self) -> None:
+        (self.folder / "bin").mkdir(exist_ok=True)
+        configuration = shlex.quote(str(self.folder / "slurm.conf"))
+        for name in CLIENTS:
+            wrapper = self.folder / "bin" / name
+            wrapper.write_text(f'#!/bin/sh\nSLURM_CONF={configuration} exec {shlex.quote(_program(name))} "$@"\n')
+            wrapper.chmod(0o755)
 
     def _device(self, number: int) -> Path:
         """A stand-in for /dev/nvidiaN; where no device may be made a file, which is counted but not shown to jobs."""
@@ -189,18 +238,15 @@ class Cluster:
         return path
 
     def stop(self) -> None:
-        """Cancel what still runs, end the daemons, and take the configuration out of /etc/slurm."""
-        with contextlib.suppress(subprocess.SubprocessError):
+        """Cancel what still runs, and end the daemons."""
+        with contextlib.suppress(subprocess.SubprocessError, RuntimeError, TimeoutError):
             self._call("scancel", "--user=root", timeout=20)
             self.wait(lambda: not self.jobs(), KILL_WAIT + 10, "jobs to end")
-        for name in (*(f"slurmd.{node}" for node in NODES), "slurmctld", "munge"):
+        for name in ("watchdog", *(f"slurmd.{node}" for node in NODES), "slurmctld", "munge"):
             self._end(self.folder / f"{name}.pid")
         for process in self.processes():
             with contextlib.suppress(ProcessLookupError):
                 os.kill(process, signal.SIGKILL)
-        for name in FILES:
-            if (ETC / name).is_symlink() and (ETC / name).readlink() == self.folder / name:
-                (ETC / name).unlink()
 
     def _end(self, file: Path) -> None:
         pid = _pid(file)
@@ -225,6 +271,11 @@ class Cluster:
         lines = self._call("squeue", "-h", "-o", "%i|%T|%N|%k", *chosen).splitlines()
         return [line.split("|") for line in lines]
 
+    def over_memory(self) -> set[str]:
+        """The jobs that have exceeded their memory request so far."""
+        logs = "".join(path.read_text(errors="replace") for path in self.folder.glob("slurmd.*.log"))
+        return set(re.findall(r"(?:Job |StepId=)(\d+)\S* exceeded memory limit", logs))
+
     def processes(self) -> list[int]:
         """Daemons and job steps that belong to this cluster."""
         found = []
@@ -239,15 +290,21 @@ class Cluster:
         """Whether a process has a file of this folder open."""
         for file in (process / "fd").iterdir():
             with contextlib.suppress(OSError):
-                if os.readlink(file).startswith(str(self.folder)):
+                if os.readlink(file).startswith(f"{self.folder}/"):
                     return True
         return False
+
+    def steps(self, job: str) -> dict[str, int]:
+        """The processes that supervise the steps of a job, by the step's name: ``batch``, ``0``."""
+        prefix, ours = f"slurmstepd: [{job}.", self.processes()
+        titles = ((pid, command) for pid, command in commands() if pid in ours and command.startswith(prefix))
+        return {command.removeprefix(prefix).partition("]")[0]: pid for pid, command in titles}
 
     def kill_node(self, name: str) -> None:
         """A node dies: kill -9 of its daemon, its job steps and all that these started."""
         top = _pid(self.folder / f"slurmd.{name}.pid")
         jobs = {job for job, _, node, _ in self.jobs("running") if node == name}
-        steps = [pid for pid, command in commands() if any(command.startswith(f"slurmstepd: [{job}.") for job in jobs)]
+        steps = [pid for job in jobs for pid in self.steps(job).values()]
         for pid in [top, *(child for step in steps for child in (step, *descendants(step)))]:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
@@ -286,8 +343,10 @@ class Cluster:
 
     def _call(self, *command: str, timeout: float = 60) -> str:
         environment = {key: value for key, value in os.environ.items() if not key.startswith("SLURM_")}
+        environment["SLURM_CONF"] = str(self.folder / "slurm.conf")
+        environment["PATH"] = self.path
         # the daemons go into the background and must not hold our pipes: their output goes to a file
-        with open(self.folder / "calls.out", "w+") as out:
+        with tempfile.TemporaryFile("w+") as out:
             try:
                 subprocess.run(
                     command, stdout=out, stderr=subprocess.STDOUT, check=True, timeout=timeout, env=environment
@@ -295,6 +354,12 @@ class Cluster:
             except subprocess.CalledProcessError as error:
                 raise RuntimeError(f"{' '.join(command)} ended with {error.returncode}:\n{_read(out)}") from None
             return _read(out)
+
+
+def _program(name: str) -> str:
+    """The installed program, even if the wrappers of a test cluster come first in PATH."""
+    folders = [folder for folder in os.get_exec_path() if not Path(folder, "../munge.key").exists()]
+    return shutil.which(name, path=os.pathsep.join(folders))
 
 
 def _read(file) -> str:
@@ -335,12 +400,15 @@ def _pid(file: Path) -> int | None:
 
 
 def _free_ports(count: int) -> list[int]:
-    """Ports in a row that nobody listens on."""
+    """Consecutive ports that nobody listens on.
+
+    The ports of a cluster whose controller or node is down for a test are not chosen, because its others are in use.
+    """
     for first in range(16800, 32000, 10):
         with contextlib.ExitStack() as stack:
             try:
                 for port in range(first, first + count):
-                    stack.enter_context(socket.socket()).bind(("127.0.0.1", port))
+                    stack.enter_context(socket.socket()).bind((_address(), port))
             except OSError:
                 continue
             return list(range(first, first + count))
@@ -350,7 +418,7 @@ def _free_ports(count: int) -> list[int]:
 def main() -> None:
     """See the module."""
     parser = argparse.ArgumentParser(description="A throw-away SLURM on this machine.")
-    parser.add_argument("what", choices=("install", "up", "down"))
+    parser.add_argument("what", choices=("install", "up", "down", "watchdog"))
     parser.add_argument("folder", type=Path, nargs="?", default=Path(tempfile.gettempdir(), "everypoint-slurm"))
     asked = parser.parse_args()
     if asked.what == "install":
@@ -359,11 +427,15 @@ def main() -> None:
     if asked.what == "down":
         cluster.stop()
         return
+    if asked.what == "watchdog":  # started by `up`
+        cluster.cancel_jobs_over_memory()
+        return
     try:
         cluster.start()
     except RuntimeError as error:
         sys.exit(str(error))
-    sys.stdout.write(cluster.call("sinfo", "-N", "-o", "%N %P %t %c %m %G"))
+    sys.stdout.write(cluster.call("sinfo", "-N", "-o", "%N %P %t %l %c %m %G"))
+    sys.stdout.write(f"export PATH={cluster.folder}/bin:$PATH\n")
 
 
 if __name__ == "__main__":

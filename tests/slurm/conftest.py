@@ -19,7 +19,7 @@ from pathlib import Path
 import pytest
 
 from everypoint.config.presets import load_preset
-from tests.slurm.cluster import ETC, FILES, Cluster, absent, commands
+from tests.slurm.cluster import Cluster, absent, commands
 from tests.unit.motion.training.made import trainer
 from tests.workflow.conftest import ROOT, STARTED, TINY, WILDCARDS, Run, Workflow, add_scene, kill, log_text, sha256
 
@@ -196,12 +196,13 @@ def cluster(tmp_path_factory):
     found = Cluster(tmp_path_factory.mktemp("slurm"))
     try:
         found.start()
-        with remembered() as found.shown:
-            yield found
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setenv("PATH", found.path)
+            with remembered() as found.shown:
+                yield found
     finally:
         found.stop()
     assert found.processes() == []
-    assert not any((ETC / name).exists() for name in FILES)
 
 
 @pytest.fixture(scope="session")

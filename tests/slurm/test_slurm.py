@@ -99,13 +99,13 @@ def storm(workspace, prepared, expected):
 
 def kill_script(folder, job: str) -> None:
     """kill -9 of what a job step runs: the stage itself, as the kernel does when memory is short."""
-    os.kill(script_of(job), signal.SIGKILL)
+    os.kill(script_of(folder, job), signal.SIGKILL)
 
 
-def script_of(job: str) -> int:
+def script_of(folder, job: str) -> int:
     """The process of the stage that a job runs."""
     lines = dict(commands())
-    (step,) = [pid for pid, command in lines.items() if command.startswith(f"slurmstepd: [{job}.0]")]
+    step = folder.cluster.steps(job)["0"]
     (script,) = [pid for pid in descendants(step) if ".snakemake/scripts/" in lines.get(pid, "")]
     return script
 
@@ -221,12 +221,12 @@ def test_the_driver_dies_and_its_job_lives_on(alone, expected):
     old = alone.job("optimize alpha motion-model")
     alone.until(lambda: alone.is_optimising("alpha"), "the optimisation to be at work")
     alone.kill()
-    os.kill(script_of(old), signal.SIGSTOP)  # it shall not be done before the new one has begun
+    os.kill(script_of(alone, old), signal.SIGSTOP)  # it shall not be done before the new one has begun
     alone.submit()
     new = alone.job("optimize alpha motion-model")
     alone.until(lambda: "still running this job" in alone.told(), "the new job to meet the old one")
     assert old in {job for job, *_ in alone.cluster.jobs("running")}
-    os.kill(script_of(old), signal.SIGCONT)
+    os.kill(script_of(alone, old), signal.SIGCONT)
     run = alone.succeeded()
     assert run.jobs == ["optimize alpha motion-model", "report", "tracks alpha motion-model"]
     assert alone.submissions("optimize alpha motion-model") == [new]
