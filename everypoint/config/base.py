@@ -8,12 +8,23 @@ from __future__ import annotations
 
 import functools
 import importlib
+import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from importlib.metadata import entry_points
 from typing import Annotated, Any, ClassVar, TypeVar, get_args
 
-from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, GetJsonSchemaHandler, SerializeAsAny
+from pydantic import (
+    AfterValidator,
+    BaseModel,
+    BeforeValidator,
+    ConfigDict,
+    Field,
+    GetJsonSchemaHandler,
+    SerializeAsAny,
+    ValidationInfo,
+    field_validator,
+)
 from pydantic.fields import FieldInfo
 
 from everypoint.config.cost import Cost, Size
@@ -41,6 +52,16 @@ class Options(BaseModel):
     """Base of all options. Unknown keys are errors, and values never change after validation."""
 
     model_config = ConfigDict(extra="forbid", frozen=True, defer_build=True)
+
+    @field_validator("*", mode="before")
+    @classmethod
+    def _read_exponents(cls, value: Any, info: ValidationInfo) -> Any:
+        """YAML reads ``2e3`` as text. For an option that takes numbers and no text, it is the number."""
+        if not isinstance(value, (str, list)) or (numbers := _as_numbers(value)) == value:
+            return value
+        annotation = cls.model_fields[info.field_name].annotation
+        types = (annotation, *type_arguments(annotation))
+        return numbers if int in types and str not in types else value
 
     def depends(self) -> dict[str, Any]:
         """All values that a result depends on, as JSON-like values: everything but ``Runtime`` options."""
@@ -75,6 +96,23 @@ class Options(BaseModel):
     def _items(self) -> Iterator[tuple[str, FieldInfo, Any]]:
         for name, field in type(self).model_fields.items():
             yield name, field, getattr(self, name)
+
+
+def _as_numbers(value: Any) -> Any:
+    """``value``, or its items, with numbers in place of text such as ``2e3`` and ``1.5E4``."""
+    if isinstance(value, list):
+        return [_as_numbers(item) for item in value]
+    if isinstance(value, str) and re.fullmatch(r"[-+]?[0-9]+(\.[0-9]*)?[eE][-+]?[0-9]+", value):
+        return int(float(value)) if float(value).is_integer() else float(value)
+    return value
+
+
+def type_arguments(annotation: Any) -> list[Any]:
+    """All type arguments of an annotation, nested ones too."""
+    found = []
+    for argument in get_args(annotation):
+        found += [argument, *type_arguments(argument)]
+    return found
 
 
 def _marked(field: FieldInfo, mark: str) -> bool:

@@ -8,6 +8,7 @@ from typing import Any
 
 from everypoint.config.checking import checked, deep_merge
 from everypoint.config.measure import MeasureOptions
+from everypoint.config.trackers import ModelPreset
 from everypoint.config.user import Config
 from everypoint.config.yaml_file import read_yaml
 from everypoint.errors import ConfigError, nearest
@@ -22,7 +23,7 @@ def parse_config(value: Mapping[str, Any], source: str = "the configuration") ->
         raise ConfigError(
             f"{source}: the section pips has moved", why, "move your changes there and delete the section"
         )
-    config = checked(Config, presets.with_successors(value), source)
+    config = checked(Config, presets.with_successors(value), source, {"overrides.PRESET": ModelPreset})
     variants.check_variants(config, source)
     methods = [run.method for run in variants.runs_of(config, source).values()]
     if config.table.baseline not in (None, *methods):

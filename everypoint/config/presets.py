@@ -9,11 +9,12 @@ from pathlib import Path
 from typing import Any
 
 from everypoint.config.base import Method, Options
-from everypoint.config.checking import checked
+from everypoint.config.checking import TOP_LEVEL, checked
 from everypoint.config.effects import warn_of_ignored
 from everypoint.config.features import Vit
 from everypoint.config.legacy import FORMER, FORMER_SECTIONS, successor, with_successors
 from everypoint.config.trackers import TRACKERS, ModelPreset, Preset
+from everypoint.config.user import Config
 from everypoint.config.yaml_file import read_yaml
 from everypoint.errors import ConfigError, nearest
 
@@ -106,7 +107,11 @@ def check_overrides_for_all(changes: Mapping[str, Any], source: str) -> None:
     known = {path for name in preset_names() for path in _paths(_published(name).model_dump())}
     for path in _paths(changes, methods=False):  # a section that names its kind is checked with that method
         if path not in known:
-            raise ConfigError(f"{source}: overrides.all has the key {path!r} of no preset, {nearest(path, known)}")
+            deeper = sorted(
+                (other for other in known if other.endswith(f".{path}")), key=lambda of: (of.count("."), of)
+            )
+            cure = f"did you mean {' or '.join(map(repr, deeper[:3]))}" if deeper else nearest(path, known)
+            raise ConfigError(f"{source}: overrides.all has the key {path!r} of no preset, {cure}")
 
 
 def laid_over(options: Options, changes: Mapping[str, Any], *, only_known: bool = False) -> dict[str, Any]:
@@ -139,7 +144,7 @@ def _parsed(value: Mapping[str, Any], source: str) -> Preset:
     tracker = TRACKERS.get(value.get("tracker"))
     if tracker is None:
         raise ConfigError(f"{source}: unknown tracker {value.get('tracker')!r}", cure=nearest("", TRACKERS))
-    return checked(tracker, value, source)
+    return checked(tracker, value, source, {TOP_LEVEL: Config})
 
 
 @functools.cache

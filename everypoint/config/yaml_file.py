@@ -22,11 +22,12 @@ _NUMBERS = {  # without YAML 1.1's octal 0010, its 1:30 in the base of 60, and i
     "tag:yaml.org,2002:float": r"[-+]?(([0-9][0-9_]*\.[0-9_]*|\.[0-9_]+)([eE][-+][0-9]+)?|\.(inf|Inf|INF))"
     r"|\.(nan|NaN|NAN)",
 }
+_BOOLEAN = "tag:yaml.org,2002:bool"
 _DROPPED = {*_NUMBERS, "tag:yaml.org,2002:timestamp"}
 
 
 class _StrictLoader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ignore[misc]
-    """YAML without a silent last-one-wins for a key that is written twice. Keys are text, also the clip 0012."""
+    """YAML without a silent last-one-wins for a key that is written twice. Keys are text, also 0012 and off."""
 
     yaml_implicit_resolvers = {  # noqa: RUF012 - as PyYAML wants it
         first: [(tag, pattern) for tag, pattern in known if tag not in _DROPPED]
@@ -44,7 +45,7 @@ class _StrictLoader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ign
             if key in seen and key != "<<":
                 raise yaml.MarkedYAMLError(problem=f"key {key!r} is written twice", problem_mark=key_node.start_mark)
             seen.add(key)
-            if key_node.tag in _NUMBERS:
+            if key_node.tag in (*_NUMBERS, _BOOLEAN):
                 key_node.tag = _TEXT
         return super().construct_mapping(node, deep)
 

@@ -18,6 +18,16 @@ _LINES = (  # what is found in a line, why that is wrong, and the cure; the firs
         "a value starts with a character that YAML uses itself",
         "put it in 'quotation marks'",
     ),
+    (
+        r"""[^#'"]*(?::|-)\s+(?:\{[^{}]*\}|\[[^][]*\])\s*[^]\s,}#]""",
+        "a value starts with a bracket, so YAML takes it for a list or for keys",
+        "put it in 'quotation marks'",
+    ),
+    (
+        r"""[^#]*[{[](?:[^#]*[\s,])?[^\s'",{[]+\{\w+\}""",
+        "text between brackets contains a placeholder in braces",
+        "put it in 'quotation marks'",
+    ),
     (r"\s*[\w.-]+\s*=", "it has = instead of a colon", "write KEY: VALUE"),
     (r"\s*[\w.-]+:[^\s:/\\]", "there is no space after the colon", "write KEY: VALUE"),
     (r"[^#'\"{]*:\s[^#'\"{]*:(\s|$)", "it has two colons", "put text that contains a colon in 'quotation marks'"),
