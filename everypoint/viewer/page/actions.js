@@ -93,6 +93,7 @@ export class Actions {
     const { app } = this;
     app.marked = new Set([id]);
     const path = tracks.paths[n];
+    if (app.points.grid.has(id) && !app.points.hasGrid) app.points.includeGrid(tracks);
     if (app.points.list.some((point) => point.id === id)) {
       app.points.correct(id, app.t, place, path);
       return;
@@ -217,7 +218,9 @@ export class Actions {
     const templates = templatesOf(app.points.list);
     const keeping = templates.length && post(app.address("/templates"), Object.fromEntries(templates));
     const [{ saved, notes }] = await Promise.all([app.document.command("save"), keeping]);
-    app.say([saved.length ? `Saved in ${saved.join(" and ")}` : "Saved", ...notes].join("\n"));
+    const { list, grid, hasGrid } = app.points;
+    const warning = list.length && grid.size && !hasGrid ? [`The next run tracks only your points, instead of the grid of ${grid.size}.`] : [];
+    app.say([saved.length ? `Saved in ${saved.join(" and ")}` : "Saved", ...warning, ...notes].join("\n"));
   };
 
   // Take the points of the file that was chosen. They replace those of the same names.

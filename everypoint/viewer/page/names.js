@@ -1,7 +1,7 @@
 // The names of points on the picture. None covers a point or another name, and a small animal has only its own.
 
 import { placeOf } from "./player.js";
-import { partOf } from "./points.js";
+import { inGrid, partOf } from "./points.js";
 
 const MOST = 300; // points that are looked at
 const HEIGHT = 14; // px of a name
@@ -14,7 +14,7 @@ const apart = (a, b) => Math.hypot(a.x - b.x, a.y - b.y);
 const spacing = (points) => points.map((a) => Math.min(...points.filter((b) => b !== a).map((b) => apart(a, b)))).sort((a, b) => a - b)[points.length >> 1];
 
 // The user's points that are visible in this frame and have a name: { x, y } on the canvas, text, group, chosen.
-export const onScreen = (app, view, own = app.own) => app.points.list.filter((point) => !/^point-\d+$/.test(partOf(point))).slice(0, MOST).flatMap((point) => {
+export const onScreen = (app, view, own = app.own) => app.points.list.filter((point) => !/^point-\d+$/.test(partOf(point)) && !inGrid(point.name)).slice(0, MOST).flatMap((point) => {
   const found = app.findIn(own, point.id);
   const [x, y, visible] = found ? placeOf(found.tracks, found.n, app.t) : [];
   return visible ? [{ x: x * view.scale + view.x, y: y * view.scale + view.y, text: partOf(point), group: point.group ?? "", chosen: app.marked.has(point.id) }] : [];

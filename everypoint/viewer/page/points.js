@@ -21,6 +21,9 @@ export const named = (points) => {
 // The same with the motion model that is to track them, which files do not contain.
 export const tracked = (points, model) => named(points).map((point) => ({ ...point, ...model && { model } }));
 
+// Whether this is the id of a track of the grid that a run tracks in a video without saved points.
+export const inGrid = (id) => /^grid-\d+(-frame-\d+)?$/.test(id);
+
 // The name of a point in its group.
 export const partOf = ({ name, group }) => (group && name.startsWith(`${group}/`) ? name.slice(group.length + 1) : name);
 
@@ -38,12 +41,22 @@ export const same = (a, b) => {
 // An id that no other tab comes up with.
 export const unique = () => crypto.randomUUID().slice(-12);
 
+// The colours that no point of a list has, in a fixed order.
+function* freeColours(list) {
+  const used = new Set(list.map((point) => point.colour));
+  for (let n = 0; ; n += 1) {
+    const colour = `hsl(${((FROM + (((155 + n * TURN) % 360) * HUES) / 360) % 360).toFixed(1)} 95% 62%)`;
+    if (!used.has(colour)) yield colour;
+  }
+}
+
 export class Points {
   // changed() is called after each edit. made: the points that the workflow has tracked.
   constructor(frames, changed, made = []) {
     Object.assign(this, { frames, changed });
     this.list = [];
     this.made = new Map(made.map(({ id, places }) => [id, places]));
+    this.grid = new Map(); // id -> the query of a track of the run's grid
     this.beside = false; // whether presets are shown, and with them the tracks of made points
     this.unseen = []; // names in the file that belong to frames which are not in use
     this.taken = new Set(); // names that new points must not have
@@ -69,13 +82,41 @@ export class Points {
       const before = old.get(id);
       const point = { id, name, places, group, lines: lines.map((end) => ids.get(end)).filter(Boolean), replaces: view?.replaces };
       point.colour = colour ?? view?.colour ?? (before?.colour.startsWith("#") ? null : before?.colour);
-      point.made = same(this.made.get(id), places);
+      point.made = this.isMade(point);
       if (same(before?.places, places)) this.paths.set(point, this.pathsOf(before));
       else this.untracked = true;
       this.taken.add(name);
       return point;
     });
-    for (const point of this.list) point.colour ??= this.colour(this.list);
+    const colours = freeColours(this.list);
+    for (const point of this.list) point.colour ??= colours.next().value;
+  }
+
+  isMade({ id, places }) {
+    return same(this.made.get(id) ?? this.grid.get(id), places);
+  }
+
+  // Take note of the ids and the grid among a preset's tracks.
+  register({ ids, queries }) {
+    ids.forEach((id, n) => {
+      const [t, x, y] = queries[n];
+      this.taken.add(id);
+      if (inGrid(id)) this.grid.set(id, [{ t, x, y, visible: true }]);
+    });
+    for (const point of this.list) point.made ||= this.isMade(point);
+  }
+
+  // Whether the run's grid has become points of the user.
+  get hasGrid() {
+    return this.list.some(({ id }) => this.grid.has(id));
+  }
+
+  // Make the grid among a preset's tracks points of the user, as a part of the next edit. A run tracks saved points
+  // instead of a grid, so a correction that was saved alone would replace all other tracks.
+  includeGrid({ ids }) {
+    const colours = freeColours(this.list);
+    const points = ids.filter((id) => this.grid.has(id)).map((id) => ({ id, name: id, places: this.grid.get(id), colour: colours.next().value, made: true }));
+    this.list = [...this.list, ...points];
   }
 
   // Ask for all tracks again. Until they arrive, the present ones stay.
@@ -86,11 +127,7 @@ export class Points {
 
   // The first colour that no point of the list has.
   colour(list) {
-    const used = new Set(list.map((point) => point.colour));
-    for (let n = 0; ; n += 1) {
-      const colour = `hsl(${((FROM + (((155 + n * TURN) % 360) * HUES) / 360) % 360).toFixed(1)} 95% 62%)`;
-      if (!used.has(colour)) return colour;
-    }
+    return freeColours(list).next().value;
   }
 
   edit(list) {
@@ -195,7 +232,8 @@ export class Points {
   // The ids of presets' tracks that have been corrected or removed.
   get replaced() {
     const kept = new Set(this.list.filter((point) => point.made).map((point) => point.id));
-    return new Set([...this.list.map((point) => point.replaces ?? point.id), ...this.made.keys()].filter((id) => !kept.has(id)));
+    const saved = this.hasGrid ? [...this.made.keys(), ...this.grid.keys()] : [...this.made.keys()].filter((id) => !this.grid.has(id));
+    return new Set([...this.list.map((point) => point.replaces ?? point.id), ...saved].filter((id) => !kept.has(id)));
   }
 
   // All tracks of a model as one object, as readTracks gives them. Their paths change when more is known.

@@ -224,7 +224,7 @@ export class Videos {
       const tracks = readTracks(await get(app.address(`/results/${encodeURIComponent(preset)}`)));
       if (app.video !== number) return;
       app.results.set(preset, tracks);
-      for (const id of tracks.ids) app.points.taken.add(id);
+      app.points.register(tracks);
       app.update();
     }
   }
