@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import atexit
 import threading
 import time
+import weakref
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -17,6 +19,7 @@ if TYPE_CHECKING:
 CHUNK = 32  # frames that come and go together; after a jump so many are decoded before less urgent ones
 BESIDE = 8  # frames on each side of the look that people step to next
 JUMP = 0.2  # seconds until ffmpeg has jumped
+JOIN_SECONDS = 10.0  # how long closing waits for the frame that is being decoded
 
 
 class FrameCache(FrameArray):
@@ -47,8 +50,10 @@ class FrameCache(FrameArray):
         self._error: Exception | None = None
         self._closed = False
         self._changed = threading.Condition()
+        self._thread = threading.Thread(target=self._work, args=(source,), daemon=True, name="frames")
         if source:
-            threading.Thread(target=self._work, args=(source,), daemon=True, name="frames").start()
+            _STARTED[id(self)] = self
+            self._thread.start()
 
     def __getitem__(self, index: Any) -> np.ndarray:
         if not isinstance(index, slice) or not self.whole:
@@ -91,12 +96,18 @@ class FrameCache(FrameArray):
             return frame if self.whole else frame.copy()
 
     def close(self) -> None:
-        """Stop decoding at once. Frames in memory can still be read."""
+        """Stop decoding, and wait for the thread to end. Frames in memory can still be read."""
         with self._changed:
             self._closed = True
             self._changed.notify_all()
         if self._source:
             self._source.stop()
+            self._thread.join(JOIN_SECONDS)
+
+    @property
+    def decoding(self) -> bool:
+        """Whether the thread is alive. In a forked process it is not."""
+        return self._thread.is_alive()
 
     # ------------------------------------------------------------------------------------------------ the thread
 
@@ -171,3 +182,14 @@ class FrameCache(FrameArray):
         chunk = next(n for n in self._places if n * self._chunk >= end or (n + 1) * self._chunk <= first)
         self._here[chunk * self._chunk : (chunk + 1) * self._chunk] = False
         return self._places.pop(chunk)
+
+
+_STARTED: weakref.WeakValueDictionary[int, FrameCache] = weakref.WeakValueDictionary()
+
+
+@atexit.register
+def _close_all() -> None:
+    """End the threads before the interpreter does. It aborts the process if one of them is inside OpenCV."""
+    for cache in list(_STARTED.values()):
+        if cache.decoding:
+            cache.close()

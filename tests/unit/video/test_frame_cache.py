@@ -1,12 +1,14 @@
 """Frames of a video that does not fit into memory."""
 
 import contextlib
+import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import numpy as np
+import pytest
 
 from everypoint.artifacts.video import VideoMeta
-from everypoint.video.frame_cache import CHUNK, FrameCache
+from everypoint.video.frame_cache import CHUNK, FrameCache, _close_all
 
 META = VideoMeta("one", "", "", 25.0, 5000, 1, 1, 1, 1)
 
@@ -48,3 +50,21 @@ def test_a_pause_holds_back_distant_frames_but_not_those_beside_the_look():
         near, early = held.get(3001), held.has(1000) or held.has(3002)
         held.pause(0)
         assert (near[0, 0, 0], far.result()[0, 0, 0], early) == (3001 % 251, 1000 % 251, False)
+
+
+@pytest.mark.parametrize("end", [FrameCache.close, lambda _: _close_all()], ids=["close", "exit"])
+def test_no_thread_is_left_inside_a_decoder(end, monkeypatch):
+    """Python aborts at exit if a daemon thread is inside OpenCV."""
+    monkeypatch.setattr("everypoint.video.frame_cache._STARTED", {})  # other tests may share open videos
+    source, inside, stopped = Counted(), threading.Event(), threading.Event()
+
+    def frames(first):
+        inside.set()
+        stopped.wait()
+        yield np.zeros((1, 1, 3), np.uint8)
+
+    source.frames, source.stop = frames, stopped.set
+    held = FrameCache(META, source, np.zeros((8 * CHUNK, 1, 1, 3), np.uint8))
+    inside.wait()
+    end(held)
+    assert not held.decoding
