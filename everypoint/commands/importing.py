@@ -1,6 +1,7 @@
 """``everypoint convert-omnimotion``, ``everypoint import`` and ``everypoint evaluate-checkpoints``."""
 
 import argparse
+import math
 import sys
 from pathlib import Path
 from typing import Any
@@ -16,7 +17,7 @@ NUMBERS = {
     "depth-err": "a point this many metres behind its depth map is occluded (default 0.02)",
 }
 LINES = """\
-videos: {videos}
+{videos}
 methods: [{method}]
 overrides:
   {method}:
@@ -75,10 +76,13 @@ def register(subparsers: Any) -> None:
 
 def run(arguments: argparse.Namespace) -> None:
     """Convert the folder. Raises :class:`everypoint.errors.InputError` when it cannot be used."""
+    import yaml
+
     from everypoint.motion.inputs.match.preprocessed import DEPTH, convert
 
     has_depth = (convert(arguments.folder, arguments.output) / DEPTH).is_dir()
-    print(LINES.format(videos=arguments.output, method="cadex" if has_depth else "omnimotion"))
+    videos = yaml.safe_dump({"videos": str(arguments.output)}, allow_unicode=True, width=math.inf).strip()
+    print(LINES.format(videos=videos, method="cadex" if has_depth else "omnimotion"))
     if has_depth:
         print("    depth: {kind: file}")
 

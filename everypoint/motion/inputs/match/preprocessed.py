@@ -29,11 +29,12 @@ from everypoint.artifacts.matches import CYCLE, OCCLUDED, Matches, MatchRows, sa
 from everypoint.config.matches import MatchOptions
 from everypoint.errors import InputError
 from everypoint.geometry import inside_index, pixel_grid, raster_to_index
+from everypoint.host import system
 from everypoint.host.progress import Progress
 from everypoint.motion.inputs.match.reservoir import count_weights, draw, rows_per_pair, shuffled
 from everypoint.motion.inputs.match.rows import PairRows, grouped, join_tables, long_range_rows, table_of
-from everypoint.video.images import read_image, to_rgb8
-from everypoint.video.paths import image_files, natural_key, shown
+from everypoint.video.images import read_image
+from everypoint.video.paths import bytes_of, image_files, natural_key, shown
 
 logger = logging.getLogger(__name__)
 
@@ -63,8 +64,9 @@ def convert(folder: Path, output: Path) -> Path:
         raise InputError(f"{shown(folder)} has no images in color", cure="name the folder that contains color")
     matches = read_matches(folder)
     for part in ("color", "mask", DEPTH):
-        for path in sorted((folder / part).glob("*.*")):
-            atomic.write_bytes(video / part / path.name, path.read_bytes())
+        for path in sorted((folder / part).glob("[!.]*.*")):
+            if path.is_file() and not system.is_litter(path.name):
+                atomic.write_bytes(video / part / path.name, bytes_of(path))
     save_matches(video.with_name(f"{video.name}.tracks.npz"), matches)
     return video
 
@@ -81,13 +83,23 @@ def read_matches(folder: Path, options: MatchOptions | None = None) -> Matches:
     height, width = read_image(images[0]).shape[:2]
     pairs, rows = _pairs(folder, names), _long_range(folder, names)
     if not pairs and not len(rows):
+        pair = shown(f"{names[0]}_{names[-1]}")
         raise InputError(
             f"{shown(folder)} contains no matches",
-            "there is neither a flow in raft_exhaustive with a mask in raft_masks or full_mask, nor a file in match",
+            f"there is no flow like raft_exhaustive/{pair}.npy with a mask like raft_masks/{pair}.png, or in "
+            "full_mask, and no file in match",
             "finish the preprocessing, or run everypoint on the images alone",
         )
     options = options or MatchOptions()
     dense = _dense(pairs, (height, width), len(names), options)
+    if pairs and not len(dense):
+        what, why = (
+            f"the flows of {shown(folder)} give no matches",
+            "their masks select no pixel that stays in the frame",
+        )
+        if not len(rows):
+            raise InputError(what, why, "check that the masks mark the reliable pixels, and that flows are in pixels")
+        logger.warning("%s: %s", what, why)
     long_range = table_of(rows, (height, width), len(names), options.per_pair, seed=0)
     return join_tables([dense, long_range], (height, width), len(names))
 
@@ -147,15 +159,21 @@ def _flow(path: Path, size: tuple[int, int]) -> np.ndarray:
 
 def _classes(files: _Pair, size: tuple[int, int]) -> np.ndarray:
     """Flags uint8 [H * W] of the pixels of a pair: CYCLE, OCCLUDED or 0. A mask of one channel is CYCLE."""
-    masks = [
-        None if path is None else _checked(path, to_rgb8(read_image(path)), (*size, 3)).reshape(-1, 3) > 127
-        for path in (files.classes, files.kept)
-    ]
+    masks = [None if path is None else _mask(path, size) for path in (files.classes, files.kept)]
     flags = np.full(size[0] * size[1], CYCLE, np.uint8)
     if masks[0] is not None:
         cycle, occluded, grey = masks[0].T  # the third channel is set only where a grey mask was saved as RGB
         flags = np.where(cycle, CYCLE, np.where(occluded & ~grey, OCCLUDED, 0)).astype(np.uint8)
     return flags if masks[1] is None else flags * masks[1].any(axis=1)
+
+
+def _mask(path: Path, size: tuple[int, int]) -> np.ndarray:
+    """The channels bool [H * W, 3] of a mask, whose marked pixels may have any value, such as 1 or 255."""
+    image = read_image(path)
+    marked = image[..., :3] > image[..., :3].max() // 2
+    mask = _checked(path, np.broadcast_to(marked, (*marked.shape[:2], 3)), (*size, 3)).reshape(-1, 3)
+    saved_as_bgr = mask[:, 2].any() and not mask[:, 0].any()  # by OpenCV; the third channel is never used alone
+    return mask[:, ::-1] if saved_as_bgr else mask
 
 
 # ------------------------------------------------------------------------------------------------------ long range

@@ -103,6 +103,25 @@ def test_a_grey_mask_is_cycle(place, change):
     check_all(read_matches(place, ALL), lambda mask: (mask[..., 0] > 0) * CYCLE)
 
 
+@pytest.mark.parametrize(
+    "change", [lambda m: m // 255, lambda m: np.ascontiguousarray(m[..., ::-1])], ids=["0 and 1", "BGR"]
+)
+def test_masks_of_other_scripts_give_the_same_matches(place, change):
+    for pair in PAIRS:
+        Image.fromarray(change(MADE.masks[pair])).save(mask_of(place, *pair))
+    check_all(read_matches(place, ALL))
+
+
+def test_hidden_files_and_folders_are_not_copied(place, tmp_path, capsys):
+    for name in (".ipynb_checkpoints", "old.frames"):
+        (place / "color" / name).mkdir()
+    for name in ("._00000.jpg", "Thumbs.db"):
+        (place / "color" / name).touch()
+    assert main(["convert-omnimotion", str(place), str(out := tmp_path / "take #2")]) == 0
+    assert sorted(path.name for path in (out / "dog/color").iterdir()) == names_of()
+    assert yaml.safe_load(capsys.readouterr().out)["videos"] == str(out)
+
+
 def half(mask: np.ndarray) -> np.ndarray:
     """A mask as a depth mask of the left half cuts it."""
     return mask * (np.arange(SIZE[1]) < SIZE[1] // 2)[None, :, None].astype(np.uint8)
@@ -158,6 +177,11 @@ def no_masks(place):
     shutil.rmtree(place / "raft_masks")
 
 
+def empty_masks(place):
+    for pair in PAIRS:
+        Image.fromarray(0 * MADE.masks[pair]).save(mask_of(place, *pair))
+
+
 def damaged_flow(place):
     (place / "raft_exhaustive/00000.jpg_00001.jpg.npy").write_bytes(b"x")
 
@@ -183,6 +207,7 @@ def other_columns(place):
     [
         (no_images, "has no images in color"),
         (no_masks, "contains no matches"),
+        (empty_masks, "their masks select no pixel"),
         (damaged_flow, "00001.jpg.npy cannot be read"),
         (small_flow, r"00001.jpg.npy does not fit the images.*\(3, 4, 2\)"),
         (small_mask, "00001.jpg.png does not fit the images"),
