@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import logging
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path, PureWindowsPath
 from typing import NamedTuple
@@ -19,9 +19,14 @@ from everypoint.points.labels import Source
 from everypoint.points.ownership import own_video
 from everypoint.points.query_rows import text_in
 from everypoint.video.frame_names import FrameNames
+from everypoint.video.names import likeness_of
 from everypoint.video.paths import natural_key, shown
 
 MAX_MARKS = 1_000_000
+MAX_NORMALISED = 1.5  # the largest position that counts as a share of the frame; a box may reach beyond the frame
+_NO_VIDEO_NAME = re.compile(  # folders that annotation tools and data sets use for any video
+    r"(\.*|(jpeg)?images?|imgs?|frames?|colou?r|rgb|data(set)?|default|train|val(id)?|test)[0-9]*", re.IGNORECASE
+)
 _ROBOFLOW = re.compile(r"_[a-z]{3,4}\.rf\.\w+(?=\.\w+$)")  # what its exports append to an image's name
 
 log = logging.getLogger(__name__)
@@ -52,13 +57,24 @@ class MarkSource(Source):
         """Those of the video."""
         return FrameNames(self.entry, self.meta.start + self.meta.stride * self.meta.frames)
 
+    def own_among(self, videos: Iterable[str]) -> str:
+        """This video among those that the file names. A single one of another name is accepted with a warning.
+
+        Raises :class:`InputError` if there are several, and none of them or more than one fits.
+        """
+        names = list(dict.fromkeys(videos))
+        if len(names) == 1:
+            last = PureWindowsPath(names[0]).name
+            above = any(likeness_of(last, folder) for folder in self.video.parents[:2])
+            if above or _NO_VIDEO_NAME.fullmatch(last):
+                return names[0]
+        return own_video(self, names, renamed=True) if names else ""
+
     def frames_of(self, images: Sequence[str]) -> dict[str, int]:
         """The frame of each image, by the rules for masks. Images in the folders of other videos are left out."""
-        paths = {image: PureWindowsPath(image) for image in images}
-        folders = {image: re.sub(r"/(img1|color|images)$", "", path.parent.as_posix()) for image, path in paths.items()}
-        if len(set(folders.values())) > 1:
-            own = own_video(self, folders.values())
-            paths = {image: path for image, path in paths.items() if folders[image] == own}
+        folders = {image: folder_of(image) for image in images}
+        own = self.own_among(folders.values())
+        paths = {image: PureWindowsPath(image) for image in images if folders[image] == own}
         files = {image: Path(_ROBOFLOW.sub("", path.name)) for image, path in paths.items()}
         distinct = sorted(set(files.values()), key=lambda file: natural_key(file.name))
         if len(distinct) == 1 and not self.frame_names.names_one(distinct[0]):
@@ -92,6 +108,11 @@ class MarkSource(Source):
         """Raise :class:`InputError` for more marks than the limit."""
         if count > MAX_MARKS:
             raise InputError(f"{self.name} is too large", f"it may have up to {MAX_MARKS:,} marks", "remove some")
+
+
+def folder_of(image: str) -> str:
+    """The folder that names the video of an image, whose path was written on any system; ``.`` if there is none."""
+    return re.sub(r"/(img1|color|images)$", "", PureWindowsPath(image).parent.as_posix())
 
 
 def name_in(value: object) -> str:

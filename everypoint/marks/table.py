@@ -14,7 +14,7 @@ from everypoint.errors import InputError
 from everypoint.marks.columns import Layout, check_unread, is_result, named
 from everypoint.marks.mark import Mark
 from everypoint.marks.shapes import MALFORMED, checked_text
-from everypoint.marks.source import Detection, MarkSource, name_in
+from everypoint.marks.source import MAX_NORMALISED, Detection, MarkSource, name_in
 from everypoint.points.labels import MISSING
 from everypoint.points.numbers import Numbers
 from everypoint.points.ownership import own_rows
@@ -23,8 +23,6 @@ from everypoint.points.reading import first_frame
 from everypoint.points.table import Table, plain
 from everypoint.points.units import FROM_1, name_and_unit, unit_in
 from everypoint.video.paths import shown
-
-MAX_NORMALISED = 1.5  # a box may reach beyond the frame
 
 log = logging.getLogger(__name__)
 

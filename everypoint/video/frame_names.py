@@ -35,7 +35,7 @@ class FrameNames:
         self._entry, self._count = entry, count
         self._stems = [file.stem for file in image_files(entry.path)] if entry and entry.kind == "images" else []
         self._by_stem = {stem: frame for frame, stem in enumerate(self._stems)}
-        numbers = _counters(self._stems)
+        numbers = counters(self._stems)
         self._by_number = dict(zip(numbers, range(len(numbers)), strict=True)) if self._stems else None
         if self._by_number and len(self._by_number) < len(numbers):
             self._by_number = {}
@@ -50,7 +50,7 @@ class FrameNames:
         Files with other names than the frames' count in order if there is exactly one per frame.
         """
         stems = [file.stem for file in files]
-        frames = [self._frame(stem, number) for stem, number in zip(stems, _counters(stems), strict=True)]
+        frames = [self._frame(stem, number) for stem, number in zip(stems, counters(stems), strict=True)]
         steady = frames[1:] and all(frame is not None and frame - t == frames[0] for t, frame in enumerate(frames))
         other = None in frames or len(set(frames)) < len(frames) or (steady and frames[0])
         if other and len(files) == self.count:
@@ -66,11 +66,18 @@ class FrameNames:
         """Whether a single file is named after a frame, like ``00004.png`` and unlike ``mask2.png``."""
         return self._frame(file.stem, None) is not None or bool(_CLEARLY_A_FRAME.fullmatch(file.stem))
 
+    def stem_in(self, stem: str) -> str:
+        """The name of an image of the video in a file's name, to which programs add words such as ``_cp_masks``.
+
+        It is empty if there is none.
+        """
+        ends = [len(stem), *reversed([match.start() for match in re.finditer(r"[ _.-](?![0-9])", stem)])]
+        return next((stem[:end] for end in ends if stem[:end] in self._by_stem), "")
+
     def _frame(self, stem: str, number: int | None) -> int | None:
-        """By a frame's name, to which programs add words such as ``_cp_masks``; or else by its number."""
-        for end in [len(stem), *reversed([match.start() for match in re.finditer(r"[ _.-](?![0-9])", stem)])]:
-            if stem[:end] in self._by_stem:
-                return self._by_stem[stem[:end]]
+        """By a frame's name, or else by its number."""
+        if own := self.stem_in(stem):
+            return self._by_stem[own]
         return number if self._by_number is None or number is None else self._by_number.get(number)
 
     @functools.cached_property
@@ -85,7 +92,7 @@ class FrameNames:
         return size.frames if size else 0
 
 
-def _counters(stems: Sequence[str]) -> list[int | None]:
+def counters(stems: Sequence[str]) -> list[int | None]:
     """Per name, the number that counts frames: the last, unless only an earlier one differs between the names."""
     numbers = [[int(number) for number in _NUMBER.findall(stem)] for stem in stems]
     columns = list(zip(*numbers, strict=True)) if len(set(map(len, numbers))) == 1 else []
