@@ -48,8 +48,12 @@ NAMES = {key: tuple(form.format(of) for form in _FORMS for of in text.split()) f
     "track": ("trackid", "trackerid"),
     "score": ("score", "confidence", "conf"),
     **{name: (name,) for name in ("inside", "answer", "ends", "segmentation")},
+    "mask_number": ("masknumber",),
 }
-READ_FIRST = {*Mark._fields, *(name for key in (*_GEOMETRY, "t") for name in NAMES[key])}  # beside or instead of ours
+READ_FIRST = {
+    *Mark._fields,
+    *(name for key in (*_GEOMETRY, "t", "mask_number") for name in NAMES[key]),
+}  # beside or instead of ours
 _LOOKS_LIKE_GEOMETRY = re.compile(
     r"(bb|b?box|bounding|rect|roi|poly|coord|xy|tlwh|tlbr|ltwh|ltrb).*|(d|size|start|end)?[xy](\d+|size|start|end)?"
     r"|(?!im|frame|video).*(width|height)|r|radius|diameter|size|angle|rotation|theta"

@@ -24,6 +24,7 @@ class Mark(NamedTuple):
     answer: int = 1  # which of the three masks for the object's first click, from the largest
     ends: bool = False  # the object is absent from this frame until its next marked one; such a mark has no position
     segmentation: str = ""  # the mask inside the box, see :mod:`everypoint.marks.shapes`
+    mask_number: int | None = None  # the value in label images of an object that has a name; None: the next free one
 
     @property
     def box(self) -> tuple[float, float, float, float] | None:

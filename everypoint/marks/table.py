@@ -113,6 +113,10 @@ class MarkTable:
         if (answer := name_in(cells.get("answer") or 1)) not in ("1", "2", "3"):
             raise self._wrong(cells, "answer", line, "1, 2 or 3")
         mark = Mark(name, t, values[0], values[1], self._flag(cells, "inside", line), answer=int(answer))
+        if number := name_in(cells.get("mask_number", "")):
+            if not re.fullmatch("[1-9][0-9]{0,8}", number):
+                raise self._wrong(cells, "mask_number", line, "a whole number from 1")
+            mark = mark._replace(mask_number=int(number))
         return mark._replace(x2=values[2], y2=values[3], segmentation=self._shape(cells, line)) if values[2:] else mark
 
     def _number(self, cells: Mapping[str, str], column: str, line: int) -> float:
