@@ -14,6 +14,7 @@ from everypoint import legacy
 if TYPE_CHECKING:
     from everypoint.api import Clip, Dense, Tracks, load_dense, load_tracks, open_clip, segment, track
     from everypoint.artifacts.points import Corrections
+    from everypoint.dataset.dataset import Dataset, open_dataset
     from everypoint.fitted import Model, fit, load_model
     from everypoint.propagate.result import Propagated
     from everypoint.segmentation.objects import Objects
@@ -22,6 +23,7 @@ __version__ = "0.1.0"
 __all__ = [
     "Clip",
     "Corrections",
+    "Dataset",
     "Dense",
     "Model",
     "Objects",
@@ -32,16 +34,19 @@ __all__ = [
     "load_model",
     "load_tracks",
     "open_clip",
+    "open_dataset",
     "segment",
     "track",
 ]
 _MODULES = {  # of the names that api.py does not load
     "Corrections": "artifacts.points",
+    "Dataset": "dataset.dataset",
     "Model": "fitted",
     "Objects": "segmentation.objects",
     "Propagated": "propagate.result",
     "fit": "fitted",
     "load_model": "fitted",
+    "open_dataset": "dataset.dataset",
 }
 sys.meta_path.append(legacy.Moved())
 

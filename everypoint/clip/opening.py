@@ -54,7 +54,7 @@ def preset_in_force(video: Video, name: str, changes: Mapping[str, Any] | None, 
     return preset_of(config.model_copy(update={"overrides": overrides}), name, caller)
 
 
-def open_footage(video: Video, fps: float, frames: Mapping[str, Any], caller: str, preset: Preset) -> Footage:
+def open_footage(video: Video | Entry, fps: float, frames: Mapping[str, Any], caller: str, preset: Preset) -> Footage:
     """Read a file, a folder of images, a video's results or an array, in the way that suits a preset.
 
     ``frames`` has options of that section, ``fps`` is the rate of an array, and messages name the ``caller``.
@@ -69,8 +69,8 @@ def open_footage(video: Video, fps: float, frames: Mapping[str, Any], caller: st
             raise ConfigError(f"{video} has the frames of its run", cure="open the video itself to choose others")
         return open_results(Path(os.path.abspath(cast(str, video))))
     source: Entry | np.ndarray
-    if isinstance(video, (str, os.PathLike)):
-        source = only_entry(Path(video))
+    if isinstance(video, (str, os.PathLike, Entry)):
+        source = video if isinstance(video, Entry) else only_entry(Path(video))
         images, meta = _read(source, options, preset)
     else:
         if not 0 < fps < math.inf:

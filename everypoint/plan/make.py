@@ -13,6 +13,7 @@ from everypoint.config.user import Config
 from everypoint.config.variants import runs_of
 from everypoint.errors import ConfigError, nearest
 from everypoint.plan.plan import Plan, expanded
+from everypoint.plan.selection import is_selection, selected_videos
 from everypoint.plan.videos import SHOT, Videos
 from everypoint.video import badja
 from everypoint.video.discover import discover
@@ -32,7 +33,10 @@ def make_plan(value: Mapping[str, Any], source: str, cache: str | os.PathLike[st
     config = parse_config(value, source)
     runs = runs_of(config, source)
     cache = None if cache is None else Path(cache)
-    found = discover(*_sources(config), cache, Path(os.path.expanduser(config.results)))
+    if is_selection(config):
+        found, config = selected_videos(config)
+    else:
+        found = discover(*_sources(config), cache, Path(os.path.expanduser(config.results)))
     videos = Videos(config, {entry.name: entry for entry in found}, cache)
     if others := set(config.paint.methods or ()) - set(config.methods):
         raise ConfigError(f"{source}: paint.methods has {min(others)!r}", cure="add it to methods too")

@@ -32,15 +32,15 @@ LAYERS = (  # from the lowest to the highest; packages in the same layer do not 
     ("motion",),
     ("propagate",),
     ("live", "results"),
-    ("clip",),
+    ("clip", "dataset"),
     ("stages",),
     ("plan",),
-    ("api",),
+    ("api", "shards"),
     ("fitted",),
     ("commands", "napari_plugin", "viewer"),
     ("__main__",),
 )
-OFFERED = ("api", "artifacts", "fitted", "legacy", "propagate", "segmentation")  # by everypoint/__init__.py
+OFFERED = ("api", "artifacts", "dataset", "fitted", "legacy", "propagate", "segmentation")  # by everypoint/__init__.py
 LAYER_OF = {package: number for number, packages in enumerate(LAYERS, 1) for package in packages}
 
 
