@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, cast
 
-from everypoint.artifacts import events, notes
+from everypoint.artifacts import atomic, events, notes
 from everypoint.clip.objects import objects_in
 from everypoint.clip.opening import of_job
 from everypoint.config.trackers import parse_preset
@@ -39,6 +40,8 @@ def run(
     """Write a folder with one image per frame and ``video.mp4``. A shot without annotations gets empty images."""
     from everypoint.clip.clip import Clip
     from everypoint.propagate.annotations import by_name, frames_in_use, in_use, read_images, read_painted
+    from everypoint.propagate.result import Propagated
+    from everypoint.propagate.stored import RenderedLayer, layer_digest, save_rendered
 
     prepare(device, threads)
     paint = dict(paint or {})
@@ -58,4 +61,15 @@ def run(
         events.tell("warning", text=remark)
     stored: dict[str, Any] = {"model": model, "flow": flow, "rival": rival, "features": features}
     clip = Clip.of(footage, preset, parse_preset(options), **stored, reuse=False, threads=threads)
-    clip.carry(given, footage.config.paint, objects_in(objects, video)).save(output)
+    occluders = objects_in(objects, video)
+    parts = [given._replace(layers=[layer]) for layer in given.layers] or [given]
+    carried = [clip.carry(part, footage.config.paint, occluders) for part in parts]
+    if given.paint and (given.layers or len(given.images) == 1):  # the viewer shows a single image as a layer
+        placements = given.layers or [(t, image, {}) for t, image in given.images.items()]
+        behind = [row["file"] for row in atomic.read_json(objects)["objects"]] if objects else []
+        layers = {
+            layer_digest(video, *placement): RenderedLayer.of(map(one.file, range(len(one))), behind)
+            for placement, one in zip(placements, carried, strict=True)
+        }
+        save_rendered(Path(output).parents[1], preset, layers)
+    functools.reduce(Propagated.under, carried).save(output)

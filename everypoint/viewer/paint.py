@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import secrets
 import threading
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-import numpy as np
-
 from everypoint.artifacts.video import VideoMeta
 from everypoint.errors import InputError
 from everypoint.propagate.layers import Layer, rendered
+from everypoint.propagate.stored import RenderedLayer, has_rendered, layer_digest, load_rendered
+from everypoint.video.masks import PALETTE
 from everypoint.viewer.board import runs
 from everypoint.viewer.document.paint_folder import layer_of
 from everypoint.viewer.kept import Kept
@@ -35,9 +36,14 @@ class Carried(NamedTuple):
     """One layer in all frames."""
 
     id: str  # in the addresses of its images
-    images: Propagated
+    files: list[bytes]  # a PNG image per frame
     present: list[tuple[int, int]]  # runs of frames
     behind: frozenset[str]  # the objects of that time
+
+    @classmethod
+    def of(cls, layer: RenderedLayer) -> Carried:
+        """With a new id."""
+        return cls(secrets.token_hex(6), layer.files, runs(layer.present), layer.behind)
 
 
 class PaintTool:
@@ -55,6 +61,8 @@ class PaintTool:
         objects: ObjectTool,
     ) -> None:
         self._used = range(meta.start, meta.start + meta.stride * meta.frames, meta.stride)
+        self._video = video
+        self._meta = meta
         self._work = work
         self._tasks = tasks
         self._footage = footage
@@ -66,6 +74,7 @@ class PaintTool:
         self._clip: Clip | None = None
         self._task: Task | None = None
         self._carried: dict[str, Carried] = {}  # by placement
+        self._of_run: dict[str, Carried | None] = {}  # the same; None if the run has not rendered it
 
     def layers(self) -> dict[str, Layer]:
         """Those that are placed in the frames in use, by key."""
@@ -79,7 +88,7 @@ class PaintTool:
         rows = {
             key: {"id": found.id, "present": found.present, "final": self._is_final(layer)}
             for key, layer in self.layers().items()
-            if (found := self._carried.get(_placement(layer)))
+            if (found := self._known(layer))
         }
         return {
             "fitted": self._clip is not None or self._path.is_file(),
@@ -98,6 +107,8 @@ class PaintTool:
 
     def results(self, layers: Sequence[Layer] | None = None) -> list[Propagated]:
         """Waits until some layers, or all, have been followed."""
+        from everypoint.propagate.result import Propagated  # imports torch
+
         layers = list(self.layers().values()) if layers is None else layers
         if not layers or not all(layer.frame in self._used and layer.image in self._work.images for layer in layers):
             raise InputError("there is no paint", cure="drop an image on the video")
@@ -108,7 +119,8 @@ class PaintTool:
                 wait_for(task.future)
             if task.error or task.stopped.is_set():
                 raise InputError(task.error or "the paint was stopped before the last frame")
-        return [self._carried[_placement(layer)].images for layer in layers]
+        footage = self._footage()
+        return [Propagated(footage, one.files, PALETTE, footage.entry) for one in map(self._known, layers) if one]
 
     def result(self, layers: Sequence[Layer] | None = None) -> Propagated:
         """The same, one over the other."""
@@ -116,10 +128,30 @@ class PaintTool:
 
     def png(self, t: int, result: str) -> bytes | None:
         """One frame of the result with this id, if it is still there."""
-        return next((one.images.file(t) for one in self._carried.values() if one.id == result), None)
+        known = [*self._carried.values(), *self._of_run.values()]
+        return next((one.files[t] for one in known if one and one.id == result), None)
+
+    def _known(self, layer: Layer) -> Carried | None:
+        """A layer as it was followed here, or else as the run has rendered it."""
+        placement = _placement(layer)
+        with self._lock:
+            if placement not in self._carried and placement not in self._of_run:
+                self._of_run[placement] = self._rendered_by_run(layer)
+            return self._carried.get(placement) or self._of_run.get(placement)
+
+    def _rendered_by_run(self, layer: Layer) -> Carried | None:
+        results = self._video.results
+        if results is None or not has_rendered(results) or layer.image not in self._work.images:
+            return None
+        with contextlib.suppress(InputError):  # following it reports what is wrong with its image
+            image = rendered(layer, self._work.images[layer.image], self._meta.original_size)
+            digest = layer_digest(self._meta, self._used.index(layer.frame), image, layer.changes)
+            if found := load_rendered(results, digest):
+                return Carried.of(found)
+        return None
 
     def _is_final(self, layer: Layer) -> bool:
-        found = self._carried.get(_placement(layer))
+        found = self._known(layer)
         return found is not None and found.behind == self._occluders()
 
     def _occluders(self) -> frozenset[str]:
@@ -138,8 +170,8 @@ class PaintTool:
             with step(f"Following {layer.name}"):
                 image = rendered(layer, self._work.images[layer.image], footage.meta.original_size)
                 images = carried(self._clip, layer, image, objects)
-                present = runs(np.array([one[..., 3].any() for one in images]))
-            self._carried = self._carried | {_placement(layer): Carried(secrets.token_hex(6), images, present, behind)}
+                found = Carried.of(RenderedLayer.of(map(images.file, range(len(images))), behind))
+            self._carried = self._carried | {_placement(layer): found}
         needed = {*map(_placement, [*layers, *self.layers().values()]), *list(self._carried)[-REMEMBERED:]}
         self._carried = {placement: one for placement, one in self._carried.items() if placement in needed}
 
