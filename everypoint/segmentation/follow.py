@@ -150,7 +150,8 @@ class Follower:
     def _correct(self, masks: list[bytes], step: int) -> Iterator[int]:
         """Change a correction's frame, and both ways from it for as long as that makes a difference.
 
-        If an earlier mark contradicts the change, the frames that are nearer to that mark keep their masks.
+        Frames with earlier marks keep their masks. If such a mark contradicts the change, so do the frames that are
+        nearer to it.
         """
         t = self._history.corrections[step - 1].t
         before, span = unpacked(masks[t], self._meta.size), self._history.span(t)
@@ -164,9 +165,10 @@ class Follower:
                     for undone, masks[undone] in replaced[len(replaced) // 2 :]:
                         yield undone
                     break
-                replaced.append((at, masks[at]))
-                masks[at] = packed(new)
-                yield at
+                if not self._history.is_marked(at, step):
+                    replaced.append((at, masks[at]))
+                    masks[at] = packed(new)
+                    yield at
 
     def _spread(
         self, masks: list[bytes], times: range, before: np.ndarray, after: np.ndarray

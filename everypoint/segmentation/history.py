@@ -80,6 +80,10 @@ class History:
         later = (click for one in self.corrections[:step] if one.t == t for click in one.clicks)
         return [*self.anchors.get(t, []), *later]
 
+    def is_marked(self, t: int, step: int) -> bool:
+        """Whether a person has marked frame t up to a step. A detector's box does not count."""
+        return bool(self.clicks(t, step)) or (t in self.anchors and t not in self._marked.guides)
+
     def digest(self, t: int) -> str:
         """What tells an anchor from all others."""
         return fingerprint_of([digest(t, self.prompt(t)), self.anchors[t]])

@@ -17,7 +17,7 @@ from everypoint.segmentation.history import History
 from everypoint.segmentation.objects import Objects
 from everypoint.segmentation.prompts import Marked
 
-VERSION = 5  # of the method; raise that of the stage with it
+VERSION = 6  # of the method; raise that of the stage with it
 
 
 def file_of(marked: Marked, meta: VideoMeta, options: Segmentation) -> str:

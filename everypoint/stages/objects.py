@@ -13,7 +13,7 @@ from everypoint.clip.opening import of_job
 from everypoint.jobs.device import prepare
 from everypoint.video.discover import Entry
 
-VERSION = 5
+VERSION = 6
 
 
 def run(

@@ -11,8 +11,8 @@ from everypoint.segmentation.sam2 import Answer
 from everypoint.segmentation.segment import each_mask
 from everypoint.segmentation.spread import Change
 from everypoint.segmentation.views import logits_of
-from tests.unit.segmentation.made import BALL, BODY, DOOR, ByColour, car, meta_of
-from tests.unit.segmentation.test_follow import FRAMES, PARTS, click, followed, worst
+from tests.unit.segmentation.made import BALL, BODY, DOOR, ByColour, car, meta_of, overlap
+from tests.unit.segmentation.test_follow import FRAMES, PARTS, click, followed
 
 SHORT, TRUE = FRAMES[:9], PARTS[:9]
 META = meta_of(SHORT)
@@ -54,13 +54,28 @@ def test_a_click_that_the_network_ignores_still_holds():
     assert (found != before).sum() < 25
 
 
-def test_a_part_is_added_and_removed_in_all_frames():
-    assert worst(followed([ON_BODY, door(5)], SHORT), car(TRUE)) > 0.85
-    assert worst(followed([click(0), door(5, False)], SHORT), TRUE == BODY) > 0.85
+def worst_after_the_first(found, true):
+    return min(overlap(found[t] > 0, true[t]) for t in range(1, len(true)))
+
+
+def test_a_part_is_added_and_removed_in_all_frames_without_marks():
+    assert worst_after_the_first(followed([ON_BODY, door(5)], SHORT), car(TRUE)) > 0.85
+    assert worst_after_the_first(followed([click(0), door(5, False)], SHORT), TRUE == BODY) > 0.85
+
+
+@pytest.mark.parametrize(
+    ("mark", "kept"), [(click(3), [0, 3]), (door(3), [0, 3]), (Mark("car", 3, 9, 10, True, 19, 26), [0, 1, 2, 3, 4])]
+)
+def test_frames_with_marks_keep_their_masks_when_a_distant_thing_is_added(mark, kept):
+    """The ball lies far outside the box, which so contradicts it."""
+    before = followed([ON_BODY, mark], SHORT)
+    after = followed([ON_BODY, mark, Mark("car", 6, 12, 40)], SHORT)
+    assert [t for t in range(9) if after.packed[1][t] == before.packed[1][t]] == kept
+    assert [t for t in range(9) if not after[t][40, 12]] == kept
 
 
 def test_the_larger_part_can_be_removed():
-    assert worst(followed([door(0), click(5, 4, False)], SHORT), TRUE == DOOR) > 0.8
+    assert worst_after_the_first(followed([door(0), click(5, 4, False)], SHORT), TRUE == DOOR) > 0.8
 
 
 def test_a_change_stops_halfway_to_a_mark_that_contradicts_it():
@@ -68,7 +83,7 @@ def test_a_change_stops_halfway_to_a_mark_that_contradicts_it():
 
 
 def test_a_change_stops_where_the_object_ends():
-    assert has_door(followed([ON_BODY, Mark("car", 6, ends=True), door(3)], SHORT)) == [0, 1, 2, 3, 4, 5]
+    assert has_door(followed([ON_BODY, Mark("car", 6, ends=True), door(3)], SHORT)) == [1, 2, 3, 4, 5]
 
 
 def test_a_change_leaves_other_differences_alone_and_fades():
