@@ -168,6 +168,12 @@ export class Actions {
     app.draw();
   };
 
+  toggleGrid = () => {
+    const { app } = this;
+    app.gridShown = !app.gridShown;
+    app.update();
+  };
+
   // Show or hide the pseudo-depth of the models. If none of them has a panel, the first gets one.
   depth = async () => {
     const { app } = this;
@@ -292,7 +298,7 @@ export class Actions {
       home: () => app.show(0), end: () => app.show(app.frames.count - 1),
       " ": () => app.play(), h: () => (app.objects.on ? app.objects.end() : this.hide(event.shiftKey)), f2: () => (app.part ? app.renameRow() : this.choice.rename()), delete: this.remove, backspace: this.remove,
       i: () => app.between(app.t, app.t > app.last ? undefined : app.last), o: () => app.between(app.t < app.first ? 0 : app.first, app.t),
-      b: () => this.box(), m: () => app.objects.toggle(), c: app.objects.preview, n: this.doubt, t: this.trails, d: this.dense, p: this.depth, e: this.export, "?": () => this.ask($("help-dialog")),
+      b: () => this.box(), m: () => app.objects.toggle(), c: app.objects.preview, n: this.doubt, t: this.trails, g: this.toggleGrid, x: app.differences.toggle, d: this.dense, p: this.depth, e: this.export, "?": () => this.ask($("help-dialog")),
       "+": () => this.zoom(1.5), "=": () => this.zoom(1.5), "-": () => this.zoom(1 / 1.5), 0: () => this.zoom(0),
       escape: this.escape,
     };
@@ -312,7 +318,7 @@ export class Actions {
     };
     const buttons = {
       back: () => app.show(app.t - 1), on: () => app.show(app.t + 1), play: () => app.play(), hide: () => this.hide(), alone: () => this.hide(true), remove: this.remove,
-      box: () => this.box(), mask: this.mask, trails: this.trails, dense: this.dense, depth: this.depth, undo: this.undo, redo: this.redo,
+      box: () => this.box(), mask: this.mask, trails: this.trails, grid: this.toggleGrid, differences: app.differences.toggle, dense: this.dense, depth: this.depth, undo: this.undo, redo: this.redo,
       point: () => app.use("point"), doubt: this.doubt, open: () => $("labels").click(), python: this.python, export: this.export, save: this.save, help: () => this.ask($("help-dialog")),
     };
     for (const [id, act] of Object.entries({ ...buttons, ...more })) $(id).addEventListener("click", guarded(act));

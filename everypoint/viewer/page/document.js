@@ -6,6 +6,8 @@ import { post } from "./server.js";
 
 const [BUSY_MS, IDLE_MS] = [200, 1000]; // between two requests for news
 
+const isOffline = (error) => Boolean(error.unreached || error.unknown);
+
 const pause = (milliseconds) => new Promise((done) => { setTimeout(done, milliseconds); });
 
 export class Document {
@@ -17,6 +19,7 @@ export class Document {
     this.shown = new Map(); // as the parts had them at that time
     this.unsent = 0; // edits
     this.waiting = 0; // other requests, whose tasks are to be shown
+    this.offline = false; // whether the last request has not reached the server of this page
     this.state = { problems: [] };
   }
 
@@ -39,12 +42,26 @@ export class Document {
     const now = this.gather();
     const keys = [...new Set([...this.shown.keys(), ...now.keys()])].filter((key) => !same(this.shown.get(key), now.get(key)));
     if (!keys.length) return;
+    if (this.offline) { // a new server has another address, and would never get the edit
+      this.show();
+      this.app.say("This edit was not applied, because there is no connection to the server.", true);
+      return;
+    }
     const changes = keys.map((key) => [key, this.items.get(key) ?? null, now.get(key) ?? null]);
-    for (const key of keys) this.items.set(key, now.get(key));
+    for (const key of keys) {
+      if (now.has(key)) this.items.set(key, now.get(key));
+      else this.items.delete(key);
+    }
     this.shown = now;
     this.state = { ...this.state, unsaved: true, undo: true, redo: false };
     this.unsent += 1;
     this.exchange({ changes, clicked }).catch(this.app.failed);
+  }
+
+  // Let the parts show the items.
+  show() {
+    for (const [kind, part] of Object.entries(this.parts)) part.adopt([...this.items].filter(([, item]) => item.kind === kind));
+    this.shown = this.gather();
   }
 
   // "undo", "redo" or "save".
@@ -53,7 +70,7 @@ export class Document {
   // Ask for news now.
   poll = () => {
     this.exchange({}).catch((error) => {
-      if (this.open && this.failure !== error.message) this.app.failed(error);
+      if (this.open && !isOffline(error) && this.failure !== error.message) this.app.failed(error);
       this.failure = error.message;
     });
   };
@@ -94,17 +111,25 @@ export class Document {
     return answer;
   }
 
-  // An edit is repeated until it arrives: a tunnel may be down for a while.
+  // An edit that is under way is repeated until it arrives: a tunnel may be down for a while.
   async send(sent) {
     for (;;) {
       try {
-        return await (await post(this.address, { ...sent, since: this.revision })).json();
+        const state = await (await post(this.address, { ...sent, since: this.revision })).json();
+        this.setOffline(false);
+        return state;
       } catch (error) {
-        if (!error.unreached || !sent.changes) throw error;
-        this.app.failed(error);
+        this.setOffline(isOffline(error));
+        if (!this.offline || !sent.changes) throw error;
         await pause(IDLE_MS);
       }
     }
+  }
+
+  setOffline(offline) {
+    const changed = offline !== this.offline;
+    this.offline = offline;
+    if (this.open && (changed || offline)) this.app.connection(this);
   }
 
   hear(state) {
@@ -115,8 +140,7 @@ export class Document {
     this.revision = state.revision;
     if (state.items) {
       this.items = new Map(state.items.map(([key, item]) => [key, item ?? this.items.get(key)]));
-      for (const [kind, part] of Object.entries(this.parts)) part.adopt([...this.items].filter(([, item]) => item.kind === kind));
-      this.shown = this.gather();
+      this.show();
     }
     const failures = ({ problems, objects, paint }) => [...problems, objects?.error, paint?.error].filter(Boolean);
     const notes = new Set([...state.notes, ...failures(state).filter((text) => !failures(before).includes(text))]);

@@ -3,9 +3,11 @@
 import { Actions } from "./actions.js";
 import { Choice } from "./choice.js";
 import { Curves } from "./curves.js";
+import { Differences } from "./differences.js";
 import { Objects } from "./objects.js";
 import { Paint } from "./paint.js";
 import { after } from "./player.js";
+import { inGrid } from "./points.js";
 import { Rows } from "./rows.js";
 import { Tasks } from "./tasks.js";
 import { Timeline } from "./timeline.js";
@@ -45,7 +47,9 @@ const app = {
   owns: new Map(), // model of a panel -> these tracks
   own: null, // those of the panel that was clicked last
   waiting: [], // points without a track there
-  replaced: new Set(), // ids of presets' tracks that are not shown
+  replaced: new Set(), // ids of presets' tracks that have been corrected or removed
+  gridShown: true, // whether the tracks that the run has placed are drawn
+  undrawn: new Set(), // ids of presets' tracks that are replaced or hidden
   marked: new Set(), // ids of the chosen tracks
   preset: null, // the one whose track was chosen last
   under: null, // the preset whose panel was clicked last
@@ -154,6 +158,7 @@ const app = {
       rows.tick();
       timeline.tick();
       curves.tick();
+      app.differences.tick();
       choice.draw();
       tools.draw();
       app.objects.draw();
@@ -176,6 +181,11 @@ const app = {
     const drawn = [...app.results.values()].flatMap((tracks) => tracks.ids).filter((id) => !app.replaced.has(id));
     const present = new Set([...points.list.map((point) => point.id), ...drawn]);
     app.marked = new Set([...app.marked].filter((id) => present.has(id)));
+    const mine = new Set(points.list.map(({ id }) => id));
+    const automatic = drawn.filter((id) => inGrid(id) || !mine.has(id));
+    app.undrawn = new Set([...app.replaced, ...(app.gridShown ? [] : automatic.filter((id) => !app.marked.has(id)))]);
+    Object.assign($("grid"), { hidden: !automatic.length, ariaPressed: String(app.gridShown) });
+    app.differences.update();
     for (const part of app.listed) part.update();
     rows.update();
     for (const button of $("tools").children) button.ariaPressed = String(button.id === app.tool);
@@ -207,6 +217,13 @@ const app = {
     app.update();
     if (points.untracked) app.follower.again();
     points.untracked = false;
+  },
+
+  // Call this when the connection to the server has been lost, or has come back.
+  connection({ offline, unsent }) {
+    $("offline").hidden = !offline;
+    $("unsent").hidden = !unsent;
+    if (!offline) app.follower.again();
   },
 
   keep: () => videos.keep(),
@@ -267,6 +284,7 @@ const timeline = new Timeline(app);
 const actions = new Actions(app, choice);
 const curves = new Curves($("curves"), app);
 const tools = new Tools(app, actions);
+app.differences = new Differences(app);
 app.objects = new Objects(app, actions);
 app.paint = new Paint(app, actions);
 app.listed = [app.objects, app.paint];

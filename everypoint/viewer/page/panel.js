@@ -113,7 +113,7 @@ export class Panel {
     const handle = (app.part?.handles ?? app.study.handles(app.t)).find(({ xy }) => Math.hypot(xy[0] - x, xy[1] - y) < reach);
     if (handle) return handle;
     if (app.part) return app.paint.under([x, y]);
-    for (const [tracks, without] of [[this.own, undefined], [app.results.get(this.preset), app.replaced]]) {
+    for (const [tracks, without] of [[this.own, undefined], [app.results.get(this.preset), app.undrawn]]) {
       const n = tracks ? nearest(tracks, app.t, x, y, reach, without) : -1;
       if (n >= 0) return { tracks, n, id: tracks.ids[n], xy: placeOf(tracks, n, app.t) };
     }
@@ -237,8 +237,9 @@ export class Panel {
     const results = app.results.get(this.preset);
     const radius = (tracks) => Math.min(Math.max(0.16 * Math.sqrt(frame[2] * frame[3] / Math.max(tracks.count, 1)), 2.2), 5);
     const look = { trail: app.study.plane?.look === "still" ? 0 : app.trail, chosen: app.marked };
-    if (results) drawTracks(context, results, app.t, view, { ...look, radius: radius(results), without: app.replaced });
+    if (results) drawTracks(context, results, app.t, view, { ...look, radius: radius(results), without: app.undrawn });
     drawTracks(context, this.own, app.t, view, { ...look, others: 1, radius: own });
+    app.differences.draw(context, view, this, results ? radius(results) : own);
     drawNames(context, shown, own);
     for (const tracks of [results, this.own]) if (tracks) this.drawTruth(context, view, tracks);
     if (this.press?.moved && !this.press.found?.drag) this.drawPress(context, view);

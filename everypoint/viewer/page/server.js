@@ -3,7 +3,7 @@
 const answer = async (response) => {
   if (response.ok) return response;
   const { error, stopped } = await response.json().catch(() => ({}));
-  if (response.status === 404) throw new Error("The server does not know this page. If it was restarted, open the address that it has printed.");
+  if (response.status === 404) throw Object.assign(new Error("The server does not know this page. If it was restarted, open the address that it has printed."), { unknown: true });
   throw Object.assign(new Error(error ?? "This is a bug in everypoint; the terminal shows its traceback."), { stopped });
 };
 

@@ -23,6 +23,7 @@ export class Videos {
     addEventListener("pagehide", () => this.flush({ keepalive: true }));
     addEventListener("beforeunload", (event) => { if (this.unsafe) event.preventDefault(); });
     document.addEventListener("visibilitychange", () => app.document?.plan(0));
+    $("elsewhere").querySelector("button").addEventListener("click", () => { $("elsewhere").hidden = true; });
     addEventListener("resize", () => { if (app.about) this.arrange(); });
   }
 
@@ -104,6 +105,9 @@ export class Videos {
     $("panels").style.setProperty("--aspect", about.aspect ?? 1);
     $("depth").hidden = !about.models.length;
     $("mask").hidden = !about.mask;
+    $("offline").hidden = true;
+    $("elsewhere").hidden = !saved.elsewhere?.length;
+    $("elsewhere").firstChild.textContent = saved.elsewhere?.join("\n");
     $("save").title = about.file ? "Save points, objects and paint beside the video (Ctrl+S)" : "The source of this video is missing, so nothing can be saved beside it";
     this.listPresets();
     if ([...$("format").options].some(({ value }) => value === saved.export?.kind)) $("format").value = saved.export.kind;

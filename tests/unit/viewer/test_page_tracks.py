@@ -296,6 +296,23 @@ def test_an_edit_arrives_once_the_connection_is_back(visit):
     assert [point["name"] for point in server.saved] == ["point-1"]
 
 
+@pytest.mark.parametrize("answer", [lambda route: route.abort(), lambda route: route.fulfill(status=404)])
+def test_edits_are_refused_while_the_server_is_stopped_or_has_another_address(visit, answer):
+    page = visit(faked.Faked())
+    page.mouse.click(*at(page, 20, 24))
+    expect(page.locator("#left")).to_contain_text("final in")
+    page.route("**/document", answer)
+    expect(page.locator("#offline")).to_be_visible()
+    page.keyboard.press("Delete")
+    page.mouse.click(*at(page, 40, 10))
+    expect(page.locator("#message")).to_contain_text("not applied")
+    expect(page.locator("#rows .name")).to_have_text(["point-1"])
+    page.unroute("**/document")
+    expect(page.locator("#offline")).to_be_hidden()
+    page.mouse.click(*at(page, 40, 10))
+    expect(page.locator("#rows .name")).to_have_count(2)
+
+
 def test_a_video_that_cannot_be_read_is_explained_as_long_as_it_is_chosen(visit):
     server = faked.Faked()
     server.state = {"stage": "failed", "error": "clip.mp4 is <b>no</b> video."}
