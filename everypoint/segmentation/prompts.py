@@ -6,7 +6,6 @@ import bisect
 import hashlib
 import itertools
 import logging
-import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from types import MappingProxyType
@@ -22,6 +21,7 @@ from everypoint.marks.reading import read_marks
 from everypoint.marks.saving import write_marks
 from everypoint.marks.shapes import mask_of
 from everypoint.points.query_rows import outside_frame
+from everypoint.segmentation.numbering import numbers_of
 from everypoint.video.paths import shown
 
 __all__ = ["Mark", "Marked", "Prompt", "digest", "nothing_found", "objects_of", "read_marks", "write_marks"]
@@ -71,7 +71,7 @@ class Marked(NamedTuple):
 def objects_of(marks: Sequence[Mark], drawn: Mapping[int, np.ndarray], meta: VideoMeta, frames: int) -> list[Marked]:
     """The objects of marks and of label images [H, W] by frame in use, in the order of their numbers.
 
-    Names get the free numbers in the order of their first marks. An empty image tells that no object is in its frame.
+    :func:`numbers_of` gives the numbers. An empty image tells that no object is in its frame.
     Marks in those of the source's ``frames`` that are not in use are left out with a warning.
 
     Raises :class:`InputError` for a mark outside the frame or the video.
@@ -93,9 +93,7 @@ def objects_of(marks: Sequence[Mark], drawn: Mapping[int, np.ndarray], meta: Vid
     if len(present) > MOST_OBJECTS:
         why = f"it has {len(present)}, and up to {MOST_OBJECTS} can be segmented"
         raise InputError(f"{meta.name} has too many objects", why, "remove some, or use fewer frames")
-    numbers = {name: int(name) for name in rows if re.fullmatch("[1-9][0-9]{0,9}", name) and int(name) < 2**31}
-    free = itertools.filterfalse(set(numbers.values()).__contains__, itertools.count(1))
-    found = [Marked(numbers.get(name) or next(free), name, masks.get(name, {})) for name in rows]
+    found = [Marked(number, name, masks.get(name, {})) for name, number in numbers_of(marks, masks).items()]
     found = [_with_marks(one, rows[one.name], meta, used) for one in found if one.name in present]
     return sorted(found, key=lambda one: one.number)
 

@@ -66,11 +66,12 @@ class SentPaint(PaintOptions):
 
 
 def opening(asked: Asked) -> Any:
-    """What a tab starts with besides the document: its last view, and the points that presets have tracked."""
+    """What a tab starts with: its last view, the points that presets have tracked, and unsaved work in other frames."""
     video = asked.video
     names = {item["name"] for item in video.work.document.of_kind("point").values()}
     made = points_data([point for point in video.run.points() if point.id in names])
-    return {"made": made, "kept": video.kept.page, "export": video.kept.last_export}
+    elsewhere = video.work.unsaved_elsewhere()
+    return {"made": made, "kept": video.kept.page, "export": video.kept.last_export, "elsewhere": elsewhere}
 
 
 def exchange(asked: Asked) -> Any:

@@ -6,12 +6,13 @@ import itertools
 import secrets
 import threading
 from collections import deque
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, Protocol
 
 from everypoint.artifacts.notes import warnings
 from everypoint.errors import EverypointError, InputError
-from everypoint.viewer.document.items import Change, Item, content
+from everypoint.segmentation.numbering import numbers_of, with_numbers
+from everypoint.viewer.document.items import Change, Item, content, marks_of, object_items
 from everypoint.viewer.document.merge import merged
 from everypoint.viewer.document.recovery import Recovery
 
@@ -38,10 +39,16 @@ class Store(Protocol):
 
 
 class Document:
-    """Starts with the files of ``stores``, which are by kind, and with the unsaved work in ``recovery``."""
+    """Starts with the files of ``stores``, which are by kind, and with the unsaved work in ``recovery``.
 
-    def __init__(self, stores: Mapping[str, Store], recovery: Recovery) -> None:
+    ``drawn`` returns the names of the objects in drawn masks, which are no items.
+    """
+
+    def __init__(
+        self, stores: Mapping[str, Store], recovery: Recovery, drawn: Callable[[], Collection[str]] = tuple
+    ) -> None:
         self._stores = stores
+        self._drawn = drawn
         self._recovery = recovery
         self._lock = threading.RLock()
         self._items: dict[str, Item | None] = {}  # a deleted one keeps its place, for undo
@@ -147,13 +154,26 @@ class Document:
 
     def _apply(self, changes: Sequence[Change]) -> Step:
         old = dict(self._items)
+        objects = self.of_kind("object")
         for key, before, after in changes:
             self._put(key, item := merged(before, after, old.get(key)))
             if item and not after:
                 self._note(f"{item['name']} stays, because it has been changed elsewhere.")
         self._name_apart({key: item for key, item in old.items() if item})
+        if objects and objects != self.of_kind("object"):
+            self._keep_numbers(objects)
         self._keep()
         return [Change(key, old.get(key), item) for key, item in self._items.items() if item != old.get(key)]
+
+    def _keep_numbers(self, before: Mapping[str, Item]) -> None:
+        """Let the objects keep the numbers, and so the colours, that they had before an edit."""
+        after, drawn = self.of_kind("object"), self._drawn()
+        old = numbers_of(marks_of(before.values()), drawn)
+        wanted = {item["name"]: old[before[key]["name"]] for key, item in after.items() if key in before}
+        numbered = object_items(with_numbers(marks_of(after.values()), wanted, drawn))
+        for (key, item), new in zip(after.items(), numbered, strict=True):
+            if new["marks"] != item["marks"]:
+                self._put(key, item | new)
 
     def _put(self, key: str, item: Item | None) -> None:
         self._items[key] = item

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +16,7 @@ from everypoint.marks.saving import marks_file, update_marks
 from everypoint.points.labels import Labels
 from everypoint.points.queries_csv import Place, measure_file, queries_file, queries_of, writable_file, write_tracks
 from everypoint.points.reading import read_labels
+from everypoint.segmentation.numbering import numbers_of, with_numbers
 from everypoint.video.discover import Entry
 from everypoint.video.paths import shown
 from everypoint.viewer.document.items import (
@@ -150,10 +151,14 @@ def checked_measure(options: Any) -> dict[str, Any]:
 
 
 class MarksFile(Sidecar):
-    """``NAME.objects.csv``, or a detector's file until the first Save."""
+    """``NAME.objects.csv``, or a detector's file until the first Save. ``drawn`` is that of the document."""
 
     _rows: Sequence[Mark] = ()
     checked = staticmethod(checked_object)
+
+    def __init__(self, entry: Entry | None, meta: VideoMeta, drawn: Callable[[], Collection[str]] = tuple) -> None:
+        super().__init__(entry, meta)
+        self._drawn = drawn
 
     def _path_of(self, entry: Entry) -> Path:
         return marks_file(entry)
@@ -167,7 +172,9 @@ class MarksFile(Sidecar):
     def write(self, before: Sequence[Item], after: Sequence[Item]) -> str:
         """Write the marks that have changed."""
         entry = self._source("objects")
-        return shown(update_marks(marks_file(entry), self._rows, self._in_order(after), self._meta, entry).name)
+        drawn = self._drawn()
+        marks = with_numbers(self._in_order(after), numbers_of(marks_of(after), drawn), drawn)  # order sets numbers
+        return shown(update_marks(marks_file(entry), self._rows, marks, self._meta, entry).name)
 
     def _in_order(self, items: Sequence[Item]) -> list[Mark]:
         """Marks in the order of the file, whose objects may alternate. A new one follows the one that preceded it."""

@@ -84,6 +84,7 @@ class SentMark(BaseModel, allow_inf_nan=False):
     answer: Annotated[int, Field(ge=1, le=3)] = 1
     ends: bool = False
     segmentation: str = ""
+    mask_number: Annotated[int, Field(ge=1, lt=10**9)] | None = None
 
     def mark(self) -> Mark:
         """The same in the type of the library."""
@@ -134,6 +135,8 @@ def object_items(marks: Iterable[Mark]) -> list[Item]:
     found: dict[str, list[Item]] = {}
     for mark in marks:
         fields = mark._asdict()
+        if mark.mask_number is None:  # as in the unsaved work of earlier releases, which must equal what is read
+            del fields["mask_number"]
         found.setdefault(fields.pop("object"), []).append(fields)
     return [{"kind": "object", "name": name, "marks": own} for name, own in found.items()]
 

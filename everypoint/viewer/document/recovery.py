@@ -2,22 +2,34 @@
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import logging
 import shutil
 from collections.abc import Sequence
 from pathlib import Path
+from typing import NamedTuple
 
 from everypoint.artifacts import atomic
 from everypoint.errors import EverypointError, ResourceError
 from everypoint.video.paths import bytes_of
-from everypoint.viewer.document.items import Item
+from everypoint.viewer.document.items import Item, content
 
 CHANGES = "changes.json"
+ORIGIN = "origin.json"
 
 Pair = tuple[Item | None, Item | None]  # as it is saved, and as it is in the page
 
 logger = logging.getLogger(__name__)
+
+
+class Origin(NamedTuple):
+    """The frames in which changes were made."""
+
+    video: str  # a digest of its path and frame size
+    start: int
+    stride: int
+    frames: int
 
 
 class Images(dict[str, bytes]):
@@ -33,8 +45,11 @@ class Images(dict[str, bytes]):
 class Recovery:
     """The changes of one video. Without a ``folder`` nothing is kept. ``former`` has those of an earlier release."""
 
-    def __init__(self, folder: Path | None, images: Images, former: Sequence[Pair] = ()) -> None:
+    def __init__(
+        self, folder: Path | None, images: Images, former: Sequence[Pair] = (), origin: Origin | None = None
+    ) -> None:
         self._folder = folder
+        self._origin = origin
         self._images = images
         self._former = former
         self._written: Sequence[Pair] = []
@@ -60,6 +75,20 @@ class Recovery:
         self._written = [(saved, item) for saved, item in kept["changes"]]
         return list(self._written)
 
+    def other_ranges(self) -> list[Origin]:
+        """The other ranges of the same video that have unsaved work."""
+        if self._folder is None or self._origin is None:
+            return []
+        found = []
+        for path in self._folder.parent.glob(f"*/{ORIGIN}"):
+            with contextlib.suppress(EverypointError):  # another viewer may just have saved that work
+                origin = Origin(*atomic.read_json(path))
+                if origin.video == self._origin.video and origin != self._origin:
+                    changes = atomic.read_json(path.with_name(CHANGES))["changes"]
+                    if any(content(saved) != content(item) for saved, item in changes):
+                        found.append(origin)
+        return sorted(found)
+
     def write(self, pairs: Sequence[Pair]) -> None:
         """Replace the kept changes. The page works without that, but then warns before it is closed."""
         if self._folder is None or pairs == self._written:
@@ -82,6 +111,8 @@ class Recovery:
         present = set(folder.glob("*.image"))
         for path in needed - present:
             atomic.write_bytes(path, self._images[path.stem])
+        if self._origin and not (folder / ORIGIN).exists():
+            atomic.write_json(folder / ORIGIN, self._origin)
         atomic.write_json(folder / CHANGES, {"changes": pairs, "migrated": self._migrated})
         for path in present - needed:
             path.unlink(missing_ok=True)

@@ -122,7 +122,7 @@ export class Objects extends Listed {
     app.play(false);
     const rounded = Object.entries(place).map(([key, value]) => [key, key === "inside" ? value : Number(value.toFixed(1))]);
     const mark = { ...BLANK, t: app.number(), ...Object.fromEntries(rounded) };
-    const numbers = [...this.entries.values(), ...this.rows].map(({ name, number }) => number ?? (/^\d+$/.test(name) ? Number(name) : 0));
+    const numbers = [...this.entries.values(), ...this.rows].map(({ name, number, marks: all }) => number ?? (/^\d+$/.test(name) ? Number(name) : all.find((one) => one.mask_number)?.mask_number ?? 0));
     const row = this.row ?? { key: `object:${unique()}`, name: String(Math.max(this.entries.size, ...numbers) + 1) };
     const replaced = (other) => other.t === mark.t && (other.ends || (mark.x2 !== null && other.x2 !== null));
     this.chosen = row.key;

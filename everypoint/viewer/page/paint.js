@@ -69,7 +69,7 @@ export class Paint extends Listed {
 
   clear(hidden) {
     super.clear(hidden);
-    Object.assign(this, { pictures: new Map(), results: new Map(), defaults: null, dragged: null, awaited: false });
+    Object.assign(this, { pictures: new Map(), colours: new Map(), results: new Map(), defaults: null, dragged: null, awaited: false });
   }
 
   toggle() {
@@ -82,12 +82,13 @@ export class Paint extends Listed {
   update() {
     const { app, state } = this;
     const address = app.address("/paint");
-    this.rows = [...this.entries].filter(([, { frame }]) => app.frameOf(frame) !== null).map(([key, item], k) => {
+    this.rows = [...this.entries].filter(([, { frame }]) => app.frameOf(frame) !== null).map(([key, item]) => {
       const t = app.frameOf(item.frame);
       const { id, present = [], final = false } = state?.rows[key] ?? {};
       const images = id && (this.results.get(id) ?? new Frames(app.frames.count, (s) => `${address}/${s}.png?result=${id}`, app.draw, HELD));
       if (!this.pictures.has(item.image)) this.pictures.set(item.image, Object.assign(new Image(), { onload: app.draw, src: `${address}/images/${item.image}` }));
-      return { key, item, name: item.name, colour: COLOURS[k % COLOURS.length], t, marks: [{ t, visible: true }], id, images, present, final };
+      if (!this.colours.has(key)) this.colours.set(key, COLOURS[this.colours.size % COLOURS.length]);
+      return { key, item, name: item.name, colour: this.colours.get(key), t, marks: [{ t, visible: true }], id, images, present, final };
     });
     this.results = new Map(this.rows.map(({ id, images }) => [id, images]));
     if (this.on && !this.defaults) {

@@ -4,6 +4,7 @@ import csv
 import itertools
 import json
 import random
+from dataclasses import replace
 
 import numpy as np
 import pytest
@@ -235,3 +236,17 @@ def test_drawn_paint_becomes_the_first_layer_and_its_file_stays(start, tmp_path)
     document.save()
     assert not start().document.of_kind("paint")
     assert drawn.read_bytes() == png(7)
+
+
+def test_unsaved_work_in_another_range_is_announced_until_it_is_saved(start, tmp_path):
+    video = Video("clip", entry=only_entry(tmp_path / "clip"))
+    part = Work(video, replace(META, start=10, frames=3), Kept(["part"]))
+    part.document.edit([Change("point:a", None, new_item(part, "point", "a", 1) | {"view": {"colour": "red"}})])
+    assert start().unsaved_elsewhere() == [
+        "Frames 10 to 12 have unsaved work. To see it, open the video with --start 10 --max-frames 3."
+    ]
+    assert not part.unsaved_elsewhere()
+    other = replace(video, entry=replace(video.entry, path=tmp_path / "other"))
+    assert not Work(other, META, Kept(["other"])).unsaved_elsewhere()
+    part.document.save()
+    assert not start().unsaved_elsewhere()
