@@ -8,18 +8,25 @@ this module replaces the functions by checked versions, never calls classes, and
 from __future__ import annotations
 
 import contextlib
+import functools
 import itertools
+import math
 import os
 import pickle
 import pickletools
 import re
-from typing import Any, ClassVar, NoReturn
+from collections.abc import Callable
+from typing import Any, BinaryIO, ClassVar, NoReturn
 
 import numpy as np
 from numpy._core.multiarray import _reconstruct
 from numpy._core.numeric import _frombuffer
 
+from everypoint.artifacts.stored_arrays import StoredArray, StoredBytes
 from everypoint.errors import InputError
+
+LARGE_BYTES = 4096  # from this size on, `index_arrays_pickle` leaves data in the file
+_MEMO_DEPTH = 64  # an array is among the last entries of the memo when its state is set
 
 # Numbers, booleans, bytes, text and Python objects (such as lists of these); no structured or void types.
 _PLAIN_DTYPE = re.compile(r"[<>|=]?([biufc]\d{1,2}|[SU]\d{1,8}|O8?|\?)")
@@ -68,6 +75,10 @@ def _encode(text: str, encoding: str = "latin1") -> bytes:
     return text.encode("latin-1")
 
 
+def _text(data: bytes) -> str:
+    return data.decode("utf-8", "surrogatepass")
+
+
 def _no_bytes() -> bytes:
     """An empty byte string as protocol 2 stores it: as a call of ``bytes`` without arguments."""
     return b""
@@ -75,6 +86,7 @@ def _no_bytes() -> bytes:
 
 _ALLOWED: dict[tuple[str, str], Any] = {
     ("numpy", "ndarray"): np.ndarray,  # only an argument of _reconstruct, never called
+    ("mediapy", "_VideoArray"): np.ndarray,  # RoboTAP's videos: a subclass with the state of a plain array
     ("numpy", "dtype"): _dtype,
     ("_codecs", "encode"): _encode,
     ("builtins", "bytes"): _no_bytes,
@@ -125,6 +137,79 @@ class _ArraysUnpickler(pickle._Unpickler):
         dispatch[_opcode[0]] = load_refused
 
 
+class _IndexUnpickler(_ArraysUnpickler):
+    """The same, but it seeks past large bytes and arrays, and returns their places in the file instead."""
+
+    dispatch: ClassVar = dict(_ArraysUnpickler.dispatch)
+
+    def __init__(self, file: BinaryIO) -> None:
+        super().__init__(file)
+        self._file = file
+        self._stored = functools.partial(StoredBytes, os.path.abspath(file.name), os.fstat(file.fileno()).st_mtime_ns)
+
+    def load_frame(self) -> None:
+        self.read(8)  # A frame only tells how much can be buffered. Without buffers, `tell` gives an opcode's place.
+
+    def load_data(self, length_bytes: int, convert: Callable[[bytes], Any]) -> None:
+        length = int.from_bytes(self.read(length_bytes), "little")
+        if length < LARGE_BYTES:
+            self.append(convert(self.read(length)))
+            return
+        self.append(self._stored(self._file.tell(), length, is_text=convert is _text))
+        self._file.seek(length, os.SEEK_CUR)  # in a truncated file, the next opcode is missing
+
+    def load_reduce(self) -> None:
+        function, arguments = self.stack[-2:]
+        if function is _encode and isinstance(arguments[0], StoredBytes):
+            _encode("", *arguments[1:])
+            self.stack[-2:] = [arguments[0]]
+        elif function is _scalar and isinstance(arguments[1], StoredBytes):  # a long string of bytes
+            self.stack[-2:] = [arguments[1]]
+        elif function is _from_buffer and isinstance(arguments[0], StoredBytes):
+            data, dtype, shape, order = arguments[:4]
+            array = _stored_array(data, shape, dtype, order == "C", lambda read: _from_buffer(read, *arguments[1:]))
+            self.stack[-2:] = [array]
+        else:
+            super().load_reduce()
+
+    def load_build(self) -> None:
+        target, state = self.stack[-2:]
+        if type(target) is not np.ndarray or not isinstance(state[-1], StoredBytes):
+            super().load_build()
+            return
+        _, shape, dtype, is_fortran, data = state
+
+        def build(read: bytes) -> np.ndarray:
+            array = np.empty(0)
+            array.__setstate__((*state[:4], read))
+            return array
+
+        self.stack[-2:] = [_stored_array(data, shape, dtype, not is_fortran, build)]
+        latest = itertools.islice(reversed(self.memo), _MEMO_DEPTH)
+        self.memo.update({key: self.stack[-1] for key in latest if self.memo[key] is target})
+
+    dispatch[pickle.FRAME[0]] = load_frame
+    dispatch[pickle.REDUCE[0]] = load_reduce
+    dispatch[pickle.BUILD[0]] = load_build
+    dispatch[pickle.BINBYTES[0]] = functools.partial(load_data, length_bytes=4, convert=bytes)
+    dispatch[pickle.BINBYTES8[0]] = functools.partial(load_data, length_bytes=8, convert=bytes)
+    dispatch[pickle.BYTEARRAY8[0]] = functools.partial(load_data, length_bytes=8, convert=bytearray)
+    dispatch[pickle.BINUNICODE[0]] = functools.partial(load_data, length_bytes=4, convert=_text)
+
+
+def _stored_array(
+    data: StoredBytes, shape: Any, dtype: Any, is_c_order: bool, build: Callable[[bytes], np.ndarray]
+) -> StoredArray:
+    """An array whose stated type and shape fit its data."""
+    has_shape = isinstance(shape, tuple) and all(isinstance(side, int) and side > 0 for side in shape)
+    if not has_shape or not isinstance(dtype, np.dtype) or dtype.hasobject:
+        _refuse("it creates an array in an unusual way")
+    size = math.prod(shape) * dtype.itemsize
+    if not size <= data.length <= (2 * size if data.is_text else size):  # UTF-8 has two bytes for values above 127
+        _refuse("an array does not have the size that it states")
+    return StoredArray(data, shape, dtype, is_c_order, build)
+
+
 def _check_dtype_state(dtype: np.dtype, state: Any) -> None:
     """Refuse a dtype state with more than a byte order and, for strings, a size."""
     if not isinstance(state, tuple) or len(state) not in (8, 9) or state[0] not in (3, 4):
@@ -149,13 +234,25 @@ def load_arrays_pickle(path: str | os.PathLike[str]) -> Any:
 
     Raises :class:`InputError` for a damaged file, and for any other content before any of it runs.
     """
+    return _load(path, _ArraysUnpickler)
+
+
+def index_arrays_pickle(path: str | os.PathLike[str]) -> Any:
+    """Read the structure of such a pickle, in a time and memory that do not depend on the size of its arrays.
+
+    Large arrays become :class:`StoredArray`, and large strings of bytes :class:`StoredBytes`.
+    """
+    return _load(path, _IndexUnpickler)
+
+
+def _load(path: str | os.PathLike[str], unpickler: type[_ArraysUnpickler]) -> Any:
     try:
         with open(path, "rb") as file:
             if not file.peek().startswith(np.lib.format.MAGIC_PREFIX):
-                return _ArraysUnpickler(file).load()
+                return unpickler(file).load()
             np.lib.format.read_magic(file)  # numpy.save of a dict: a header, then the pickle of an array around it
             np.lib.format.read_array_header_1_0(file)
-            return _ArraysUnpickler(file).load().item()
+            return unpickler(file).load().item()
     except OSError as error:
         raise InputError(f"{path} cannot be opened", str(error), "check the path") from error
     except Exception as error:  # a hostile or damaged pickle can raise anything while it is parsed

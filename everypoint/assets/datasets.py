@@ -2,16 +2,31 @@
 
 from __future__ import annotations
 
+import contextlib
+import contextvars
 import os
+import shlex
+from collections.abc import Iterator
 from pathlib import Path
 
 from everypoint.assets import cache
-from everypoint.assets.fetch import fetch_asset
+from everypoint.assets.fetch import fetch_asset, is_at_hand
 from everypoint.assets.registry import Asset, registry
 from everypoint.assets.unpack import LAYOUTS, unpack, unpacked_files
 from everypoint.errors import AssetError, InputError, nearest
 
 UNPACKED = "unpacked"
+_may_download = contextvars.ContextVar("may_download", default=True)
+
+
+@contextlib.contextmanager
+def downloads_allowed(allowed: bool) -> Iterator[None]:
+    """Within the body, a data set that is not in the cache is downloaded only if ``allowed``. A dry run forbids it."""
+    token = _may_download.set(allowed)
+    try:
+        yield
+    finally:
+        _may_download.reset(token)
 
 
 def dataset_path(value: str | os.PathLike[str], folder: str | os.PathLike[str] | None = None) -> Path:
@@ -67,6 +82,13 @@ def _unpacked(item: Asset, folder: str | os.PathLike[str] | None) -> list[Path]:
     files = unpacked_files(root)
     if files is not None:
         return files
+    if not _may_download.get() and not is_at_hand(item, folder):
+        where = f"--folder {shlex.quote(os.fspath(folder))} " if folder else ""
+        raise AssetError(
+            f"the videos of {item.name} are not known yet",
+            "the data set is not in the cache, and a dry run downloads nothing",
+            f"run `everypoint assets fetch {where}{item.name}` first",
+        )
     fetch_asset(item, folder)
     with cache.locked(root):
         return unpacked_files(root) or unpack(archive, root, LAYOUTS[item.unpack or "pickles"])

@@ -17,6 +17,7 @@ from everypoint.plan.selection import is_selection, selected_videos
 from everypoint.plan.videos import SHOT, Videos
 from everypoint.video import badja
 from everypoint.video.discover import discover
+from everypoint.video.paths import VIDEO_SUFFIXES, is_image_name
 
 CACHE = ".snakemake/everypoint"  # in the working directory: what plans remember
 OF_SHOTS = {"max_side", "resize"}  # options of frames that a shot may have for itself
@@ -85,8 +86,19 @@ def _sources(config: Config) -> tuple[Path | None, Path | None]:
     from everypoint.assets.datasets import dataset_path
 
     dataset = Path(dataset_path(config.dataset, expanded(config.assets)))
-    if dataset.is_file() or any(dataset.glob("*_of_*.pkl")) or (dataset / badja.FOLDER).is_dir():
+    if dataset.is_file() or _has_shards(dataset) or (dataset / badja.FOLDER).is_dir():
         return videos, dataset
     if videos is not None:
         raise ConfigError(f"data set {config.dataset} is a folder of images", cure="set videos to null beside it")
     return dataset, None
+
+
+def _has_shards(folder: Path) -> bool:
+    """Whether a folder holds a data set's pickles, and not videos with a stray pickle beside them."""
+    if any(folder.glob("*_of_*.pkl")) or any(folder.glob("robotap_split*.pkl")):
+        return True
+    return any(folder.glob("*.pkl")) and not any(map(_may_be_footage, folder.iterdir()))
+
+
+def _may_be_footage(path: Path) -> bool:
+    return path.is_dir() or path.suffix.lower() in VIDEO_SUFFIXES or is_image_name(path.name)

@@ -1,15 +1,20 @@
-"""Read videos from TAP-Vid pickles: a dict (DAVIS, RoboTAP), a list (RGB-Stacking), or shards of either (Kinetics)."""
+"""Read videos from TAP-Vid pickles: a dict (DAVIS, RoboTAP), a list (RGB-Stacking), or shards of either (Kinetics).
+
+These pickles have gigabytes. Only their structure is loaded, and frames are read from the file one at a time.
+"""
 
 from __future__ import annotations
 
 import functools
 import hashlib
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import numpy as np
 
-from everypoint.artifacts.pickles import load_arrays_pickle
+from everypoint.artifacts.pickles import index_arrays_pickle
+from everypoint.artifacts.stored_arrays import StoredArray, StoredBytes
 from everypoint.errors import InputError
 from everypoint.video.cache import of_files, stamp_of
 from everypoint.video.image_header import image_size
@@ -18,21 +23,35 @@ from everypoint.video.paths import shown
 FARTHEST = 2.0  # of a visible point; some data sets have a few just outside the frame
 
 
+class EncodedFrames(Sequence):
+    """The encoded images of a video, which are read from the pickle on demand."""
+
+    def __init__(self, stored: Any) -> None:
+        self._stored = stored
+
+    def __len__(self) -> int:
+        return len(self._stored)
+
+    def __getitem__(self, index: int) -> bytes:
+        frame = self._stored[index]
+        return frame.read() if isinstance(frame, StoredBytes) else frame
+
+
 class Item(NamedTuple):
     """One video of a TAP-Vid file with its ground truth."""
 
-    video: Any  # uint8 [T, H, W, 3], or T encoded images (bytes)
+    video: Any  # T frames by index: uint8 [H, W, 3], or encoded images (bytes)
     points: np.ndarray  # float32 [N, T, 2], raster (x, y) divided by the frame's (width, height)
     occluded: np.ndarray  # bool [N, T]
 
     def source_hash(self) -> str:
         """Hex sha256 of the frames and annotations."""
         digest = hashlib.sha256()
-        for part in (*(self.video if not _is_frames(self.video) else [self.video]), self.points, self.occluded):
-            if isinstance(part, np.ndarray):
+        for part in (self.video, self.points, self.occluded):
+            if isinstance(part, (np.ndarray, StoredArray)):
                 digest.update(f"{part.dtype} {part.shape};".encode())
-                part = np.ascontiguousarray(part)
-            digest.update(part)
+            for row in part:
+                digest.update(np.ascontiguousarray(row) if isinstance(row, np.ndarray) else row)
         return digest.hexdigest()
 
 
@@ -52,7 +71,7 @@ def pickles_of(dataset: Path) -> list[Path]:
 def index_of(path: Path, cache_folder: Path | None = None) -> list[str]:
     """The keys of a TAP-Vid pickle: those of a dict in order, or "0", "1", ... for a list.
 
-    Reading them means reading the whole file, so keys and sizes are remembered in ``cache_folder`` until it changes.
+    Keys and sizes are remembered in ``cache_folder`` until the file changes.
     """
     return list(sizes_of(path, cache_folder))
 
@@ -72,8 +91,7 @@ def _size(entry: Any) -> list[int] | None:
     video = entry.get("video") if isinstance(entry, dict) else None
     if _is_frames(video):
         return [int(side) for side in video.shape[:3]]
-    first = video[0] if isinstance(video, (list, tuple, np.ndarray)) and len(video) else None
-    size = image_size(first) if isinstance(first, bytes) else None
+    size = image_size(EncodedFrames(video)[0]) if _is_encoded(video) else None
     return [len(video), *size] if size else None
 
 
@@ -91,8 +109,8 @@ def _load_item(path: Path, key: str, stamp: tuple[int, ...]) -> Item:
 
 
 def entries_of(path: Path) -> dict[str, Any]:
-    """The videos of a TAP-Vid pickle by key, unchecked."""
-    data = load_arrays_pickle(path)
+    """The videos of a TAP-Vid pickle by key, unchecked. Large arrays are read by ``numpy.asarray``."""
+    data = index_arrays_pickle(path)
     if isinstance(data, dict) and data and all(isinstance(key, str) for key in data):
         return data
     if isinstance(data, (list, tuple)) and data:
@@ -101,7 +119,16 @@ def entries_of(path: Path) -> dict[str, Any]:
 
 
 def _is_frames(video: Any) -> bool:
-    return isinstance(video, np.ndarray) and video.dtype == np.uint8 and video.ndim == 4 and video.shape[3] == 3
+    is_array = isinstance(video, (np.ndarray, StoredArray))
+    return is_array and video.dtype == np.uint8 and video.ndim == 4 and video.shape[3] == 3
+
+
+def _is_encoded(video: Any) -> bool:
+    """Whether a video consists of one or more strings of bytes."""
+    if isinstance(video, StoredArray):
+        return video.dtype.kind == "S" and video.ndim == 1
+    is_sequence = isinstance(video, (list, tuple)) or (isinstance(video, np.ndarray) and video.ndim == 1)
+    return is_sequence and len(video) > 0 and all(isinstance(frame, (bytes, StoredBytes)) for frame in video)
 
 
 def _checked(name: str, entry: Any) -> Item:
@@ -109,9 +136,9 @@ def _checked(name: str, entry: Any) -> Item:
         raise InputError(f"{name} is not a TAP-Vid video", "it needs video, points and occluded")
     video = entry["video"]
     if not _is_frames(video):
-        video = list(video) if isinstance(video, (list, tuple, np.ndarray)) else []
-        if not video or not all(isinstance(frame, bytes) for frame in video):
+        if not _is_encoded(video):
             raise InputError(f"{name} cannot be used", "its video is neither uint8 [T, H, W, 3] nor encoded images")
+        video = EncodedFrames(video)
     points, occluded = check_annotations(name, entry["points"], entry["occluded"])
     if points.shape[1] != len(video):
         raise InputError(f"{name} cannot be used", f"it has {len(video)} frames and points for {points.shape[1]}")

@@ -9,7 +9,8 @@ import pickletools
 import numpy as np
 import pytest
 
-from everypoint.artifacts.pickles import load_arrays_pickle
+from everypoint.artifacts.pickles import index_arrays_pickle, load_arrays_pickle
+from everypoint.artifacts.stored_arrays import StoredArray
 from everypoint.errors import InputError
 from tests.shared import shared
 
@@ -232,3 +233,56 @@ def test_a_file_that_is_no_pickle_is_said_to_be_none(tmp_path, content):
     with pytest.raises(InputError) as error:
         load_arrays_pickle(tmp_path / "d.pkl")
     assert error.value.why == "it is damaged or not a pickle"
+
+
+# ------------------------------------------------------------------------------------ arrays that stay in the file
+
+
+def large_arrays() -> dict:
+    random = np.random.default_rng(1)
+    frames = random.integers(0, 256, (5, 30, 20, 3), np.uint8)
+    return {
+        "frames": frames,
+        "the same again": frames,
+        "fortran": np.asfortranarray(frames),
+        "transposed": frames.transpose(0, 2, 1, 3),
+        "big-endian": random.random((4, 400)).astype(">f8"),
+        "padded bytes": np.array([random.bytes(count) + b"\xd9" for count in (3000, 10, 5000)]),
+    }
+
+
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+def test_an_index_reads_what_pickle_reads(tmp_path, protocol):
+    image = b"\xff\xd8" * 3000
+    data = pickle.dumps({"large": large_arrays(), "small": content(), "images": [image, np.bytes_(image)]}, protocol)
+    found = index_arrays_pickle(written(tmp_path / "d.pkl", data))
+    assert same(found["small"], content())
+    assert [stored.read() for stored in found["images"]] == [image, image]
+    for name, array in large_arrays().items():
+        stored = found["large"][name]
+        assert isinstance(stored, StoredArray), name
+        assert same(np.asarray(stored), array), name
+        assert all(np.array_equal(a, b) for a, b in zip(stored, array, strict=True)), name
+
+
+@pytest.mark.parametrize("name", [*hostile("x"), *BY_HAND])
+def test_an_index_refuses_the_same_pickles(tmp_path, name):
+    data = BY_HAND.get(name) or pickle.dumps(hostile(tmp_path / "marker")[name])
+    with pytest.raises(InputError, match="not a pickle of plain arrays"):
+        index_arrays_pickle(written(tmp_path / "d.pkl", data))
+    assert not (tmp_path / "marker").exists()
+
+
+def test_an_index_refuses_a_truncated_file_and_a_wrong_shape(tmp_path):
+    data = pickle.dumps(np.zeros((77, 100), np.uint8), 3)
+    with pytest.raises(InputError, match="damaged"):
+        index_arrays_pickle(written(tmp_path / "d.pkl", data[:5000]))
+    with pytest.raises(InputError, match="does not have the size"):
+        index_arrays_pickle(written(tmp_path / "d.pkl", data.replace(b"KMKd", b"KNKd")))
+
+
+def test_a_file_that_is_replaced_is_not_read_at_the_old_places(tmp_path):
+    stored = index_arrays_pickle(path := written(tmp_path / "d.pkl", pickle.dumps(np.zeros((77, 100)))))
+    os.utime(path, (0, 0))
+    with pytest.raises(InputError, match="has changed"):
+        stored[0]

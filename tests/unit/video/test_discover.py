@@ -288,7 +288,7 @@ def test_the_index_is_remembered_until_the_file_changes(tmp_path, monkeypatch):
     cache = tmp_path / "cache"
     assert index_of(path, cache) == ["one"]
     with monkeypatch.context() as patch:
-        patch.setattr("everypoint.video.tapvid.load_arrays_pickle", lambda path: pytest.fail("opened again"))
+        patch.setattr("everypoint.video.tapvid.index_arrays_pickle", lambda path: pytest.fail("opened again"))
         assert index_of(path, cache) == ["one"]
         assert names(discover(None, path, cache)) == ["one"]
     write_pickle(path, {"two": item(), "three": item()})

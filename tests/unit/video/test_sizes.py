@@ -53,8 +53,8 @@ def test_every_kind_is_as_it_is_decoded(videos):
 
 
 def test_a_pickle_is_read_once_for_all_its_videos(videos, monkeypatch):
-    read, load = [], tapvid.load_arrays_pickle
-    monkeypatch.setattr(tapvid, "load_arrays_pickle", lambda path: read.append(path) or load(path))
+    read, load = [], tapvid.index_arrays_pickle
+    monkeypatch.setattr(tapvid, "index_arrays_pickle", lambda path: read.append(path) or load(path))
     source_sizes(videos)
     assert [path.name for path in read] == ["set.pkl"]
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
 import pickle
 
@@ -74,6 +75,16 @@ def test_reading_twice_gives_the_same(tmp_path):
     again, meta2 = read_frames(entry, AS_IS)
     np.testing.assert_array_equal(again, pattern(4))
     assert meta == meta2
+
+
+@pytest.mark.parametrize("protocol", [2, 4, 5])
+def test_the_hash_is_that_of_the_whole_arrays_so_that_finished_results_stay_valid(tmp_path, protocol):
+    video = item(np.random.default_rng(0).integers(0, 256, (4, 32, 48, 3), np.uint8), tracks=200)
+    whole = b"".join(f"{array.dtype} {array.shape};".encode() + array.tobytes() for array in video.values())
+    (entry,) = only(tmp_path, {"clip": video}, protocol)
+    frames, meta = read_frames(entry, AS_IS)
+    assert meta.source_hash == hashlib.sha256(whole).hexdigest()
+    np.testing.assert_array_equal(frames, video["video"])
 
 
 def test_the_hash_is_of_the_entry_alone(tmp_path):
