@@ -12,23 +12,35 @@ from everypoint.plan.snakefile import load_plan, start_run
 plan, needs = load_plan(workflow)
 
 
-include: "rules/common.smk"
-include: "rules/templates.smk"
-include: "rules/frames.smk"
-include: "rules/evidence.smk"
-include: "rules/track.smk"
-include: "rules/report.smk"
+if plan.config.shards.size:
+
+    include: "rules/shards.smk"
+
+    TARGETS = needs.targets()
+
+else:
+
+    include: "rules/common.smk"
+    include: "rules/templates.smk"
+    include: "rules/frames.smk"
+    include: "rules/evidence.smk"
+    include: "rules/track.smk"
+    include: "rules/report.smk"
+
+    TARGETS = [
+        "<results>/report.html",
+        "<results>/metrics.csv",
+        "<results>/report/summary.json",
+        *plan.tables(),
+        *map(products_of, plan.videos.entries),
+    ]
 
 
 rule all:
     """The report and all that it shows."""
     default_target: True
     input:
-        "<results>/report.html",
-        "<results>/metrics.csv",
-        "<results>/report/summary.json",
-        plan.tables(),
-        [products_of(video) for video in plan.videos.entries],
+        TARGETS,
     localrule: True
 
 

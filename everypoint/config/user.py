@@ -21,6 +21,7 @@ from everypoint.config.sections import (
     ReportOptions,
 )
 from everypoint.config.segmentation import Segmentation
+from everypoint.config.shards import ShardOptions, VideoChoice
 
 
 class VideoOptions(Options):
@@ -36,9 +37,10 @@ class VideoOptions(Options):
 class Config(Options):
     """One run of the workflow. Paths are relative to the working directory."""
 
-    videos: str | None = Field(
+    videos: VideoChoice = Field(
         "videos",
-        description="Folder of videos: video files, and one folder of images per video. null: none.",
+        description="Folder of videos: video files, and one folder of images per video. Or a list of clips, here or in "
+        "a text or CSV file (docs/scale.md). null: none.",
     )
     dataset: str | None = Field(
         None, description="A data set: a name such as tapvid-davis, the path of a TAP-Vid pickle, or BADJA's folder."
@@ -74,6 +76,7 @@ class Config(Options):
     jobs: JobsOptions = Field(
         JobsOptions(), description="How work is split into jobs, and the resources each job requests (docs/slurm.md)."
     )
+    shards: ShardOptions = Field(ShardOptions(), description="Many clips per job, for data sets (docs/scale.md).")
     overrides: dict[str, dict[str, Any]] = Field(
         {}, description="Changed options of presets, by preset or for all: {best: {points: {iterations: 6}}}."
     )

@@ -10,6 +10,7 @@ from pathlib import Path
 from everypoint.artifacts.result import Result, record_path
 from everypoint.config.legacy import FORMER
 from everypoint.config.long_tracks import MOST_FRAMES
+from everypoint.config.shards import USUAL_SIZE
 from everypoint.config.trackers import ModelPreset
 from everypoint.config.variants import idle_options
 from everypoint.errors import some
@@ -21,6 +22,7 @@ from everypoint.report.collect import shard_logs
 from everypoint.video.sizes import MAX_FRAMES, chosen_frames
 
 LONG = 3600.0  # s of one optimisation from which people are warned
+MANY_VIDEOS = 2000
 logger = logging.getLogger(__name__)
 
 
@@ -102,6 +104,21 @@ def refusals(plan: Plan) -> Iterator[str]:
                 f"{name} reads your files of tracks or depth, so it covers {MOST_FRAMES} frames, too few for "
                 f"{some(long, 2)}. Add --max-frames {MOST_FRAMES}; --start and --stride choose which."
             )
+
+
+def too_many_videos(plan: Plan) -> Iterator[str]:
+    """The sentence that recommends shards, if a run has very many videos."""
+    if (count := len(plan.videos.entries)) >= MANY_VIDEOS and not plan.config.dataset:
+        yield (
+            f"{count:,} videos take long to plan, and each leaves about 30 files. For so many, add --shard-size "
+            f"{USUAL_SIZE} or set shards.size: one job then tracks many clips into Parquet files (docs/scale.md)."
+        )
+
+
+def recommend_shards(plan: Plan) -> None:
+    """Log that sentence."""
+    for sentence in too_many_videos(plan):
+        logger.warning("%s", sentence)
 
 
 def advise(needs: Needs, outdated: Container[str]) -> None:

@@ -13,6 +13,7 @@ from typing import Any
 from everypoint.plan.files import workflow_folder
 
 DEFAULTS = "workflow_config.yaml"
+VIDEOS = "video files, folders of videos or images, or text or CSV files that list them (default: as configured)"
 FRAMES = ("start", "stride", "max_frames")  # keys of the section frames that have an argument
 
 
@@ -24,9 +25,7 @@ def register(subparsers: argparse._SubParsersAction) -> None:
         description="Arguments replace keys of the configuration; the result is kept as RESULTS/config.yaml. "
         "The default preset is quick.",
     )
-    run.add_argument(
-        "videos", nargs="?", metavar="VIDEOS", help="folder of video files and image folders, or one video file"
-    )
+    run.add_argument("videos", nargs="*", metavar="VIDEOS", help=VIDEOS)
     _add_keys(run)
     run.add_argument("--cores", type=core_count, metavar="N", help="CPU cores to use (default: all)")
     run.add_argument(
@@ -58,6 +57,9 @@ def _add_keys(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--start", type=int, metavar="N", help="the first frame to use, counted from 0")
     parser.add_argument("--stride", type=int, metavar="N", help="use every Nth frame")
     parser.add_argument("--max-frames", type=int, metavar="N", help="use at most N frames of each video")
+    parser.add_argument(
+        "--shard-size", type=core_count, metavar="N", help="track N clips per job, such as 200, into Parquet files"
+    )
 
 
 def _register_estimate(subparsers: argparse._SubParsersAction) -> None:
@@ -67,7 +69,7 @@ def _register_estimate(subparsers: argparse._SubParsersAction) -> None:
         description="Estimates come from the videos' headers; nothing is decoded or written. If your machine is faster "
         "or slower than they assume, set jobs.speed.",
     )
-    parser.add_argument("videos", nargs="?", metavar="VIDEOS", help="folder of videos, instead of the one configured")
+    parser.add_argument("videos", nargs="*", metavar="VIDEOS", help=VIDEOS)
     _add_keys(parser)
     parser.set_defaults(run=run_estimate)
 
@@ -95,12 +97,20 @@ def _register_config(subparsers: argparse._SubParsersAction) -> None:
 
 
 def snakemake(
-    config: Path, *, cores: int | None = None, extra: tuple[str, ...] = (), verbose: bool = False, lenient: bool = False
+    config: Path,
+    *,
+    cores: int | None = None,
+    extra: tuple[str, ...] = (),
+    verbose: bool = False,
+    lenient: bool = False,
+    sharded: bool = False,
 ) -> int:
     """Run the workflow with one configuration file; returns its exit code.
 
     ``verbose`` shows what Snakemake prints. With ``lenient``, failed jobs do not count as an error.
     """
+    from everypoint.plan.shards.view import ShardView
+    from everypoint.plan.view import View
     from everypoint.plan.watch import STOPPED, run, watch
 
     files = workflow_folder()
@@ -108,7 +118,8 @@ def snakemake(
     # The working directory may hold files of others: neither a profile nor a module of theirs may run.
     command += ["--workflow-profile", str(files / "profiles" / "default"), "--cores", str(cores or "all"), *extra]
     environment = {**os.environ, "PYTHONSAFEPATH": "1"}
-    code = run(command, env=environment) if verbose else watch(command, environment, lenient)
+    view = ShardView if sharded else View
+    code = run(command, env=environment) if verbose else watch(command, environment, lenient, view)
     if code >= STOPPED:
         print("Stopped. Finished work is kept; repeat the command to resume.", file=sys.stderr)
     elif lenient and verbose:  # only Snakemake's own output tells what has failed
@@ -127,32 +138,48 @@ def run_keys(keys: dict[str, Any], *, cores: int | None = None, dry_run: bool = 
     from everypoint.artifacts import atomic
     from everypoint.config.generate import dump_yaml
     from everypoint.config.load import parse_config
+    from everypoint.config.shards import has_shards
     from everypoint.plan.patches.origins import DECODING
-    from everypoint.plan.results import HEADER, MADE, check_free, check_ours
+    from everypoint.plan.results import HEADER, check_free, check_results
 
-    results = Path(parse_config(keys, "the command line").results).expanduser()
+    results, sharded = Path(parse_config(keys, "the command line").results).expanduser(), has_shards(keys)
     with tempfile.TemporaryDirectory() as elsewhere:  # for a dry run, which leaves results as they are
-        check_ours(results, ("config.yaml", *MADE))
+        check_results(results, "config.yaml", sharded=sharded)
         if not dry_run:
             check_free(results)  # before its configuration is replaced
         file = (Path(elsewhere) if dry_run else results) / "config.yaml"
         atomic.write_text(file, HEADER + dump_yaml(keys))
-        if keys.get("recompute_outdated") and not dry_run:  # only new frames show whether models are outdated too
-            print("First the frames:", flush=True)
+        if keys.get("recompute_outdated") and not (dry_run or sharded):
+            print("First the frames:", flush=True)  # only new frames show whether models are outdated too
             if code := snakemake(file, cores=cores, extra=("--until", *DECODING), verbose=verbose, lenient=True):
                 return code
         extra = ("--dry-run", *(() if verbose else ("--quiet", "rules", "host", "reason"))) if dry_run else ()
-        return snakemake(file, cores=cores, extra=extra, verbose=verbose or dry_run)
+        return snakemake(file, cores=cores, extra=extra, verbose=verbose or dry_run, sharded=sharded)
 
 
 def run_estimate(arguments: argparse.Namespace) -> None:
     """Print what a run will take."""
+    from everypoint.config.shards import has_shards
+    from everypoint.plan.advice import too_many_videos
     from everypoint.plan.estimate import estimate
     from everypoint.plan.make import CACHE, make_plan
     from everypoint.plan.weights import downloads, every_stage
 
-    plan = make_plan(keys_of(arguments), "the configuration", CACHE)
-    print(*estimate(plan).lines, *downloads(plan, every_stage(plan)), sep="\n")
+    keys, source = keys_of(arguments), "the configuration"
+    if has_shards(keys):
+        print(*_estimate_of_shards(keys, source), sep="\n")
+        return
+    plan = make_plan(keys, source, CACHE)
+    print(*estimate(plan).lines, *too_many_videos(plan), *downloads(plan, every_stage(plan)), sep="\n")
+
+
+def _estimate_of_shards(keys: dict[str, Any], source: str) -> list[str]:
+    from everypoint.plan.shards.estimate import Estimator
+    from everypoint.plan.shards.planner import plan_shards
+    from everypoint.plan.shards.workflow import forecast, plan_without_videos
+
+    plan = plan_without_videos(keys, source)
+    return forecast(plan, Estimator(plan_shards(plan.config, source), here=lambda: True))
 
 
 def keys_of(arguments: argparse.Namespace) -> dict[str, Any]:
@@ -160,12 +187,16 @@ def keys_of(arguments: argparse.Namespace) -> dict[str, Any]:
     from everypoint.config.legacy import with_successors
 
     asked = {key: getattr(arguments, key) for key in ("videos", "dataset", "methods", "results", "device")}
+    if isinstance(paths := asked["videos"], list) and len(paths) < 2:
+        asked["videos"] = paths[0] if paths else None
     given = {key: value for key, value in asked.items() if value is not None}
     if "dataset" in given:
         given.setdefault("videos", None)  # not those of the configuration as well
     base = _base(arguments.config)
     if frames := {key: value for key in FRAMES if (value := getattr(arguments, key, None)) is not None}:
         given["frames"] = base.get("frames", {}) | frames
+    if size := getattr(arguments, "shard_size", None):
+        given["shards"] = base.get("shards", {}) | {"size": size}
     return with_successors(base | given)  # here, so that the workflow does not warn again
 
 

@@ -14,6 +14,7 @@ from everypoint.artifacts.heartbeat import beating
 from everypoint.artifacts.locks import take
 from everypoint.artifacts.object_files import remove_objects
 from everypoint.artifacts.run_options import save_run_options
+from everypoint.dataset import layout
 from everypoint.errors import InputError, ResourceError, ends_with_a_sentence
 from everypoint.plan.plan import Plan
 from everypoint.video.cache import recall
@@ -41,8 +42,7 @@ atexit.register(held_locks.close)
 def open_results(plan: Plan) -> None:
     """Make the folder of results ready for this run, or end the process."""
     folder = Path(plan.results)
-    make_folder(folder)
-    hold_lock(folder / LOCK, folder, f"wait for it, or {OTHER}")
+    lock_results(folder)
     claim(plan)
     for video in plan.videos.all_parts():
         if not plan.objects(video):
@@ -50,10 +50,26 @@ def open_results(plan: Plan) -> None:
     save_run_options(folder, plan.config)
 
 
+def lock_results(folder: Path) -> None:
+    """Make the folder of results and be its only run, or end the process."""
+    make_folder(folder)
+    hold_lock(folder / LOCK, folder, f"wait for it, or {OTHER}")
+
+
+def check_results(folder: Path, *written: str, sharded: bool) -> None:
+    """Raise :class:`InputError` if a run would mix both kinds of results, or overwrite a file of the user."""
+    if sharded and (folder / SOURCES).exists():
+        raise InputError(f"{folder} has the results of a run without shards", cure=OTHER)
+    if not layout.is_dataset(folder):
+        check_ours(folder, (*written, *(layout.MADE if sharded else MADE)))
+    elif not sharded:
+        raise InputError(f"{folder} has the results of a run with shards", cure=f"add --shard-size N, or {OTHER}")
+
+
 def claim(plan: Plan) -> None:
     """Note which videos the results are of; raises :class:`InputError` if they would replace those of others."""
     folder = Path(plan.results)
-    check_ours(folder, MADE)
+    check_results(folder, sharded=False)
     sources = _sources(plan)
     known = sources_of(folder)
     check_sources(folder, known, sources)

@@ -5,8 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 from everypoint.plan.patches.records import keep_records_in  # isort: skip - first: it checks Snakemake's version
+from everypoint.config.shards import has_shards
 from everypoint.plan import announce, driver, settings
-from everypoint.plan.advice import advise
+from everypoint.plan.advice import advise, recommend_shards
 from everypoint.plan.estimate import warn_of_disk
 from everypoint.plan.make import CACHE
 from everypoint.plan.needs import Needs
@@ -17,6 +18,7 @@ from everypoint.plan.placement import is_for_a_cluster
 from everypoint.plan.plan import STAGES, Plan
 from everypoint.plan.results import hold_lock, open_results
 from everypoint.plan.rule_names import register_rules
+from everypoint.plan.shards.workflow import ShardRun, checked_plan_of_shards, needs_of
 from everypoint.plan.weights import fetch_weights
 
 
@@ -27,11 +29,15 @@ def load_plan(workflow: Any) -> tuple[Plan, Needs]:
     driver.share_memory(workflow)
     keys, source = settings.read_keys(workflow)
     announce.announce_warnings()
-    plan = driver.checked_plan(keys, source, cache=CACHE)
+    sharded = has_shards(keys)
+    plan = checked_plan_of_shards(keys, source) if sharded else driver.checked_plan(keys, source, cache=CACHE)
     workflow.register_pathvars(results=plan.results)
     settings.check_paths(workflow, plan.results)
-    needs = Needs(plan, here=lambda: not is_for_a_cluster(workflow))
-    if settings.is_first_import(workflow, keys):
+    is_first = settings.is_first_import(workflow, keys)
+    needs = needs_of(workflow, plan, source) if sharded else Needs(plan, here=lambda: not is_for_a_cluster(workflow))
+    if is_first and not sharded:
+        if workflow.is_main_process:
+            recommend_shards(plan)  # now, because Snakemake will take minutes to plan so many
         keep_records_in(plan.results, plan.config)
         announce.announce_jobs(workflow, needs)
     rules = register_rules((*STAGES, "features_part"), workflow.modifier.avail_rulename)
@@ -42,13 +48,16 @@ def load_plan(workflow: Any) -> tuple[Plan, Needs]:
 
 def start_run(workflow: Any, needs: Needs) -> None:
     """Before the first job: lock the results, fetch weights, and warn of what will be slow or large."""
-    plan, coming = needs.plan, announce.to_be_made(workflow)
     hold_lock(f"{CACHE}/run.lock")
+    patch_slurm_plugin()
+    driver.drop_rate_limit(workflow.scheduler)
+    if isinstance(needs, ShardRun):
+        needs.start()
+        return
+    plan, coming = needs.plan, announce.to_be_made(workflow)
     open_results(plan)
     fetch_weights(plan, announce.stages_to_run(workflow))
     warn_of_disk(plan, coming)
     advise(needs, coming)
     workflow.persistence.keeper.begin()
-    patch_slurm_plugin()
     fork_jobs()
-    driver.drop_rate_limit(workflow.scheduler)

@@ -33,14 +33,15 @@ UNMEASURED = "Benchmark: "  # begins a warning of Snakemake that it could not me
 STOPS = system.STOPS
 
 
-def watch(command: list[str], environment: Mapping[str, str], lenient: bool = False) -> int:
+def watch(command: list[str], environment: Mapping[str, str], lenient: bool = False, kind: type[View] = View) -> int:
     """Run Snakemake in the working directory and show how the run goes.
 
-    Returns what :func:`run` returns. With ``lenient``, a run in which only jobs have failed returns 0.
+    Returns what :func:`run` returns. With ``lenient``, a run in which only jobs have failed returns 0. ``kind``
+    is the class of the view.
     """
     log = Path(f".snakemake/log/{datetime.now():%Y-%m-%dT%H%M%S}.{os.getpid()}.everypoint.log")
     make_folder(log.parent, "start everypoint in a folder of yours")
-    view = View(Console(), time.time())
+    view = kind(Console(), time.time())
     warned: set[str] = set()
     with (
         tempfile.TemporaryDirectory(prefix="everypoint-", ignore_cleanup_errors=True) as temporary,

@@ -33,6 +33,7 @@ RESERVED = frozenset({"report.html", "metrics.csv", "report"})  # other names in
 SOURCES = "sources.json"  # in the folder of results: name -> path, digest of the content, path without links
 SHOT = re.compile(r"^(?P<parent>.+)-shot(?P<number>\d{2,4})$")
 CACHE = "names-{}.json"  # one for each folder of results
+_NO_PATH = Path()
 
 logger = logging.getLogger(__name__)
 
@@ -69,6 +70,12 @@ def names_of(sources: Sequence[Source], cache_folder: Path | None = None, result
         if len({name.casefold() for name in names}) == len(names) or digits >= 48:
             return names
         digits += 6  # a stem may look like another source's name with digits
+
+
+def safe_name(stem: str) -> str:
+    """The name of a video with this stem if no other one has it: the stem itself, if that is safe."""
+    source = Source(stem, stem, "video", _NO_PATH)
+    return stem if _is_plain(source) else _suffixed(source)
 
 
 def slug(stem: str) -> str:

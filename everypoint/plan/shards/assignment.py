@@ -1,0 +1,48 @@
+"""Which shard each clip belongs to. A clip never moves, so a change costs only the shards that it touches."""
+
+from __future__ import annotations
+
+import collections
+from collections.abc import Container, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+
+from everypoint.artifacts import atomic
+from everypoint.dataset.layout import ASSIGNMENT
+from everypoint.video.cache import recall
+
+
+@dataclass(frozen=True)
+class Assignment:
+    """The size of shards with which it was made, and the shard and source of each clip by name."""
+
+    size: int
+    clips: dict[str, tuple[int, str]]
+
+    @classmethod
+    def load(cls, results: Path) -> Assignment:
+        """That of the last run; an empty one if its file is missing or damaged."""
+        return recall(results / ASSIGNMENT, cls) or cls(0, {})
+
+    def save(self, results: Path) -> None:
+        """Write it into the folder of results."""
+        atomic.write_json(results / ASSIGNMENT, {"size": self.size, "clips": self.clips})
+
+    def updated(self, sources: Mapping[str, str], size: int, started: Container[int]) -> Assignment:
+        """The assignment of these clips. New ones fill up the last shard and then open further ones.
+
+        If the size has changed, the shards that have not ``started`` are divided again.
+        """
+        kept = {
+            name: shard
+            for name, (shard, _) in self.clips.items()
+            if name in sources and (size == self.size or shard in started)
+        }
+        counts = collections.Counter(kept.values())
+        last, clips = max(counts, default=0), {}
+        for name, source in sources.items():
+            if name not in kept:
+                last += counts[last] >= size
+                counts[last] += 1
+            clips[name] = kept.get(name, last), source
+        return Assignment(size, clips)

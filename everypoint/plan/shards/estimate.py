@@ -1,0 +1,166 @@
+"""What the outdated shards of a plan cost, judging by the headers of a sample of their clips."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import heapq
+import os
+import statistics
+from collections.abc import Callable, Iterator
+from typing import NamedTuple
+
+from everypoint.artifacts.atomic import free_bytes
+from everypoint.artifacts.result import Result
+from everypoint.config.cost import PLAIN_MB, START_TORCH, Cost
+from everypoint.config.user import VideoOptions
+from everypoint.config.variants import runs_of
+from everypoint.errors import some
+from everypoint.host.progress import duration
+from everypoint.host.system import processors
+from everypoint.jobs import costs
+from everypoint.plan.estimate import Work, amount, hours
+from everypoint.plan.needs import Needs
+from everypoint.plan.plan import Plan
+from everypoint.plan.points import count_points
+from everypoint.plan.shards.orders import Request
+from everypoint.plan.shards.planner import ShardPlan
+from everypoint.plan.shards.tasks import Task
+from everypoint.plan.videos import UNKNOWN, Videos
+
+SAMPLED, LARGEST = 96, 16  # clips whose headers are read: evenly spaced ones for the time, large files for the memory
+GPU_THREADS = 4
+DECODER_SECONDS = 0.1  # to start ffmpeg for a clip
+BYTES_PER_POSITION, BYTES_PER_CLIP = 17.5, 1500
+
+
+class ClipCost(NamedTuple):
+    """What one clip takes with one preset, in a process that has started."""
+
+    seconds: float  # on one core, or with a GPU where a stage uses it
+    megabytes: float
+    bytes: float
+    on_gpu: bool
+
+
+class Estimator:
+    """The requests of jobs and the forecast of a dry run. ``here`` tells whether jobs run on this machine."""
+
+    def __init__(self, plan: ShardPlan, here: Callable[[], bool]) -> None:
+        self.plan, self._here = plan, here
+        self.clip_cost = functools.cache(self._clip_cost)
+
+    @functools.cached_property
+    def _outdated(self) -> list[Task]:
+        return list({task.entry.name: task for shard in self.plan.pending.values() for task in shard.outdated}.values())
+
+    @functools.cached_property
+    def _even(self) -> list[Task]:
+        count = min(SAMPLED, len(self._outdated))
+        return [self._outdated[number * len(self._outdated) // count] for number in range(count)]
+
+    @functools.cached_property
+    def _needs(self) -> Needs:
+        """Those of a run without shards on the sample."""
+        sample = [*self._even, *heapq.nlargest(LARGEST, self._outdated, key=_file_bytes)]
+        own = {
+            task.entry.name: VideoOptions.model_validate(
+                {"frames": task.options.frames, "queries": task.options.queries}
+            )
+            for task in sample
+        }
+        config = self.plan.config.model_copy(update={"per_video": own})
+        videos = Videos(config, {task.entry.name: task.entry for task in sample})
+        return Needs(Plan(config, videos, runs_of(config)), self._here)
+
+    def _readable(self, names: list[str]) -> list[str]:
+        """The clips whose header tells their size; all, with a guessed size, if there is none."""
+        return [name for name in names if self._needs.plan.videos.source_size(name) is not UNKNOWN] or names
+
+    def _clip_cost(self, preset: str) -> ClipCost:
+        """The mean time and disk space of a clip, and the largest memory."""
+        sample = {name: self._cost_of(name, preset) for name in self._readable(list(self._needs.plan.videos.entries))}
+        if not sample:
+            return ClipCost(0.0, 0.0, 0.0, False)
+        even = [sample[task.entry.name] for task in self._even if task.entry.name in sample] or [*sample.values()]
+        return ClipCost(
+            seconds=statistics.fmean(cost.seconds for cost in even),
+            megabytes=max(cost.megabytes for cost in sample.values()),
+            bytes=statistics.fmean(cost.bytes for cost in even),
+            on_gpu=any(cost.on_gpu for cost in sample.values()),
+        )
+
+    def _cost_of(self, name: str, preset: str) -> ClipCost:
+        needs, videos = self._needs, self._needs.plan.videos
+        jobs = [
+            (needs.cost(job.stage, job), job.stage, needs.on_gpu(job.stage, job)) for job in self._jobs(name, preset)
+        ]
+        seconds = sum(cost._replace(start=0).elapsed(costs.GPU_SPEED[stage] if gpu else 1) for cost, stage, gpu in jobs)
+        size = videos.size(name)
+        frames_mb = min(3e-6 * size.frames * size.pixels, videos.config.jobs.frames_mb)
+        return ClipCost(
+            seconds=DECODER_SECONDS + seconds,
+            megabytes=frames_mb + max(cost.megabytes for cost, _, _ in jobs),
+            bytes=BYTES_PER_CLIP + BYTES_PER_POSITION * size.frames * count_points(videos, name),
+            on_gpu=any(gpu for _, _, gpu in jobs),
+        )
+
+    def _jobs(self, name: str, preset: str) -> Iterator[Result]:
+        """The jobs up to the tracks that a clip would have without shards."""
+        plan, seen = self._needs.plan, set()
+        wanted = [plan.videos.path(name, "frames"), *plan.objects(name).values()]
+        wanted += [] if plan.refused(name, preset) else [plan.videos.path(name, "tracks", preset)]
+        while wanted:
+            if (result := wanted.pop()).job not in seen:
+                seen.add(result.job)
+                wanted += plan.inputs(result)
+                wanted += self._needs.networks(result).values() if result.stage == "long_tracks" else []
+                yield result
+
+    def request(self, preset: str, shard: int) -> Request:
+        """What the job of a shard needs. Jobs on CPUs get one thread each, unless cores would be idle."""
+        count = len(self.plan.pending[preset, shard].outdated)
+        clip = self.clip_cost(preset) if count else ClipCost(0.0, PLAIN_MB, 0.0, False)
+        spare = max(1, processors() // len(self.plan.pending)) if self._here() else 1
+        cost = Cost(0.0, PLAIN_MB + clip.megabytes, START_TORCH, single=count * clip.seconds, disk=count * clip.bytes)
+        return Request(cost, clip.on_gpu, GPU_THREADS if clip.on_gpu else spare)
+
+    def lines(self) -> list[str]:
+        """What the run will take, in a few lines whatever its size."""
+        plan, lines = self.plan, []
+        shards = len({shard for shard, _ in plan.assignment.clips.values()})
+        lines.append(f"{len(plan.assignment.clips):,} clips in {shards:,} shard{'s' * (shards != 1)}")
+        for preset, total in plan.totals.items():
+            counts = [len(shard.outdated) for (name, _), shard in plan.pending.items() if name == preset]
+            lines.append(f"{preset}: {total - sum(counts):,} clips are up to date" + self._work(preset, counts))
+        if self._outdated:
+            videos = self._needs.plan.videos
+            lines.append(f"estimated from the headers of {len(videos.entries)} clips")
+            lines.append(f"free in {plan.results}: {amount(free_bytes(plan.results))}")
+            if unreadable := [name for name in videos.entries if videos.source_size(name) is UNKNOWN]:
+                lines.append(f"The headers of {some(unreadable, 3)} among them cannot be read, or tell no length.")
+            if any(self.clip_cost(preset).on_gpu for preset in plan.totals):
+                lines.append("GPU hours are a guess that has not been measured on any GPU: time one shard first")
+        return lines + [f"WARNING: {sentence}" for sentence in self.disk_warnings()]
+
+    def _work(self, preset: str, counts: list[int]) -> str:
+        if not sum(counts):
+            return f"; {len(counts):,} of its shards will be written again" * bool(counts)
+        clip = self.clip_cost(preset)
+        each = clip.seconds / self.plan.config.jobs.speed
+        work = Work(gpu_seconds=each * sum(counts)) if clip.on_gpu else Work(core_seconds=each * sum(counts))
+        jobs = f"{len(counts):,} job{'s' * (len(counts) > 1)} of up to {duration(each * max(counts))}"
+        time = hours(work).removeprefix("0 core hours and ")
+        return f", {sum(counts):,} new or changed\n  {jobs}; in all {time} and {amount(clip.bytes * sum(counts))}"
+
+    def disk_warnings(self) -> list[str]:
+        """A sentence if the tracks will probably not fit on the disk."""
+        to_come, free = sum(self.request(*job).cost.disk for job in self.plan.pending), free_bytes(self.plan.results)
+        sentence = f"{amount(to_come)} are to be written and {amount(free)} are free in {self.plan.results}."
+        return [sentence] if to_come > free else []
+
+
+def _file_bytes(task: Task) -> int:
+    with contextlib.suppress(OSError):
+        return os.path.getsize(task.entry.path)
+    return 0

@@ -1,0 +1,146 @@
+"""Finds the shards that a run must compute. It opens no video and writes nothing."""
+
+from __future__ import annotations
+
+import collections
+import logging
+import os
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from everypoint.config.trackers import ModelPreset
+from everypoint.config.user import Config
+from everypoint.config.variants import Run, runs_of
+from everypoint.dataset.clip_tables import read_tables
+from everypoint.dataset.layout import DONE, Layout, presets_in
+from everypoint.errors import ConfigError, InputError, some
+from everypoint.plan.selection import Chosen, select, source_text
+from everypoint.plan.shards.assignment import Assignment
+from everypoint.plan.shards.tasks import Policy, Task, TaskMaker
+
+COMPARED = ("name", "status", "source", "source_bytes", "shard", "part", "stamp", "options", "version")
+Rows = Mapping[str, Mapping[str, Any]]  # of the tables of a preset, by name
+
+logger = logging.getLogger(__name__)
+
+
+class Pending(NamedTuple):
+    """An outdated shard: all its clips, and those of them that are new or may have changed."""
+
+    tasks: list[Task]
+    outdated: list[Task]
+
+
+@dataclass(frozen=True)
+class ShardPlan:
+    """What a run with shards has to do.
+
+    Attributes:
+        config: of the run.
+        results: the folder of results.
+        assignment: of all clips.
+        totals: the number of clips of each preset.
+        policies: by preset.
+        pending: the outdated shards, by preset and number.
+    """
+
+    config: Config
+    results: Path
+    assignment: Assignment
+    totals: dict[str, int]
+    policies: dict[str, Policy]
+    pending: dict[tuple[str, int], Pending]
+
+
+def plan_shards(config: Config, source: str) -> ShardPlan:
+    """The plan of a configuration with shards. ``source`` names its file in messages."""
+    runs, results = runs_of(config, source), Path(os.path.normpath(os.path.expanduser(config.results)))
+    _check_options(config, runs, source)
+    layouts = {name: Layout(results, name) for name in (*runs, *presets_in(results))}
+    rows = {
+        name: {row["name"]: row for row in read_tables(layout, COMPARED).to_pylist()}
+        for name, layout in layouts.items()
+    }
+    stored = Assignment.load(results)
+    recorded = {name: (row["shard"], row["source"]) for table in rows.values() for name, row in table.items()}
+    before = Assignment(stored.size, recorded | stored.clips)
+    clips = select(config, {name: path for name, (_, path) in before.clips.items()}, missing_ok=True)
+    sources = {clip.entry.name: source_text(clip.entry.path) for clip in clips}
+    if unknown := sorted(config.per_video.keys() - sources.keys()):
+        raise ConfigError(f"{source}: per_video has the unknown video {some(unknown, 3)}", cure="check its name")
+    started = {shard for layout in layouts.values() for shard in (*layout.shards(), *layout.journals())}
+    plan = ShardPlan(config, results, before.updated(sources, config.shards.size or 0, started), {}, {}, {})
+    for name, run in runs.items():
+        own = [clip for clip in clips if _runs_on(config, run, clip)]
+        _check_removed(config, rows[name], {clip.entry.name: sources[clip.entry.name] for clip in own})
+        _add_preset(plan, layouts[name], TaskMaker(config, name, run.preset), own, rows[name])
+    return plan
+
+
+def _runs_on(config: Config, run: Run, clip: Chosen) -> bool:
+    own = config.per_video.get(clip.entry.name)
+    return own is None or own.methods is None or run.method in own.methods
+
+
+def _add_preset(plan: ShardPlan, layout: Layout, maker: TaskMaker, clips: list[Chosen], rows: Rows) -> None:
+    """Add the shards of a preset that have a new, changed or removed clip, a missing file or a journal."""
+    policy, shards = maker.policy, collections.defaultdict[int, Pending](lambda: Pending([], []))
+    files = {(row["shard"], row["part"]) for row in rows.values() if row["status"] == DONE}
+    lost = {file for file in files if not layout.tracks(*file).exists()}
+    current, older = collections.Counter[int](), 0
+    for task in map(maker.task, clips):
+        shard, row = plan.assignment.clips[task.entry.name][0], rows.get(task.entry.name)
+        shards[shard].tasks.append(task)
+        is_stored = row is not None and row["shard"] == shard and (shard, row["part"]) not in lost
+        if row and is_stored and row["stamp"] == task.stamp and policy.keeps(row, task):
+            current[shard] += 1
+            older += row["version"] != policy.version
+        else:
+            shards[shard].outdated.append(task)
+    stored, journals = collections.Counter(row["shard"] for row in rows.values()), layout.journals()
+    for shard in sorted({*shards, *layout.shards(), *journals}):
+        if shards[shard].outdated or not 0 < stored[shard] == current[shard] or shard in journals:
+            plan.pending[layout.preset, shard] = shards[shard]
+    plan.totals[layout.preset], plan.policies[layout.preset] = len(clips), policy
+    if older:
+        logger.warning(
+            "An update has changed %s. The tracks of %d clips are kept; --recompute-outdated computes them again.",
+            layout.preset,
+            older,
+        )
+
+
+def _check_removed(config: Config, rows: Rows, sources: Mapping[str, str]) -> None:
+    """Refuse to delete the tracks of many clips, as a wrong list or a disk that is not mounted would."""
+    lost = [name for name, row in rows.items() if row["status"] == DONE and _is_gone(row, sources.get(name))]
+    if len(lost) > config.shards.max_removed:
+        raise InputError(
+            f"this run would delete the tracks of {len(lost)} clips in {config.results}",
+            f"{some(lost, 2)} are no longer chosen, are missing, or have given their names to other files",
+            f"name another folder for the results, or set shards.max_removed to {len(lost)} if that is intended",
+        )
+
+
+def _is_gone(row: Mapping[str, Any], source: str | None) -> bool:
+    """Whether a clip has no source any more, or another file that is no copy of it."""
+    if source is None or not os.path.exists(source):
+        return True
+    return source != row["source"] and os.path.isfile(source) and os.path.getsize(source) != row["source_bytes"]
+
+
+def _check_options(config: Config, runs: Mapping[str, Run], source: str) -> None:
+    """Refuse the options that need results per video, and warn of those that have no effect."""
+    own_frames: Iterable[Mapping[str, Any]] = (own.frames for own in config.per_video.values())
+    refused = {
+        "dataset": config.dataset,
+        "frames.on_cut: split": "split" in (config.frames.on_cut, *(frames.get("on_cut") for frames in own_frames)),
+        "seeds": config.seeds and any(isinstance(run.preset, ModelPreset) for run in runs.values()),
+        "start_from": any(run.start for run in runs.values()),
+        "the preset imported": any(run.preset.tracker == "imported" for run in runs.values()),
+    }
+    if option := next(filter(refused.get, refused), None):
+        raise ConfigError(f"{source}: {option} cannot be used with shards", cure="leave it out, or run without shards")
+    if config.exports:
+        logger.warning("exports has no effect with shards; `everypoint export --clip NAME` writes those of one clip.")

@@ -1,0 +1,85 @@
+"""The job of one shard: tracks its new and changed clips, and publishes all of them."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import os
+import time
+from pathlib import Path
+
+from everypoint.artifacts import atomic
+from everypoint.dataset.clip_tables import Row
+from everypoint.dataset.layout import DONE, UNFINISHED, Layout
+from everypoint.errors import ResourceError, some
+from everypoint.host import progress
+from everypoint.plan.selection import source_text
+from everypoint.plan.shards.orders import Order
+from everypoint.plan.shards.tasks import Task
+from everypoint.shards.store import ShardStore
+from everypoint.shards.supervisor import Supervisor
+from everypoint.video.content import content_of
+
+INTERRUPTED = "its job ended while it was being tracked, for example for lack of memory or time"
+
+logger = logging.getLogger(__name__)
+
+
+def run(*, results: str, output: str, device: str, threads: int) -> None:
+    """Carry out the order that lies beside the marker ``output``, and then write the marker."""
+    if order := Order.load(Path(output).with_suffix(".json")):
+        with contextlib.closing(Supervisor(order, device, threads)) as supervisor:
+            track_shard(order, ShardStore(Layout(Path(results), order.preset), order.shard), supervisor)
+    else:
+        logger.info("a later run has taken over this shard")
+    atomic.write_text(output, "")
+
+
+def track_shard(order: Order, store: ShardStore, supervisor: Supervisor) -> None:
+    """Bring a shard up to date; raises :class:`ResourceError` at the end if clips are unfinished.
+
+    A clip that was unfinished before may kill the whole job again. So these come last, the longest waiting first, and
+    the other clips are published before them.
+    """
+    names = [task.entry.name for task in order.tasks]
+    unfinished = {name: row["finished"] for name, row in store.rows.items() if row["status"] == UNFINISHED}
+    for task in order.tasks:
+        if task.entry.name not in unfinished:
+            _update(order, task, store, supervisor)
+    store.publish(names)
+    if last := [task for task in order.tasks if task.entry.name in unfinished]:
+        for task in sorted(last, key=lambda task: unfinished[task.entry.name]):
+            _update(order, task, store, supervisor)
+        store.publish(names)
+    if left := [name for name in names if store.rows[name]["status"] == UNFINISHED]:
+        raise ResourceError(f"{some(left, 2)} could not be finished", store.rows[left[0]]["cause"])
+
+
+def _update(order: Order, task: Task, store: ShardStore, supervisor: Supervisor) -> None:
+    """Track a clip, unless its row is valid."""
+    name, old = task.entry.name, store.rows.get(task.entry.name)
+    kept = old if old and order.policy.keeps(old, task) else None
+    if kept and kept["stamp"] == task.stamp:
+        return
+    row = _identity(task)
+    if kept and kept["content"] == row["content"]:
+        store.rows[name] = kept | row
+        return
+    row |= {"version": order.policy.version, "finished": (started := time.time())}
+    store.add(row | {"status": UNFINISHED, "cause": INTERRUPTED})  # the next record replaces it
+    outcome, tracks = supervisor.track(task)
+    row = row | {"seconds": time.time() - started} | outcome | {"finished": time.time()}
+    store.add(row, tracks)
+    progress.saved.set()  # from now on, the job may go back into the queue at its time limit
+    logger.info("%s: %s", name, f"done in {row['seconds']:.1f} s" if row["status"] == DONE else row["cause"])
+
+
+def _identity(task: Task) -> Row:
+    """The columns that tell which files and options a row belongs to."""
+    path = task.entry.path
+    try:
+        content, size = content_of(task.inputs), os.path.getsize(path) if path.is_file() else None
+    except OSError:  # a folder that may not be listed, which the worker explains
+        content, size = "", None
+    about = {"name": task.entry.name, "source": source_text(path), "source_bytes": size}
+    return about | {"stamp": task.stamp, "content": content, "options": task.options.digest}

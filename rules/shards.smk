@@ -1,0 +1,59 @@
+# A run with shards, in place of all other rules: one job tracks many clips. See everypoint/plan/shards/__init__.py.
+# The rules keep the names tracks and report, so the resources that a profile sets for these still apply.
+
+import re
+
+from everypoint.plan.weights import every_stage, packages_of
+
+PACKAGES = packages_of(plan, every_stage(plan))
+
+
+wildcard_constraints:
+    preset="|".join(map(re.escape, plan.presets)),
+    number=r"\d+",
+
+
+rule tracks:
+    """Track the new and changed clips of one shard, and write its Parquet files."""
+    output:
+        (needs.folder / "{preset}.{number}.done").as_posix(),
+    log:
+        "<results>/logs/{preset}.{number}.log",
+    conda:
+        f"../envs/{PACKAGES[0].module if PACKAGES else 'torch'}.yaml"
+    threads: lambda wildcards: needs.request(wildcards).threads
+    resources:
+        **needs.of("tracks"),
+    params:
+        results=lambda wildcards: plan.results,
+    script:
+        "../scripts/shard.py"
+
+
+rule report:
+    """One page of bounded size for all clips."""
+    input:
+        needs.markers(),
+    output:
+        (needs.folder / "report.done").as_posix(),
+    log:
+        "<results>/logs/report.log",
+    localrule: True
+    conda:
+        "../envs/base.yaml"
+    params:
+        results=lambda wildcards: plan.results,
+        report=needs.report_options(),
+    script:
+        "../scripts/shard.py"
+
+
+onsuccess:
+    needs.end(failed=False)
+
+
+onerror:
+    from everypoint.shards.report import write_partial_report
+
+    write_partial_report(needs.results, needs.report_options())
+    needs.end(failed=True)
