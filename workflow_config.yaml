@@ -3,7 +3,8 @@
 # run with a suggestion. Change options of presets under overrides; docs/config.md lists all of them.
 # Made from the option models by `python -m everypoint config write`.
 
-# Folder of videos: video files, and one folder of images per video. null: none.
+# Folder of videos: video files, and one folder of images per video. Or a list of clips, here or in a
+# text or CSV file (docs/scale.md). null: none.
 videos: videos
 # A data set: a name such as tapvid-davis, the path of a TAP-Vid pickle, or BADJA's folder.
 dataset: null
@@ -155,6 +156,17 @@ jobs:
   # Store the frames of a video if they take at most this many megabytes. Longer videos are decoded
   # again whenever they are needed, unless a preset needs all frames at once.
   frames_mb: 500.0
+
+# Many clips per job, for data sets (docs/scale.md).
+shards:
+  # Clips per job, such as 200. null: no shards; every video has its jobs and folder.
+  size: null
+  # Refuse a run that would delete the tracks of more clips than this, because they are missing.
+  max_removed: 100
+  # Try failed clips again, although their files have not changed.
+  retry_failed: false
+  # The report shows this many random clips, and as many of the least confident ones.
+  overlays: 6
 
 # Changed options of presets, by preset or for all: {best: {points: {iterations: 6}}}.
 overrides: {}

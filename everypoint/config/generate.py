@@ -6,16 +6,15 @@ import difflib
 import json
 import re
 import textwrap
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
-from types import NoneType
-from typing import Any, get_args
+from typing import Any
 
 import yaml
 from pydantic import BaseModel
-from pydantic.fields import FieldInfo
 
-from everypoint.config.base import Method, Options, methods_of
+from everypoint.config.base import Method, methods_of
+from everypoint.config.common_options import is_common, section_of
 from everypoint.config.depth import DepthMethod
 from everypoint.config.features import FeatureMethod
 from everypoint.config.flow import FlowMethod
@@ -103,7 +102,6 @@ def schema_json() -> str:
 
 def reference_markdown() -> str:
     """``docs/config.md``: every key of the file and of presets with type, default and meaning, and every preset."""
-    sections = {path: section for tracker in TRACKERS.values() for path, section in _sections(tracker)}
     parts = [
         "# Configuration\n\n"
         f"`{CURE}` generates this page, so do not edit it.\n\n"
@@ -126,12 +124,17 @@ def reference_markdown() -> str:
         "`overrides` "
         "changes their keys, for one preset or, under `all`, for every preset that has them:\n\n"
         "```yaml\nmethods: [chain, best]\noverrides:\n  all:\n    flow: {kind: raft}\n"
-        "  best:\n    points: {iterations: 6}\n```\n",
+        "  best:\n    points: {iterations: 6}\n```\n\n"
+        "A preset has the defaults of the tables below, except for those that it lists. Each table begins with the "
+        "options that presets and guides use. Those marked *advanced* serve experiments on the method itself.\n",
         *(_preset_section(name) for name in preset_names()),
         "## Trackers\n\nThe key `tracker` of a preset decides which other keys it has.\n",
-        *(f"### `tracker: {name}`\n\n{tracker.__doc__}\n\n{_table(tracker)}" for name, tracker in TRACKERS.items()),
+        *(
+            f"### `tracker: {name}`\n\n{tracker.__doc__}\n\n{_ranked_table(tracker)}"
+            for name, tracker in TRACKERS.items()
+        ),
         "## Sections of presets\n",
-        *(f"### `{path}`\n\n{section.__doc__}\n\n{_table(section)}" for path, section in sorted(sections.items())),
+        *_preset_sections(),
         *(text for title, base in STAGES.items() for text in _methods(title, base)),
         "## Training of PIPs++\n\n`snakemake -s pips_training/Snakefile` reads its own file: the one given with "
         "`--configfile`, else `pips_training/config.yaml`. [methods.md](methods.md) explains the targets.\n\n"
@@ -140,48 +143,66 @@ def reference_markdown() -> str:
     return "\n".join(parts)
 
 
-def _sections(model: type[Options], prefix: str = "") -> Iterator[tuple[str, type[Options]]]:
-    """Every section of a tracker, with the path of keys that leads to it."""
-    for key, field in model.model_fields.items():
-        if section := section_of(field):
-            yield f"{prefix}{key}", section
-            yield from _sections(section, f"{prefix}{key}.")
-
-
-def section_of(field: FieldInfo) -> type[Options] | None:
-    """The option class of a section, also of one that may be null; None for values and for methods."""
-    parts = get_args(field.annotation) if NoneType in get_args(field.annotation) else (field.annotation,)
-    kinds = [part for part in parts if isinstance(part, type) and issubclass(part, Options)]
-    return next((kind for kind in kinds if not issubclass(kind, Method)), None)
+def _preset_sections() -> Iterator[str]:
+    """The table of each section of the trackers. Trackers that give it other defaults get a table of their own."""
+    users: dict[tuple[str, str], list[str]] = {}
+    for name, tracker in TRACKERS.items():
+        for key, field in tracker.model_fields.items():
+            if section := section_of(field):
+                text = f"{section.__doc__}\n\n{_ranked_table(section, field.default)}"
+                users.setdefault((key, text), []).append(f"`{name}`")
+    for (key, text), names in sorted(users.items()):
+        is_only = sum(other == key for other, _ in users) == 1
+        yield f"### `{key}`{'' if is_only else ' of ' + ', '.join(names)}\n\n{text}"
 
 
 def _methods(title: str, base: type[Method]) -> Iterator[str]:
     """The methods of one stage, each with its keys."""
     yield f"## {title}\n"
     for kind, method in methods_of(base).items():
-        yield f"### `kind: {kind}`\n\n{method.__doc__}\n\n{_table(method)}"
+        yield f"### `kind: {kind}`\n\n{method.__doc__}\n\n{_ranked_table(method)}"
+
+
+def _differences(options: BaseModel, base: BaseModel, prefix: str = "") -> Iterator[tuple[str, Any]]:
+    """The values that differ from ``base``. A new section or method is compared with the defaults of its own table."""
+    plain = options.model_dump(mode="json")
+    for key in type(options).model_fields:
+        value, old = getattr(options, key), getattr(base, key)
+        if not isinstance(value, BaseModel):
+            if value != old:
+                yield f"{prefix}{key}", plain[key]
+            continue
+        if isinstance(value, Method) and type(value) is not type(old):
+            yield f"{prefix}{key}.kind", value.kind
+        elif old is None:
+            yield f"{prefix}{key}", {}
+        defaults = type(value).model_construct() if isinstance(value, Method) or old is None else old
+        yield from _differences(value, defaults, f"{prefix}{key}.")
 
 
 def _preset_section(name: str) -> str:
     preset = load_preset(name)
-    changed = dict(_differences(preset.model_dump(), type(preset)().model_dump()))
+    changed = dict(_differences(preset, type(preset)()))
     values = ", ".join(f"`{key}: {_scalar(value)}`" for key, value in changed.items() if key != "description")
     lines = [f"### `{name}`\n", f"Tracker `{preset.tracker}`."]
     return "\n".join([*lines, *([f"It differs from the defaults in {values}."] if values else [])]) + "\n"
 
 
-def _differences(value: Mapping[str, Any], base: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:
-    for key, item in value.items():
-        old = base.get(key)
-        if isinstance(item, Mapping) and isinstance(old, Mapping) and item.get("kind") == old.get("kind"):
-            yield from _differences(item, old, f"{prefix}{key}.")
-        elif item != old:
-            yield f"{prefix}{key}", item
+def _ranked_table(model: type[BaseModel], defaults: BaseModel | None = None) -> str:
+    """The table of some options of presets: first the common ones, and then the others, marked as advanced."""
+    rows = list(_rows(model, "", defaults))
+    common = [row for row in rows if is_common(model, row[0])]
+    advanced = [(*row[:3], f"*Advanced.* {row[3]}") for row in rows if row not in common]
+    return _formatted([*common, *advanced])
 
 
 def _table(model: type[BaseModel]) -> str:
+    return _formatted(_rows(model, ""))
+
+
+def _formatted(options: Iterable[tuple[str, ...]]) -> str:
     rows = ["| key | value | default | meaning |", "|---|---|---|---|"]
-    for path, allowed, default, meaning in _rows(model, ""):
+    for path, allowed, default, meaning in options:
         rows.append(f"| `{path}` | {_cell(allowed)} | {_cell(default)} | {_cell(meaning)} |")
     return "\n".join(rows) + "\n"
 

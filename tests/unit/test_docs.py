@@ -8,7 +8,10 @@ import pytest
 import yaml
 
 from everypoint.__main__ import parser
+from everypoint.config.common_options import is_common, options_along
+from everypoint.config.effects import flat_options
 from everypoint.config.load import parse_config
+from everypoint.config.trackers import TRACKERS
 from everypoint.config.variants import preset_of
 from tests.shared import ROOT
 
@@ -58,3 +61,24 @@ def test_every_link_leads_to_a_file_and_its_heading(page):
 def test_the_page_of_the_python_interface_has_todays_docstrings():
     made = runpy.run_path(str(ROOT / "docs" / "python_page.py"))
     assert made["PAGE"].read_text() == made["page"](), "run python docs/python_page.py"
+
+
+def options_in_guides():
+    """The options of presets that guides name: as paths in code spans, and as keys under ``overrides`` or a variant."""
+    paths = set()
+    for page in (page for page in PAGES if page.name not in ("config.md", "decisions.md", "CONTRIBUTING.md")):
+        text = page.read_text()
+        paths |= set(re.findall(r"`([a-z_]+(?:\.[a-z_]+)+)[`:]", text))
+        for keys in map(yaml.safe_load, re.findall(r"```yaml\n(.*?)```", text, re.DOTALL)):
+            for changes in (*keys.get("overrides", {}).values(), *keys.get("variants", {}).values()):
+                paths |= set(flat_options(changes))
+    for path in sorted(paths):
+        for tracker in TRACKERS.values():
+            if {key for _, key in options_along(tracker, path)} == set(path.split(".")):
+                yield tracker, path
+
+
+def test_no_option_of_a_guide_is_marked_as_advanced():
+    found = list(options_in_guides())
+    assert len(found) > 20
+    assert sorted({path for tracker, path in found if not is_common(tracker, path)}) == [], "add them to IN_GUIDES"

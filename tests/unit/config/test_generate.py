@@ -84,3 +84,20 @@ def test_the_schema_describes_overrides():
 def test_dumped_keys_read_back():
     keys = {"videos": "a: b #c", "methods": ["chain"], "frames": {"resize": [256, 256]}}
     assert yaml.safe_load(generate.dump_yaml(keys)) == keys
+
+
+def test_the_reference_shows_the_defaults_that_presets_have():
+    """``long_tracks`` gives its chaining other defaults than the class of that section has."""
+    text = generate.reference_markdown()
+    assert "| `chaining.cycle_threshold` | number > 0 | `4.0` |" in text
+    assert "### `long_tracks.chaining`" not in text
+    listed = text.partition("### `motion-model`")[2].partition("###")[0]
+    assert "`flow.kind: dis`, `flow.quality: lean`" in listed
+    assert "cycle_threshold" not in listed
+
+
+def test_options_that_no_preset_or_guide_uses_come_last():
+    table = generate.reference_markdown().partition("### `optimize`")[2].partition("###")[0]
+    advanced = {row.split("`")[1]: "*Advanced.*" in row for row in table.splitlines() if row.startswith("| `")}
+    assert (advanced["steps"], advanced["early_stop"]) == (False, True)
+    assert list(advanced.values()) == sorted(advanced.values())
