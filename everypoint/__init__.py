@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from everypoint.propagate.result import Propagated
     from everypoint.segmentation.objects import Objects
 
-__version__ = "0.1.0"
+__version__ = "0.2.0"
 __all__ = [
     "Clip",
     "Corrections",
