@@ -1,0 +1,27 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the type check, the choice of suites and the comparison of accuracy need the history
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.11"
+      # Without root, the suites of SLURM and Wine are skipped with a message.
+      - run: .ci/run
