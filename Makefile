@@ -14,7 +14,8 @@ PARALLEL = tests/workflow tests/unit tests/gpu -n $(THREADS) --dist loadfile --n
 # A test that hangs for ten minutes prints the stacks of its threads and ends the run.
 WATCHDOG := -o faulthandler_timeout=600 -o faulthandler_exit_on_timeout=true --max-worker-restart 0
 # Types are checked in files that are younger than this check; renamed ones count as old.
-TYPED = $(or $(shell git diff --name-only --diff-filter=A --find-renames=30% -l0 b5fb520 -- 'everypoint/*.py' 2>/dev/null),everypoint/viewer/board.py)
+TYPED = $(or $(shell git diff --name-only --diff-filter=A --find-renames=30% -l0 b5fb520 -- 'everypoint/*.py' 2>/dev/null),$(error $(NO_HISTORY)))
+NO_HISTORY := the type check needs commit b5fb520 to tell new files from old ones; in a shallow clone, run: git fetch --unshallow
 ITSELF := --no-deps --no-build-isolation --editable .
 
 # THREADS tests at once, each on one thread: their arrays are tiny, and two threads on one of them wait for each other.
@@ -22,7 +23,7 @@ test test-all test-slurm test-windows test-versions: export OMP_NUM_THREADS := 1
 # Without bytecode, every job of a test would compile the package again.
 test test-all test-slurm: export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help ci-all demo test test-all test-slurm test-windows test-versions test-hosts accuracy check format lock clean distclean venv
+.PHONY: help ci-all demo test test-all test-slurm test-windows test-versions test-hosts accuracy docs check format lock clean distclean venv
 
 help: ## Show this list.
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -61,7 +62,11 @@ accuracy: $(STAMP) ## Compare the tracks of draft, quick, chain and motion-model
 ci-all: ## Run .ci/run with every suite, whatever has changed (up to an hour).
 	@.ci/run all
 
-check: $(STAMP) ## Check format, style and types of Python and Snakemake files.
+docs: $(STAMP) ## Build the manual as a site in build/site; fails on a broken link.
+	@$(BIN)/sphinx-build --quiet --fail-on-warning --fresh-env --conf-dir docs --doctree-dir build/doctrees . build/site
+	@echo "everypoint: open build/site/docs/index.html"
+
+check: docs ## Check format, style and types of Python and Snakemake files, and the links of the manual.
 	@$(BIN)/ruff format --check .
 	@$(BIN)/ruff check .
 	@$(BIN)/mypy $(TYPED) tests/typed_program.py tests/suites.py
