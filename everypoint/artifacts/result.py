@@ -32,3 +32,8 @@ class Result(str):
 def record_path(log: str | os.PathLike[str]) -> Path:
     """Where a failure is noted, beside the job's log; absent when the last try succeeded or was interrupted."""
     return Path(log).with_suffix(".error.json")
+
+
+def final_failure_path(log: str | os.PathLike[str]) -> Path:
+    """An empty file by which a job tells the driver that another try would fail too. The driver removes it."""
+    return Path(log).with_name(f".{Path(log).stem}.final")

@@ -8,6 +8,7 @@ import inspect
 import logging
 import os
 import shutil
+import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator, Mapping
@@ -18,7 +19,7 @@ from everypoint import __version__
 from everypoint.artifacts import atomic, events
 from everypoint.artifacts.heartbeat import beating, wait_for_silence
 from everypoint.artifacts.locks import remove, take, wait_for
-from everypoint.artifacts.result import record_path
+from everypoint.artifacts.result import final_failure_path, record_path
 from everypoint.config.load import deep_merge
 from everypoint.errors import EXIT_INTERRUPTED, EXIT_TRY_AGAIN, ArtifactError, EverypointError, ResourceError
 from everypoint.host import progress
@@ -44,11 +45,10 @@ def run(snakemake: Any, stage: Callable[..., None], **arguments: Any) -> None:
         _start(log, name, dict(snakemake.config.get("runtime", {})))
         # A process that the system kills cannot explain that any more, so this is noted before it happens.
         lower = f"lower {memory.LOWER[rule]}; or " if rule in memory.LOWER else ""
-        _note(
-            log,
-            rule,
-            f"its process was killed, most often for lack of memory; {lower}run fewer jobs at once (--cores).",
-        )
+        submitted = snakemake.config.get("runtime", {}).get("submitted", False)
+        cure = "raise jobs.memory" if submitted else "run fewer jobs at once (--cores)"
+        _note(log, rule, f"its process was killed, most often for lack of memory; {lower}{cure}.")
+        final_failure_path(log).unlink(missing_ok=True)
         try:
             done = waited and all(map(os.path.exists, snakemake.output))
             failure = None if done else _failure_of(snakemake, stage, arguments)
@@ -129,8 +129,16 @@ def _failure_of(snakemake: Any, stage: Callable[..., None], arguments: dict[str,
             return f"a bug in everypoint ({type(error).__name__}: {_one_line(error)})."
         logger.error("%s", expected)
         logger.debug("where it was raised", exc_info=error)
+        if _is_final(expected):
+            with contextlib.suppress(ResourceError):
+                atomic.write_bytes(final_failure_path(snakemake.log[0]), b"")
         return str(expected)
     return None
+
+
+def _is_final(error: EverypointError) -> bool:
+    """Whether another try would fail in the same way. More memory may help, and a child may have been killed."""
+    return not memory.lacks_host_memory(error) and not isinstance(error.__cause__, subprocess.CalledProcessError)
 
 
 def _start(log: Path, name: str, runtime: dict[str, Any]) -> None:

@@ -77,6 +77,12 @@ def shortage(error: BaseException, rule: str) -> ResourceError | None:
     return ResourceError(f"not enough {what} for {rule}", _first_sentence(found), cure)
 
 
+def lacks_host_memory(error: BaseException) -> bool:
+    """Whether an error for the user reports too little main memory, of which a cluster job's next try gets more."""
+    text = f"{error.what} {error.why}" if isinstance(error, ResourceError) else ""
+    return "memory" in text and not _ON_DEVICE.search(text)
+
+
 def _chain(error: BaseException | None) -> Iterator[BaseException]:
     """An error and what it was raised from."""
     seen: set[int] = set()

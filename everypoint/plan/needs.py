@@ -7,11 +7,12 @@ from collections.abc import Callable
 from typing import Any
 
 from everypoint.artifacts.result import Result
-from everypoint.config.cost import START, Cost, Size
+from everypoint.config.cost import SNAKEMAKES_MB, START, Cost, Size
 from everypoint.config.features import ResNet
 from everypoint.config.trackers import ModelPreset
 from everypoint.jobs import costs, devices
 from everypoint.jobs.shards import shard_of
+from everypoint.plan.patches.requests import NEEDED_GPUS
 from everypoint.plan.plan import Plan
 from everypoint.plan.points import count_points
 from everypoint.plan.preset_jobs import Job
@@ -96,12 +97,13 @@ class Needs:
 
     def of(self, stage: str) -> dict[str, Ask]:
         """The resources of a rule."""
-        gpu = (
-            {"gpu": lambda wildcards: int(self.on_gpu(stage, wildcards))}
-            if stage in (*costs.GPU_SPEED, "long_tracks")
-            else {}
-        )
+
+        def gpus(wildcards: Any) -> int:
+            return int(self.on_gpu(stage, wildcards))
+
+        gpu = {"gpu": gpus} if stage in (*costs.GPU_SPEED, "long_tracks") else {}
         return gpu | {  # Snakemake inspects these for every job, which is slow for partial functions
+            NEEDED_GPUS: gpus,
             "mem_mb": lambda wildcards, attempt=1: self.megabytes(stage, wildcards, attempt),
             "runtime": lambda wildcards, attempt=1, threads=1: self.minutes(stage, wildcards, attempt, threads),
         }
@@ -114,8 +116,10 @@ class Needs:
 
     def megabytes(self, stage: str, wildcards: Any, attempt: int = 1) -> int:
         """A job's ``mem_mb``."""
-        on_gpu = self.on_gpu(stage, wildcards)
-        return costs.megabytes(self.cost(stage, wildcards), self.plan.config.jobs.memory, attempt, on_gpu=on_gpu)
+        cost, on_gpu = self.cost(stage, wildcards), self.on_gpu(stage, wildcards)
+        if not self._here():
+            cost = cost._replace(megabytes=cost.megabytes + SNAKEMAKES_MB)
+        return costs.megabytes(cost, self.plan.config.jobs.memory, attempt, on_gpu=on_gpu)
 
     def cost(self, stage: str, wildcards: Any) -> Cost:
         """What one job of a stage costs."""

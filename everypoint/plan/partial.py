@@ -3,18 +3,16 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Sequence
 from pathlib import Path
 
 from everypoint.errors import EverypointError
 from everypoint.plan.plan import Plan
 from everypoint.report.collect import collect
-from everypoint.report.data import VideoReport
 from everypoint.stages.report import write
 
 
 def partial(plan: Plan) -> None:
-    """The report of what a run with failures finished, and one line a failure on the terminal.
+    """The report of what a run with failures finished. See :mod:`everypoint.plan.closing` for the terminal.
 
     ``summary.json`` goes, so that the rule makes the report again once every video is done. Called by the workflow
     after a failed run; nothing here may hide the failure that brought us here, so nothing is raised.
@@ -25,23 +23,11 @@ def partial(plan: Plan) -> None:
     (results / "report" / "summary.json").unlink(missing_ok=True)
     try:
         found = collect(results, plan.all_made(), plan.report_presets(), plan.streamed_sources())
-        _tell(found)
         write(results, found, plan.report_presets(), plan.config.report, **plan.experiment())
-        _say(f"everypoint: the report of what is finished is {results}/report.html")
     except EverypointError as error:
         _say(f"everypoint: there is no report: {error}")
     except Exception as error:  # noqa: BLE001 - see above
         _say(f"everypoint: there is no report, because of a bug in everypoint ({type(error).__name__}: {error})")
-
-
-def _tell(videos: Sequence[VideoReport]) -> None:
-    failed = [video for video in videos if video.failures]
-    if failed:
-        _say(f"\neverypoint: {len(failed)} of {len(videos)} videos did not finish:")
-    for video in failed:
-        for preset, failure in video.failures:
-            where = f"{video.name}, {preset}" if preset else video.name
-            _say(f"  {where}: {failure.sentence} (log: {failure.log})")
 
 
 def _say(text: str) -> None:

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from everypoint.config.cost import SNAKEMAKES_MB
 from everypoint.config.pips_training import PipsTrainingConfig, PipsTrainOptions, parse_training
 from everypoint.errors import ends_with_a_sentence
 from everypoint.jobs import costs, devices
@@ -136,6 +137,14 @@ class TrainingPlan:
             return 0
         return self.training(name).processes if name in TRAININGS else 1
 
+    def machines(self, name: str) -> dict[str, int | str]:
+        """The resources that give a training its machines.
+
+        With ``mpi``, the plug-in for SLURM does not confine the job to a step on one node, so the stage can call srun.
+        """
+        nodes = self.training(name).nodes
+        return {"nodes": nodes} | ({"mpi": "srun", "tasks": nodes, "tasks_per_gpu": 0} if nodes > 1 else {})
+
     def workers(self, name: str) -> int:
         """Processes that read clips, per machine."""
         return self.training(name).workers * self.training(name).processes
@@ -146,7 +155,7 @@ class TrainingPlan:
         megabytes = CLIP_MB if name == "clips" else costs.CUDA_MB + processes * TRAINER_MB
 
         def ask(wildcards: Any, attempt: int = 1) -> int:
-            return costs.megabytes(costs.Cost(0, megabytes), self.config.jobs.memory, attempt)
+            return costs.megabytes(costs.Cost(0, megabytes + SNAKEMAKES_MB), self.config.jobs.memory, attempt)
 
         return ask
 

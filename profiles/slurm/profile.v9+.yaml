@@ -3,24 +3,7 @@
 
 # --- your cluster
 slurm-partition-config: partitions.yaml # beside this file: the names of your partitions
-# The kind of GPU, if any will not do, as `sinfo -o "%G"` names it. A site that wants --gres instead of --gpus: write
-# {gres: 'gpu:h200:1', gpu: 0} in its place. The account that pays, if not your default one, is under default-resources.
-# set-resources:
-#   flow: &gpu {gpu_model: h200}
-#   features: *gpu
-#   features_part: *gpu
-#   depth: *gpu
-#   sparse: *gpu
-#   matches: *gpu
-#   networks: *gpu
-#   optimize: *gpu
-#   window: *gpu
-#   pseudo_depth: *gpu
-#   objects: *gpu
-#   tracks: *gpu
-#   train: *gpu
-#   finetune: *gpu
-#   measure: *gpu
+# The account that pays and the kind of GPU are under default-resources.
 
 # --- how many jobs, and how large those are that do not say so themselves; a second try asks for twice as much
 jobs: 100 # in the queue or running at once
@@ -30,8 +13,12 @@ default-resources:
   runtime: 60 * attempt # minutes
   disk_mb: 1000 # never requested from SLURM; Snakemake's default would look at every input of every job
   # slurm_account: "'name'"
+  # The next two apply only to the jobs that use a GPU.
+  # gpu_model: "'h200'" # if not any kind will do, as `sinfo -o %G` names it
+  # gres: "'gpu:h200:1'" # or "'gpu:1'": instead of gpu_model, for a site that wants --gres and not --gpus
 
 # --- what to do when something goes wrong
+# A bad input or an unusable GPU is not retried.
 retries: 2 # only ever here: in a rule they would multiply, since the Snakemakes inside of a job read rules too
 keep-going: true # a video that fails never stops the others
 rerun-incomplete: true # what a killed run left behind is made again

@@ -1,9 +1,10 @@
-"""Corrections of Snakemake's plug-in for SLURM 2.8.0, in its ``check_active_jobs`` and ``run_array_jobs``.
+"""Corrections of Snakemake's plug-in for SLURM 2.8.0, in how it submits jobs and asks for them.
 
 * After five questions without an answer, as while the controller restarts, it forgets all jobs and waits for ever.
 * It pauses for up to 180 s. SLURM forgets a job ``MinJobAge`` after its end, and the plug-in waits for it for ever.
 * With a short ``MinJobAge`` it changes to ``sacct``, which knows nothing where accounting is off.
 * All tasks of an array get the resources of the first.
+* It refuses types of GPUs with a hyphen, such as ``a100-80gb``.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ from __future__ import annotations
 import asyncio
 import functools
 import math
+import shlex
 import sys
 from collections.abc import Awaitable, Callable
 from logging import Logger
@@ -44,6 +46,17 @@ def patch_slurm_plugin(plug_in: Any = None) -> None:
 
     plug_in.query_job_status, plug_in.get_min_job_age = keeping(query), lambda: math.inf
     executor.sleep, executor._submit_array_jobs = sleep, submit_alike
+    plug_in.set_gres_string = gpu_arguments
+
+
+def gpu_arguments(job: Any) -> str:
+    """The arguments of sbatch for the resources ``gres``, ``gpu`` and ``gpu_model``. SLURM itself validates them."""
+    gres, model = job.resources.get("gres"), job.resources.get("gpu_model")
+    count = job.resources.get("gpu", 1 if model else 0)
+    arguments = [f"--gres={gres}"] if gres else []
+    if count:
+        arguments.append(f"--gpus={model}:{count}" if model else f"--gpus={count}")
+    return "".join(f" {shlex.quote(argument)}" for argument in arguments)
 
 
 def keeping(query: Query) -> Query:

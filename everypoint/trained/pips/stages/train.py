@@ -30,11 +30,13 @@ def run(
     output: str,
     device: str,
     weights: str | None = None,
+    threads: int = 1,
 ) -> None:
     """Train and write the model to ``output``, ``model-{steps:09d}.pth``. A killed run continues from its checkpoint.
 
     The same folder gets ``train.jsonl``, its curves as ``train.html``, and TensorBoard's events. ``weights`` is the
-    initial model, if another target made it. ``options`` are those of :class:`PipsTrainOptions`.
+    initial model, if another target made it. ``options`` are those of :class:`PipsTrainOptions`. ``threads`` are the
+    job's cores per machine.
     """
     asked = PipsTrainOptions.model_validate(dict(options))
     if weights is not None:
@@ -44,7 +46,7 @@ def run(
     if asked.processes * asked.nodes == 1:
         work(spec)
     else:
-        _launch(spec, asked)
+        _launch(spec, asked, threads)
 
 
 def work(spec: Mapping[str, Any]) -> None:
@@ -63,14 +65,15 @@ def work(spec: Mapping[str, Any]) -> None:
         train(PipsTrainOptions.model_validate(spec["options"]), spec["seed"], Path(spec["folder"]), place, found)
 
 
-def _launch(spec: Mapping[str, Any], options: PipsTrainOptions) -> None:
+def _launch(spec: Mapping[str, Any], options: PipsTrainOptions, threads: int) -> None:
     """Start torchrun, on every machine of the SLURM job if there are several, and forward signals to stop."""
     path = Path(spec["folder"]) / "launch.json"
     atomic.write_json(path, dict(spec))
     command = [sys.executable, "-m", "torch.distributed.run", f"--nproc-per-node={options.processes}"]
     if options.nodes > 1:
         host = os.environ.get("SLURMD_NODENAME") or socket.gethostname()
-        command = ["srun", f"--nodes={options.nodes}", "--ntasks-per-node=1", *command]
+        cores = f"--cpus-per-task={threads}"  # srun does not inherit it from sbatch
+        command = ["srun", f"--nodes={options.nodes}", "--ntasks-per-node=1", cores, *command]
         command += [f"--nnodes={options.nodes}", "--rdzv-backend=c10d", f"--rdzv-endpoint={host}:{PORT}"]
     else:
         if spec["device"] != "cpu":
@@ -92,7 +95,10 @@ def _launch(spec: Mapping[str, Any], options: PipsTrainOptions) -> None:
     if code and asked:
         raise SystemExit(EXIT_TRY_AGAIN)
     if code:
-        raise TrainingError("the training of PIPs++ failed", f"its processes ended with {code}", "see the log")
+        cause = subprocess.CalledProcessError(code, command)  # so that a cluster tries again: one may have been killed
+        raise TrainingError(
+            "the training of PIPs++ failed", f"its processes ended with {code}", "see the log"
+        ) from cause
 
 
 if __name__ == "__main__":  # one of the processes that torchrun starts
