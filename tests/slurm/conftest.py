@@ -42,8 +42,8 @@ class SlurmWorkflow(Workflow):
     cluster: Cluster
     driver: subprocess.Popen | None = None
 
-    def submit(self, *extra: str) -> None:
-        """Start the driver as a process group of its own."""
+    def submit(self, *extra: str, gpus_work: bool = True) -> None:
+        """Start the driver as a process group of its own. Without ``gpus_work``, jobs notice that GPUs are mocks."""
         start = [sys.executable, "-m", "snakemake", "-s", str(ROOT / "Snakefile"), "--configfile", "my.yaml"]
         # the profile as it is; only the pauses that spare a large cluster's controller are shorter
         start += [
@@ -54,7 +54,8 @@ class SlurmWorkflow(Workflow):
             "--latency-wait",
             "5",
         ]
-        environment = {**os.environ, "PYTHONPATH": str(ROOT), "OMP_NUM_THREADS": "1"}
+        modules = [ROOT, Path(__file__).with_name("mock_gpus")] if gpus_work else [ROOT]
+        environment = {**os.environ, "PYTHONPATH": os.pathsep.join(map(str, modules)), "OMP_NUM_THREADS": "1"}
         with open(self.folder / "output.txt", "wb") as file:
             self.driver = subprocess.Popen(
                 [*start, *extra],
@@ -194,6 +195,7 @@ def cluster(tmp_path_factory):
     if reason:
         pytest.skip(reason)
     found = Cluster(tmp_path_factory.mktemp("slurm"))
+    found.known_over_memory = set()
     try:
         found.start()
         with pytest.MonkeyPatch.context() as patch:
@@ -203,6 +205,15 @@ def cluster(tmp_path_factory):
     finally:
         found.stop()
     assert found.processes() == []
+
+
+@pytest.fixture(autouse=True)
+def within_memory(cluster):
+    """Fail if a job has exceeded its memory request, which a retry would otherwise hide."""
+    yield
+    unexpected = cluster.over_memory() - cluster.known_over_memory
+    cluster.known_over_memory |= unexpected
+    assert not unexpected, cluster.logs()
 
 
 @pytest.fixture(scope="session")

@@ -22,6 +22,7 @@ def test_jobs_are_killed_if_one_step_or_all_steps_together_exceed_their_memory(c
         cluster.call(*sbatch, "--mem=50", "--wrap", f"srun {hold}").strip(),
         cluster.call(*sbatch, "--mem=120", "--wrap", f"{hold} & srun {hold}").strip(),
     }
+    cluster.known_over_memory |= jobs
     cluster.wait(lambda: not cluster.jobs(), 60, "the jobs to be killed")
     assert jobs <= cluster.over_memory()
 

@@ -133,12 +133,13 @@ def test_a_job_that_is_told_to_stop_saves_first(storm, video):
 
 def test_a_job_that_is_killed_goes_on_from_its_last_checkpoint(storm):
     assert storm.resumed_after("beta") >= storm.before["beta"]
+    assert "SLURM job" in (storm.results / "beta" / "logs" / "optimize.motion-model.try1.log").read_text()
 
 
-def test_a_job_that_always_fails_is_tried_three_times_and_stops_no_other(storm):
+def test_a_bad_video_is_tried_once_and_stops_no_other(storm):
     assert storm.first.code == 1
-    assert len(storm.tries["frames text"]) == 3, storm.told()  # and the profile's two retries
-    assert "text, frames: " in storm.told()
+    assert len(storm.tries["frames text"]) == 1, storm.told()
+    assert storm.first.output.splitlines()[-1].startswith("text: frames failed: "), storm.first.output
     assert "text" in (storm.results / "report.html").read_text()
 
 

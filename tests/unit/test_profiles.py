@@ -8,8 +8,6 @@ from pathlib import Path
 import pytest
 import yaml
 
-from everypoint.jobs.costs import GPU_SPEED
-
 ROOT = Path(__file__).parents[2]
 PROFILE = ROOT / "profiles" / "slurm" / "profile.v9+.yaml"
 RULES = {
@@ -21,10 +19,6 @@ RULES = {
 }
 
 
-def asks_for_a_gpu(rule: str) -> bool:
-    return "gpu=" in rule or any(f'needs.of("{stage}")' in rule for stage in GPU_SPEED)
-
-
 @pytest.fixture(scope="module")
 def slurm() -> dict:
     return yaml.safe_load(PROFILE.read_text())
@@ -32,8 +26,6 @@ def slurm() -> dict:
 
 def test_rules_are_read_here_as_they_are_written():
     assert {"frames", "optimize", "report", "train"} <= set(RULES)
-    assert asks_for_a_gpu(RULES["optimize"])
-    assert not asks_for_a_gpu(RULES["frames"])
 
 
 def test_what_makes_a_result_stale_is_the_same_everywhere(slurm):
@@ -52,18 +44,15 @@ def test_no_array_or_group_spans_several_videos(slurm):
     assert all(text.count("group:") == text.count("placement.group(") for text in RULES.values())
 
 
-def test_the_kind_of_gpu_is_named_for_every_stage_that_asks_for_one():
-    named = set(re.findall(r"^# {3}(\w+): (?:&gpu|\*gpu)", PROFILE.read_text(), re.MULTILINE))
-    assert named == {rule for rule, text in RULES.items() if asks_for_a_gpu(text)}
+def test_every_submitted_rule_states_its_need_of_gpus():
+    """Otherwise a profile's ``gres`` would give it one."""
+    sized = [text for text in RULES.values() if "resources:" in text]
+    assert all(re.search(r"needs\.of\(|gpus_of\(|NEEDED_GPUS", text) for text in sized)
 
 
-def test_the_commented_lines_are_what_they_should_be():
-    """Uncommented they are a profile that names a GPU once for all of these rules."""
-    text = PROFILE.read_text()
-    start = text.index("# set-resources:")
-    lines = text[start : text.index("\n\n", start)].splitlines()
-    uncommented = yaml.safe_load("\n".join(re.sub("^# ?", "", line) for line in lines))
-    assert set(map(str, uncommented["set-resources"]["tracks"])) == {"gpu_model"}
+def test_the_commented_kinds_of_gpu_are_default_resources():
+    uncommented = yaml.safe_load(re.sub(r"# (gres|gpu_model):", r"\1:", PROFILE.read_text()))["default-resources"]
+    assert (uncommented["gpu_model"], uncommented["gres"]) == ("'h200'", "'gpu:h200:1'")
 
 
 def test_there_is_a_partition_with_gpus_and_one_without(slurm):

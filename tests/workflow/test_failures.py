@@ -47,7 +47,12 @@ def test_each_failure_is_one_sentence_that_names_the_log(workflow, name):
     sentence = lines[0].removeprefix(f"{name}, frames: ").removesuffix(f" (log: {log})")
     assert sentence in (workflow.folder / log).read_text()
     assert "a bug in" not in sentence
-    assert f"  {name}: {sentence} (log: {log})" in workflow.first.output.splitlines()  # the summary at the end
+    assert f"{name}: frames failed: {sentence} (log: {log})" in workflow.first.output.splitlines()[-len(NAMES) :]
+
+
+def test_the_log_ends_with_the_results(workflow):
+    summary = workflow.first.output.partition("\n2 of 5 videos done in ")[2]
+    assert "  report   results/report.html\n" in summary, workflow.first.output
 
 
 def test_no_traceback_reaches_the_terminal(workflow):

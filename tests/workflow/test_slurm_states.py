@@ -5,6 +5,7 @@ A real one has its own tests (tests/slurm). These run everywhere, and bring abou
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 
 import pytest
@@ -78,6 +79,10 @@ def test_the_next_try_asks_for_more_time_and_memory(storm, video):
     first, second = storm.tries[video][:2]
     assert second["minutes"] == 2 * first["minutes"] > 0
     assert second["megabytes"] > 1.4 * first["megabytes"] > 0
+
+
+def test_the_log_ends_with_the_cause(storm):
+    assert re.match(r"hopeless: frames failed: SLURM ended job \d+ at its time", storm.first.output.splitlines()[-1])
 
 
 def test_no_job_ever_ran_twice_at_once(storm):

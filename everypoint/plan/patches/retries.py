@@ -72,8 +72,8 @@ def _record_cause(jobs: dict[Path, Any], message: str) -> None:
     elif ended:
         sentence = f"SLURM job {ended['number']} ended as {ended['state']}; see its log in .snakemake/slurm_logs."
     else:
-        refusals = re.findall(r"sbatch: error: (.+)", message)
-        sentence = f"sbatch refused it: {'; '.join(refusals)}" if refusals else " ".join(message.split())[:300]
+        refusals = re.findall(r"sbatch: error: (.+?)'?\.?$", message, re.MULTILINE)
+        sentence = f"sbatch refused it: {'; '.join(refusals)}." if refusals else " ".join(message.split())[:300]
     log = (noted or list(jobs))[0]
     with contextlib.suppress(ResourceError):
         atomic.write_json(record_path(log), {"rule": rule_of(jobs[log]), "sentence": sentence, "log": str(log)})

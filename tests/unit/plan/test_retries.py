@@ -1,0 +1,85 @@
+"""Which failures of a job are tried again, and what is left of each try."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import pytest
+
+from everypoint.artifacts import atomic
+from everypoint.artifacts.result import record_path
+from everypoint.errors import InputError, ResourceError, TrainingError
+from everypoint.jobs import job
+from everypoint.plan.patches.retries import RetryPolicy
+from everypoint.plan.rule_names import register_rules
+from tests.unit.jobs import test_job
+
+snakemake = test_job.snakemake
+KILLED_CHILD = TrainingError("the training failed")
+KILLED_CHILD.__cause__ = subprocess.CalledProcessError(-9, "torchrun")
+
+
+def fail(snakemake, error: Exception) -> None:
+    with pytest.raises(SystemExit):
+        job.run(snakemake, Mock(side_effect=error))
+
+
+def is_retried(snakemake, attempt: int = 1, message: str = "") -> bool:
+    """Hand the failed job to a scheduler that allows two retries."""
+    register_rules(["frames"], lambda name: name)
+    failed = Mock(log=snakemake.log, attempt=attempt, restart_times=2, is_group=lambda: False)
+    failed.rule.name = "frames"
+    RetryPolicy(scheduler := Mock())
+    scheduler._executor.report_job_error(SimpleNamespace(job=failed), msg=message)
+    scheduler._handle_error(failed)
+    return failed.restart_times > failed.attempt - 1  # Snakemake's own condition
+
+
+@pytest.mark.parametrize(
+    ("error", "retried"),
+    [
+        (InputError("clip.mp4 is damaged"), False),
+        (ResourceError("torch cannot use the GPU of this job", "it has too little memory"), False),
+        (RuntimeError("CUDA out of memory"), False),  # a retry gets more main memory only
+        (MemoryError(), True),
+        (ResourceError("a could not be finished", "its process was killed, most often for lack of memory"), True),
+        (KILLED_CHILD, True),
+        (OSError("stale file handle"), True),
+    ],
+)
+def test_a_job_is_retried_if_that_may_help(snakemake, error, retried):
+    fail(snakemake, error)
+    assert is_retried(snakemake) == retried
+
+
+def test_a_final_failure_does_not_outlive_its_run(snakemake):
+    fail(snakemake, InputError("clip.mp4 is damaged"))
+    assert not is_retried(snakemake)
+    assert is_retried(snakemake, message="SLURM sbatch failed.")
+
+
+def test_every_try_keeps_its_log(snakemake):
+    folder = Path(snakemake.log[0]).parent
+    for attempt, text in [(1, "old"), (2, "old"), (1, "first")]:
+        fail(snakemake, OSError(text))
+        is_retried(snakemake, attempt)
+    assert [path.name for path in folder.glob("*.try*")] == ["frames.try1.log"]
+    assert "first" in (folder / "frames.try1.log").read_text()
+
+
+@pytest.mark.parametrize(
+    ("message", "cause"),
+    [
+        ("SLURM-job '7' failed, SLURM status is: 'TIMEOUT'. Detailed", "job 7 at its time limit"),
+        ("SLURM-job '7' failed, SLURM status is: 'OUT_OF_MEMORY'. ", "job 7 because it exceeded its memory"),
+        ("SLURM-job '7' failed, SLURM status is: 'FAILED'. ", "its own cause"),
+        ("SLURM sbatch failed. The error message was 'sbatch: error: Invalid account'.\n", "it: Invalid account."),
+    ],
+)
+def test_after_the_last_try_the_record_has_the_best_known_cause(snakemake, message, cause):
+    fail(snakemake, OSError("its own cause"))
+    assert not is_retried(snakemake, 3, message)
+    assert cause in atomic.read_json(record_path(snakemake.log[0]))["sentence"]
