@@ -159,6 +159,7 @@ def run_keys(keys: dict[str, Any], *, cores: int | None = None, dry_run: bool = 
 
 def run_estimate(arguments: argparse.Namespace) -> None:
     """Print what a run will take."""
+    from everypoint.assets.datasets import downloads_allowed
     from everypoint.config.shards import has_shards
     from everypoint.plan.advice import too_many_videos
     from everypoint.plan.estimate import estimate
@@ -169,7 +170,8 @@ def run_estimate(arguments: argparse.Namespace) -> None:
     if has_shards(keys):
         print(*_estimate_of_shards(keys, source), sep="\n")
         return
-    plan = make_plan(keys, source, CACHE)
+    with downloads_allowed(False):
+        plan = make_plan(keys, source, CACHE)
     print(*estimate(plan).lines, *too_many_videos(plan), *downloads(plan, every_stage(plan)), sep="\n")
 
 

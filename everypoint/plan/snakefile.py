@@ -5,13 +5,18 @@ from __future__ import annotations
 from typing import Any
 
 from everypoint.plan.patches.records import keep_records_in  # isort: skip - first: it checks Snakemake's version
+from everypoint.assets.datasets import downloads_allowed
 from everypoint.config.shards import has_shards
 from everypoint.plan import announce, driver, settings
 from everypoint.plan.advice import advise, recommend_shards
+from everypoint.plan.closing import closing_summary
 from everypoint.plan.estimate import warn_of_disk
 from everypoint.plan.make import CACHE
 from everypoint.plan.needs import Needs
 from everypoint.plan.patches.forks import fork_jobs
+from everypoint.plan.patches.invocation import is_dry_run
+from everypoint.plan.patches.requests import fit_requests
+from everypoint.plan.patches.retries import RetryPolicy
 from everypoint.plan.patches.scripts import start_from_any_folder
 from everypoint.plan.patches.slurm import patch_slurm_plugin
 from everypoint.plan.placement import is_for_a_cluster
@@ -26,11 +31,14 @@ def load_plan(workflow: Any) -> tuple[Plan, Needs]:
     """Read the configuration; returns the plan and the resources of its jobs. Jobs on a cluster call this too."""
     driver.set_up_threads()
     start_from_any_folder()
+    fit_requests()
+    closing_summary.listen()
     driver.share_memory(workflow)
     keys, source = settings.read_keys(workflow)
     announce.announce_warnings()
     sharded = has_shards(keys)
-    plan = checked_plan_of_shards(keys, source) if sharded else driver.checked_plan(keys, source, cache=CACHE)
+    with downloads_allowed(not is_dry_run()):
+        plan = checked_plan_of_shards(keys, source) if sharded else driver.checked_plan(keys, source, cache=CACHE)
     workflow.register_pathvars(results=plan.results)
     settings.check_paths(workflow, plan.results)
     is_first = settings.is_first_import(workflow, keys)
@@ -50,6 +58,7 @@ def start_run(workflow: Any, needs: Needs) -> None:
     """Before the first job: lock the results, fetch weights, and warn of what will be slow or large."""
     hold_lock(f"{CACHE}/run.lock")
     patch_slurm_plugin()
+    RetryPolicy(workflow.scheduler)
     driver.drop_rate_limit(workflow.scheduler)
     if isinstance(needs, ShardRun):
         needs.start()
@@ -61,3 +70,4 @@ def start_run(workflow: Any, needs: Needs) -> None:
     advise(needs, coming)
     workflow.persistence.keeper.begin()
     fork_jobs()
+    closing_summary.follow(workflow, plan)
