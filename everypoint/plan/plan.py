@@ -59,7 +59,7 @@ class Plan(Rules):
             if self.videos.is_annotated(video):
                 files.append(path("evaluate", name, file="metrics.json"))
             if name in self.jobs["optimize"]:
-                data: Any = self.job("optimize", path("optimize", name)).inputs["matches"]
+                data = self.job("optimize", path("optimize", name)).training_data
                 if data.stage == "matches" and not self.window_jobs(video, name):
                     files.append(path("matches", data.key, file="filter.json"))
                 files.append(path("optimize", name, file="train.jsonl"))

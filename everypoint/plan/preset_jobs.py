@@ -10,7 +10,7 @@ import os
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 from everypoint.artifacts.folder import fingerprint_of
 from everypoint.config.base import Method
@@ -45,6 +45,11 @@ class Job:
     def source(self) -> str:
         """The name of the source of a job of the stage sparse."""
         return next(iter(self.options["source"]))
+
+    @property
+    def training_data(self) -> Job:
+        """The job of the long tracks or matches from which a job of the stage optimize learns."""
+        return cast(Job, self.inputs.get("long_tracks") or self.inputs["matches"])
 
     def with_inputs(self) -> Iterator[Job]:
         """All jobs that this one needs, each after its own inputs, and then itself. Shared ones come repeatedly."""
@@ -164,6 +169,6 @@ def optimize_job(name: str, preset: ModelPreset) -> Job:
     options = {"tracker": preset.tracker, "model": preset.model.depends(), "optimize": preset.optimize.depends()}
     options |= {"long_tracks": {"losses": preset.long_tracks.losses.depends()}} if preset.long_tracks else {}
     data = _long_tracks(preset) if preset.long_tracks else _matches(preset)
-    inputs = _given(matches=data, depth=_method("depth", preset.depth_prior))
+    inputs = _given(**{data.stage: data}, depth=_method("depth", preset.depth_prior))
     runtime = preset.runtime() | {"inference": json.dumps(inference_options(preset))}  # only stored in the file
     return Job("optimize", name, preset, options, runtime, inputs)

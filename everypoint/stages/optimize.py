@@ -27,6 +27,7 @@ def run(
     output: str,
     device: str,
     matches: str = "",
+    long_tracks: str = "",
     frames: str = "",
     depth: str | None = None,
     preset: str = "",
@@ -39,7 +40,7 @@ def run(
 ) -> None:
     """Write ``model.pt``, ``train.jsonl`` and TensorBoard events into the folder of ``output``.
 
-    A try that was killed goes on from its last checkpoint. ``matches`` may be a file of long tracks, and ``depth`` is
+    A try that was killed goes on from its last checkpoint. It learns from ``long_tracks`` or ``matches``. ``depth`` is
     the prior that a model starts from. With ``windows``, the folders of the stage window, their models are joined.
     Objects come from the stage's listing ``objects``, or as ``labels``. ``start`` is a model to train further.
     ``annotated`` is the source, whose annotations score the snapshots of ``optimize.score_every``.
@@ -63,7 +64,8 @@ def run(
     folder = Path(output).parent
     finished = Path(start) if start else None
     truth = read_annotations(annotated, video) if annotated and chosen.optimize.score_every else None
-    optimize(Path(matches), Path(frames).parent, chosen, folder, place, seed, prior, preset, known, finished, truth)
+    data = Path(long_tracks or matches)
+    optimize(data, Path(frames).parent, chosen, folder, place, seed, prior, preset, known, finished, truth)
 
 
 def labels_in(listing: str | None, video: VideoMeta) -> Labels | None:

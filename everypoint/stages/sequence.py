@@ -56,7 +56,7 @@ class Stages:
     def _key(self, job: Any) -> str:
         """The name of a job's folder. No records tell what is outdated here, so it covers the user's files too."""
         if job.stage == "optimize":
-            data, prior = (job.inputs.get(name) for name in ("matches", "depth"))
+            data, prior = job.training_data, job.inputs.get("depth")
             objects = labels_key(self._common["labels"], self._meta)
             return fingerprint_of([self._key(data), prior and self._key(prior), job.options, job.key, *objects])[:12]
         paths = [path for one in job.with_inputs() for path in one.user_paths(self._meta.name, self._entry)]

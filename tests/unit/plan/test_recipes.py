@@ -24,7 +24,7 @@ RELEASED = {
 def recipe(preset):
     job = next(job for job in jobs_of("any", preset) if job.stage == "optimize")
     depth = job.inputs.get("depth")
-    return fingerprint_of([job.inputs["matches"].key, depth and depth.key, job.options])[:12]
+    return fingerprint_of([job.training_data.key, depth and depth.key, job.options])[:12]
 
 
 def test_no_recipe_has_changed():
