@@ -4,9 +4,14 @@ from __future__ import annotations
 
 import argparse
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from everypoint.config.exports import DERIVED, FORMATS, LABELS, LIMIT, STMAP
+from everypoint.dataset.layout import is_dataset
 from everypoint.errors import InputError
+
+if TYPE_CHECKING:
+    from everypoint.artifacts.stored_tracks import Tracks
 
 
 def register(subparsers: argparse._SubParsersAction) -> None:
@@ -22,7 +27,8 @@ def register(subparsers: argparse._SubParsersAction) -> None:
         "source",
         type=Path,
         metavar="TRACKS",
-        help="a tracks.npz written by everypoint; for stmap a video, a folder of images or saved dense tracks",
+        help="a tracks.npz written by everypoint, or the results of a run with shards; for stmap a video, "
+        "a folder of images or saved dense tracks",
     )
     parser.add_argument(
         "out",
@@ -43,6 +49,8 @@ def register(subparsers: argparse._SubParsersAction) -> None:
         metavar="N",
         help=f"maximum number of tracks for compositors (default {LIMIT}); frames to label",
     )
+    single.add_argument("--clip", metavar="NAME", help="the clip, if TRACKS are the results of a run with shards")
+    single.add_argument("--preset", metavar="NAME", help="the preset of that run, if it had several")
     single.add_argument("--ids", nargs="+", metavar="ID", help="export only the tracks of these queries")
     single.add_argument("--scorer", metavar="NAME", help="deeplabcut: the name of your project's network")
     single.add_argument("--group", metavar="NAME", help="export only the tracks of this group")
@@ -86,28 +94,43 @@ def _check_options(arguments: argparse.Namespace) -> None:
     from everypoint.video.beside import is_labels, labels_advice
 
     maps, saved = arguments.format == STMAP, arguments.source.suffix == ".npz"
+    if (sharded := is_dataset(arguments.source)) and (maps or arguments.clip is None):
+        cure = "name the clip's video instead" if maps else "choose one with --clip NAME"
+        raise InputError(f"{arguments.source} is a data set of many clips", cure=cure)
     if is_labels(arguments.source):
         cure = f"{labels_advice(arguments.source)}, then export the tracks.npz in the results"
         cure = "export the tracks.npz beside it" if arguments.source.name == "tracks.csv" else cure
         raise InputError(f"{arguments.source} cannot be written as {arguments.format}", "it is not a tracks.npz", cure)
-    if not maps and not saved:
+    if not (maps or saved or sharded):
         cure = f"run `everypoint run {arguments.source}`, then export the tracks.npz in its results"
         raise InputError(f"{arguments.source} cannot be written as {arguments.format}", "it is not a tracks.npz", cure)
     numbered = maps or (FORMATS | DERIVED)[arguments.format].first is not None
     applies = {"first": numbered, "limit": numbered and not maps, "ids": not maps, "stabilise": maps}
     applies |= dict.fromkeys(("start", "max_frames", "frame"), maps and not saved)
+    applies |= dict.fromkeys(("clip", "preset"), sharded)
     applies["scorer"] = arguments.format == "deeplabcut"
     applies |= dict.fromkeys(("measure", "video", "corners", "perspective"), False) | {"group": not maps}
     if arguments.format in DERIVED:
         applies |= {"limit": False} | dict.fromkeys(DERIVED[arguments.format].options, True)
     for name, fits in applies.items():
         if getattr(arguments, name) is not None and not fits:
+            if name in ("clip", "preset"):
+                raise InputError(f"{arguments.source} has no results of a run with shards", cure=f"omit --{name}")
             option, target = "--" + name.replace("_", "-"), "saved dense tracks" if maps and saved else arguments.format
             raise InputError(f"{option} does not apply to {target}", cure="omit it")
 
 
-def _export_tracks(arguments: argparse.Namespace) -> str:
+def _source_tracks(arguments: argparse.Namespace) -> Tracks:
     from everypoint.artifacts.stored_tracks import load_tracks
+
+    if arguments.clip is None:
+        return load_tracks(arguments.source)
+    from everypoint.dataset.dataset import open_dataset
+
+    return open_dataset(arguments.source, arguments.preset)[arguments.clip]
+
+
+def _export_tracks(arguments: argparse.Namespace) -> str:
     from everypoint.config.load import read_measure
     from everypoint.exports import formats
     from everypoint.exports.derived import write_derived
@@ -117,7 +140,7 @@ def _export_tracks(arguments: argparse.Namespace) -> str:
         raise InputError(f"--limit must be 1 or more, not {limit}")
     if arguments.out.is_file() and arguments.format != LABELS:
         raise InputError(f"{arguments.out} already exists", cure="delete it first, or name another file to write")
-    tracks = formats.chosen(load_tracks(arguments.source), arguments.ids or ())
+    tracks = formats.chosen(_source_tracks(arguments), arguments.ids or ())
     tracks = tracks.group(arguments.group) if arguments.group else tracks
     if arguments.format in DERIVED:
         xy = arguments.corners

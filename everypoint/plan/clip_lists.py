@@ -13,7 +13,7 @@ from typing import NamedTuple
 from everypoint.errors import InputError, shown, some
 from everypoint.points.table import SEPARATORS, Sheet, Table, plain
 from everypoint.video.beside import TABLES, WORKBOOKS, labels_advice
-from everypoint.video.paths import VIDEO_SUFFIXES
+from everypoint.video.paths import VIDEO_SUFFIXES, bytes_of
 
 COLUMNS = {  # the names under which people write each column, the best first
     "path": ("path", "videopath", "filepath", "clippath", "file", "filename", "videofile", "video", "source", "clip"),
@@ -51,7 +51,7 @@ def read_list(file: Path) -> list[Row]:
     """The rows of a list, with paths that hold in the working directory; raises :class:`InputError` for a wrong one."""
     if not file.is_file():
         raise InputError(f"there is no list {shown(file)}", cure="check its path")
-    if not file.stat().st_size:
+    if file.stat().st_size < 100 and not bytes_of(file).strip():
         raise _empty(file)
     sheet = Sheet(file)
     table = _table_of(sheet)

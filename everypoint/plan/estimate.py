@@ -8,12 +8,13 @@ from __future__ import annotations
 import logging
 import os
 from collections import Counter
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Collection, Container, Iterable, Mapping
 from typing import NamedTuple
 
 from everypoint.artifacts.atomic import free_bytes
 from everypoint.artifacts.result import Result
 from everypoint.config.flow import count_pairs
+from everypoint.errors import some
 from everypoint.jobs import costs
 from everypoint.jobs.shards import shard_of
 from everypoint.plan.advice import advice, refusals
@@ -22,6 +23,7 @@ from everypoint.plan.plan import Plan
 from everypoint.plan.videos import UNKNOWN
 
 SHOWN = 10  # videos that are listed
+UNREADABLE_SHOWN = 100
 LOGS = 700  # bytes of the log and the benchmark of one job
 logger = logging.getLogger(__name__)
 
@@ -106,13 +108,21 @@ def estimate(plan: Plan, outdated: Container[str] = (), *, cluster: bool = False
     """What a run of this plan takes, video by video, on this machine or on a cluster's GPUs. See :func:`jobs_of`."""
     needs = Needs(plan, here=lambda: not cluster)
     jobs = {video: jobs_of(needs, video, outdated) for video in plan.videos.entries}
-    every = [job for found in jobs.values() for job in found]
+    unreadable = [video for video in jobs if plan.videos.source_size(video) is UNKNOWN]
+    counted = jobs.keys() - unreadable or jobs.keys()
+    every = [job for video, found in jobs.items() if video in counted for job in found]
     drawn = [job.work.bytes for job in every if job.stage == "overlay"]
     page = costs.report(sum(drawn), 2 * len(drawn))
     whole, rest = total(every), total(job for job in every if not job.done)
     scratch = max((job.scratch for job in every if not job.done), default=0.0)
     to_come, free = rest.bytes + page + scratch, free_bytes(plan.results)
-    lines = _table(plan, jobs, whole)
+    lines = _table(plan, jobs, counted, whole)
+    if unreadable:
+        effect = "Their sizes are guessed" if len(counted) == len(jobs) else "The totals leave them out"
+        lines.append(
+            f"UNREADABLE: the header cannot be read or tells no length in {len(unreadable)} of {len(jobs)} videos: "
+            f"{some(unreadable, UNREADABLE_SHOWN)}. {effect}."
+        )
     if whole.gpu_seconds:
         lines.append("GPU hours are a guess that has not been measured on any GPU: time one video first")
     lines.append(f"on disk: {_by_stage(every)}; report {amount(page)}")
@@ -142,7 +152,7 @@ def warn_of_disk(plan: Plan, outdated: Container[str] = ()) -> None:
         logger.warning("%s", found.lines[-1])
 
 
-def _table(plan: Plan, jobs: Mapping[str, list[Job]], whole: Work) -> list[str]:
+def _table(plan: Plan, jobs: Mapping[str, list[Job]], counted: Collection[str], whole: Work) -> list[str]:
     width = min(40, max(map(len, [*list(jobs)[:SHOWN], "all 0000 videos"])))
     lines = [f"{'video':<{width}} {'frames':>6} {'size':>10} {'pairs':>7} {'disk':>9}  time"]
     for video in list(jobs)[:SHOWN]:
@@ -153,8 +163,8 @@ def _table(plan: Plan, jobs: Mapping[str, list[Job]], whole: Work) -> list[str]:
         lines.append(f"{video[:width]:<{width}} {numbers}")
     if len(jobs) > SHOWN:
         lines.append(f"... and {len(jobs) - SHOWN} more")
-    frames = sum(plan.videos.size(video).frames for video in jobs)
-    name = f"all {len(jobs)} videos" if len(jobs) != 1 else "in all"
+    frames = sum(plan.videos.size(video).frames for video in counted)
+    name = f"all {len(jobs)} videos" if 1 < len(jobs) == len(counted) else "in all"
     numbers = f"{frames:>6} {'':>10} {whole.pairs:>7.0f} {amount(whole.bytes):>9}  {hours(whole)}"
     return [*lines, f"{name:<{width}} {numbers}"]
 

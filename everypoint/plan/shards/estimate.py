@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from everypoint.artifacts.atomic import free_bytes
 from everypoint.artifacts.result import Result
-from everypoint.config.cost import PLAIN_MB, START_TORCH, Cost
+from everypoint.config.cost import START_TORCH, Cost
 from everypoint.config.user import VideoOptions
 from everypoint.config.variants import runs_of
 from everypoint.errors import some
@@ -30,6 +30,7 @@ from everypoint.plan.videos import UNKNOWN, Videos
 
 SAMPLED, LARGEST = 96, 16  # clips whose headers are read: evenly spaced ones for the time, large files for the memory
 GPU_THREADS = 4
+SUPERVISOR_MB, WORKER_MB = 300, 400  # with pyarrow while it publishes; at least, while numba compiles
 DECODER_SECONDS = 0.1  # to start ffmpeg for a clip
 BYTES_PER_POSITION, BYTES_PER_CLIP = 17.5, 1500
 
@@ -100,7 +101,7 @@ class Estimator:
         frames_mb = min(3e-6 * size.frames * size.pixels, videos.config.jobs.frames_mb)
         return ClipCost(
             seconds=DECODER_SECONDS + seconds,
-            megabytes=frames_mb + max(cost.megabytes for cost, _, _ in jobs),
+            megabytes=frames_mb + max(WORKER_MB, *(cost.megabytes for cost, _, _ in jobs)),
             bytes=BYTES_PER_CLIP + BYTES_PER_POSITION * size.frames * count_points(videos, name),
             on_gpu=any(gpu for _, _, gpu in jobs),
         )
@@ -120,9 +121,9 @@ class Estimator:
     def request(self, preset: str, shard: int) -> Request:
         """What the job of a shard needs. Jobs on CPUs get one thread each, unless cores would be idle."""
         count = len(self.plan.pending[preset, shard].outdated)
-        clip = self.clip_cost(preset) if count else ClipCost(0.0, PLAIN_MB, 0.0, False)
+        clip = self.clip_cost(preset) if count else ClipCost(0.0, 0.0, 0.0, False)
         spare = max(1, processors() // len(self.plan.pending)) if self._here() else 1
-        cost = Cost(0.0, PLAIN_MB + clip.megabytes, START_TORCH, single=count * clip.seconds, disk=count * clip.bytes)
+        cost = Cost(0.0, SUPERVISOR_MB + clip.megabytes, START_TORCH, single=count * clip.seconds, disk=count * clip.bytes)
         return Request(cost, clip.on_gpu, GPU_THREADS if clip.on_gpu else spare)
 
     def lines(self) -> list[str]:

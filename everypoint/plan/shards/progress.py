@@ -74,7 +74,7 @@ class ClipCounter:
             if events.wanted():
                 events.tell("clips", **state)
             else:
-                logger.info("%s", progress_line(state))
+                logger.info(progress_line(state))  # Snakemake would not fill in arguments
             self._stopped.wait(POLL_SECONDS if events.wanted() else LOG_SECONDS)
 
 

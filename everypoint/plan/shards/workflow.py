@@ -202,7 +202,7 @@ class ShardRun(ShardNeeds):
         self._remove_orders()
         if not any(work_folder(self.results).glob("*.journal")):
             shutil.rmtree(work_folder(self.results), ignore_errors=True)
-        driver_log.info("%s", "\n".join(summary_lines(self.results, self.shards.totals)))
+        driver_log.info("\n".join(summary_lines(self.results, self.shards.totals)))
 
     def _failures(self) -> list[str]:
         """The sentences that failed jobs have left, each once."""

@@ -112,6 +112,30 @@ def test_a_video_that_cannot_be_read_is_a_guess(videos):
     assert [line.split()[0] for line in lines if "a guess" in line] == ["broken"]
 
 
+def test_unreadable_videos_are_named_and_left_out_of_the_totals(videos):
+    for number in range(12):
+        (videos / f"cut{number}.mp4").write_bytes(b"nothing")
+    text = "\n".join(estimate.estimate(make_plan(HERE | {"methods": ["chain"]}, "x")).lines)
+    assert f"in 12 of 14 videos: {', '.join(f'cut{number}' for number in range(12))}." in text
+    assert text.partition("in all")[2].split()[0] == "20"  # frames
+
+
+def test_very_many_videos_get_the_advice_to_use_shards(videos, monkeypatch, capsys):
+    for least, advised in ((3, False), (2, True)):
+        monkeypatch.setattr("everypoint.plan.advice.MANY_VIDEOS", least)
+        assert main(["estimate", "videos", "--methods", "chain"]) == 0
+        assert ("--shard-size 200" in capsys.readouterr().out) == advised
+
+
+def test_with_shards_it_has_the_same_work_in_a_few_lines(videos, capsys):
+    assert main(["estimate", "videos/one", "videos/two", "--methods", "cadex-fast", "--shard-size", "1"]) == 0
+    text = capsys.readouterr().out
+    assert "2 clips in 2 shards\ncadex-fast: 0 clips are up to date, 2 new or changed\n  2 jobs of up to" in text
+    plan = make_plan(HERE | {"methods": ["cadex-fast"], "overlay": {"enabled": False}}, "x")
+    expected = estimate.total([*jobs_of(plan, "one"), *jobs_of(plan, "two")]).core_seconds
+    assert 0.8 * expected < 3600 * float(text.partition("in all")[2].split()[0]) < 1.05 * expected  # no starts
+
+
 @pytest.mark.parametrize(
     ("number", "shown"), [(0, "0.0 MB"), (423e6, "423 MB"), (9.96e6, "10 MB"), (1.76e9, "1.76 GB"), (2.3e14, "230 TB")]
 )

@@ -1,0 +1,51 @@
+"""Writes one clip of a data set as the results of a run without shards, which the viewer opens."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import numpy as np
+
+from everypoint.artifacts import atomic
+from everypoint.artifacts.points import NO_CORRECTIONS, save_queries
+from everypoint.artifacts.run_options import load_run_options, save_run_options
+from everypoint.artifacts.stored_tracks import Tracks, save_tracks
+from everypoint.artifacts.video import write_meta
+from everypoint.dataset import sources
+from everypoint.dataset.dataset import open_dataset
+from everypoint.dataset.layout import presets_in
+from everypoint.errors import InputError, shown
+from everypoint.video.decode import stream_frames
+from everypoint.video.names import SOURCES
+
+
+def unpack_clip(results: Path, name: str | None, folder: Path) -> Path:
+    """Write a clip's tracks of every preset into a folder, and return the clip's own folder in it.
+
+    Its frames stay in the source. Raises :class:`InputError` without a name, or if the clip has no tracks.
+    """
+    datasets = [open_dataset(results, preset) for preset in presets_in(results)] or [open_dataset(results)]
+    if name is None:
+        example = "".join(f", such as {first}" for first in datasets[0].names[:1])
+        raise InputError(f"{shown(results)} is a data set of many clips", cure=f"choose one with --clip NAME{example}")
+    config = load_run_options(results)
+    having = [dataset for dataset in datasets if name in dataset] or datasets[:1]  # which explains what is missing
+    having.sort(key=lambda dataset: dataset.preset not in config.methods)
+    tracks, row = having[0][name], having[0].table.slice(having[0].index(name), 1).to_pylist()[0]
+    entry, own = sources.entry_of(row["name"], row["source"]), folder / row["name"]
+    meta = stream_frames(entry, sources.frames_options(tracks), lambda frame: None)
+    sources.check_unchanged(entry, tracks, meta)
+    write_meta(own / "frames", replace(meta, cuts=tracks.meta["cuts"]))
+    sets = np.full(len(tracks.queries), "csv")
+    save_queries(own / "queries" / "queries.npz", tracks.queries, tracks.query_ids, sets, NO_CORRECTIONS, tracks.roles)
+    for dataset in having:
+        if _frames_of(found := dataset[name]) == _frames_of(tracks):  # a preset of an earlier run may have others
+            save_tracks(own / "tracks" / dataset.preset / "tracks.npz", found)
+    atomic.write_json(folder / SOURCES, {entry.name: [row["source"], row["content"], row["source"]]})
+    save_run_options(folder, config)
+    return own
+
+
+def _frames_of(tracks: Tracks) -> tuple[str, list[int]]:
+    return tracks.meta["source_hash"], tracks.source_frames.tolist()

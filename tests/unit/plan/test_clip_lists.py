@@ -1,0 +1,114 @@
+"""Lists of clips, as people save them, choose the same clips under stable names."""
+
+from pathlib import Path
+
+import pytest
+
+from everypoint.config.load import parse_config
+from everypoint.errors import EverypointError
+from everypoint.plan.make import make_plan
+from everypoint.plan.selection import select, source_text
+
+TABLE = "path,name,start,end,queries\ndata/a.mp4,,,,\ndata/día 2/b.mp4,grasp,10,30,q.csv\n"
+
+
+@pytest.fixture(autouse=True)
+def files(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for name in ("data/a.mp4", "data/c.mp4", "data/c.mask.png", "data/día 2/b.mp4", "more/a.mp4", "q.csv", "lists/x"):
+        Path(name).parent.mkdir(exist_ok=True)
+        Path(name).write_text("x")
+
+
+def chosen(videos, known=None):
+    clips = select(parse_config({"videos": videos}), known or {})
+    return [(clip.entry.name, clip.entry.path.as_posix(), clip.start, clip.end, clip.entry.queries) for clip in clips]
+
+
+def listed(text, encoding="utf-8", name="list.csv"):
+    Path(name).write_bytes(text.encode(encoding))
+    return chosen(name)
+
+
+@pytest.mark.parametrize(
+    ("text", "encoding"),
+    [
+        (TABLE, "utf-8-sig"),
+        (TABLE.replace(",", ";").replace("\n", "\r\n").replace("/", "\\"), "windows-1252"),
+        (TABLE.replace(",", "\t"), "utf-16"),
+        ("sep=,\nVideo,,,,\n,,,,\n" + TABLE.replace("\ndata/d", "\n,,,,\n\ndata/d"), "utf-8"),
+        (TABLE.replace("path,name,start,end", "File Name, Clip name, Start Frame, END"), "utf-8"),
+        (TABLE.replace("end", "last frame").replace("10,30", "10.0,29.0"), "utf-8"),
+        (TABLE.replace(",", ";").replace("10;30", "10,00;30,00"), "utf-8"),
+        (',path,label,name,start,end,queries\n0,"data/a.mp4",3,,,,\n1,data/día 2/b.mp4,4,grasp,10,30,q.csv', "utf-8"),
+    ],
+)
+def test_tables(text, encoding):
+    expected = [("a", "data/a.mp4", None, None, None), ("grasp", "data/día 2/b.mp4", 10, 30, Path("q.csv"))]
+    assert listed(text, encoding) == expected
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "data/a.mp4\ndata/c.mp4",
+        '# training\r\n\r\n"data\\a.mp4"\r\n  ./data/c.mp4  \r\n',
+        "My clips;;\ndata/a.mp4;;\n;;\ndata/c.mp4;;\n",
+        "data/a.mp4 17\ndata/c.mp4 3\n",
+        "17,data/a.mp4\n3,data/c.mp4\n",
+        "video\ndata/a.mp4\ndata/c.mp4\ndata/a.mp4\n",
+    ],
+)
+@pytest.mark.parametrize("name", ["train.txt", "lists/train.txt"])
+def test_plain_lists_equal_arguments(text, name):
+    assert listed(text, name=name) == chosen(["data/a.mp4", "data/c.mp4"])
+    assert [clip[0] for clip in chosen(name)] == ["a", "c"]
+
+
+def test_paths_start_at_the_folder_of_the_list():
+    assert listed("a.mp4\n", name="more/list.txt")[0][1] == "more/a.mp4"
+
+
+@pytest.mark.parametrize(
+    ("text", "sentence"),
+    [
+        ("data/a.mp4\ndata/typo.mp4\n", r"typo.mp4 \(line 2 of list.csv\) does not exist"),
+        ("path,start\ndata/a.mp4,1.5\n", "line 2 of list.csv is wrong: start is '1.5'"),
+        ("path;start\ndata/a.mp4;1.000\n", "start is '1.000'"),
+        ("path,start,end\ndata/a.mp4,5,5\n", "fewer than two"),
+        ("path,name\ndata/a.mp4,x\ndata/c.mp4,X\n", "line 2 of list.csv and line 3 of list.csv have the same name"),
+        ("path,queries\ndata/a.mp4,\ndata/a.mp4,q.csv\n", "give them different names"),
+        ("path,name\ndata,x\n", "contains 3 videos"),
+        ("Datei;start\ndata/a.mp4;3\n", "has no column path"),
+        ("t,x,y,id\n0,1,2,nose\n", "everypoint import"),
+        ("path\n", "lists no clips"),
+        ("\n", "lists no clips"),
+    ],
+)
+def test_mistakes_are_named(text, sentence):
+    with pytest.raises(EverypointError, match=sentence):
+        listed(text)
+
+
+def test_a_clip_with_results_keeps_its_name_when_others_come():
+    rows = ["data/a.mp4", {"path": "data/a.mp4", "start": 4}]
+    known = {name: source_text(Path(path)) for name, path, *_ in chosen(rows)}
+    assert list(known) == ["a", "a-f4-end"]
+    assert [clip[0] for clip in chosen([*rows, "more"])] == ["data-a", "data-a-f4-end", "more-a"]
+    assert [clip[0] for clip in chosen([*rows, "more"], known)] == ["a", "a-f4-end", "more-a"]
+
+
+def test_a_run_without_shards_gets_ranges_and_the_files_beside_a_clip():
+    keys = {"videos": ["data/c.mp4", {"path": "data/a.mp4", "start": 10, "end": 15, "name": "cut"}]}
+    videos = make_plan(keys | {"frames": {"stride": 2}}, "x").videos
+    assert videos.entries["c"].mask == Path("data/c.mask.png")
+    assert (videos.frames_of("cut").start, videos.frames_of("cut").max_frames) == (10, 3)  # 10, 12 and 14
+    assert videos.frames_of("c").max_frames is None
+
+
+@pytest.mark.parametrize(
+    ("videos", "sentence"), [(3, "should be text"), ([], "empty"), ([{"file": "a"}], "path: field")]
+)
+def test_a_wrong_key_gets_one_sentence(videos, sentence):
+    with pytest.raises(EverypointError, match=sentence):
+        parse_config({"videos": videos})
