@@ -15,6 +15,7 @@ MISSED = 0.5  # error of moving points as a share of their own motion; a model o
 GOOD_FACTOR = 1.5  # a state is good while its held-out error is within this factor of the lowest so far
 COLLAPSE_FACTOR = 3.0  # it has collapsed beyond this factor ...
 COLLAPSE_PX = 2.0  # ... if the error has also risen by this much
+DECLINE_PX = 1.0  # a fit has declined if it ends in a state that is not good, and this much above its lowest error
 SNAPSHOTS = "snapshots"  # the folder beside train.jsonl with pictures of the pseudo-depth
 SCORES = {"average_jaccard": "AJ", "average_pts_within_thresh": "δ avg", "occlusion_accuracy": "OA"}  # of a snapshot
 
@@ -88,6 +89,35 @@ def collapse_in(path: Path) -> str:
         return collapse(load_rows(path))
     except (OSError, ArtifactError):
         return ""
+
+
+def decline(rows: Sequence[Mapping[str, Any]]) -> str:
+    """A sentence if a finished model is clearly worse than it has been, without a collapse; otherwise empty."""
+    for fit in fits_of(rows):
+        errors = {row["step"]: error for row in fit if (error := held_out_error(row)) is not None}
+        if not errors or Health(fit).collapsed:
+            continue
+        best_step = min(errors, key=errors.__getitem__)
+        lowest, last = errors[best_step], errors[max(errors)]
+        if last > max(GOOD_FACTOR * lowest, lowest + DECLINE_PX):
+            return (
+                f"the fit became worse after step {best_step}: the held-out error rose from {lowest:.1f} to "
+                f"{last:.1f} px. Raise optimize.steps or the batch (model.sampler), or try another seed"
+            )
+    return ""
+
+
+def fit_warnings(rows: Sequence[Mapping[str, Any]]) -> list[str]:
+    """A sentence for each sign that a finished fit has failed."""
+    return [sentence for sentence in (collapse(rows), decline(rows), missed_motion(rows)) if sentence]
+
+
+def fit_warnings_in(path: Path) -> list[str]:
+    """The :func:`fit_warnings` of a ``train.jsonl``; none if that is missing or damaged."""
+    try:
+        return fit_warnings(load_rows(path))
+    except (OSError, ArtifactError):
+        return []
 
 
 def missed_motion(rows: Sequence[Mapping[str, Any]]) -> str:

@@ -204,7 +204,7 @@ def summary(status: Status, seconds: float, warnings: Iterable[str] = ()) -> lis
 
 def notes(status: Status) -> list[str]:
     """What stages noticed about videos and the files beside them, each sentence once."""
-    from everypoint.artifacts.fit_log import collapse_in
+    from everypoint.artifacts.fit_log import fit_warnings_in
     from everypoint.artifacts.notes import notes_of
 
     found: dict[str, list[str]] = {}
@@ -212,8 +212,8 @@ def notes(status: Status) -> list[str]:
         if _state(status.of(video)) == "failed":  # what is there is of an earlier run
             continue
         folder = Path(status.results) / video
-        fits = {name: collapse_in(folder / "optimize" / name / "train.jsonl") for name in status.presets}
-        for text in (*notes_of(folder), *(f"{name}: {sentence}" for name, sentence in fits.items() if sentence)):
+        fits = {name: fit_warnings_in(folder / "optimize" / name / "train.jsonl") for name in status.presets}
+        for text in (*notes_of(folder), *(f"{name}: {sentence}" for name in fits for sentence in fits[name])):
             found.setdefault(text, []).append(video)
     lines = [f"{_some(videos)}: {text}" for text, videos in found.items()]
     more = [f"and {count(len(lines) - MOST_NOTES, 'more warning')}, see the report"] if len(lines) > MOST_NOTES else []

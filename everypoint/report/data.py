@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from everypoint.artifacts.fit_log import collapse, missed_motion
+from everypoint.artifacts.fit_log import fit_warnings
 from everypoint.artifacts.video import VideoMeta
 from everypoint.video.discover import Entry
 
@@ -125,8 +125,7 @@ class VideoReport:
         if cuts and not any("cut" in text.lower() for text in warnings):
             warnings.append(f"shot cut at frame {', '.join(map(str, cuts))}: ignore tracks that cross it")
         for preset, result in self.results.items():
-            sentences = collapse(result.train_rows), missed_motion(result.train_rows)
-            warnings += [f"{preset}: {sentence}" for sentence in sentences if sentence]
+            warnings += [f"{preset}: {sentence}" for sentence in fit_warnings(result.train_rows)]
         return list(dict.fromkeys(warnings))
 
 

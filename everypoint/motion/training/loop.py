@@ -6,7 +6,7 @@ import time
 from typing import Any
 
 from everypoint.artifacts.checkpoint import Checkpoints
-from everypoint.artifacts.fit_log import Health, collapse, missed_motion
+from everypoint.artifacts.fit_log import Health, fit_warnings
 from everypoint.host.progress import Progress
 from everypoint.motion.training.pictures import Pictures
 from everypoint.motion.training.snapshots import Snapshots, remove_snapshots
@@ -38,7 +38,7 @@ class Fitting(Loop):
             self.trainer.restore(self._good, self._health.good_step)
             self.rows[-1]["restored"] = True
             self._write_rows()
-        for sentence in filter(None, (collapse(self.rows), missed_motion(self.rows))):
+        for sentence in fit_warnings(self.rows):
             logger.warning("%s", sentence)
 
     def start(self, done: int, state: dict[str, Any]) -> None:

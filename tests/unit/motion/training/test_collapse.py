@@ -6,7 +6,7 @@ import pytest
 import torch
 
 from everypoint.artifacts.checkpoint import Checkpoints
-from everypoint.artifacts.fit_log import collapse, collapse_in
+from everypoint.artifacts.fit_log import collapse, collapse_in, fit_warnings
 from everypoint.motion.training.loop import Fitting
 from everypoint.report.data import PresetReport, VideoReport
 from tests.unit.motion.inputs.long_tracks.made import exact_tracks, trained, trainer
@@ -28,6 +28,15 @@ def test_a_collapse_names_the_last_good_step(key):
     assert "after step 300: the held-out error rose from 2.0 to 24.0 px. The model is the collapsed" in collapse(rows)
     assert VideoReport("a", results={"b": PresetReport(train_rows=rows)}).all_warnings == [f"b: {collapse(rows)}"]
     assert collapse(rows_of([2, 24, 2.5], key)).endswith("It recovered later")
+
+
+@pytest.mark.parametrize(
+    ("errors", "warns"), [([9, 3, 5.6], True), ([9, 3, 4.4], False), ([2, 0.4, 0.9], False), ([9, 3, 5.6, 3.2], False)]
+)
+def test_a_fit_that_ends_worse_than_it_was_gets_a_warning(errors, warns):
+    sentences = fit_warnings(rows_of(errors, "error_moving"))
+    assert len(sentences) == warns
+    assert all("worse after step 200: the held-out error rose from 3.0 to 5.6 px" in text for text in sentences)
 
 
 def test_each_temporal_window_starts_from_scratch():
