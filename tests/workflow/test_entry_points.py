@@ -2,6 +2,7 @@
 
 import contextlib
 import functools
+from unittest import mock
 
 import numpy as np
 import pytest
@@ -11,13 +12,16 @@ import everypoint
 from everypoint.__main__ import main
 from everypoint.points.queries_csv import Place
 from everypoint.propagate.layers import placed
+from everypoint.redetection.semantic.search import SemanticSearch
 from everypoint.video.masks import encoded
 from everypoint.viewer.opened import Marked, Opened
 from everypoint.viewer.python_code import python_text
 from everypoint.viewer.videos import find_videos
+from tests.shared import cached
 from tests.unit.clip.made import BAR, CUT, FRAMES, video
 from tests.unit.motion.inputs.long_tracks.made import small
 from tests.unit.segmentation.made import saved, tiny
+from tests.unit.tracking.walker import FOOT, HEAD, walker
 from tests.unit.viewer.made import in_a_thread
 
 pytestmark = pytest.mark.slow
@@ -171,3 +175,52 @@ def test_an_entry_point_gives_the_arrays_of_the_workflow(entries, job, entry):
     for name in ("xy", "visible", "confidence", "error", "objects", "depth"):
         np.testing.assert_array_equal(getattr(found, name), getattr(expected, name), err_msg=name)
     assert [found.meta[key] for key in ("cuts", "picture")] == [expected.meta[key] for key in ("cuts", "picture")]
+
+
+# ---------------------------------------------------------------- with the real networks, DINOv2 and refinement
+
+FEW_PATCHES = {"semantic": {"cells": 100}}
+REFINED = {
+    "quick": FEW_PATCHES | {"flow": {"quality": "ultrafast"}, "readout": {"companions": {"points": 200}}},
+    MODEL: small(MODEL, 10, features={"kind": "resnet"}, **FEW_PATCHES),
+}
+WALKER, LIMBS = walker(8, pan=3), [(0, *FOOT), (0, *HEAD)]
+
+
+@pytest.fixture(scope="module")
+def walking(workspace):
+    """A finished run on a figure whose foot the flows lose."""
+    cached("resnet18"), cached("dinov2-vits14")
+    workflow = workspace()
+    saved(workflow.videos / "clip", WALKER)
+    rows = "".join(f"{t},{x},{y},{n}\n" for n, (t, x, y) in enumerate(LIMBS))
+    (workflow.videos / "clip.queries.csv").write_text(f"t,x,y,id\n{rows}")
+    workflow.configure(methods=[*REFINED], overrides=REFINED)
+    workflow.finished("--", *(f"results/clip/tracks/{name}/tracks.npz" for name in REFINED))
+    return workflow
+
+
+def assert_same_tracks(found, workflow, name, column=slice(None)):
+    """Matrix products round differently for different numbers of points."""
+    expected = everypoint.load_tracks(workflow.tracks("clip", name))
+    np.testing.assert_allclose(found.xy, expected.xy[:, column], rtol=0, atol=0.05)
+    np.testing.assert_array_equal(found.visible, expected.visible[:, column])
+
+
+@pytest.mark.parametrize("name", REFINED)
+def test_python_searches_and_refines_as_the_workflow_does(walking, name):
+    if name == MODEL:
+        clip = everypoint.fit(WALKER, name, options=REFINED[name])
+    else:
+        clip = everypoint.open_clip(WALKER, name, options=REFINED[name])
+    with mock.patch.object(SemanticSearch, "matches", autospec=True, side_effect=SemanticSearch.matches) as searched:
+        assert_same_tracks(clip.track(LIMBS), walking, name)
+    assert searched.called
+
+
+@pytest.mark.parametrize("name", REFINED)
+def test_clicks_one_after_another_give_the_tracks_of_the_workflow(walking, name):
+    with contextlib.closing(Opened(find_videos(walking.results / "clip")[0], 0, in_a_thread)) as viewer:
+        for n, (t, x, y) in enumerate(LIMBS):
+            click = Marked(f"click {n}", [Place(t, x, y)], model=name if name == MODEL else "")
+            assert_same_tracks(viewer.track([click]), walking, name, slice(n, n + 1))
