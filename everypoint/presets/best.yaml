@@ -1,4 +1,4 @@
-description: The most accurate tracks. As quick, with RAFT's flows over 2 and 4 frames and DINOv2's features.
+description: As quick, with RAFT's flows over 2 and 4 frames and DINOv2's features in every frame. Much slower.
 tracker: walk
 flow: {kind: dis, composed: 4}
 points: {flows: true}
