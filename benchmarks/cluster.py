@@ -6,7 +6,7 @@
 The first form tracks all videos with ``chain`` at 256x256, and the first frames of two with RAFT, DINO's filter and a
 few steps of ``omnimotion``. Both start the test cluster, which needs root, and submit the driver as docs/slurm.md does.
 The table has the job of each rule that came closest to its request. Memory is the sum of the resident sizes of a job's
-processes. The exit code is 1 if any job was killed or tried twice.
+processes. The exit code is 1 if any job was killed, was tried twice or has failed.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ import os
 import re
 import shlex
 import sys
+import tempfile
 import time
 from pathlib import Path
 from typing import Any
@@ -33,6 +34,7 @@ from tracking import ANNOTATIONS, CLIPS, MORE  # noqa: E402
 
 from everypoint.artifacts.atomic import load_npz  # noqa: E402
 from everypoint.artifacts.pickles import load_arrays_pickle  # noqa: E402
+from everypoint.config.load import deep_merge  # noqa: E402
 from everypoint.video.images import read_image  # noqa: E402
 from tests.fakes.datasets import DAVIS_FRAMES, dump  # noqa: E402
 from tests.slurm.cluster import Cluster  # noqa: E402
@@ -73,10 +75,10 @@ def davis_keys() -> dict[str, Any]:
     }
 
 
-def presets_keys(lengths: dict[str, int], overrides: dict[str, Any]) -> dict[str, Any]:
+def presets_keys(lengths: dict[str, int]) -> dict[str, Any]:
     """The configuration in which each preset tracks the video that has its name."""
     own = {name: {"methods": [name]} for name in lengths}
-    return {"methods": list(lengths), "per_video": own, "overrides": overrides}
+    return {"methods": list(lengths), "per_video": own}
 
 
 def resident_megabytes(cluster: Cluster) -> dict[str, float]:
@@ -120,18 +122,19 @@ def table(jobs: list[tuple[str, int, float]], *, every_job: bool) -> str:
 def main() -> None:
     """See the module."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("folder", type=Path, help="a new folder for the data set, the cluster and the results")
+    parser.add_argument("folder", type=Path, help="for the data set and the results; a second run resumes there")
     parser.add_argument("presets", nargs="*", metavar="PRESET=FRAMES")
-    parser.add_argument("--overrides", type=yaml.safe_load, default={}, help="YAML with options of these presets")
+    parser.add_argument("--config", type=yaml.safe_load, default={}, metavar="YAML", help="further configuration")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="how many run at once")
     arguments = parser.parse_args()
     lengths = {name: int(frames) for name, frames in (text.split("=") for text in arguments.presets)}
-    (folder := arguments.folder.resolve()).mkdir(parents=True)
-    write_pickle(dataset := folder / "tapvid_davis.pkl", lengths or DAVIS_FRAMES)
-    keys = presets_keys(lengths, arguments.overrides) if lengths else davis_keys()
+    (folder := arguments.folder.resolve()).mkdir(parents=True, exist_ok=True)
+    if not (dataset := folder / "tapvid_davis.pkl").exists():
+        write_pickle(dataset, lengths or DAVIS_FRAMES)
+    keys = deep_merge(presets_keys(lengths) if lengths else davis_keys(), arguments.config)
     keys |= {"dataset": dataset.name, "videos": None, "device": "cpu"}  # the test cluster's GPUs cannot compute
     (folder / "workflow_config.yaml").write_text(yaml.safe_dump(keys))
-    cluster = Cluster(folder / "slurm")
+    cluster = Cluster(Path(tempfile.mkdtemp(prefix="cluster-", dir=folder)))
     try:
         cluster.start()
         jobs = run(cluster, folder, arguments.jobs)
@@ -141,7 +144,7 @@ def main() -> None:
     killed, retried = len(cluster.over_memory()), log.count("Trying to restart job")
     print(table(list(jobs.values()), every_job=bool(lengths)), *log.splitlines()[-12:], sep="\n")
     print(f"{dataset.stat().st_size / 1e9:.2f} GB, {len(jobs)} jobs, {killed} killed for memory, {retried} retried")
-    sys.exit(bool(killed or retried or "failed:" in log))
+    sys.exit(bool(killed or retried) or not (folder / "results" / "report" / "summary.json").exists())
 
 
 if __name__ == "__main__":
