@@ -13,12 +13,13 @@ This finds gross faults, such as untrained weights, swapped axes or another scal
 from __future__ import annotations
 
 import functools
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 import cv2
 import numpy as np
 
+from everypoint.artifacts.matches import Matches, coordinate_scale
 from everypoint.config.flow import Dis
 from everypoint.flow.dis import DisSession
 from everypoint.geometry import inside_index, length, scale_index, small_size
@@ -98,13 +99,31 @@ class FlowReference:
 
     def compare(self, xy: np.ndarray, visible: np.ndarray) -> Agreement:
         """Compare tracks [T, N, 2], in index coordinates of the frames, where they are ``visible``, bool [T, N]."""
+
+        def steps(source: int, target: int) -> np.ndarray:
+            return xy[[source, target]][:, visible[source] & visible[target]]
+
+        return self._compare(steps)
+
+    def compare_matches(self, table: Matches) -> Agreement:
+        """Compare a table of matches between the frames."""
+
+        def steps(source: int, target: int) -> np.ndarray:
+            found = np.flatnonzero((table.pairs == (source, target)).all(1))
+            rows = slice(*table.offsets[found[0] : found[0] + 2]) if len(found) else slice(0)
+            return np.stack([table.fixed_i[rows], table.fixed_j[rows]]) / coordinate_scale(table.size)
+
+        return self._compare(steps)
+
+    def _compare(self, steps: Callable[[int, int], np.ndarray]) -> Agreement:
+        """``steps(source, target)`` returns index points [2, N, 2] in these two frames."""
         total = Agreement()
         for pair in self._pairs:
-            times = [pair.source, pair.target]
-            chosen = np.flatnonzero((visible[times] & inside_index(xy[times], *self._size)).all(0))
-            if len(chosen):
-                chosen = chosen[:: -(-len(chosen) // MAX_STEPS_PER_PAIR)]
-                start, end = scale_index(xy[times][:, chosen], self._size, self._small).astype(np.float32)
+            ends = steps(pair.source, pair.target)
+            ends = ends[:, inside_index(ends, *self._size).all(0)]
+            if count := ends.shape[1]:
+                ends = ends[:, :: -(-count // MAX_STEPS_PER_PAIR)]
+                start, end = scale_index(ends, self._size, self._small).astype(np.float32)
                 total = total.plus(_compare_steps(pair, start, end, max(self._size) / max(self._small)))
         return total
 
