@@ -27,6 +27,7 @@ from everypoint.host import system
 
 MODULES = (  # in the order of the help page
     "plan.cli",
+    "commands.check.cli",
     "viewer.cli",
     "assets.cli",
     "evaluate.cli",
