@@ -28,10 +28,11 @@ from everypoint.config.cost import (
     Cost,
     Size,
 )
+from everypoint.config.cotracker_cost import source_cost, tracking_cost
 from everypoint.config.features import ResNet
 from everypoint.config.flow import Dis, count_pairs
 from everypoint.config.long_tracks import JOINED_ABOVE
-from everypoint.config.matches import SparseOptions
+from everypoint.config.matches import CotrackerMatches, CotrackerOptions, MatchSource, SparseOptions
 from everypoint.config.trackers import DraftPreset, ModelPreset, Preset, WalkPreset
 from everypoint.windows.ranges import windows_of
 
@@ -133,9 +134,16 @@ def report(overlays: float, clips: int) -> float:
 
 def sparse(size: Size, options: SparseOptions, source: str) -> Cost:
     """The matches of one source."""
-    seconds = options.sources[source].seconds_per_megapixel * size.frames * size.megapixels
+    own = _source(size, options.sources[source], 500 * size.megapixels)
     rows = 40e-6 * count_pairs(size.frames) * options.per_pair
-    return Cost(seconds, TORCH_MB + 500 * size.megapixels + min(rows, 4096), disk=_source_bytes(size, options) + NOTES)
+    return Cost(own.seconds, TORCH_MB + own.megabytes + min(rows, 4096), disk=_source_bytes(size, options) + NOTES)
+
+
+def _source(size: Size, source: MatchSource, megabytes: float) -> Cost:
+    """The work of a source itself. ``megabytes`` is the guess for sources whose memory has not been measured."""
+    if isinstance(source, CotrackerMatches):
+        return source_cost(source, size)
+    return Cost(source.seconds_per_megapixel * size.frames * size.megapixels, megabytes)
 
 
 def _source_bytes(size: Size, options: SparseOptions) -> float:
@@ -172,8 +180,9 @@ def networks(size: Size, preset: ModelPreset) -> Cost:
     """ResNet, DINOv2, RAFT and the trained trackers of long tracks."""
     pixels, seconds, memory, disk = size.frames * size.megapixels, 0.0, 0.0, 0.0
     for name in preset.track_sources.keys() - {"tracks"}:
-        seconds += preset.track_sources[name].seconds_per_megapixel * pixels
-        memory += TRAINED_MB
+        own = _source(size, preset.track_sources[name], TRAINED_MB)
+        seconds += own.seconds
+        memory += own.megabytes
     if isinstance(preset.features, ResNet):
         seconds += 0.7 * pixels
         memory += 7 * pixels
@@ -297,7 +306,7 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
         return Cost((1e-4 if preset.refine else 5e-4) * carried, TORCH_MB + 300 + 0.05 * points + held, single=walk)
     if not isinstance(preset, WalkPreset):
         if preset.needs_device:
-            return Cost(TRAINED * size.frames * size.megapixels, TORCH_MB + TRAINED_MB)
+            return _trained(size, preset, points)
         each = 4e-4 if isinstance(preset, DraftPreset) else 3e-5  # patches that are aligned, flows that are added
         return Cost(each * carried + flows, PLAIN_MB + video + memory, START)
     walk, held = _walk(size, preset, points)
@@ -321,6 +330,14 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
         seconds += preset.looks.cost(size).seconds
         memory += 2 * (256 + preset.looks.map_size(size)[2]) * size.pixels / 64 * size.frames / 2**20  # joined maps
     return Cost(seconds, memory, START_TORCH, walk)
+
+
+def _trained(size: Size, preset: Preset, points: int) -> Cost:
+    """A trained tracker alone."""
+    if isinstance(preset, CotrackerOptions):
+        own = tracking_cost(preset, size.frames, points)
+        return own._replace(megabytes=TORCH_MB + 4 * size.frames * size.megapixels + own.megabytes)
+    return Cost(TRAINED * size.frames * size.megapixels, TORCH_MB + TRAINED_MB)
 
 
 def live_pairs(size: Size, preset: Preset) -> int:
