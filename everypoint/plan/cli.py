@@ -109,12 +109,16 @@ def snakemake(
 
     ``verbose`` shows what Snakemake prints. With ``lenient``, failed jobs do not count as an error.
     """
+    from everypoint.config.load import read_yaml
+    from everypoint.jobs.devices import jobs_at_once
     from everypoint.plan.shards.view import ShardView
     from everypoint.plan.view import View
     from everypoint.plan.watch import STOPPED, run, watch
 
     files = workflow_folder()
     command = [sys.executable, "-m", "snakemake", "--snakefile", str(files / "Snakefile"), "--configfile", str(config)]
+    if (gpu_jobs := jobs_at_once(int((read_yaml(config).get("jobs") or {}).get("per_gpu", 1)))) > 1:
+        command += ["--resources", f"gpu={gpu_jobs}"]
     # The working directory may hold files of others: neither a profile nor a module of theirs may run.
     command += ["--workflow-profile", str(files / "profiles" / "default"), "--cores", str(cores or "all"), *extra]
     environment = {**os.environ, "PYTHONSAFEPATH": "1"}
@@ -209,6 +213,8 @@ def _base(config: Path | None) -> dict[str, Any]:
     file = config or Path(DEFAULTS)
     if config is None and not file.exists():
         return {}
+    if not file.exists() and file.parent == Path("experiments") and (workflow_folder() / file).exists():
+        file = workflow_folder() / file  # a ready experiment, outside of a checkout
     load_config(file)
     return read_yaml(file)
 
