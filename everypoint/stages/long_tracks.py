@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from everypoint.artifacts.flows import FlowStore
 from everypoint.artifacts.long_tracks import save_long_tracks
+from everypoint.artifacts.notes import write_source_notes
 from everypoint.artifacts.video import load_frames, load_meta
 from everypoint.config.features import ResNet
 from everypoint.config.long_tracks import MOST_FRAMES, too_long
@@ -52,7 +53,9 @@ def run(
     outputs = StoredNetworks(video, preset, Path(networks)) if networks else Networks(video, preset, seed, place)
     store = FlowStore([Path(shard) for shard in flow]) if flow else None
     maps = load_features(features) if features else None
-    save_long_tracks(output, long_tracks_of(outputs, store, maps, seed, threads))
+    tracks = long_tracks_of(outputs, store, maps, seed, threads)
+    write_source_notes(Path(output).parent, outputs.notes)
+    save_long_tracks(output, tracks)
 
 
 def video_and_preset(
