@@ -5,25 +5,35 @@ from __future__ import annotations
 import functools
 import logging
 import warnings
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from everypoint.artifacts import events
 from everypoint.errors import ResourceError
-from everypoint.jobs import memory
-from everypoint.jobs.devices import claim, present
+from everypoint.jobs import memory, slurm
+from everypoint.jobs.devices import claim, driver_version, present
 
 if TYPE_CHECKING:
     import torch
 
 logger = logging.getLogger(__name__)
 BUILDS = "pytorch.org/get-started/locally"
+CUDA_12 = "run `make venv TORCH_CUDA=12`, or `pip install torch==2.10.0 torchvision==0.25.0`"  # built for CUDA 12.8
+OLDEST_DRIVER = {"12": 525, "13": 580}  # by the major version of CUDA; see NVIDIA's guide "CUDA Compatibility"
+
+
+class GpuFault(NamedTuple):
+    """Why torch cannot use a GPU, and what the user can do."""
+
+    cause: str
+    cure: str
 
 
 def prepare(device: str, threads: int = 1, *, network: bool = True) -> torch.device | str:
     """Set the threads of torch and OpenCV and return the device that ``auto``, ``cpu`` or ``cuda`` means here.
 
     ``network``: whether the job needs torch, whose import takes seconds. Of several GPUs this process takes a free one
-    (:mod:`everypoint.jobs.devices`). Raises :class:`ResourceError` for ``cuda`` on a machine without such a device.
+    (:mod:`everypoint.jobs.devices`). Raises :class:`ResourceError` for ``cuda`` on a machine without such a device,
+    and also for ``auto`` if SLURM has given this job a GPU that torch cannot use.
     """
     import cv2
 
@@ -35,6 +45,8 @@ def prepare(device: str, threads: int = 1, *, network: bool = True) -> torch.dev
     import torch
 
     torch.set_num_threads(max(1, threads))
+    if device != "cpu" and slurm.has_gpu() and (fault := gpu_fault()):  # on the CPU it would hold that GPU for days
+        raise ResourceError("torch cannot use the GPU of this job", fault.cause, f"{fault.cure}; or set device to cpu")
     return torch_device(device)
 
 
@@ -51,7 +63,7 @@ def torch_device(device: str) -> torch.device:
     if device == "cpu":
         return torch.device("cpu")
     seen = torch.cuda.is_available()
-    trouble = _failure_on_gpu() if seen else _why_unseen()
+    trouble = gpu_fault()
     if seen and trouble is None:
         return torch.device("cuda")
     if device == "cuda":
@@ -63,8 +75,15 @@ def torch_device(device: str) -> torch.device:
     return torch.device("cpu")
 
 
-def _failure_on_gpu() -> tuple[str, str] | None:
-    """Try one operation; returns cause and cure if it fails. torch lists GPUs for which its build has no kernels."""
+def gpu_fault() -> GpuFault | None:
+    """Why torch cannot use this machine's GPU; None if it can, or if there is none."""
+    import torch
+
+    return _failure_on_gpu() if torch.cuda.is_available() else _why_unseen()
+
+
+def _failure_on_gpu() -> GpuFault | None:
+    """Try one operation, because torch also lists GPUs for which its build has no kernels."""
     import torch
 
     try:
@@ -74,23 +93,35 @@ def _failure_on_gpu() -> tuple[str, str] | None:
     except (RuntimeError, torch.cuda.DeferredCudaCallError) as error:
         if memory.shortage(error, ""):  # a GPU that others have filled is no reason to spend days on the CPU
             return None
-        cure = f"install a build of torch for this GPU from {BUILDS} (CUDA 12.6 for a V100, P100 or GTX 10xx)"
-        return str(error).strip().partition("\n")[0].rstrip("."), cure
+        cause = str(error).strip().partition("\n")[0].rstrip(".")
+        if "no kernel image" not in cause:
+            return GpuFault(cause, "try another GPU, and show this message to the machine's administrators")
+        cure = (
+            f"install a build of torch for this GPU: for a V100 {CUDA_12}; "
+            f"for others see {BUILDS} (CUDA 12.6 for a P100 or GTX 10xx)"
+        )
+        return GpuFault(cause, cure)
     return None
 
 
-def _why_unseen() -> tuple[str, str] | None:
-    """Cause and cure if the machine has a GPU that torch does not list."""
+def _why_unseen() -> GpuFault | None:
+    """The fault of a GPU that the machine has, but that torch does not list."""
     import torch
 
     if not present():
         return None
-    if torch.version.cuda is None:  # as pip installs it on Windows
-        return f"torch {torch.__version__} was built without CUDA", f"install a build with CUDA from {BUILDS}"
-    cure = (
-        f"install a build of torch for an older CUDA from {BUILDS}; for a GPU from 2018 on, a newer driver also helps"
-    )
-    return f"the driver does not start CUDA {torch.version.cuda}", cure
+    if (cuda := torch.version.cuda) is None:  # as pip installs it on Windows
+        cure = f"install a build of torch with CUDA from {BUILDS}"
+        return GpuFault(f"torch {torch.__version__} was built without CUDA", cure)
+    driver, needed = driver_version(), OLDEST_DRIVER.get(cuda.partition(".")[0])
+    older = f"install a build of torch for an older CUDA: {CUDA_12}"
+    if driver is None or needed is None:
+        return GpuFault(f"the driver does not start CUDA {cuda}", older)
+    if (major := int(driver.partition(".")[0])) >= needed:
+        cure = "check CUDA_VISIBLE_DEVICES, start a container with --nv, or ask the machine's administrators"
+        return GpuFault(f"CUDA {cuda} finds no GPU, although the driver {driver} is new enough", cure)
+    cure = older if major >= OLDEST_DRIVER["12"] else f"ask for a driver from {OLDEST_DRIVER['12']} on, or a newer node"
+    return GpuFault(f"the driver {driver} is too old for CUDA {cuda}, which needs {needed} or newer", cure)
 
 
 @functools.cache

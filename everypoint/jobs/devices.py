@@ -75,15 +75,30 @@ def present() -> list[str]:
             return list(itertools.takewhile(lambda name: name.strip() not in ("", "-1", "NoDevFiles"), names))
     if os.environ.get(ALLOCATION):
         return []
-    try:
-        command = [system.program("nvidia-smi"), "-L"]
-        listed = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
-    except (OSError, subprocess.TimeoutExpired):
-        return []
     # By UUID, because CUDA numbers the fastest first and nvidia-smi by their bus. A GPU in MIG mode computes only
     # through its instances, which are listed below it (NVIDIA's MIG user guide, "CUDA device enumeration").
-    gpus = [re.findall(r"\(UUID: (\S+)\)", gpu) for gpu in re.split(r"^GPU ", listed.stdout, flags=re.MULTILINE)]
+    gpus = [re.findall(r"\(UUID: (\S+)\)", gpu) for gpu in re.split(r"^GPU ", _nvidia_smi("-L"), flags=re.MULTILINE)]
     return [name for names in gpus for name in names[1:] or names]
+
+
+def jobs_at_once(per_gpu: int) -> int:
+    """How many GPU jobs can run on this machine at once. It is 1 without a GPU, so that these jobs still run."""
+    return max(1, len(present()) * per_gpu)
+
+
+def driver_version() -> str | None:
+    """The version of NVIDIA's driver, such as ``580.65.06``; None if there is none."""
+    found = re.match(r"\d+(\.\d+)+", _nvidia_smi("--query-gpu=driver_version", "--format=csv,noheader"))
+    return found[0] if found else None
+
+
+def _nvidia_smi(*arguments: str) -> str:
+    """What that program prints; empty if it is missing or hangs."""
+    try:
+        command = [system.program("nvidia-smi"), *arguments]
+        return subprocess.run(command, capture_output=True, text=True, timeout=60, check=False).stdout
+    except (OSError, subprocess.TimeoutExpired):
+        return ""
 
 
 @functools.cache

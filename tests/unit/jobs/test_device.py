@@ -26,6 +26,7 @@ def gpu(monkeypatch):
         monkeypatch.setenv(devices.STAND_INS, "0")
         monkeypatch.setattr(torch.cuda, "is_available", lambda: message is not None)
         monkeypatch.setattr(torch, "ones", fail)
+        monkeypatch.setattr(device, "driver_version", lambda: None)
 
     device._warn.cache_clear()
     return install
@@ -52,6 +53,40 @@ def test_a_gpu_that_torch_does_not_list_is_explained(gpu, monkeypatch, caplog, b
     monkeypatch.setattr(torch.version, "cuda", build)
     assert device.torch_device("auto").type == "cpu"
     assert f"{cause}; install a build" in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("driver", "build", "expected"),
+    [
+        ("570.86.10", "13.0", "570.86.10 is too old for CUDA 13.0, which needs 580 or newer; .*TORCH_CUDA=12"),
+        ("470.256.02", "13.0", "is too old .*ask for a driver from 525 on"),
+        ("570.86.10", "12.8", "although the driver 570.86.10 is new enough; .*--nv"),
+    ],
+)
+def test_the_cure_depends_on_the_driver(gpu, monkeypatch, driver, build, expected):
+    gpu()
+    monkeypatch.setattr(torch.version, "cuda", build)
+    monkeypatch.setattr(device, "driver_version", devices.driver_version)
+    monkeypatch.setattr(devices, "_nvidia_smi", lambda *_: f"{driver}\n{driver}\n")
+    with pytest.raises(ResourceError, match=expected):
+        device.torch_device("cuda")
+
+
+def test_a_busy_gpu_is_not_blamed_on_the_build(gpu):
+    gpu("CUDA error: CUDA-capable device(s) is/are busy or unavailable")
+    assert device.gpu_fault().cure.startswith("try another GPU")
+
+
+@pytest.mark.parametrize("message", [None, NO_KERNEL])
+def test_a_slurm_job_does_not_hold_a_gpu_that_it_cannot_use(gpu, monkeypatch, message):
+    gpu(message)
+    monkeypatch.setenv("SLURM_JOB_ID", "1")
+    monkeypatch.setenv(devices.VISIBLE, "0")
+    with pytest.raises(ResourceError, match=r"cannot use the GPU of this job.*TORCH_CUDA=12.*or set device to cpu"):
+        device.prepare("auto")
+    assert device.prepare("cpu").type == "cpu"
+    monkeypatch.delenv(devices.VISIBLE)  # the job has no GPU
+    assert device.prepare("auto").type == "cpu"
 
 
 def test_the_terminal_shows_the_warning_of_all_jobs_once(tmp_path, monkeypatch, capfd):
