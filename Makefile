@@ -6,7 +6,13 @@ SHELL := bash
 PYTHON ?= python3
 THREADS ?= 2
 BIN := .venv/bin
-STAMP := .venv/stamp
+# 12: a torch for drivers 525 to 579 and for the V100. .venv keeps the choice, so later commands need not repeat it.
+TORCH_CUDA ?= $(if $(wildcard .venv/stamp-cuda12),12,13)
+$(if $(filter 12 13,$(TORCH_CUDA)),,$(error TORCH_CUDA must be 12 or 13, not '$(TORCH_CUDA)'))
+OLDER_TORCH := $(if $(filter 12,$(TORCH_CUDA)),requirements-cuda12.lock)
+STAMP := .venv/stamp$(if $(OLDER_TORCH),-cuda12)
+# Marks the entries of a lock file that belong to a build of torch.
+MARK_TORCH := /^[a-z0-9]/ {torch = /^(torch==|torchvision==|triton==|nvidia-|cuda-)/}
 PIP := $(BIN)/python -m pip install -q --disable-pip-version-check
 UV := $(BIN)/uv pip install -q --python $(BIN)/python
 # The files with the longest tests come first, so that all processes end at about the same time.
@@ -23,12 +29,13 @@ test test-all test-slurm test-windows test-versions: export OMP_NUM_THREADS := 1
 # Without bytecode, every job of a test would compile the package again.
 test test-all test-slurm: export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help ci-all demo test test-all test-slurm test-windows test-versions test-hosts accuracy docs check format lock clean distclean venv
+.PHONY: help ci-all demo test test-all test-slurm test-windows test-versions test-hosts accuracy docs check format lock lock-cuda12 clean distclean venv
 
 help: ## Show this list.
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 	@echo
 	@echo "  PYTHON=python3.12 make ... picks the interpreter of a new .venv; THREADS=n how many tests run at once (now $(THREADS))."
+	@echo "  make venv TORCH_CUDA=12 installs a torch for NVIDIA drivers older than 580, and for the V100."
 
 demo: $(STAMP) ## Fetch a clip, render a scene, track both; ends with the path of the report.
 	@$(BIN)/python -m everypoint demo
@@ -82,6 +89,13 @@ format: $(STAMP) ## Rewrite Python and Snakemake files in the project's style.
 lock: $(STAMP) ## Update requirements.lock from pyproject.toml, and keep locked versions that still fit.
 	@$(BIN)/uv pip compile -q pyproject.toml --extra all --extra dev --extra slurm --universal --python-version 3.11 \
 	    --generate-hashes --no-annotate --custom-compile-command "make lock" -o requirements.lock
+	@$(MAKE) --no-print-directory lock-cuda12
+
+# torch 2.10 is the last release whose default build is for CUDA 12. Its other requirements come from requirements.lock.
+lock-cuda12:
+	@{ echo "# Written by make lock. With TORCH_CUDA=12, these replace torch and its CUDA libraries in requirements.lock."; \
+	    printf 'torch==2.10.0\ntorchvision==0.25.0\n' | $(BIN)/uv pip compile -q - --universal --python-version 3.11 \
+	    --generate-hashes --no-annotate | awk '$(MARK_TORCH) torch'; } > requirements-cuda12.lock
 
 clean: ## Remove demo/results, demo/videos and caches; results/, videos/, .snakemake and .venv stay.
 	@rm -rf demo/results demo/videos .pytest_cache .ruff_cache build *.egg-info
@@ -93,13 +107,16 @@ distclean: clean ## As clean, and remove .venv too.
 venv: $(STAMP) ## Make or refresh .venv and do nothing else.
 
 # Everything comes by hash from requirements.lock, uv included; nothing that is not pinned is fetched.
-$(STAMP): requirements.lock pyproject.toml
+$(STAMP): requirements.lock $(OLDER_TORCH) pyproject.toml
 	@$(PYTHON) -c 'import sys; sys.version_info >= (3, 11) or sys.exit("everypoint needs Python 3.11 or newer; $(PYTHON) is " + sys.version.split()[0] + ". Run: make PYTHON=/path/to/a/newer/python3")'
 	@echo "everypoint: installing into .venv (about 5 GB; half a minute to some minutes)"
+	@# The libraries of CUDA 12 and 13 share file names, so a change of the build starts from scratch.
+	@$(if $(filter-out $@,$(wildcard .venv/stamp .venv/stamp-cuda12)),rm -rf .venv)
 	@$(BIN)/python -m pip --version >/dev/null 2>&1 || $(PYTHON) -m venv --clear .venv
-	@awk '/^[a-z0-9]/ {part = /^uv==/ ? "uv" : "rest"} part {print > (".venv/" part ".lock")}' requirements.lock
+	@awk -v older="$(OLDER_TORCH)" '$(MARK_TORCH) !(torch && older && FILENAME != older)' requirements.lock $(OLDER_TORCH) > .venv/all.lock
+	@awk '/^[a-z0-9]/ {part = /^uv==/ ? "uv" : "rest"} part {print > (".venv/" part ".lock")}' .venv/all.lock
 	@if $(PIP) --require-hashes -r .venv/uv.lock; then \
-	    $(UV) --compile-bytecode --require-hashes -r requirements.lock && $(UV) $(ITSELF); \
+	    $(UV) --compile-bytecode --require-hashes -r .venv/all.lock && $(UV) $(ITSELF); \
 	else \
 	    echo "everypoint: uv is not available here; pip installs the same, more slowly"; \
 	    $(PIP) --require-hashes -r .venv/rest.lock && $(PIP) $(ITSELF); \

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import os
 import re
 import shutil
 import subprocess
@@ -132,7 +133,7 @@ def make(folder: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
     """Run the Makefile in a copy of the few files that it looks at."""
     if shutil.which("make") is None:
         pytest.skip("make is not installed")
-    for name in ("Makefile", "pyproject.toml", "requirements.lock"):
+    for name in ("Makefile", "pyproject.toml", "requirements.lock", "requirements-cuda12.lock"):
         shutil.copy(ROOT / name, folder)
     return subprocess.run(["make", *arguments], cwd=folder, capture_output=True, text=True, check=False)
 
@@ -141,6 +142,29 @@ def test_help_lists_every_target(tmp_path):
     shown = make(tmp_path).stdout  # help is the default
     for target in ("demo", "test", "test-all", "check", "clean", "help"):
         assert re.search(rf"^  make {target} ", shown, re.MULTILINE), target
+
+
+def test_the_torch_for_older_drivers_replaces_only_torch_and_is_remembered(tmp_path):
+    def pins(*arguments):
+        commands = make(tmp_path, "-n", "venv", *arguments).stdout.splitlines()
+        subprocess.run(["bash", "-c", next(line for line in commands if "> .venv/all.lock" in line)], cwd=tmp_path)
+        found = re.findall(
+            r"^([a-z0-9]\S*)==(\S+).*\n +--hash", (tmp_path / ".venv/all.lock").read_text(), re.MULTILINE
+        )
+        assert len(found) == len(set(found))
+        return set(found), "rm -rf .venv" in commands
+
+    (tmp_path / ".venv").mkdir()
+    (usual, cleared), (older, _) = pins(), pins("TORCH_CUDA=12")
+    assert not cleared
+    assert {("torch", locked()["torch"][0])} <= usual - older
+    assert {("torch", "2.10.0"), ("nvidia-cuda-runtime-cu12", "12.8.90")} <= older - usual
+    assert all(name.startswith(("torch", "triton", "nvidia-", "cuda-")) for name, _ in usual ^ older)
+    (tmp_path / ".venv/stamp-cuda12").touch()
+    os.utime(tmp_path / ".venv/stamp-cuda12", (0, 0))
+    assert pins() == (older, False)
+    assert pins("TORCH_CUDA=13") == (usual, True)
+    assert "must be 12 or 13" in make(tmp_path, "venv", "TORCH_CUDA=cu126").stderr
 
 
 def test_quick_and_slow_tests_are_selected_from_the_same_folders(tmp_path):
