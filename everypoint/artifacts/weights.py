@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import zipfile
+from collections import OrderedDict
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
@@ -17,11 +18,19 @@ if TYPE_CHECKING:
 _WRAPPERS = ("model", "state_dict", "model_state_dict", "teacher")
 
 
-def load_tensors(path: str | os.PathLike[str]) -> dict[str, Tensor]:
+class _Placeholder:
+    """Replaces a class or function that a checkpoint names. Whatever its arguments, it creates an empty dict."""
+
+    def __new__(cls, *_: Any) -> Any:
+        return OrderedDict()  # the one type that torch's restricted unpickler gives both items and attributes
+
+
+def load_tensors(path: str | os.PathLike[str], *, skip_objects: bool = False) -> dict[str, Tensor]:
     """The tensors of a weight file by key, without wrappers ({"model": ...}) and DataParallel's prefix.
 
     Reads torch and safetensors files, whatever their names. Raises :class:`AssetError` for any other content, before
-    any of it runs.
+    any of it runs. ``skip_objects`` also accepts a training checkpoint with pickled objects, such as a scheduler,
+    beside its weights. These are never created, and nothing that they name is imported or called.
     """
     import safetensors.torch
     import torch
@@ -30,7 +39,10 @@ def load_tensors(path: str | os.PathLike[str]) -> dict[str, Tensor]:
         if _is_safetensors(path):
             content = safetensors.torch.load_file(path)
         else:
-            content = torch.load(path, map_location="cpu", weights_only=True)
+            skipped = skip_objects and zipfile.is_zipfile(path)
+            names = torch.serialization.get_unsafe_globals_in_checkpoint(path) if skipped else []
+            with torch.serialization.safe_globals([(_Placeholder, name) for name in names]):
+                content = torch.load(path, map_location="cpu", weights_only=True)
     except Exception as error:  # torch raises many kinds of errors for hostile or damaged files
         why = first_sentence(error)
         raise AssetError(f"{path} is not a weight file or is damaged", why, "download it again") from error
