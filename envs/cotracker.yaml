@@ -16,8 +16,10 @@ dependencies:
       - pillow==13.0.0
       - platformdirs==4.14.5
       - psutil==7.2.2
+      - pyarrow==27.0.0
       - pydantic==2.14.3
       - pyyaml==6.0.3
+      - rich==15.0.0
       - safetensors==0.8.0
       - scipy==1.17.1
       - tensorboard==2.21.0

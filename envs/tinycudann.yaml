@@ -1,9 +1,14 @@
-# torch.yaml for fits with `model.nvp.hash_grid: tinycudann`. tinycudann.post-deploy.sh compiles that package.
+# torch.yaml for fits with `model.nvp.hash_grid: tinycudann`. conda-forge has compiled that package for its own torch.
+# On a machine without an NVIDIA driver, such as a login node, set CONDA_OVERRIDE_CUDA=12.9 to build this.
 channels:
   - conda-forge
   - nodefaults
 dependencies:
   - python=3.11
+  - cuda-version=12.9
+  - pytorch-gpu=2.10
+  - tiny-cuda-nn=1.7.0.dev0
+  - torchvision=0.25
   - pip
   - pip:
       - filelock==4.2.11
@@ -16,13 +21,13 @@ dependencies:
       - pillow==13.0.0
       - platformdirs==4.14.5
       - psutil==7.2.2
+      - pyarrow==27.0.0
       - pydantic==2.14.3
       - pyyaml==6.0.3
+      - rich==15.0.0
       - safetensors==0.8.0
       - scipy==1.17.1
       - tensorboard==2.21.0
       - timm==1.0.31
-      - torch==2.11.0
-      - torchvision==0.26.0
       - tqdm==4.70.1
       - transformers==5.23.0

@@ -1,4 +1,4 @@
-"""Optional packages that are in no index. Each has a file in ``envs/`` with the same commit."""
+"""Optional packages that are in no index. Each has a file in ``envs/`` that installs it."""
 
 from __future__ import annotations
 

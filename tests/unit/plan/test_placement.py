@@ -93,7 +93,9 @@ def test_only_the_jobs_that_import_a_package_get_its_environment(monkeypatch):
 @pytest.mark.parametrize("package", [COTRACKER, TINY_CUDA_NN])
 def test_environments_and_docs_have_the_commit_of_the_messages(package):
     root = workflow_folder()
-    for pattern in (f"envs/{package.module}.*", "docs/*.md"):
-        assert any(package.install.split()[-1] in path.read_text() for path in root.glob(pattern))
+    assert any(package.install.split()[-1] in path.read_text() for path in root.glob("docs/*.md"))
     own, common = (yaml.safe_load((root / f"envs/{name}.yaml").read_text()) for name in (package.module, "torch"))
-    assert set(own["dependencies"][-1]["pip"]) >= set(common["dependencies"][-1]["pip"])
+    pins = set(own["dependencies"][-1]["pip"])
+    compiled = {line.partition("=")[0].replace("pytorch-gpu", "torch") for line in own["dependencies"][:-1]}
+    assert package.name in compiled or package.install.split()[-1] in pins
+    assert all(pin in pins or pin.partition("=")[0] in compiled for pin in common["dependencies"][-1]["pip"])
