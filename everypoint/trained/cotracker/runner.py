@@ -20,6 +20,7 @@ from __future__ import annotations
 
 import functools
 import importlib.metadata
+import inspect
 import logging
 from pathlib import Path
 from types import ModuleType
@@ -33,6 +34,7 @@ from torch import Tensor
 from everypoint.artifacts.folder import sha256_of
 from everypoint.artifacts.weights import load_tensors
 from everypoint.assets.fetch import locate
+from everypoint.config.cotracker_cost import ENCODER_FRAMES, call_megabytes
 from everypoint.config.matches import CotrackerOptions
 from everypoint.errors import AssetError, MissingPackageError
 from everypoint.geometry import scale_corners
@@ -47,8 +49,6 @@ SUPPORT = 6  # support points per side
 ITERATIONS = 6
 LONG_VIDEO = 150  # with more frames, offline models need a lot of memory
 _RESIZE_AT_ONCE = 16  # frames
-_FRAME_BYTES = 6_400_000 + 4 * 3 * RESOLUTION[0] * RESOLUTION[1]  # features and image of a frame
-_POINT_BYTES = 4 * 2401 * 4  # correlations per point and frame: four levels of 7 x 7 x 7 x 7
 
 
 class Model(NamedTuple):
@@ -173,18 +173,22 @@ class CotrackerRunner:
         """Run the inner network of version 3 offline like its predictor, but keep the scores."""
         support = support_points(0).to(self._device)[None]
         video, points = network_input(frames, self._device), torch.cat([queries, support], dim=1)
-        results = self.predictor.model(video=video, queries=points, iters=ITERATIONS)[:3]
+        network = self.predictor.model
+        known = inspect.signature(getattr(network, "forward", network)).parameters  # the package is the user's
+        chunks = {"fmaps_chunk_size": ENCODER_FRAMES} if "fmaps_chunk_size" in known else {}
+        results = network(video=video, queries=points, iters=ITERATIONS, **chunks)[:3]
         return PointTracks(*(part[0, :, : queries.shape[1]].float().cpu().numpy() for part in results))
 
     def _log_memory(self, frames: int, points: int) -> None:
         name = self._options.model
-        window = min(frames, self._model.window) if self._model.online else frames
+        gib = call_megabytes(self._options, frames, points) * 1e6 / 2**30
         points = min(points, self._options.points_at_once) + SUPPORT**2
-        gib = window * (_FRAME_BYTES + points * _POINT_BYTES) / 2**30
         logger.info("%s: %d frames, %d points per call: about %.1f GiB", name, frames, points, gib)
         if not self._model.online and frames > LONG_VIDEO:
             logger.warning(
-                "%d frames at once are many for %s; an online model needs memory only for its window", frames, name
+                "%d frames at once are many for %s, which needs about %.0f GiB; lower points_at_once, or use an online "
+                "model, which needs memory only for its window",
+                *(frames, name, gib),
             )
 
 
