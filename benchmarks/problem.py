@@ -1,48 +1,5 @@
-"""The problem that steps are measured on: a rendered scene with exact matches of all its pairs."""
+"""The problem that steps are measured on: the rendered scene of ``everypoint check``, in any size."""
 
-from __future__ import annotations
+from everypoint.commands.check.scene import long_tracks, problem, with_long_range
 
-import dataclasses
-
-import numpy as np
-
-from everypoint.artifacts.long_tracks import LongTracks
-from everypoint.artifacts.matches import CYCLE, LONG_RANGE, OCCLUDED, Matches, MatchRows
-from everypoint.geometry import raster_to_index
-from everypoint.motion.inputs.match.rows import table_of
-from everypoint.scenes.presets import preset as scene_preset
-from everypoint.scenes.render import render
-from everypoint.scenes.truth import flow, ground_truth
-
-
-def problem(frames: int, size: tuple[int, int], per_pair: int = 512) -> tuple[np.ndarray, Matches]:
-    """A rendered scene uint8 [T, H, W, 3] and exact matches of all its pairs, hidden points included."""
-    scene, random = scene_preset("parallax", size, frames), np.random.default_rng(0)
-    parts = []
-    for i in range(frames):
-        for j in range(i + 1, frames):
-            moved, occluded = flow(scene, i, j)
-            ys, xs = (random.integers(0, side, per_pair) for side in size)
-            here, hidden = np.stack([xs, ys], -1).astype(np.float32), occluded[ys, xs]
-            there = here + moved[ys, xs]
-            known = np.isfinite(there).all(-1)
-            flags = np.where(hidden, OCCLUDED, CYCLE).astype(np.uint8)[known]
-            i_, j_ = (np.full(int(known.sum()), frame, np.int32) for frame in (i, j))
-            parts.append(MatchRows(i_, j_, here[known], there[known], np.ones(len(i_), np.float32), flags))
-    return render(scene), table_of(MatchRows.join(parts), size, frames, per_pair, 0)
-
-
-def long_tracks(frames: int, size: tuple[int, int], per_frame: int = 250) -> LongTracks:
-    """Exact long tracks of the same scene."""
-    points = np.random.default_rng(0).uniform(0, size[::-1], (frames * per_frame, 2))
-    queries = np.column_stack([np.arange(frames).repeat(per_frame), points])
-    tracks, visible = ground_truth(scene_preset("parallax", size, frames), queries)
-    xy = np.nan_to_num(raster_to_index(tracks.swapaxes(0, 1))).astype(np.float32, order="C")
-    return LongTracks(xy, visible.T.copy(), np.zeros(len(xy), np.int64), np.zeros((frames, 1, 1, 0), np.int8), size)
-
-
-def with_long_range(matches: Matches, gap: int = 10) -> Matches:
-    """The table with a third of the rows of distant pairs marked as long-range matches."""
-    distant = np.abs(np.diff(matches.pairs, axis=1))[:, 0][matches.rows_pair] >= gap
-    marked = distant & (np.arange(len(matches)) % 3 == 0)
-    return dataclasses.replace(matches, flags=np.where(marked, LONG_RANGE, matches.flags).astype(np.uint8))
+__all__ = ["long_tracks", "problem", "with_long_range"]
