@@ -8,7 +8,7 @@ import logging.handlers
 import os
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from everypoint.artifacts import atomic
@@ -17,6 +17,7 @@ from everypoint.artifacts.video import load_meta
 from everypoint.errors import ArtifactError
 
 FILE = "notes.json"
+SOURCE_FILE = "notes.{}.json"  # about the source of tracks with this name
 
 
 @contextlib.contextmanager
@@ -41,6 +42,12 @@ def noted(folder: Path) -> Iterator[None]:
     atomic.write_json(folder / FILE, notes)
 
 
+def write_source_notes(folder: Path, notes: Mapping[str, list[str]]) -> None:
+    """Write the warnings about each source of tracks. An empty list withdraws those of earlier configurations."""
+    for source, texts in notes.items():
+        atomic.write_json(folder / SOURCE_FILE.format(source), texts)
+
+
 def notes_of(video: Path) -> list[str]:
     """What was noticed about a video: its file, and the points, ground truth and mask beside it.
 
@@ -59,5 +66,9 @@ def notes_of(video: Path) -> list[str]:
         ArtifactError, OSError
     ):  # the last measure alone: others may be of an earlier configuration
         for path in sorted(video.glob(f"measure/*/{FILE}"), key=os.path.getmtime)[-1:]:
+            notes += map(str, atomic.read_json(path))
+    with contextlib.suppress(ArtifactError, OSError):
+        paths = [path for stage in ("sparse", "long_tracks") for path in video.glob(f"{stage}/*/notes.*.json")]
+        for path in {path.name: path for path in sorted(paths, key=os.path.getmtime)}.values():  # the last per source
             notes += map(str, atomic.read_json(path))
     return list(dict.fromkeys(notes))

@@ -11,6 +11,7 @@ import numpy as np
 
 from everypoint.artifacts import atomic
 from everypoint.artifacts.matches import Matches, save_matches
+from everypoint.artifacts.notes import write_source_notes
 from everypoint.artifacts.video import load_frames, load_meta
 from everypoint.config.matches import SparseOptions
 from everypoint.jobs.device import prepare
@@ -41,8 +42,10 @@ def run(
     of tracks.
     """
     from everypoint.features.stored import load_features
+    from everypoint.flow.agreement import FlowReference
     from everypoint.motion.inputs.match.rows import table_of
     from everypoint.motion.inputs.sources.base import SparseVideo
+    from everypoint.motion.inputs.sources.validation import warn_if_wrong
 
     folder = Path(frames).parent
     ((name, source),) = SparseOptions.model_validate(options["source"]).sources.items()
@@ -51,7 +54,11 @@ def run(
     video = SparseVideo(load_frames(folder), meta, maps, load_depth(depth)[1] if depth else None, file)
     rows = found.rows(video, seed)
     table = rows if isinstance(rows, Matches) else table_of(rows, meta.size, meta.frames, options["per_pair"], seed)
-    if not len(table):
+    if source.whole_tracks:
+        agreement = FlowReference(video.frames, meta.cuts).compare_matches(table)
+        notes = warn_if_wrong(meta.name, name, source, agreement, empty=not len(table))
+        write_source_notes(Path(output).parent, {name: notes})
+    elif not len(table):
         logger.warning("%s: the source %s found no match", meta.name, name)
     described = {"source": name, "made_by": found.describe(), "found": len(rows)}
     atomic.write_json(statistics, described | by_gap(table))

@@ -5,6 +5,8 @@ import numpy as np
 import pytest
 
 from everypoint.flow.agreement import Agreement, FlowReference
+from everypoint.motion.inputs.match.rows import table_of
+from everypoint.motion.inputs.sources.track_rows import PairReservoir
 
 
 def moving_texture(count=6, size=(48, 64)):
@@ -58,3 +60,12 @@ def test_groups_of_tracks_add_up(clip):
     _, reference, xy, visible = clip
     first, second = (reference.compare(xy[:, part], visible[:, part]) for part in (slice(70), slice(70, None)))
     assert first.plus(second) == pytest.approx(reference.compare(xy, visible))
+
+
+def test_matches_agree_like_the_tracks_that_they_come_from(clip):
+    frames, reference, xy, _ = clip
+    visible = ((xy > 2) & (xy < (61, 45))).all(-1)  # a table has no matches at the border
+    reservoir = PairReservoir(len(frames), 200, 0)
+    reservoir.add(xy.astype(np.float32), visible.astype(np.float32), visible.astype(np.uint8))
+    table = table_of(reservoir.rows(0), frames.shape[1:3], len(frames), 200, 0)
+    assert reference.compare_matches(table) == pytest.approx(reference.compare(xy, visible), rel=0.02)  # fixed point

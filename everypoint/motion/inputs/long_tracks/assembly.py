@@ -10,6 +10,7 @@ import numpy as np
 from everypoint.artifacts import atomic
 from everypoint.artifacts.flows import FlowStore
 from everypoint.artifacts.long_tracks import LongTracks, joined
+from everypoint.errors import InputError
 from everypoint.features.compact import compact
 from everypoint.features.resnet import LAYER2
 from everypoint.features.taught import taught_features
@@ -19,6 +20,7 @@ from everypoint.motion.inputs.long_tracks.given import given_tracks
 from everypoint.motion.inputs.long_tracks.mended import mended
 from everypoint.motion.inputs.long_tracks.networks import Networks
 from everypoint.motion.inputs.long_tracks.rejoined import rejoined
+from everypoint.motion.inputs.sources.validation import suspect_options
 
 FEATURES, CHAINED = 0.25, 0.7  # the progress after ResNet, and after the flows
 
@@ -58,6 +60,11 @@ def _from_sources(
             )
     given = [given_tracks(*group, chained, preset.sparse.appearance_threshold) for group in networks.tracks()]
     tracks = joined([chained, *given])
+    if preset.flow is None and not (tracks.visible.sum(1) > 1).any():
+        sources = preset.track_sources
+        why = f"they come from {' and '.join(sources)} alone, and no point counts as visible in two frames"
+        cure = f"{suspect_options(sources)} and sparse.appearance_threshold"
+        raise InputError(f"video {video.meta.name} has no long track", why, cure)
     if maps is not None:
         tracks = replace(tracks, taught=taught_features(tracks, maps.__getitem__))
     return tracks, len(chained.xy)

@@ -16,11 +16,13 @@ from everypoint.config.semantic import MIN_SIDE_PX
 from everypoint.config.trackers import ModelPreset
 from everypoint.features.key_frames import KeyFrames, LiveKeyFrames
 from everypoint.features.resnet import ThreeStages
+from everypoint.flow.agreement import Agreement, FlowReference
 from everypoint.motion.inputs.long_tracks.flows import WindowFlows
 from everypoint.motion.inputs.sources.base import SparseVideo
+from everypoint.motion.inputs.sources.validation import warn_if_wrong
 from everypoint.windows.ranges import sliding_windows
 
-RESNET, KEY_FRAMES = "resnet.npy", "key_frames.npz"
+RESNET, KEY_FRAMES, NOTES = "resnet.npy", "key_frames.npz", "notes.json"
 
 
 class Networks:
@@ -33,6 +35,7 @@ class Networks:
         self.preset = preset
         self.options = preset.long_tracks or LongTrackOptions()
         self.device = device
+        self.notes: dict[str, list[str]] = {}  # the warnings about each source, once :meth:`tracks` has ended
         self._seed = seed
 
     def resnet(self) -> np.ndarray | None:
@@ -49,8 +52,14 @@ class Networks:
 
     def tracks(self) -> Iterator[tuple[np.ndarray, np.ndarray]]:
         """Groups of index points [T, N, 2] and their visibility [T, N], from the sources besides the flows."""
-        for source in self.preset.track_sources.values():
-            yield from source.open(self.preset.sparse.per_pair, self.device).tracks(self.video, self._seed)
+        reference = FlowReference(self.video.frames, self.video.meta.cuts)
+        for name, source in self.preset.track_sources.items():
+            agreement, empty = Agreement(), True
+            for xy, visible in source.open(self.preset.sparse.per_pair, self.device).tracks(self.video, self._seed):
+                agreement = agreement.plus(reference.compare(xy, visible))
+                empty = empty and not (visible.sum(0) > 1).any()
+                yield xy, visible
+            self.notes[name] = warn_if_wrong(self.video.meta.name, name, source, agreement, empty=empty)
 
     def write_all(self, folder: Path, threads: int) -> None:
         """Write what :class:`StoredNetworks` reads."""
@@ -62,6 +71,7 @@ class Networks:
             atomic.save_npz(folder / KEY_FRAMES, **keys.arrays())
         for number, (xy, visible) in enumerate(self.tracks()):
             atomic.save_npz(folder / f"tracks-{number:06d}.npz", xy=xy, visible=visible)
+        atomic.write_json(folder / NOTES, self.notes)
         if self.options.raft and isinstance(self.preset.flow, Dis):
             flows = WindowFlows(self.video.frames, self.preset.flow, self.options, threads, self.device)
             flows.write_short(sliding_windows(len(self.video.frames), self.options.span), folder)
@@ -75,6 +85,7 @@ class StoredNetworks(Networks):
     def __init__(self, video: SparseVideo, preset: ModelPreset, folder: Path) -> None:
         super().__init__(video, preset, 0, "cpu")
         self.folder = folder
+        self.notes = atomic.read_json(folder / NOTES) if (folder / NOTES).exists() else {}
 
     def resnet(self) -> np.ndarray | None:
         return atomic.load_npy(self.folder / RESNET) if isinstance(self.preset.features, ResNet) else None
