@@ -1,0 +1,73 @@
+"""A tracker whose tracks do not follow the video is named before a model learns from them."""
+
+import dataclasses
+import json
+import os
+
+import numpy as np
+import pytest
+
+from everypoint.artifacts import events
+from everypoint.artifacts.notes import notes_of, write_source_notes
+from everypoint.artifacts.video import write_video
+from everypoint.errors import InputError
+from everypoint.motion.inputs.sources.cotracker import CotrackerSource
+from everypoint.stages import long_tracks, networks, sparse
+from everypoint.trained.point_tracks import PointTracks
+from tests.unit.flow.test_agreement import moving_texture
+from tests.unit.motion.inputs.depth.videos import frames_and_meta
+
+FRAMES, XY = moving_texture()
+STILL = XY[:1].repeat(len(XY), 0)
+WARNING = "the tracks of the source cotracker do not follow the video: 0 % of"
+
+
+@pytest.fixture
+def run(tmp_path, monkeypatch):
+    """Runs stages with a CoTracker that returns given tracks; returns what the terminal and the report will show."""
+    meta = dataclasses.replace(frames_and_meta(len(FRAMES), FRAMES.shape[1:3])[1], timestamps=[0.0] * len(FRAMES))
+    write_video(tmp_path / "frames", lambda keep: [keep(frame) for frame in FRAMES] and meta)
+    common = {"frames": str(tmp_path / "frames/frames.npy"), "seed": 0, "device": "cpu", "threads": 1}
+
+    def run(stage, xy, visible=1):
+        scores = np.full(xy.shape[:2], visible, np.float32)
+        group = PointTracks(xy.astype(np.float32), scores, scores), scores.astype(np.uint8)
+        monkeypatch.setattr(CotrackerSource, "_groups", lambda *_: [group])
+        monkeypatch.setattr(CotrackerSource, "describe", lambda _: {})
+        options = {"flow": None, "sparse": {"cotracker": {}}, "long_tracks": {}, "semantic": None}
+        if stage == "sparse":
+            output, options = tmp_path / "sparse/key/matches.npz", {"source": {"cotracker": {}}, "per_pair": 200}
+            sparse.run(**common, options=options, output=str(output), statistics=str(output.with_name("sparse.json")))
+        else:
+            stored = str(tmp_path / "networks") if stage == "networks" else None
+            if stored:
+                networks.run(**common, options=options, output=stored)
+            output = tmp_path / "long_tracks/key/long_tracks.npz"
+            long_tracks.run(**common, options=options, output=str(output), networks=stored)
+        return notes_of(tmp_path)
+
+    return run
+
+
+@pytest.mark.parametrize("stage", ["sparse", "long_tracks", "networks"])
+def test_tracks_that_stand_still_are_named_and_true_ones_are_not(run, stage, tmp_path, monkeypatch):
+    monkeypatch.setenv(events.VARIABLE, str(tmp_path / "events"))
+    (note,) = run(stage, STILL)
+    assert note.startswith(WARNING)
+    assert note.endswith("check sparse.cotracker.weights, sparse.cotracker.visibility.")
+    assert json.loads((tmp_path / "events").read_text())["text"] == f"clip: {note}"
+    assert run(stage, XY) == []
+
+
+def test_a_tracker_that_sees_nothing_is_blamed_instead_of_the_video(run):
+    assert run("sparse", XY, visible=0)[0].startswith("the source cotracker shows no point in two frames")
+    with pytest.raises(InputError, match=r"come from cotracker alone.*cotracker\.weights, sparse\.cotracker\.visib"):
+        run("long_tracks", XY, visible=0)
+
+
+def test_a_later_configuration_withdraws_the_warning_about_the_same_source(tmp_path):
+    write_source_notes(tmp_path / "long_tracks/old", {"cotracker": ["wrong"], "tracks": ["swapped"]})
+    for path in tmp_path.glob("long_tracks/old/*"):
+        os.utime(path, (0, 0))
+    write_source_notes(tmp_path / "long_tracks/new", {"cotracker": []})
+    assert notes_of(tmp_path) == ["swapped"]
