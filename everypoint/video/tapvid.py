@@ -111,8 +111,10 @@ def _load_item(path: Path, key: str, stamp: tuple[int, ...]) -> Item:
 def entries_of(path: Path) -> dict[str, Any]:
     """The videos of a TAP-Vid pickle by key, unchecked. Large arrays are read by ``numpy.asarray``."""
     data = index_arrays_pickle(path)
-    if isinstance(data, dict) and data and all(isinstance(key, str) for key in data):
-        return data
+    if isinstance(data, dict) and isinstance(data.get("points"), (np.ndarray, StoredArray)):  # a single video
+        return {path.stem: data}
+    if isinstance(data, dict) and data:
+        return {key.decode(errors="replace") if isinstance(key, bytes) else str(key): data[key] for key in data}
     if isinstance(data, (list, tuple)) and data:
         return {str(index): entry for index, entry in enumerate(data)}
     raise InputError(f"{shown(path.name)} is not a TAP-Vid file", "it is neither a dict nor a list of videos")
