@@ -8,7 +8,7 @@ from typing import Annotated, Any, ClassVar, Literal
 from pydantic import Field, PositiveFloat, PositiveInt
 
 from everypoint.config.alltracker import AllTrackerOptions
-from everypoint.config.base import Options, Weights
+from everypoint.config.base import Added, Options, Weights
 from everypoint.config.features import Features, Vit
 
 
@@ -136,14 +136,14 @@ class AllTrackerMatches(AllTrackerOptions, MatchSource):
 
 
 class TrackFiles(MatchSource):
-    """Tracks that you have in a file, made by CoTracker, TAPIR or everypoint."""
+    """Tracks that you have in a file, made by another tracker or by everypoint."""
 
     implementation: ClassVar[str] = "everypoint.motion.inputs.sources.track_files"
     whole_tracks: ClassVar[bool] = True
 
     file: str | None = Field(
         None,
-        description="An .npz with tracks and visibility; `{video}` stands for the name. Null: NAME.tracks.npz.",
+        description="A file or folder with tracks; `{video}` stands for the name. Null: NAME.tracks.npz.",
     )
     visibility: Annotated[float, Field(ge=0, le=1)] = Field(0.9, description="Least visibility that counts.")
     gap: PositiveInt = Field(1, description="Smallest gap between the two frames of a pair.")
@@ -151,8 +151,13 @@ class TrackFiles(MatchSource):
         "index", description="index: the first pixel's centre is at 0 (CoTracker). raster: at 0.5 (TAPIR, TAP-Vid)."
     )
     size: tuple[PositiveInt, PositiveInt] | None = Field(
-        None, description="[height, width] of the frames that the coordinates refer to. Null: the original video's."
+        None,
+        description="[height, width] of the frames that the coordinates refer to; [1, 1] if they are normalised. "
+        "Null: the file's frame_size, or else the original video's.",
     )
+    order: Added[Literal["auto", "tn", "nt"]] = Field("auto", description="tn: [T, N, 2]. nt: [N, T, 2].")
+    columns: Added[Literal["xy", "yx"]] = Field("xy", description="Whether positions are (x, y) or (y, x).")
+    check: Added[bool] = Field(True, description="Refuse tracks outside the frame, or that contradict the flow.")
 
 
 class SparseOptions(Options):

@@ -1,10 +1,11 @@
-"""``everypoint evaluate``: score tracks against ground truth, and print the protocol with the numbers."""
+"""``everypoint evaluate`` scores tracks and prints the protocol; ``everypoint queries`` writes the points to track."""
 
 from __future__ import annotations
 
 import argparse
 import json
 import math
+import re
 from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -14,6 +15,7 @@ from everypoint.scenes.cli import frame_size
 
 if TYPE_CHECKING:
     from everypoint.evaluate.files import GroundTruth
+    from everypoint.evaluate.predictions import Layout
 
 ROWS = (  # label, key, factor, unit
     ("AJ", "average_jaccard", 100, "%"),
@@ -33,30 +35,88 @@ ROWS = (  # label, key, factor, unit
 
 
 def register(subparsers: argparse._SubParsersAction) -> None:
-    """Add the command ``evaluate``."""
+    """Add the commands ``evaluate`` and ``queries``."""
     parser = subparsers.add_parser(
         "evaluate",
         help="score tracks against the ground truth of TAP-Vid or BADJA",
         description="Score tracks against ground truth with the metrics of TAP-Vid and PIPs++, scaled to 256x256, "
-        "or against the joints of BADJA with PCK-T.",
+        "or against the joints of BADJA with PCK-T. Tracks that miss their own queries are refused.",
     )
     parser.add_argument(
         "prediction",
         type=Path,
         metavar="PRED",
-        help="a tracks.npz written by everypoint, or an npz with tracks, visibility or occluded, frame_size (or "
-        "add --size), and optionally queries (t, x, y); or a folder with one VIDEO.npz per video in GT",
+        help="a tracks.npz written by everypoint; or an .npz, .npy or .pt with tracks, visibility or occluded, "
+        "frame_size (or add --size), and optionally queries; or a folder with one such VIDEO.npz per video in GT",
     )
+    _add_benchmark_arguments(parser)
+    parser.add_argument("--order", choices=("auto", "tn", "nt"), default="auto", help="tracks [T,N,2] or [N,T,2]")
+    parser.add_argument("--size", metavar="HxW", help="frame size of the coordinates in PRED, e.g. 256x256")
+    parser.add_argument("--columns", choices=("xy", "yx"), default="xy", help="positions are (x, y) or (y, x)")
     parser.add_argument(
-        "truth", type=Path, metavar="GT", help="a TAP-Vid pickle, NAME.annotations.npz, or joint_annotations/NAME.json"
+        "--visibility", type=float, metavar="P", help="threshold for probabilities (default 0.5; AllTracker's: 0.6)"
+    )
+    parser.add_argument("--no-checks", action="store_true", help="also score tracks that miss their queries")
+    parser.add_argument("--json", action="store_true", help="print JSON instead of a table")
+    parser.set_defaults(run=run)
+
+    parser = subparsers.add_parser(
+        "queries",
+        help="write a benchmark's queries for another tracker",
+        description="Write OUT/VIDEO.queries.npz for each video in GT, with queries (t, x, y), query_points (t, y, x), "
+        "query_ids and frame_size. Save them with your tracker's output, and score that with `everypoint evaluate`.",
+    )
+    _add_benchmark_arguments(parser)
+    parser.add_argument("out", type=Path, metavar="OUT", help="the folder to write to")
+    parser.add_argument("--size", metavar="HxW", default="256x256", help="frame size to track at (default 256x256)")
+    parser.set_defaults(run=write_queries)
+
+
+def _add_benchmark_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "truth",
+        type=Path,
+        metavar="GT",
+        help="a TAP-Vid pickle or NAME.annotations.npz, a folder of either, a data set's name such as tapvid-davis, "
+        "or BADJA's joint_annotations/NAME.json",
     )
     parser.add_argument("--query-mode", choices=("first", "strided"), default="strided", help="default: strided")
     parser.add_argument("--stride", type=int, default=5, help="frames between queries in mode strided (default 5)")
-    parser.add_argument("--video", metavar="NAME", help="the video in GT that PRED belongs to")
-    parser.add_argument("--order", choices=("auto", "tn", "nt"), default="auto", help="tracks [T,N,2] or [N,T,2]")
-    parser.add_argument("--size", metavar="HxW", help="frame size of the coordinates in PRED, e.g. 256x256")
-    parser.add_argument("--json", action="store_true", help="print JSON instead of a table")
-    parser.set_defaults(run=run)
+    parser.add_argument("--video", metavar="NAME", help="use only this video in GT")
+
+
+def write_queries(arguments: argparse.Namespace) -> None:
+    """Write the queries of each video in raster pixels of ``--size``, in the order that ``evaluate`` expects."""
+    import numpy as np
+
+    from everypoint.artifacts.atomic import save_npz
+    from everypoint.evaluate.files import load_ground_truth
+    from everypoint.evaluate.joints import joint_queries
+    from everypoint.evaluate.sampling import sample_queries
+    from everypoint.video.badja import is_joints, read_joints
+
+    size = frame_size(arguments.size)
+    if is_joints(arguments.truth):
+        videos = {arguments.truth.stem: joint_queries(read_joints(arguments.truth))}
+    else:
+        videos = {
+            truth.name: sample_queries(truth.points, truth.occluded, arguments.query_mode, arguments.stride)
+            for truth in load_ground_truth(arguments.truth, arguments.video)
+        }
+    if arguments.out.is_file():
+        raise InputError(f"{arguments.out} is a file", cure="name a folder for the queries")
+    for name, sampled in videos.items():
+        points = (sampled.query_points * (1, *size)).astype(np.float32)
+        path = arguments.out / f"{_file_stem(name)}.queries.npz"
+        save_npz(
+            path, queries=points[:, [0, 2, 1]], query_points=points, query_ids=sampled.ids, frame_size=np.array(size)
+        )
+        print(f"{path}: {len(points)} queries in {sampled.gt_occluded.shape[1]} frames of {size[0]}x{size[1]}")
+
+
+def _file_stem(video: str) -> str:
+    """A video's name without the characters that cannot be part of a file name; a pickle may have any key."""
+    return re.sub(r'[\x00-\x1f/\\:*?"<>|]', "_", video)
 
 
 def run(arguments: argparse.Namespace) -> None:
@@ -78,6 +138,8 @@ def run(arguments: argparse.Namespace) -> None:
         return
     for result in results:
         _print_table(result["video"], protocol_line(result["protocol"], mode), result["modes"][mode])
+        for topic, note in result["notes"].items():
+            print(f"  {topic}: {note}")
     if len(results) > 1:
         frames = _range(result["protocol"]["frames"] for result in results)
         line = protocol_line(results[0]["protocol"] | {"frames": frames}, mode)
@@ -88,9 +150,12 @@ def run(arguments: argparse.Namespace) -> None:
 
 
 def _file_of(arguments: argparse.Namespace, truths: list[GroundTruth], truth: GroundTruth) -> Path:
-    """The file with the prediction for one video: PRED itself, or a file in the folder PRED."""
+    """The prediction for one video: PRED itself, or what is named after the video in the folder PRED."""
+    from everypoint.artifacts.external.containers import SUFFIXES
+
     if arguments.prediction.is_dir():
-        return arguments.prediction / f"{truth.name}.npz"
+        paths = [arguments.prediction / f"{_file_stem(truth.name)}{suffix}" for suffix in (*SUFFIXES, "")]
+        return next((path for path in paths if path.exists()), paths[0] if truths[1:] else arguments.prediction)
     if len(truths) > 1:
         raise InputError(
             f"{arguments.truth} has {len(truths)} videos",
@@ -100,30 +165,35 @@ def _file_of(arguments: argparse.Namespace, truths: list[GroundTruth], truth: Gr
     return arguments.prediction
 
 
+def _layout(arguments: argparse.Namespace) -> Layout:
+    from everypoint.evaluate.predictions import Layout
+
+    if arguments.visibility is not None and not 0 <= arguments.visibility <= 1:
+        raise InputError(f"--visibility must be a probability from 0 to 1, not {arguments.visibility:g}")
+    size = None if arguments.size is None else frame_size(arguments.size)
+    return Layout(arguments.order, size, arguments.columns, arguments.visibility, check=not arguments.no_checks)
+
+
 def _evaluate(path: Path, truth: GroundTruth, arguments: argparse.Namespace) -> dict[str, Any]:
-    from everypoint.evaluate.files import load_prediction
+    from everypoint.evaluate.predictions import load_prediction
     from everypoint.evaluate.protocol import evaluate_tracks
     from everypoint.evaluate.sampling import sample_queries
 
     mode, stride = arguments.query_mode, arguments.stride
-    queries = len(sample_queries(truth.points, truth.occluded, mode, stride).ids)
-    size = None if arguments.size is None else frame_size(arguments.size)
-    found = load_prediction(path, truth.occluded.shape[1], queries, order=arguments.order, size=size)
-    result = evaluate_tracks(found.tracks, truth.points, truth.occluded, [mode], stride, rows_by=found.rows_known_by)
-    result["protocol"]["rows_matched_by"] = found.rows_known_by
-    result["protocol"]["visibility"] = "predicted" if found.has_visibility else "none given: visible inside the frame"
-    return {"video": truth.name} | result
+    found = load_prediction(path, sample_queries(truth.points, truth.occluded, mode, stride), _layout(arguments))
+    result = evaluate_tracks(found.tracks, truth.points, truth.occluded, [mode], stride, rows_by=found.rows_by)
+    result["protocol"] |= {"rows_matched_by": found.rows_known_by, "visibility": "predicted"} | found.notes
+    return {"video": truth.name, "notes": found.notes} | result
 
 
 def _evaluate_joints(arguments: argparse.Namespace) -> dict[str, Any]:
-    from everypoint.evaluate.files import load_prediction
-    from everypoint.evaluate.joints import evaluate_joints
+    from everypoint.evaluate.joints import evaluate_joints, joint_queries
+    from everypoint.evaluate.predictions import load_prediction
     from everypoint.video.badja import read_joints
 
     joints = read_joints(arguments.truth)
-    size = None if arguments.size is None else frame_size(arguments.size)
-    found = load_prediction(arguments.prediction, *joints.visible.shape, order=arguments.order, size=size)
-    return {"video": arguments.truth.stem} | evaluate_joints(found.tracks, joints)
+    found = load_prediction(arguments.prediction, joint_queries(joints), _layout(arguments), joints=True)
+    return {"video": arguments.truth.stem, "notes": found.notes} | evaluate_joints(found.tracks, joints)
 
 
 def _range(values: Iterable[int]) -> str:

@@ -12,6 +12,7 @@ import numpy as np
 
 from everypoint.artifacts.stored_tracks import Tracks
 from everypoint.errors import InputError
+from everypoint.evaluate.sampling import SampledQueries
 from everypoint.geometry import length
 from everypoint.video.badja import LABELLED, Joints
 
@@ -19,6 +20,12 @@ MODE = "badja"  # beside the query modes of TAP-Vid
 IDS = [f"joint-{number}" for number in LABELLED]
 SCORED_SIZE = (320, 512)
 TOLERANCE, EXACT_PX = 0.2, 3.0
+
+
+def joint_queries(joints: Joints) -> SampledQueries:
+    """The queries of the protocol with their tracks, divided by (W, H)."""
+    queries = joints.queries((1, 1)).astype(np.float64)[:, [0, 2, 1]]
+    return SampledQueries(queries, joints.xy.swapaxes(0, 1), ~joints.visible.T, np.array(IDS))
 
 
 def joint_scores(joints: Joints, xy: np.ndarray, visible: np.ndarray) -> dict[str, float]:

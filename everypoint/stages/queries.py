@@ -10,9 +10,10 @@ from typing import Any
 import numpy as np
 
 from everypoint.artifacts import atomic
+from everypoint.artifacts.external.containers import load_arrays
 from everypoint.artifacts.notes import noted
 from everypoint.artifacts.points import NO_CORRECTIONS, Corrections, Role, save_queries
-from everypoint.artifacts.video import VideoMeta, load_meta
+from everypoint.artifacts.video import VideoMeta, load_frames, load_meta
 from everypoint.clip.objects import objects_in
 from everypoint.clip.queries import Queries, grid_queries, masks_of, place_grid, refill_of
 from everypoint.config.sections import EvaluateOptions, QueryOptions
@@ -81,6 +82,20 @@ def _write_joints(path: Path, meta: VideoMeta, folder: Path) -> None:
     atomic.write_json(folder / "query_frames.json", [joints.first])
 
 
+def _check_against_video(path: Path, entry: Entry, meta: VideoMeta, frames_folder: Path) -> None:
+    """Refuse the user's annotations in ``path`` if a cheap flow shows that they have been misread."""
+    from everypoint.evaluate.video_check import check_annotations_follow
+    from everypoint.flow.agreement import FlowReference
+    from everypoint.video.annotations import load_annotations
+    from everypoint.video.frame_names import FrameNames
+    from everypoint.video.lazy import LazyFrames
+
+    stored = (frames_folder / "frames.npy").is_file()
+    flow = FlowReference(load_frames(frames_folder, verify=False) if stored else LazyFrames(entry, meta), meta.cuts)
+    count = FrameNames(entry).count
+    check_annotations_follow(shown(path.name), *load_annotations(path, count), flow, meta, count)
+
+
 def run(
     *,
     entry: Entry,
@@ -101,6 +116,9 @@ def run(
         return
     with noted(folder):
         (queries, ids, sets), truth, corrections, roles = collect(entry, meta, *chosen, shot=shot > 0)
+        rendered = entry.annotations is not None and "rendered" in load_arrays(entry.annotations)
+        if entry.annotations is not None and not rendered:
+            _check_against_video(entry.annotations, entry, meta, Path(frames).parent)
     refill = None
     if (found := objects_in(objects, meta)) and found.names:  # a shot may have none
         grid = place_grid(meta, chosen[0], found.labels, found)
@@ -110,6 +128,5 @@ def run(
     points, occluded = truth
     logger.info("%d queries, %d corrections, %d annotated tracks", len(queries), len(corrections.column), len(points))
     save_queries(folder / "queries.npz", queries, ids, sets, corrections, roles, refill)
-    rendered = np.array(entry.annotations is not None and "rendered" in atomic.load_npz(entry.annotations))
-    atomic.save_npz(folder / "annotations.npz", points=points, occluded=occluded, rendered=rendered)
+    atomic.save_npz(folder / "annotations.npz", points=points, occluded=occluded, rendered=np.array(rendered))
     atomic.write_json(folder / "query_frames.json", sorted({int(t) for t in queries[:, 0]}))

@@ -10,15 +10,15 @@ from pathlib import Path
 
 import numpy as np
 
-from everypoint.artifacts.atomic import load_npz
 from everypoint.artifacts.video import VideoMeta
 from everypoint.errors import InputError, some
+from everypoint.video.annotations import load_annotations
 from everypoint.video.badja import is_joints
 from everypoint.video.discover import Entry
 from everypoint.video.frame_names import FrameNames
 from everypoint.video.masks import foreground
 from everypoint.video.paths import image_files, shown
-from everypoint.video.tapvid import check_annotations, load_item
+from everypoint.video.tapvid import load_item
 
 log = logging.getLogger(__name__)
 
@@ -43,7 +43,7 @@ def read_annotations(entry: Entry, meta: VideoMeta) -> tuple[np.ndarray, np.ndar
         name, points, occluded = f"entry {shown(entry.key)} of {shown(entry.path.name)}", item.points, item.occluded
     elif entry.annotations is not None and not is_joints(entry.annotations):
         name = shown(entry.annotations.name)
-        points, occluded = _load_annotations(entry.annotations, name)
+        points, occluded = load_annotations(entry.annotations, FrameNames(entry).count)
     else:
         return np.zeros((0, meta.frames, 2), np.float32), np.zeros((0, meta.frames), bool)
     used = used_frames(meta)
@@ -51,14 +51,6 @@ def read_annotations(entry: Entry, meta: VideoMeta) -> tuple[np.ndarray, np.ndar
         why = f"it covers {points.shape[1]} frames, but frame {used[-1]} of the video is in use"
         raise InputError(f"{name} does not fit its video", why, "annotate every frame of the source")
     return np.ascontiguousarray(points[:, used]), np.ascontiguousarray(occluded[:, used])
-
-
-def _load_annotations(path: Path, name: str) -> tuple[np.ndarray, np.ndarray]:
-    arrays = load_npz(path, cure="write points and occluded with numpy.savez")
-    missing = {"points", "occluded"} - arrays.keys()
-    if missing:
-        raise InputError(f"{name} cannot be used", f"it has no array {' and no array '.join(sorted(missing))}")
-    return check_annotations(name, arrays["points"], arrays["occluded"])
 
 
 def read_mask(entry: Entry, t: int, size: tuple[int, int]) -> np.ndarray | None:

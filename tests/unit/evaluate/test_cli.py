@@ -128,10 +128,12 @@ def test_a_folder_is_a_benchmark(tmp_path, truth, capsys):
         predict(tmp_path, seed, name)
     _, arrays = predict(tmp_path, 1, "dog")
     predict(tmp_path, 1, "dog", tracks=arrays["tracks"] + 100)
-    result = scores_of(capsys, tmp_path, truth)
+    assert "dog.npz miss their queries" in evaluate(capsys, tmp_path, truth)[2]
+    result = scores_of(capsys, tmp_path, truth, "--no-checks")
+    assert result["videos"][1]["protocol"]["checks"] == "skipped"
     assert [entry["video"] for entry in result["videos"]] == list(NAMES)
     assert result["mean"]["strided"]["average_jaccard"] == 0.5
-    code, out, _ = evaluate(capsys, tmp_path, truth)
+    code, out, _ = evaluate(capsys, tmp_path, truth, "--no-checks")
     assert code == 0
     assert "mean over 2 videos: query strided" in out
 
@@ -150,10 +152,10 @@ def test_json_has_null_where_there_is_no_value(tmp_path, capsys):
 @pytest.mark.parametrize(
     "changes, said",
     [
-        ({"tracks": np.zeros((11, 4, 2))}, r"tracks have shape (11, 4, 2), but (12, "),
+        ({"tracks": np.zeros((11, 4, 2)), "occluded": None}, r"tracks have shape (11, 4, 2), but (12, "),
         ({"tracks": None}, "has no array 'tracks'"),
-        ({"occluded": np.zeros((3, 3), bool)}, "visibility has shape (3, 3)"),
-        ({"occluded": np.full((12, 1), 0.5)}, "neither boolean nor 0 and 1"),
+        ({"occluded": np.zeros((3, 3), bool)}, "occluded does not match the tracks: it has shape (3, 3)"),
+        ({"occluded": np.full((12, 10), 50.0)}, "is not a probability"),
         ({"queries": np.zeros((4, 2))}, "queries have shape (4, 2)"),
         ({"frame_size": [0, 1]}, "frame_size is not"),
     ],
@@ -171,6 +173,8 @@ def test_files_that_cannot_be_used(tmp_path, truth, capsys):
     text.write_text("not an archive")
     notes = tmp_path / "notes.txt"
     notes.write_text("methods: [chain]")
+    nothing = tmp_path / "nothing.npz"
+    np.savez(nothing, labels=np.zeros(3))
     damaged = tmp_path / "damaged.npz"
     damaged.write_bytes(path.read_bytes().replace(b"descr", b"desc\x00", 1))
     for arguments, said in [
@@ -178,11 +182,11 @@ def test_files_that_cannot_be_used(tmp_path, truth, capsys):
         ((path, truth, "--video", "cow"), "has no video 'cow': it has 2: cat, dog"),
         ((tmp_path / "none.npz", truth, "--video", "cat"), "none.npz does not exist"),
         ((path, tmp_path / "none.pkl"), "none.pkl does not exist"),
-        ((text, truth, "--video", "cat"), "is not an npz file"),
-        ((path, text), "text.npz cannot be read: it is not an npz or npy file; copy or write it again."),
+        ((text, truth, "--video", "cat"), "it is not an npz or npy file"),
+        ((path, text), "text.npz cannot be read: it is not an npz or npy file; save the arrays"),
         ((path, notes), "is not a pickle of plain arrays: it is damaged or not a pickle"),
-        ((damaged, truth, "--video", "cat"), "Bad CRC-32 for file 'tracks.npy'; copy or write it again."),
-        ((path, path), "has no points and occluded"),
+        ((damaged, truth, "--video", "cat"), "Bad CRC-32 for file 'tracks.npy'; save the arrays"),
+        ((path, nothing), "has no array 'points'"),
         ((path, truth, "--video", "cat", "--size", "256"), "--size 256 is not a frame size"),
         ((path, truth, "--video", "cat", "--stride", "0"), "must be 1 or more, not 0"),
     ]:
@@ -191,13 +195,51 @@ def test_files_that_cannot_be_used(tmp_path, truth, capsys):
         assert said in err
 
 
-def test_square_shapes_need_the_order(tmp_path, capsys):
+def test_the_queries_decide_the_order_of_square_shapes(tmp_path, capsys):
     rng = np.random.default_rng(0)
     points, occluded = rng.uniform(0, 1, (5, 5, 2)).astype(np.float32), np.zeros((5, 5), bool)
     np.savez(tmp_path / "square.annotations.npz", points=points, occluded=occluded)
     np.savez(tmp_path / "square.npz", tracks=points * 256, occluded=occluded, frame_size=[256, 256])
     arguments = (tmp_path / "square.npz", tmp_path / "square.annotations.npz")
-    assert "fits both orders" in evaluate(capsys, *arguments)[2]
-    scores = scores_of(capsys, *arguments, "--order", "nt")["mean"]["strided"]
-    assert scores["average_jaccard"] == 1
-    assert scores_of(capsys, *arguments, "--order", "tn")["mean"]["strided"]["average_jaccard"] < 1
+    assert scores_of(capsys, *arguments)["mean"]["strided"]["average_jaccard"] == 1
+    assert scores_of(capsys, *arguments, "--order", "nt")["mean"]["strided"]["average_jaccard"] == 1
+    assert "frames and points seem to be swapped" in evaluate(capsys, *arguments, "--order", "tn")[2]
+    assert "fits both orders" in evaluate(capsys, *arguments, "--size", "512x512")[2]
+
+
+@pytest.mark.parametrize("mode", ["first", "strided"])
+def test_written_queries_let_another_tracker_be_scored(tmp_path, truth, capsys, mode):
+    assert main(["queries", str(truth), str(tmp_path / "out"), "--size", "480x854", "--query-mode", mode]) == 0
+    for seed, name in enumerate(NAMES):
+        asked, (points, occluded) = dict(np.load(tmp_path / "out" / f"{name}.queries.npz")), annotated(seed)
+        np.testing.assert_array_equal(asked["queries"], asked["query_points"][:, [0, 2, 1]])
+        pixels = points * (854, 480)
+        rows = [np.abs(pixels[:, int(t)] - xy).sum(-1).argmin() for t, *xy in asked["queries"]]  # an exact tracker
+        np.savez(tmp_path / "out" / name, tracks=pixels[rows], visibles=~occluded[rows], **asked)
+    capsys.readouterr()
+    assert scores_of(capsys, tmp_path / "out", truth, "--query-mode", mode)["mean"][mode]["average_jaccard"] == 1
+    if mode == "first":
+        assert "check --query-mode" in evaluate(capsys, tmp_path / "out", truth)[2]
+
+
+def test_ground_truth_in_every_container(tmp_path, capsys):
+    path, _ = predict(tmp_path)
+    video = dict(zip(("points", "occluded"), annotated()))
+    for folder in ("shards", "sidecars"):
+        (tmp_path / folder).mkdir()
+    for name, content in {"one.pkl": video, "numbers.pkl": {7: video}, "shards/0_of_1.pkl": [video]}.items():
+        (tmp_path / name).write_bytes(pickle.dumps(content))
+    np.savez(tmp_path / "sidecars" / "a.annotations.npz", **video)
+    np.savez(tmp_path / "px.npz", trajs_g=video["points"] * (64, 48), vis_g=~video["occluded"], frame_size=(48, 64))
+    names = {"one.pkl": "one", "numbers.pkl": "7", "shards": "0_of_1-000", "sidecars": "a", "px.npz": "px"}
+    for file, name in names.items():
+        (result,) = scores_of(capsys, path, tmp_path / file)["videos"]
+        assert (result["video"], result["modes"]["strided"]["average_jaccard"]) == (name, 1)
+    (tmp_path / "table.csv").write_text("id,0,10,0.5,0.5,0")
+    assert "everypoint assets kinetics" in evaluate(capsys, path, tmp_path / "table.csv")[2]
+
+
+def test_the_key_of_a_video_is_no_path(tmp_path):
+    (tmp_path / "set.pkl").write_bytes(pickle.dumps({"../a/b": dict(zip(("points", "occluded"), annotated()))}))
+    assert main(["queries", str(tmp_path / "set.pkl"), str(tmp_path / "out")]) == 0
+    assert [file.name for file in tmp_path.rglob("*.npz") if file.parent.name == "out"] == [".._a_b.queries.npz"]

@@ -63,7 +63,7 @@ def test_no_annotations_are_no_tracks(sequence):
         ({"points": np.zeros((1, 8, 2)), "occluded": np.zeros((1, 8), bool)}, "covers 8 frames, but frame 8"),
         ({"points": np.zeros((1, 10, 2))}, "no array occluded"),
         ({"points": np.zeros((1, 10, 3)), "occluded": np.zeros((1, 10), bool)}, "not \\[N, T, 2\\]"),
-        ({"points": np.zeros((1, 10, 2)), "occluded": np.zeros((2, 10), bool)}, "not \\[N, T\\]"),
+        ({"points": np.zeros((1, 10, 2)), "occluded": np.zeros((2, 10), bool)}, "occluded does not match the tracks"),
     ],
 )
 def test_annotations_that_do_not_fit(tmp_path, sequence, arrays, says):
@@ -77,10 +77,10 @@ def test_annotations_that_are_no_npz_or_hold_objects(tmp_path, sequence):
     entry.annotations.write_bytes(b"no zip")
     with pytest.raises(InputError) as error:
         read_annotations(entry, META)
-    why = "it is not an npz or npy file; write points and occluded with numpy.savez"
+    why = "it is not an npz or npy file; save the arrays with numpy.savez or torch.save"
     assert str(error.value) == f"{entry.annotations} cannot be read: {why}."
     np.savez(entry.annotations, points=np.array([{}], dtype=object), occluded=np.zeros((1, 10), bool))
-    with pytest.raises(InputError, match="cannot be read: it contains Python objects, which are never read; write"):
+    with pytest.raises(InputError, match="cannot be read: it contains Python objects, which are never read; save"):
         read_annotations(entry, META)
 
 

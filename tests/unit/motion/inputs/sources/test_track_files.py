@@ -51,7 +51,7 @@ def source(per_pair: int = 10_000, **options: Any):
 
 
 def rows_of(path: Path | None, video: VideoMeta | None = None, per_pair: int = 10_000, seed: int = 0, **options: Any):
-    frames = np.zeros((1, 1, 1, 3), np.uint8)  # not looked at
+    frames = np.zeros((1, *WORKING, 3), np.uint8)  # a single frame has no flow
     return source(per_pair, **options).rows(SparseVideo(frames, video or meta(), place=path), seed)
 
 
@@ -177,7 +177,8 @@ def test_of_all_frames_of_the_source_those_in_use_are_taken(tmp_path, start, str
         with pytest.raises(InputError, match="tell frames and points apart"):  # 9 points as well
             read(path, video, coordinates="raster")
         return
-    found = read(path, video, coordinates="raster")
+    order = "auto" if length < 40 else "nt" if by_point else "tn"  # else its 9 points could be the 10 frames, less one
+    found = read(path, video, coordinates="raster", order=order)
     np.testing.assert_array_equal(found.visible, seen[used])
     np.testing.assert_allclose(found.xy[found.visible], working_index(every[used])[found.visible], atol=1e-4)
 
@@ -241,18 +242,18 @@ def test_a_probability_is_thresholded_and_the_lesser_one_is_the_score(tmp_path):
 @pytest.mark.parametrize(
     "arrays, says",
     [
-        ({"visibility": np.linspace(-4, 4, T * N).reshape(T, N)}, "is not a probability"),
-        ({"occluded": np.full((T, N), 2)}, "is not a probability"),
+        ({"occluded": np.arange(T * N).reshape(T, N) % 3}, "is not a probability"),
         ({"visibility": np.full((T, N), np.inf)}, "is not a probability"),
         ({"visibility": np.full((T, N), "yes")}, "is of type"),
-        ({"occlusion": np.zeros((T, N)), "expected_dist": np.zeros((T, N))}, "logits"),
-        ({"seen": np.ones((T, N))}, "its arrays are seen, tracks"),
-        ({"visibility": np.ones((T, N + 1))}, "do not match"),
-        ({"visibility": np.ones((N, T))}, "do not match"),
-        ({"tracks": np.zeros((2, T, N, 2)), "visibility": np.ones((2, T, N))}, "do not match"),
-        ({"tracks": np.zeros((T, N, 3)), "visibility": np.ones((T, N))}, "do not match"),
-        ({"tracks": np.zeros((T, N, 2), int), "visibility": np.ones((T, N))}, "are of type int64"),
-        ({"tracks": np.zeros(3), "visibility": np.ones(3)}, "do not match"),
+        ({"visibility": np.full((T, N), 0.8)}, "typically 0.80, below the threshold of 0.9"),
+        ({"visibility": np.zeros((T, N), bool)}, "seems to be inverted"),
+        ({"seen": np.ones((T, N))}, "seen could be it"),
+        ({"visibility": np.ones((T, N + 1))}, "does not match the tracks"),
+        ({"tracks": np.zeros((2, T, N, 2)), "visibility": np.ones((2, T, N))}, "a batch axis must have length 1"),
+        ({"tracks": np.zeros((T, N, 3)), "visibility": np.ones((T, N))}, "the last axis must be x and y"),
+        ({"tracks": np.zeros((T, N, 2), bool)}, "is of type bool"),
+        ({"tracks": np.zeros((T, 0, 2)), "visibility": np.zeros((T, 0))}, "contains no visible position"),
+        ({"tracks": np.zeros(3), "visibility": np.ones(3)}, "has shape (3,)"),
     ],
 )
 def test_what_is_refused_says_why_in_one_sentence(tmp_path, arrays, says):
@@ -269,8 +270,7 @@ def test_files_that_are_missing_damaged_or_pickled(tmp_path):
     with pytest.raises(InputError, match=r"nothing.npz is missing"):
         read(tmp_path / "nothing.npz")
     (tmp_path / "folder").mkdir()
-    saved(tmp_path / "folder" / "tracks.npz", tracks=positions())
-    with pytest.raises(InputError, match=r"visibility.npz is missing"):
+    with pytest.raises(InputError, match="contains no tracks"):
         read(tmp_path / "folder")
     (tmp_path / "damaged.npz").write_bytes(b"PK\x03\x04 and then nothing")
     with pytest.raises(InputError, match="cannot be read"):
