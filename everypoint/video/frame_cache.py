@@ -102,6 +102,7 @@ class FrameCache(FrameArray):
             self._changed.notify_all()
         if self._source:
             self._source.stop()
+        if self.decoding and self._thread is not threading.current_thread():  # a finalizer may run on any thread
             self._thread.join(JOIN_SECONDS)
 
     @property
