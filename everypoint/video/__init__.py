@@ -1,6 +1,7 @@
 """Videos as frames uint8 [T, H, W, 3] RGB, whatever they are stored as.
 
-finding      discover; below it folders, series, names, and beside and masks for the files beside a video
+finding      discover; below it folders, series, names, and beside and masks for the files beside a video;
+             depth_folders and image_kinds leave out depth
 headers      sizes and content for the plan; ffmpeg, containers, packets, tiff, image_header; calibration, units,
              colours
 decoding     decode reads all frames in order: a file by frame_stream and process, pictures by stills, images and

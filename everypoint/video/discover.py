@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+import collections
+import itertools
 import logging
 import os
+from collections.abc import Collection
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
-from everypoint.errors import InputError
+from everypoint.errors import InputError, some
 from everypoint.video import badja
 from everypoint.video.beside import Beside, is_labels, labels_advice
+from everypoint.video.depth_folders import without_depth
 from everypoint.video.folders import Found, Search, is_sequence, videos_of_images
+from everypoint.video.image_kinds import DEPTH_WORD
 from everypoint.video.mask_folders import with_masks
 from everypoint.video.names import Source, names_of
 from everypoint.video.paths import VIDEO_SUFFIXES, is_image_name, shown
@@ -107,7 +112,7 @@ def _from_videos(root: Path, results: Path | None = None) -> list[Source]:
         raise InputError(f"the folder {shown(root)} does not exist", cure="create it and put videos into it")
     search = Search(root, results)
     found = search.scan()
-    found = with_masks(_as_one_video(root, search, found) or found)
+    found = with_masks(without_depth(_as_one_video(root, search, found) or found))
     for sentence in found.notes:
         log.warning("%s", sentence)
     if not found.sources:
@@ -124,7 +129,8 @@ def _from_file(path: Path) -> Source:
     if path.suffix.lower() in VIDEO_SUFFIXES or is_stack(path):
         return Source(path.stem, path.name, "video", path, sidecars=Beside(path.parent).of(path.stem, path.name))
     if is_image_name(path.name):
-        series = videos_of_images(_named(path.parent), Search(path.parent).images_in(path.parent)).sources
+        images = Search(path.parent).images_in(path.parent)
+        series = videos_of_images(_named(path.parent), images, with_depth=True).sources
         if found := [item for item in series if item.path == path]:
             return found[0]
     cure = "convert it to mp4, or name the folder if it is one of the images of a video"
@@ -146,12 +152,27 @@ def _as_one_video(root: Path, search: Search, found: Found) -> Found | None:
     if "color" in parts and (parts <= _SEQUENCE or {"color", "mask"} <= parts) and only_images:
         whole = _named(root)
         return Found([whole._replace(path=root / "color", sidecars=whole.sidecars | search.masks_in(root))])
-    images = [] if near else search.images_in(root)
+    only_depth = all(item.kind == "images" and DEPTH_WORD.search(item.stem) for item in near)
+    images = search.images_in(root) if only_depth else []
     if not images or (found.sources and not is_sequence(images)):
         return None
     own = videos_of_images(_named(root), images)
     own.sources += [item for item in found.sources if item.kind == "video" or item.path.is_file()]
     return own
+
+
+def without_priors(entries: list[Entry], folders: Collection[str]) -> list[Entry]:
+    """The entries that are not the depth of another one. ``folders`` are values of ``depth.folder``."""
+    readers = collections.defaultdict(set)  # the names of the videos that read each path
+    for folder, entry in itertools.product(folders, entries):
+        readers[os.path.realpath(os.path.expanduser(folder.replace("{video}", entry.name)))].add(entry.name)
+    priors = {
+        entry.name: entry for entry in entries if folders and readers[os.path.realpath(entry.path)] - {entry.name}
+    }
+    if priors:
+        paths = some([entry.path for entry in priors.values()], 3)
+        log.warning("taken as depth, not as videos, because depth.folder names them: %s", shown(paths))
+    return [entry for entry in entries if entry.name not in priors]
 
 
 def only_entry(path: Path) -> Entry:

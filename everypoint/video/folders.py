@@ -5,17 +5,19 @@ from __future__ import annotations
 import collections
 import os
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from everypoint.errors import some
 from everypoint.host import system
 from everypoint.video.beside import NO_VIDEO, Beside, has_layers, is_meant
+from everypoint.video.image_kinds import DEPTH_WORD, kind_of, may_be_depth
 from everypoint.video.names import Source
 from everypoint.video.paths import (
     IMAGE_SUFFIXES,
     VIDEO_SUFFIXES,
+    depth_twins,
     image_files,
     is_broken,
     is_image_name,
@@ -40,6 +42,7 @@ _SIGNS = ("sources.json", "frames/video.json", "pyvenv.cfg")  # of our results, 
 _SINGLE = "they are single images; the images of a video need a folder of their own"
 _BESIDE = re.compile(r"\.(mask|propagate|objects)\.", re.IGNORECASE)  # images that belong to a video
 _LINKED = "linked folders are not searched; link the videos themselves, or pass that folder"
+AS_DEPTH = "they look like depth maps; to track such images, pass their folder or the first of their series"
 _OTHER = "they are neither videos nor folders of images"
 
 
@@ -175,26 +178,49 @@ def is_sequence(names: Collection[str]) -> bool:
     return max(patterns.values(), default=0) >= SEQUENCE or len(names) > STILLS
 
 
-def videos_of_images(whole: Source, names: Collection[str]) -> Found:
+def videos_of_images(whole: Source, names: Collection[str], *, with_depth: bool = False) -> Found:
     """A folder of images with these ``names`` as one video, or as one per series, whose path is its first image.
 
     Files for a series lie beside that image and are named after it. Those of the folder belong to the first series.
+    Series of depth images are left out, unless ``with_depth`` is set.
     """
     files = image_files(whole.path) if series_of([os.path.splitext(name)[0] for name in names]) else []
     series = series_of([file.stem for file in files])
     if not series:
         return Found([whole])
     beside, found = Beside(whole.path, os.listdir(whole.path)), Found()
-    for (pattern, indices), label in zip(series.items(), labels_of(list(series)), strict=True):
-        first, stem = files[indices[0]], "-".join(filter(None, (whole.stem, label)))
+    labels = dict(zip(series, labels_of(list(series)), strict=True))
+    depth = [] if with_depth else _depth_series(files, series)
+    found.skip(AS_DEPTH, *(f"{whole.relative}/{pattern}" for pattern in depth))
+    videos = {pattern: indices for pattern, indices in series.items() if pattern not in depth}
+    for pattern, indices in videos.items():
+        first, stem = files[indices[0]], "-".join(filter(None, (whole.stem, labels[pattern])))
         sidecars = ({} if found.sources else whole.sidecars) | beside.of(first.stem, first.name)
         found.sources.append(Source(stem, f"{whole.relative}/{pattern}", "images", first, sidecars=sidecars))
-    named = some([f"{pattern} is {item.stem}" for pattern, item in zip(series, found.sources, strict=True)], 4)
-    found.remarks.append(shown(f"the images of {whole.relative} form {len(series)} series, one video each: {named}"))
+    named = some([f"{pattern} is {item.stem}" for pattern, item in zip(videos, found.sources, strict=True)], 4)
+    if len(videos) > 1:
+        remark = f"the images of {whole.relative} form {len(videos)} series, one video each: {named}"
+        found.remarks.append(shown(remark))
     used = {index for indices in series.values() for index in indices}
     strays = (file.name for index, file in enumerate(files) if index not in used and file.name not in beside.used)
     found.skip("they belong to no series of images", *(f"{whole.relative}/{name}" for name in strays))
     return found
+
+
+def _depth_series(files: Sequence[Path], series: dict[str, list[int]]) -> list[str]:
+    """The patterns of the series that are called depth, or have 16 bits beside a series in colour. Never all."""
+    labels = dict(zip(series, labels_of(list(series)), strict=True))
+    kinds = {pattern: kind_of(files[indices[0]]) for pattern, indices in series.items()}
+    deep = [pattern for pattern, kind in kinds.items() if kind == "deep" and "colour" in kinds.values()]
+    depth = [key for key, label in labels.items() if DEPTH_WORD.search(label) or (key in deep and may_be_depth(label))]
+    return depth if len(depth) < len(series) else []
+
+
+def depth_among_frames(folder: Path) -> bool:
+    """Whether a folder of frames also contains their depth images."""
+    files = image_files(folder)
+    series = series_of([file.stem for file in files])
+    return bool(depth_twins(folder) or (series and _depth_series(files, series)))
 
 
 def _why_not(name: str) -> str:

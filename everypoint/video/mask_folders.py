@@ -14,7 +14,7 @@ from everypoint.video.names import Source
 from everypoint.video.paths import image_files, natural_key, shown
 
 LEVELS = 3  # from JPEGImages/480p/bear up to the folder that also contains Annotations
-_FRAMES = re.compile(r"(video|colou?r|image|img|frame|rgb|jpegimage)s?", re.IGNORECASE)
+FRAMES_NAME = re.compile(r"(video|colou?r|image|img|frame|rgb|jpegimage)s?", re.IGNORECASE)
 _MASKS = re.compile(r"masks?|annotations(_unsupervised)?", re.IGNORECASE)
 _OF_NAME = re.compile(r"(.+)[_-]mask(s|rcnn)?(_\d+)?", re.IGNORECASE)
 _UNUSED = "they look like masks, but fit no video; the masks of clip.mp4 belong in a folder clip.mask"
@@ -65,7 +65,7 @@ def _candidates(item: Source, listed: Callable[[Path], dict[str, list[Path]]]) -
     yield from listed(path.parent).get(path.name.lower(), [])
     yield from (folder / path.name for folder in listed(path.parent).get("", []))
     for above in (path, *path.parents)[:LEVELS]:
-        if _FRAMES.fullmatch(above.name):
+        if FRAMES_NAME.fullmatch(above.name):
             yield from (folder / path.relative_to(above) for folder in listed(above.parent).get("", []))
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import collections
 import itertools
 import os
 import re
@@ -9,6 +10,7 @@ import statistics
 from pathlib import Path
 
 from everypoint.errors import InputError, shown, some
+from everypoint.video.image_kinds import is_depth_of
 from everypoint.video.series import decimal_key, decimal_parts, series_of
 
 VIDEO_SUFFIXES = frozenset(  # of the formats in everypoint/video/containers.py
@@ -17,6 +19,7 @@ VIDEO_SUFFIXES = frozenset(  # of the formats in everypoint/video/containers.py
     | {".dv", ".mxf", ".ogv", ".y4m", ".h264", ".264", ".h265", ".265", ".hevc", ".ivf", ".mjpg", ".mjpeg"}
 )
 IMAGE_SUFFIXES = frozenset({".jpg", ".jpeg", ".png", ".bmp", ".tif", ".tiff", ".webp"})
+_DIGITS = re.compile(r"[0-9]+")
 
 
 def bytes_of(path: Path, most: int = -1) -> bytes:
@@ -87,20 +90,53 @@ def image_files(path: Path) -> list[Path]:
     For an image, they are those of its series (:func:`everypoint.video.series.series_of`).
     """
     folder = path.parent if path.is_file() else path
-    names = [item.name for item in listed(folder) if is_image_name(item.name) and not is_special(item)]
-    names = sorted(_once(folder, names), key=natural_key)
-    if decimals := decimal_parts([os.path.splitext(name)[0] for name in names]):
-        names = [name for _, name in sorted(zip(map(decimal_key, decimals), names, strict=True))]
-    files = [folder / name for name in names]
+    names = _image_names(folder)
+    depth = set(_depth_twins(folder, names))
+    files = [folder / name for name in in_order(_once(folder, [name for name in names if name not in depth]))]
     if folder == path:
         return files
     series = series_of([file.stem for file in files]).values()
     return next(([files[index] for index in indices] for indices in series if files[indices[0]] == path), [])
 
 
+def _image_names(folder: Path) -> list[str]:
+    return [item.name for item in listed(folder) if is_image_name(item.name) and not is_special(item)]
+
+
+def in_order(names: list[str]) -> list[str]:
+    """File names in the order of their numbers."""
+    names = sorted(names, key=natural_key)
+    if decimals := decimal_parts([os.path.splitext(name)[0] for name in names]):
+        return [name for _, name in sorted(zip(map(decimal_key, decimals), names, strict=True))]
+    return names
+
+
+def depth_twins(folder: Path) -> list[str]:
+    """The depth images of a folder that are named like its frames but have another format, in order."""
+    return in_order(_depth_twins(folder, _image_names(folder)))
+
+
+def _depth_twins(folder: Path, names: list[str]) -> list[str]:
+    if not (twins := _first_twins(names)):
+        return []
+    depth = [name for name in twins if any(is_depth_of(folder / name, folder / other) for other in twins)]
+    patterns = {_DIGITS.sub("#", name) for name in depth}
+    return [name for name in names if _DIGITS.sub("#", name) in patterns] if patterns else []
+
+
+def _first_twins(names: list[str]) -> list[str]:
+    """The files of the first image that is there in several formats."""
+    stems = collections.Counter(os.path.splitext(name)[0] for name in names)
+    first = min((stem for stem, count in stems.items() if count > 1), default=None)
+    return [] if first is None else [name for name in names if os.path.splitext(name)[0] == first]
+
+
 def reordered(folder: Path) -> bool:
-    """Whether decimal numbers put the images of a folder into another order than earlier releases did."""
-    if not decimal_parts([os.path.splitext(name)[0] for name in names_in(folder) if is_image_name(name)]):
+    """Whether earlier releases read other frames: in another order of decimal numbers, or depth instead of colours."""
+    images = [name for name in names_in(folder) if is_image_name(name)]
+    if (depth := _depth_twins(folder, images)) and not set(depth).isdisjoint(_once(folder, images)):
+        return True
+    if not decimal_parts([os.path.splitext(name)[0] for name in images]):
         return False
     names = [file.name for file in image_files(folder)]
     return names != sorted(names, key=natural_key)

@@ -11,12 +11,12 @@ import numpy as np
 
 from everypoint.artifacts.folder import sha256_of
 from everypoint.config.sections import FramesOptions
-from everypoint.errors import InputError
+from everypoint.errors import InputError, some
 from everypoint.host import system
 from everypoint.video import tiff
 from everypoint.video.discover import Entry
 from everypoint.video.images import SAMPLES, channels, decode_image, decode_raw, levels_of, straightened, to_rgb8
-from everypoint.video.paths import bytes_of, image_files, places_of, shown, source_name
+from everypoint.video.paths import bytes_of, depth_twins, image_files, places_of, shown, source_name
 from everypoint.video.pixels import check_pixels, size_text
 from everypoint.video.series import suspected_series
 from everypoint.video.sizes import chosen_frames
@@ -101,6 +101,8 @@ class _Images(_Decoded):
         self.times = [places[number] / STILL_FPS for number in self._chosen]
         if missing:
             self.notes.append(f"images are missing: {missing}; times and exports keep the numbers of the others")
+        if depth := depth_twins(entry.path if entry.path.is_dir() else entry.path.parent):
+            self.notes.append(f"grey images beside its frames are taken for depth, not tracked: {shown(some(depth))}")
         if count := suspected_series([file.stem for file in files]):
             cure = "if they are from several cameras or channels, put each into a folder of its own"
             self.notes.append(f"the names of its images may form {count} series, but are read as one video; {cure}")
