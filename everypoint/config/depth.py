@@ -6,7 +6,7 @@ from typing import ClassVar, Literal
 
 from pydantic import Field, PositiveFloat
 
-from everypoint.config.base import Method, Weights, choice
+from everypoint.config.base import Added, Method, Weights, choice
 from everypoint.config.cost import NOTES, TORCH_MB, Cost, Size
 
 
@@ -46,7 +46,7 @@ class ConstantDepth(DepthMethod):
 
 
 class DepthFiles(DepthMethod):
-    """A folder of depth files that you have: .npy, .npz or 16-bit .png, one per frame."""
+    """Depth that you have: a folder with one file per frame, or one file for the whole video."""
 
     kind: Literal["file"] = "file"
     implementation: ClassVar[str] = "everypoint.motion.inputs.depth.file"
@@ -54,10 +54,17 @@ class DepthFiles(DepthMethod):
 
     folder: str | None = Field(
         None,
-        description="The folder; `{video}` stands for the name. Null: raw_depth/depth in the video's own folder.",
+        description="The folder or file; `{video}` stands for the name. Null: raw_depth/depth in the video's own "
+        "folder, or the depth images among its frames.",
     )
-    unit: PositiveFloat = Field(0.001, description="Metres per step of 16-bit images. Other files hold metres.")
+    unit: PositiveFloat = Field(
+        0.001, description="Metres per step of integers with more than 8 bits. Floats are metres."
+    )
     inverse: bool = Field(False, description="The values are inverse depth (disparity).")
+    bright: Added[Literal["near", "far"]] = Field(
+        "near",
+        description="What bright means in 8-bit maps, whose depth is relative. `inverse` does not apply to them.",
+    )
 
 
 class DepthAnything(DepthMethod):

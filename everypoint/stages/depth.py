@@ -10,8 +10,9 @@ from everypoint.artifacts.video import load_frames, load_meta
 from everypoint.config.base import method_from
 from everypoint.config.depth import DepthMethod
 from everypoint.jobs.device import prepare
+from everypoint.video.discover import Entry
 
-VERSION = 1
+VERSION = 2
 
 
 def run(
@@ -22,12 +23,13 @@ def run(
     device: str,
     threads: int,
     folder: Path | None = None,
+    entry: Entry | None = None,
 ) -> None:
     """Write ``depth.npy`` float16 [T, h, w], whose cells tile the frame, its outlier mask and what made them.
 
-    ``folder`` is the one that the method ``file`` reads.
+    ``folder`` is the one that the method ``file`` reads, and ``entry`` is the video that its files are paired with.
     """
     from everypoint.motion.inputs.depth.prior import compute_depth
 
     video, method = Path(frames).parent, method_from(DepthMethod, options)
-    compute_depth(load_frames(video), load_meta(video), method, Path(output), prepare(device, threads), folder)
+    compute_depth(load_frames(video), load_meta(video), method, Path(output), prepare(device, threads), folder, entry)

@@ -15,7 +15,7 @@ from everypoint.errors import InputError
 from everypoint.video.discover import Entry
 from everypoint.video.ffmpeg import probe
 from everypoint.video.packets import frame_index
-from everypoint.video.paths import image_files, shown
+from everypoint.video.paths import image_files, places_of, shown
 from everypoint.video.sizes import source_sizes
 from everypoint.video.stills import is_stills
 
@@ -47,13 +47,14 @@ class FrameNames:
     def of_files(self, files: Sequence[Path]) -> tuple[dict[int, Path], list[Path]]:
         """Files by the frame that each names, and those that name none. Raises :class:`InputError` for two of a frame.
 
-        Files with other names than the frames' count in order if there is exactly one per frame.
+        Files with other names than the frames' count in order if there is exactly one per frame, and their numbers have
+        no gap.
         """
         stems = [file.stem for file in files]
         frames = [self._frame(stem, number) for stem, number in zip(stems, counters(stems), strict=True)]
         steady = frames[1:] and all(frame is not None and frame - t == frames[0] for t, frame in enumerate(frames))
         other = None in frames or len(set(frames)) < len(frames) or (steady and frames[0])
-        if other and len(files) == self.count:
+        if other and len(files) == self.count and not self._has_gap(stems, frames):
             return dict(enumerate(files)), []
         found: dict[int, Path] = {}
         for frame, file in zip(frames, files, strict=True):
@@ -61,6 +62,11 @@ class FrameNames:
                 both = f"{shown(found[frame].name)} and {shown(file.name)}"
                 raise InputError(f"{both} name the same frame", cure="put all its objects into one image")
         return found, [file for frame, file in zip(frames, files, strict=True) if frame is None]
+
+    def _has_gap(self, stems: list[str], frames: Sequence[int | None]) -> bool:
+        """Whether most names mean frames, but their numbers skip one. In order, all after it would be shifted."""
+        skipping = places_of(stems)[0] not in (list(range(len(stems))), places_of(self._stems)[0])
+        return skipping and 2 * frames.count(None) < len(frames)
 
     def names_one(self, file: Path) -> bool:
         """Whether a single file is named after a frame, like ``00004.png`` and unlike ``mask2.png``."""

@@ -147,10 +147,15 @@ def check_shape(image: Stored, size: tuple[int, int], aspect: float) -> None:
     if (height, width) == size:
         return
     sizes = f"{image.name} has {size_text((height, width))} pixels, and the video {size_text(size)}"
-    widths = (height * size[1] * pixel / size[0] for pixel in (1.0, aspect))
-    if all(abs(width - right) > max(1.0, SAME_SHAPE * right) for right in widths):
+    if not has_shape((height, width), size, aspect):
         raise InputError(sizes, "their shapes differ", "draw on a whole frame")
     log.warning("%s; it is scaled", sizes)
+
+
+def has_shape(own: tuple[int, ...], size: tuple[int, int], aspect: float, tolerance: float = SAME_SHAPE) -> bool:
+    """Whether an image of size ``own`` (H, W) has the aspect ratio of a video, as it is stored or as it is shown."""
+    widths = (own[0] * size[1] * pixel / size[0] for pixel in (1.0, aspect))
+    return any(abs(own[1] - right) <= max(1.0, tolerance * right) for right in widths)
 
 
 def _read_file(path: Path) -> Stored:

@@ -1,162 +1,170 @@
-"""Depth from the user's own files: a folder with one file per frame.
+"""Depth from the user's own files: one per frame, or one for the whole video. See docs/depth.md.
 
-A file is a .npy, a .npz (with the array ``depth`` or a single array) or a 16-bit grey .png in steps of ``depth.unit``
-metres. OmniTrackFast's ``raw_depth/depth/NNNNN.npz`` works too. Colour and 8-bit images are refused, because depth
-cannot be recovered from them.
+``pairing`` finds the map of each frame, ``formats`` reads it, and ``scaling`` turns its numbers into depth.
 """
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
-import logging
-from collections.abc import Iterator
+import re
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from everypoint.artifacts import atomic
 from everypoint.artifacts.folder import sha256_of
 from everypoint.artifacts.video import VideoMeta
-from everypoint.config import depth as options_of
+from everypoint.config.depth import DepthFiles
 from everypoint.errors import ConfigError, InputError
 from everypoint.geometry import nearest_cells
 from everypoint.motion.inputs.depth.base import DepthBackend
-from everypoint.video.images import read_image
-from everypoint.video.paths import image_files, listed, natural_key, shown
-from everypoint.video.sidecars import used_frames
+from everypoint.motion.inputs.depth.formats import DISPARITY, NOT_DEPTH, Maps, open_maps
+from everypoint.motion.inputs.depth.pairing import depth_series, files_of_frames, maps_of_frames
+from everypoint.motion.inputs.depth.scaling import DepthScale
+from everypoint.video.discover import Entry
+from everypoint.video.folders import depth_among_frames
+from everypoint.video.frame_names import FrameNames
+from everypoint.video.image_kinds import DEPTH_WORD
+from everypoint.video.masks import has_shape
+from everypoint.video.paths import image_files, shown
+from everypoint.video.pixels import size_text
 
 if TYPE_CHECKING:
     import torch
 
-logger = logging.getLogger(__name__)
-
-SUFFIXES = (".npy", ".npz", ".png")
 OWN = Path("raw_depth") / "depth"  # where OmniTrackFast writes it
+SAMPLES = 5  # maps that tell the scale of all
+SAME_SHAPE = 0.05  # relative difference of aspect ratios; networks round the sides of their input to 14 to 32 pixels
+
+Read = Callable[[int], tuple[Path, np.ndarray]]  # the file and the stored values [h, w] of a frame in use
 
 
 class FileDepth(DepthBackend):
-    """The files of ``depth.folder``, in natural order of their names."""
+    """The files of ``depth.folder``.
 
-    def __init__(self, options: options_of.DepthFiles, device: torch.device | str = "cpu") -> None:
+    Set ``source`` to the video, so that the files are checked against the names and the number of all its frames.
+    """
+
+    source: Entry | None = None
+
+    def __init__(self, options: DepthFiles, device: torch.device | str = "cpu") -> None:
         self._options = options
         self._digest = hashlib.sha256()
+        self._metric = True
 
     def maps(self, frames: np.ndarray, meta: VideoMeta, place: Path | None) -> Iterator[np.ndarray]:
         """Yield the depth of each frame; see :class:`everypoint.motion.inputs.depth.base.DepthBackend`.
 
-        All files must have the same size (h, w). Maps larger than the frame are reduced to its size by taking the
-        nearest cells, because the mean of two depths may lie in empty space.
+        All maps must have the same size and the shape of the frames. Maps larger than the frame are reduced to its size
+        by taking the nearest cells, because the mean of two depths may lie in empty space.
 
         Raises:
             ConfigError: no folder is set.
-            InputError: a folder or file cannot be used, or the number of files is not that of the frames.
+            InputError: a folder or file cannot be used, or does not fit the frames.
         """
-        folder, images = self._folder(meta, place)
-        paths = depth_files(folder, meta, next((count for count in map(_images, images) if count), None))
-        size: tuple[int, ...] = ()
-        for path in paths:
-            values = self._depth_of(path)
-            size = size or values.shape
-            if values.shape != size:
-                (h, w), (first_h, first_w) = values.shape, size
-                what = f"{shown(path)} is {w}x{h}, but {paths[0].name} is {first_w}x{first_h}"
-                raise InputError(what, cure="the depth of all frames must have the same size")
-            self._digest.update(f"{path.name} {sha256_of(path)}\n".encode("utf-8", "surrogateescape"))
-            rows, columns = (nearest_cells(n, min(n, N)) for n, N in zip(size, meta.size, strict=True))
-            yield values[rows[:, None], columns]
+        with self._opened(self._path(meta, place), meta) as (files, read):
+            first_file, first = read(0)
+            _check_shape(first_file, first, meta)
+            rows, columns = (nearest_cells(n, min(n, N)) for n, N in zip(first.shape, meta.size, strict=True))
+
+            def reduced(t: int) -> np.ndarray:
+                file, values = read(t)
+                _check_alike(file, values, first_file, first)
+                return values[rows[:, None], columns]
+
+            samples = np.unique(np.linspace(0, meta.frames - 1, SAMPLES).round().astype(int)).tolist()
+            scale = DepthScale(self._options, [reduced(t) for t in samples], shown(first_file))
+            self._metric = scale.metric
+            for t in range(meta.frames):
+                yield scale.depth(reduced(t))
+        for file in files:
+            self._digest.update(f"{file.name} {sha256_of(file)}\n".encode("utf-8", "surrogateescape"))
 
     def describe(self) -> dict[str, Any]:
-        own = {"unit_16_bit": self._options.unit, "inverse": self._options.inverse}
-        return {"kind": "file", "unit": "metre", "files": self._digest.hexdigest(), **own}
+        own = {"unit_16_bit": self._options.unit, "inverse": self._options.inverse, "bright": self._options.bright}
+        unit = "metre" if self._metric else "relative"
+        return {"kind": "file", "unit": unit, "files": self._digest.hexdigest(), **own}
 
-    def _folder(self, meta: VideoMeta, place: Path | None) -> tuple[Path, list[Path]]:
-        """The existing folder with this video's depth, and folders that may contain the images of the source.
+    def _path(self, meta: VideoMeta, place: Path | None) -> Path:
+        """The existing folder or file with this video's depth.
 
-        If the option names a folder, ``place`` is its actual path; it may also be a whole folder of OmniTrackFast.
+        If the option names one, ``place`` is its actual path; it may also be a whole folder of OmniTrackFast.
         """
         if self._options.folder is not None:
             named = place or Path(self._options.folder.replace("{video}", meta.name)).expanduser()
-            folder = named / OWN if (named / OWN).is_dir() else named
-            images = [named / "color"]
+            path = named / OWN if (named / OWN).is_dir() else named
         elif place is not None:
-            folder, images = place / OWN, [place / "color", place]
+            path = place if not (place / OWN).is_dir() and depth_among_frames(place) else place / OWN
         else:
             why = f"{meta.name} has no folder of its own that could contain {OWN}"
             raise ConfigError("depth.kind file needs a folder", why, "set depth.folder")
-        if not folder.is_dir():
-            cure = "set depth.folder ({video} stands for the video's name)"
-            raise InputError(f"the depth folder {shown(folder)} of {meta.name} does not exist", cure=cure)
-        return folder, images
+        if not path.is_dir() and not path.is_file():
+            cure = "set depth.folder to a folder or a file ({video} stands for the video's name)"
+            raise InputError(f"the depth {shown(path)} of {meta.name} does not exist", cure=cure)
+        return path
 
-    def _depth_of(self, path: Path) -> np.ndarray:
-        """The depth in a file, floats [h, w]."""
-        values = _picture(path) * self._options.unit if path.suffix.lower() == ".png" else _array(path)
-        if not self._options.inverse:
-            return values
-        with np.errstate(divide="ignore", over="ignore"):  # disparity 0 becomes infinite, which means unknown
-            return 1 / values
+    @contextlib.contextmanager
+    def _opened(self, path: Path, meta: VideoMeta) -> Iterator[tuple[list[Path], Read]]:
+        """The files that are in use, and the function that reads from them."""
+        names, inverse = FrameNames(self.source), self._options.inverse
+        pattern, files = re.sub(f"^{re.escape(meta.name)}", "*", path.name), [path]
+        if path.is_dir():
+            images = image_files(self.source.path) if self.source and self.source.kind == "images" else []
+            own = {path / image.name for image in images} if images and images[0].parent.samefile(path) else set()
+            pattern, files = depth_series(path, meta, names, own, inverse=inverse)
+        with open_maps(files[0], inverse=inverse) as maps:
+            self._check_names(files[0], pattern, maps)
+            if len(files) == 1 and (maps.length > 1 or path.is_file()):
+                indices = maps_of_frames(shown(files[0]), maps.length, meta, names)
+                yield files, lambda t: (files[0], maps.read(indices[t]))
+                return
+        paired = files_of_frames(files, meta, names)
+        yield paired, lambda t: (paired[t], _only_map(paired[t], inverse=inverse))
 
+    def _check_names(self, file: Path, pattern: str, maps: Maps) -> None:
+        """Raise :class:`InputError` if the array, its file or its folder is named after another quantity.
 
-def depth_files(folder: Path, meta: VideoMeta, source_frames: int | None = None) -> list[Path]:
-    """The depth file of every working frame.
-
-    The folder contains one file per working frame, or one per frame of the source, of which the needed ones are used.
-    ``source_frames`` is the number of frames in the source, if known.
-
-    Raises :class:`InputError` if there are no files, several kinds, or a different number.
-    """
-    names = [item.name for item in listed(folder) if not item.name.startswith(".")]
-    names = sorted((name for name in names if Path(name).suffix.lower() in SUFFIXES), key=natural_key)
-    kinds = sorted({Path(name).suffix.lower() for name in names})
-    if len(kinds) != 1:
-        why = f"it has files of the kinds {', '.join(kinds)}" if kinds else f"it has no {', '.join(SUFFIXES)}"
-        raise InputError(f"{shown(folder)} cannot be used as depth", why, "use one file per frame, all of one kind")
-    paths = [folder / name for name in names]
-    if len(paths) == meta.frames:
-        return paths
-    used = used_frames(meta)
-    if len(paths) > used[-1] and source_frames in (None, len(paths)):
-        logger.info("%s: frames %d to %d of %d depth files are in use", meta.name, used[0], used[-1], len(paths))
-        return [paths[frame] for frame in used]
-    whole = f"{source_frames}" if source_frames else f"more than {used[-1]}"
-    raise InputError(
-        f"{shown(folder)} contains {len(paths)} depth files",
-        f"{meta.name} has {meta.frames} frames in use, and its source has {whole}",
-        "use one file per frame in use, or one per frame of the source",
-    )
+        The innermost name that mentions depth or disparity counts.
+        """
+        what, key = f"{shown(file)} cannot be used as depth", maps.key
+        if other := NOT_DEPTH.search(key if DEPTH_WORD.search(key) else f"{key} {pattern}"):
+            raise InputError(what, f"it is called {other[0]!r}", "rename it if it contains depth")
+        name = next(filter(DEPTH_WORD.search, (key, pattern, file.parent.name)), "")
+        if (disparity := DISPARITY.search(name)) and not self._options.inverse and maps.read(0).dtype != np.uint8:
+            raise InputError(what, f"it is called {disparity[0]!r}", "set depth.inverse, or rename it if it is depth")
 
 
-def _images(folder: Path) -> int:
-    """The number of images in a folder."""
-    return len(image_files(folder)) if folder.is_dir() else 0
+def _only_map(file: Path, *, inverse: bool) -> np.ndarray:
+    with open_maps(file, inverse=inverse) as maps:
+        if maps.length != 1:
+            why = f"it contains {maps.length} maps, and other files of its kind lie beside it"
+            raise InputError(f"{shown(file)} is not the depth of one frame", why, "set depth.folder to one such file")
+        return maps.read(0)
 
 
-def _picture(path: Path) -> np.ndarray:
-    """The values of a 16-bit grey image, float64 [h, w]."""
-    image = read_image(path)
-    kind = " and ".join(
-        word for word, wrong in (("in colour", image.shape[2] != 1), ("in 8 bits", image.dtype != np.uint16)) if wrong
-    )
-    if kind:
-        why = f"it is an image {kind}, which does not contain distances"
-        raise InputError(f"{shown(path)} cannot be used as depth", why, "save depth as .npy, .npz or 16-bit grey .png")
-    return image[..., 0].astype(np.float64)
+def _check_shape(file: Path, values: np.ndarray, meta: VideoMeta) -> None:
+    """Raise :class:`InputError` unless a map has the aspect ratio of the original or of the working frames."""
+
+    def fits(size: tuple[int, ...]) -> bool:
+        return any(has_shape(size, own, meta.pixel_aspect, SAME_SHAPE) for own in (meta.original_size, meta.size))
+
+    if not fits(values.shape):
+        what = f"{shown(file)} is {size_text(values.shape)}, but the frames are {size_text(meta.original_size)}"
+        if fits(values.shape[::-1]):
+            raise InputError(what, "it is rotated or transposed", "save depth upright, as a player shows the frames")
+        raise InputError(what, "their shapes differ", "align the depth with the whole frame, and resize it to that")
 
 
-def _array(path: Path) -> np.ndarray:
-    """The values of a .npy or .npz, float32 or float64 [h, w]."""
-    loaded = (atomic.load_npz if path.suffix.lower() == ".npz" else atomic.load_npy)(path, cure="write it again")
-    if isinstance(loaded, dict):
-        if "depth" not in loaded and len(loaded) != 1:
-            names = ", ".join(loaded) or "nothing"
-            raise InputError(f"{shown(path)} has no array 'depth'", f"it contains {names}", "name the array 'depth'")
-        loaded = loaded["depth"] if "depth" in loaded else next(iter(loaded.values()))
-    values = loaded.reshape([n for n in loaded.shape if n != 1]) if loaded.ndim > 2 else loaded
-    if values.ndim != 2 or values.size == 0 or values.dtype.kind not in "fiu":
-        why = f"it contains {loaded.dtype} {list(loaded.shape)}, not numbers [H, W]"
-        raise InputError(f"{shown(path)} cannot be used as depth", why, "write one number per pixel")
-    return values if values.dtype == np.float32 else values.astype(np.float64)
+def _check_alike(file: Path, values: np.ndarray, first_file: Path, first: np.ndarray) -> None:
+    """Raise :class:`InputError` if a map differs from the first in its size, or in a type that has another unit."""
+    if values.shape != first.shape:
+        what = f"{shown(file)} is {size_text(values.shape)}, but {shown(first_file.name)} is {size_text(first.shape)}"
+        raise InputError(what, cure="the depth of all frames must have the same size")
+    if len({(one.dtype.kind == "f", one.dtype == np.uint8) for one in (values, first)}) > 1:
+        what = f"{shown(file)} has {values.dtype}, but {shown(first_file.name)} has {first.dtype}"
+        raise InputError(what, cure="save the depth of all frames in the same way")
 
 
 BACKEND = FileDepth

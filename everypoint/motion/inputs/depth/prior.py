@@ -15,6 +15,8 @@ from everypoint.artifacts.video import VideoMeta
 from everypoint.config.depth import DepthMethod
 from everypoint.errors import ArtifactError, InputError
 from everypoint.host.progress import Progress, counted
+from everypoint.motion.inputs.depth.file import FileDepth
+from everypoint.video.discover import Entry
 
 if TYPE_CHECKING:
     import torch
@@ -37,6 +39,7 @@ def compute_depth(
     out_path: str | os.PathLike[str],
     device: torch.device | str = "cpu",
     place: Path | None = None,
+    source: Entry | None = None,
 ) -> None:
     """Write the depth of frames uint8 [T, H, W, 3] to ``out_path``, float16 [T, h, w].
 
@@ -52,11 +55,14 @@ def compute_depth(
         out_path: path of ``depth.npy``.
         device: device for a network.
         place: the user's folder for this video, if there is one.
+        source: the video, whose frames the user's files are paired with.
 
     Raises:
         EverypointError: a folder, weights or a package is missing, or no depth is known at all.
     """
     backend = options.open(device)
+    if isinstance(backend, FileDepth):
+        backend.source = source
     out_path, frame_size = Path(out_path), frames.shape[1:3]
     with atomic.mapped_npy(out_path) as allocate, atomic.mapped_npy(mask_path(out_path)) as allocate_mask:
         with Progress(len(frames), f"{options.kind} depth", unit="frames", logger=logger) as progress:
