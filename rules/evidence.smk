@@ -69,6 +69,7 @@ use rule torch_stage as depth with:
     params:
         options=plan.of("depth").options,
         folder=plan.of("depth").file,
+        entry=plan.entry,
         content=plan.of("depth").content,
         version=VERSIONS["depth"],
 
