@@ -27,6 +27,7 @@ VIDEOS = ("alpha", "beta", "gamma")
 TRAINING = 15  # s of processor time per optimisation: long enough to be caught at work, twice
 SILENCE = 240  # s without output after which a driver counts as hanging; a busy machine only makes a run longer
 SUBMITTED = re.compile(r"^Job (\d+) has been submitted with SLURM jobid (\d+)", re.MULTILINE)
+MOCK_GPUS = Path(__file__).with_name("mock_gpus")
 PARTITIONS = "partitions: {spare: {max_gpu: 8}}\n"  # every job where a more urgent one may take the node
 
 
@@ -42,9 +43,9 @@ class SlurmWorkflow(Workflow):
     cluster: Cluster
     driver: subprocess.Popen | None = None
 
-    def submit(self, *extra: str, gpus_work: bool = True) -> None:
-        """Start the driver as a process group of its own. Without ``gpus_work``, jobs notice that GPUs are mocks."""
-        start = [sys.executable, "-m", "snakemake", "-s", str(ROOT / "Snakefile"), "--configfile", "my.yaml"]
+    def submit(self, *extra: str, modules: Path | None = MOCK_GPUS) -> None:
+        """Start the driver as a process group of its own. It and its jobs can import from ``modules``."""
+        start = [sys.executable, "-m", "snakemake", "-s", str(self.snakefile), "--configfile", "my.yaml"]
         # the profile as it is; only the pauses that spare a large cluster's controller are shorter
         start += [
             "--workflow-profile",
@@ -54,8 +55,8 @@ class SlurmWorkflow(Workflow):
             "--latency-wait",
             "5",
         ]
-        modules = [ROOT, Path(__file__).with_name("mock_gpus")] if gpus_work else [ROOT]
-        environment = {**os.environ, "PYTHONPATH": os.pathsep.join(map(str, modules)), "OMP_NUM_THREADS": "1"}
+        path = os.pathsep.join(str(folder) for folder in (ROOT, modules) if folder)
+        environment = {**os.environ, "PYTHONPATH": path, "OMP_NUM_THREADS": "1"}
         with open(self.folder / "output.txt", "wb") as file:
             self.driver = subprocess.Popen(
                 [*start, *extra],

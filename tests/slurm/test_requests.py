@@ -44,7 +44,7 @@ def test_a_fit_gets_its_gpu_by_gres_within_the_time_limit_and_fails_once_if_it_i
     folder = workspace(methods=["motion-model"], overrides=overrides(10**9))  # a fit of months
     add_scene(folder.videos, "alpha", frames=4, truth=False)
     folder.finished("--until", "matches", "queries")
-    folder.submit("--default-resources", "gres='gpu:h200:1'", gpus_work=False)
+    folder.submit("--default-resources", "gres='gpu:h200:1'", modules=None)
     run = folder.wait()
     (number,) = folder.submissions("optimize alpha motion-model")
     assert {"Partition=gpu", "TimeLimit=1-00:00:00", "TresPerNode=gres:gpu:h200:1"} <= set(
