@@ -37,9 +37,9 @@ from everypoint.artifacts.pickles import load_arrays_pickle  # noqa: E402
 from everypoint.config.load import deep_merge  # noqa: E402
 from everypoint.video.images import read_image  # noqa: E402
 from tests.fakes.datasets import DAVIS_FRAMES, dump  # noqa: E402
-from tests.slurm.cluster import Cluster  # noqa: E402
+from tests.slurm.cluster import Cluster, commands, descendants  # noqa: E402
 
-SAMPLING_SECONDS = 1.0
+SAMPLING_SECONDS = 2.0
 DRIVER_MB = 4096
 RAFT = {"weights": "raft-things"}
 FEW_STEPS = {"flow": RAFT, "model": {"sampler": {"pairs": 4, "points": 64}}, "optimize": {"steps": 5}}
@@ -81,15 +81,16 @@ def presets_keys(lengths: dict[str, int]) -> dict[str, Any]:
     return {"methods": list(lengths), "per_video": own}
 
 
-def resident_megabytes(cluster: Cluster) -> dict[str, float]:
-    """The memory of all processes of each running job, by its number."""
+def resident_megabytes(folder: Path) -> dict[str, float]:
+    """The memory of all processes of each running job, by its number; other clusters' jobs run elsewhere."""
     found: dict[str, float] = {}
-    for pid in cluster.processes():
-        with contextlib.suppress(psutil.Error):
-            step = psutil.Process(pid)
-            if job := re.match(r"slurmstepd: \[(\d+)\.", " ".join(step.cmdline())):
-                used = sum(child.memory_info().rss for child in step.children(recursive=True)) / 2**20
-                found[job[1]] = found.get(job[1], 0.0) + used
+    for pid, command in commands():
+        if job := re.match(r"slurmstepd: \[(\d+)\.", command):
+            with contextlib.suppress(psutil.Error):
+                processes = [psutil.Process(child) for child in descendants(pid)]
+                if processes and processes[0].cwd() == str(folder):
+                    used = sum(process.memory_info().rss for process in processes) / 2**20
+                    found[job[1]] = found.get(job[1], 0.0) + used
     return found
 
 
@@ -103,7 +104,7 @@ def run(cluster: Cluster, folder: Path, jobs: int) -> dict[str, tuple[str, int, 
     while queue := cluster.call("squeue", "-h", "-o", "%i %k %m").splitlines():
         for number, name, memory in map(str.split, queue):
             requests[number] = name, round(float(memory[:-1]) * (1024 if memory.endswith("G") else 1))
-        for number, used in resident_megabytes(cluster).items():
+        for number, used in resident_megabytes(folder).items():
             peaks[number] = max(used, peaks.get(number, 0.0))
         time.sleep(SAMPLING_SECONDS)
     return {number: (*request, peaks.get(number, 0.0)) for number, request in requests.items()}

@@ -7,7 +7,7 @@ from typing import NamedTuple
 START = 2.0  # s to start a job without torch
 START_TORCH = 8.0
 PLAIN_MB, TORCH_MB, CUDA_MB = 150, 750, 3500  # of a process, with torch, and of the host's side of CUDA
-SNAKEMAKES_MB = 240  # that a cluster job holds besides its stage: two processes of Snakemake, and two of srun
+SNAKEMAKES_MB = 400  # of a cluster job besides its stage: srun, and two Snakemakes that import pandas and pyarrow
 NOTES = 1500  # bytes of the description of one result
 
 # Limits that the trackers keep and the estimates assume.
