@@ -2,7 +2,8 @@
 
 If the camera stands still and only a small region of the frames changes, that region is tracked as a video of its own,
 at a higher resolution. Template alignment (``draft``) is enough for the points outside it. In the temporal windows of a
-long video, it also finishes the points of which it is certain in every frame.
+long video, it also finishes the points of which it is certain in every frame. A thing that is too faint to shape the
+region is tracked in the whole frames.
 
 The region depends on the frames alone, and each point's way on its own query. So no track depends on the other points.
 """
@@ -13,7 +14,7 @@ import functools
 import gc
 from collections.abc import Callable, Generator, Sequence
 from dataclasses import replace
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 import cv2
 import numpy as np
@@ -31,7 +32,10 @@ CERTAIN = 0.9  # confidence of template alignment
 CELL_PX = 4  # side of the squares in which colours are averaged, which removes most of the noise
 CHANGE_LEVELS = 10  # by which the colour of such a cell must vary over time to count as changing
 STILL_EDGES = 16  # between cells that do not change, from which the camera is known to stand still
+NOISE_FACTOR, NOISE_LEVELS = 2, 2  # times the median variation of all cells, and levels more, that noise does not reach
+FAINT_SHARE, AROUND_CELLS = 0.5, 5  # of the contrast in a square of so many cells, by which a moving thing changes them
 MARGIN_PX = 64.0  # of the working frame, around what changes
+EDGE_PX = 12.0  # from the edge of a region, within which a point may have left it
 SMALL = 0.5  # share of the frame that a region may cover
 SHARP = 0.3  # share of the working frame's pixels up to which a region is read at a higher resolution
 RESTING_ERROR_PX = 1.0  # of a point that has too little texture to be aligned, where nothing changes
@@ -56,15 +60,28 @@ class Region(NamedTuple):
         return float(np.prod((self.last - self.first) / sides))
 
     def contains(self, xy: np.ndarray) -> np.ndarray:
-        """Whether index points [N, 2] lie in it, bool [N]."""
+        """Whether index points [..., 2] lie in it, bool [...]."""
         xy = index_to_raster(xy)
         return ((xy >= self.first) & (xy <= self.last) & (self.first < self.last)).all(-1)
 
 
-def changing_region(frames: np.ndarray) -> Region | None:
-    """The bounding box of all that changes in frames uint8 [T, H, W, 3]. It is empty if nothing does.
+class Changes(NamedTuple):
+    """Where the frames of a still camera change."""
 
-    Returns None if the box and its margin are too large to save time, or if nothing shows that the camera stands still.
+    region: Region  # the bounding box of all that changes clearly; empty if nothing does
+    faint: np.ndarray  # bool [h, w], the cells near a change that is above the noise, and large for their contrast
+
+    def faint_at(self, xy: np.ndarray, sides: np.ndarray) -> np.ndarray:
+        """Whether index points [N, 2] of a frame with the ``sides`` (W, H) are on such cells, bool [N]."""
+        cells = np.array(self.faint.shape[::-1])
+        x, y = (index_to_raster(xy) * cells / sides).astype(int).clip(0, cells - 1).T
+        return self.faint[y, x]
+
+
+def changes_in(frames: np.ndarray) -> Changes | None:
+    """What changes in frames uint8 [T, H, W, 3].
+
+    Returns None if the region with its margin is too large to save time, or if nothing shows that the camera is still.
     """
     sides = np.array(frames.shape[2:0:-1])
     cells = np.maximum(sides // CELL_PX, 1)
@@ -74,15 +91,20 @@ def changing_region(frames: np.ndarray) -> Region | None:
     for frame in frames:
         small = cv2.resize(frame, cells, interpolation=cv2.INTER_AREA)
         lowest, highest = np.minimum(lowest, small), np.maximum(highest, small)
-        changes = (highest - lowest).max(-1) > CHANGE_LEVELS
-        x, y, width, height = cv2.boundingRect(changes.astype(np.uint8))
+        variation = (highest - lowest).max(-1)
+        x, y, width, height = cv2.boundingRect((variation > CHANGE_LEVELS).astype(np.uint8))
         region = Region(sides / cells * (x, y), sides / cells * (x + width, y + height))
         if region.grown(MARGIN_PX, sides).share(sides) > SMALL:
             return None
     still = highest.astype(float)
     still[y : y + height, x : x + width] = np.nan
     edges = sum((np.abs(np.diff(still, axis=axis)) > 2 * CHANGE_LEVELS).any(-1).sum() for axis in (0, 1))
-    return region if edges >= STILL_EDGES else None
+    if edges < STILL_EDGES:
+        return None
+    around = np.ones((AROUND_CELLS, AROUND_CELLS), np.uint8)
+    contrast = (cv2.dilate(highest, around) - cv2.erode(lowest, around)).max(-1)
+    faint = variation > np.maximum(NOISE_FACTOR * np.median(variation) + NOISE_LEVELS, FAINT_SHARE * contrast)
+    return Changes(region, cv2.dilate(faint.astype(np.uint8), around) > 0)
 
 
 class Focused:
@@ -102,27 +124,35 @@ class Focused:
     def __call__(self, queries: np.ndarray) -> TracksWithError:
         """Follow queries [N, 3] (t, x, y index)."""
         found = TracksWithError.empty(len(self._inputs.frames), queries)
-        left = np.ones(len(queries), bool)
+        left, size = np.ones(len(queries), bool), self._inputs.frames.shape[1:3]  # points without a track so far
         if self._skip:
             left[self._align(found, queries, np.flatnonzero(left))] = False
-        if left.any() and self._changing is not None:
-            still = left & ~self._changing.grown(MARGIN_PX / 2, self._sides).contains(queries[:, 1:])
-            found.visible[:, still], found.confidence[:, still], found.error[:, still] = True, CERTAIN, RESTING_ERROR_PX
+        if left.any() and (changes := self._changes) is not None:
+            inside = left & changes.region.grown(MARGIN_PX / 2, self._sides).contains(queries[:, 1:])
+            outside = left & ~inside
+            resting = outside & ~changes.faint_at(queries[:, 1:], self._sides)
+            found.visible[:, resting], found.confidence[:, resting] = True, CERTAIN
+            found.error[:, resting], left[resting] = RESTING_ERROR_PX, False
             if not self._skip:
-                self._align(found, queries, np.flatnonzero(still))
-            left &= ~still
+                left[self._align(found, queries, np.flatnonzero(outside))] = False
+            if inside.any():
+                found.put(inside, open_and_follow(lambda: self._in_region, queries[inside], size))
+                core = changes.region.grown(MARGIN_PX - EDGE_PX, self._sides)
+                left[inside] = (found.visible & ~core.contains(found.tracks)).any(0)[inside]
         if left.any():
-            found.put(left, open_and_follow(lambda: self._tracker, queries[left], self._inputs.frames.shape[1:3]))
+            found.put(left, open_and_follow(lambda: self._in_whole_frames, queries[left], size))
         return found
 
     def prepare(self) -> None:
-        """Open the tracker now, unless nothing changes in the frames."""
-        if self._changing is None or self._changing.share(self._sides):
-            _ = self._tracker
+        """Open now the tracker that most moving points need."""
+        if self._changes is None:
+            _ = self._in_whole_frames
+        elif self._changes.region.share(self._sides):
+            _ = self._in_region
 
     @functools.cached_property
-    def _changing(self) -> Region | None:
-        return changing_region(self._inputs.frames)
+    def _changes(self) -> Changes | None:
+        return changes_in(self._inputs.frames)
 
     def _align(self, found: TracksWithError, queries: np.ndarray, rows: np.ndarray) -> np.ndarray:
         """Write the tracks of those ``rows`` of which template alignment is certain in all frames, and return them."""
@@ -133,11 +163,12 @@ class Focused:
         return rows
 
     @functools.cached_property
-    def _tracker(self) -> Follow:
-        """The tracker of the points that may move."""
-        if self._changing is None:
-            return self._open_whole()
-        region = self._changing.grown(MARGIN_PX, self._sides)
+    def _in_whole_frames(self) -> Follow:
+        return self._open_whole()
+
+    @functools.cached_property
+    def _in_region(self) -> Follow:
+        region = cast(Changes, self._changes).region.grown(MARGIN_PX, self._sides)
         share = region.share(self._sides)
         gc.collect()  # loading compiled loops leaves cycles, which hold the flows of the window before
         cut = None

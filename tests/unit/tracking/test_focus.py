@@ -84,6 +84,27 @@ def test_whole_frames_are_tracked_if_the_camera_may_move_or_the_region_is_large(
     assert opened == [SIZE]
 
 
+@pytest.mark.parametrize("noise", [0, 2])
+def test_a_faint_spot_outside_the_region_is_not_taken_to_rest(noise):
+    faint = spots(PATH * [4, 1] - [720, -150], landmark=0) // 32  # 7 levels bright, and 13 px per frame
+    grain = np.random.default_rng(0).normal(5, noise, faint.shape[:3])[..., None]
+    frames = (np.minimum(spots(PATH), 200) + faint + grain).clip(0).round().astype(np.uint8)
+    focused = (opened := Opened()).focused(TrackInputs(frames))
+    focused(np.float32([[0, 400, 60]]))
+    assert not opened
+    found = focused(np.float32([[0, 80, 300]]))
+    if noise:
+        assert opened == [SIZE]
+    else:  # its template is certain
+        np.testing.assert_allclose(found.tracks[:, 0, 0], 80 + 13 * np.arange(FRAMES), atol=0.5)
+
+
+def test_a_point_that_reaches_the_edge_of_the_region_is_tracked_again_in_whole_frames():
+    path, opened = PATH + (np.arange(FRAMES) >= 3)[:, None] * np.float32([0, 40]), Opened()
+    opened.focused(TrackInputs(spots(path)))(QUERY + np.float32([0, 0, 70]))  # the mock moves it with the spot
+    assert opened[1:] == [SIZE]
+
+
 def test_a_region_has_its_part_of_the_objects():
     frames, regions = spots(PATH), []
     labels = (frames[:, 1::4, 1::4, 0] > 100).astype(np.uint8)
