@@ -126,7 +126,7 @@ def save_still_tracks(path, count):
 
 def test_a_changed_file_of_tracks_gives_a_new_model_in_the_same_folder(tmp_path):
     counts = []
-    options = {"flow": None, "sparse": {"tracks": {"file": str(tmp_path / "given.npz")}}}
+    options = {"flow": None, "sparse": {"tracks": {"file": str(tmp_path / "given.npz"), "check": False}}}
     for kept in (50, 80, 80):
         save_still_tracks(tmp_path / "given.npz", kept)
         counts.append(len(fit(steps=2, options=options, folder=tmp_path / "work").network.long_tracks.xy))
@@ -137,7 +137,7 @@ def test_a_changed_file_of_tracks_gives_a_new_model_in_the_same_folder(tmp_path)
 def test_the_file_of_tracks_beside_a_video_is_found_as_in_the_workflow(tmp_path):
     write_mp4(tmp_path / "clip.mp4", FRAMES, 10)
     save_still_tracks(tmp_path / "clip.tracks.npz", 50)
-    model = fit(tmp_path / "clip.mp4", steps=2, options={"flow": None, "sparse": {"tracks": {}}})
+    model = fit(tmp_path / "clip.mp4", steps=2, options={"flow": None, "sparse": {"tracks": {"check": False}}})
     assert len(model.network.long_tracks.xy) == 50
 
 

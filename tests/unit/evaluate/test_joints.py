@@ -6,6 +6,7 @@ import cv2
 import numpy as np
 import pytest
 
+from everypoint.__main__ import main
 from everypoint.errors import InputError
 from everypoint.evaluate.joints import joint_scores
 from everypoint.video.badja import read_joints
@@ -41,6 +42,18 @@ def test_the_tolerance_is_a_fifth_of_the_root_of_the_animals_area(tmp_path):
     xy[5, :, 1] += 25.7 / 320
     scores = joint_scores(joints, xy, np.tile(np.arange(20) == 0, (7, 1)))
     assert scores == {"pck_t": 0.5, "pck_t_visible": 1 / 22, "pck_3px": 0, "queries": 20}
+
+
+def test_another_tracker_is_scored_from_the_written_queries(tmp_path, capsys):
+    truth = str(write_badja(tmp_path))
+    assert main(["queries", truth, str(tmp_path), "--size", "40x64"]) == 0
+    asked = dict(np.load(tmp_path / "horse.queries.npz"))
+    tracks = asked["queries"][:, 1:] + (np.arange(7) - 1)[:, None, None] * np.array([1, 0])
+    np.savez(tmp_path / "mine.npz", tracks=tracks[:, ::-1], queries=asked["queries"][::-1], frame_size=(40, 64))
+    capsys.readouterr()
+    assert main(["evaluate", str(tmp_path / "mine.npz"), truth, "--json"]) == 0
+    assert json.loads(capsys.readouterr().out)["mean"]["badja"]["pck_3px"] == 1
+    assert main(["evaluate", str(tmp_path / "mine.npz"), truth, "--columns", "yx"]) == 1
 
 
 def test_clips_without_frames_are_skipped(tmp_path, caplog):

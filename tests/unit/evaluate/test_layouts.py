@@ -84,9 +84,10 @@ def scored(path, sampled, mode, layout):
     return score_rows(tracks, np.arange(len(sampled.ids)), sampled, mode)[0]["average_jaccard"]
 
 
-def test_every_file_gets_its_true_score_or_a_refusal_that_names_a_mistake(tmp_path):
+@pytest.mark.parametrize("seeds", [range(40), pytest.param(range(40, 600), marks=pytest.mark.slow)])
+def test_every_file_gets_its_true_score_or_a_refusal_that_names_a_mistake(tmp_path, seeds):
     refused = dict.fromkeys(CAUSES, 0)
-    for seed in range(150):
+    for seed in seeds:
         random = np.random.default_rng([seed, 0])
         sampled, mode = benchmark(random)
         xy, seen = tracker(random, sampled)
@@ -110,10 +111,10 @@ def test_every_file_gets_its_true_score_or_a_refusal_that_names_a_mistake(tmp_pa
             refused |= {mistake: refused[mistake] + 1 for mistake in named}
             mistakes -= named
         assert score == pytest.approx(expected, abs=1e-9), (seed, mistakes)
-    assert min(refused.values()) > 20
+    assert min(refused.values()) >= len(seeds) / 10
 
 
-@pytest.mark.parametrize("count", [1, 3, 12, 200])
+@pytest.mark.parametrize("count", [1, 3, 12, pytest.param(200, marks=pytest.mark.slow)])
 def test_a_tracker_that_is_inexact_at_its_queries_is_still_scored(tmp_path, count):
     for seed in range(10):
         random = np.random.default_rng(seed)

@@ -44,9 +44,9 @@ def run(folder, points):
     ("points", "message"),
     [
         (shares().swapaxes(0, 1), "frames first: it has 8 points in 15 frames, but the video has 8"),
-        (shares(count=T).swapaxes(0, 1), "frames first"),
+        pytest.param(shares(count=T).swapaxes(0, 1), "frames first", marks=pytest.mark.slow),
         (shares(np.arange(2 * T) / 2), "16 frames and the whole video 8, so its rate seems to differ"),
-        (shares()[..., ::-1], "x and y seem to be swapped"),
+        pytest.param(shares()[..., ::-1], "x and y seem to be swapped", marks=pytest.mark.slow),
     ],
 )
 def test_misread_annotations_are_refused(folder, points, message):
@@ -54,7 +54,7 @@ def test_misread_annotations_are_refused(folder, points, message):
         run(folder, points)
 
 
-@pytest.mark.parametrize(("frames", "notes"), [(T, 0), (T + 1, 1)])
+@pytest.mark.parametrize(("frames", "notes"), [pytest.param(T, 0, marks=pytest.mark.slow), (T + 1, 1)])
 def test_right_annotations_are_used_and_surplus_frames_are_noted(folder, frames, notes):
     points, noted = run(folder, shares(range(frames)))
     np.testing.assert_allclose(points, shares(), atol=1e-6)

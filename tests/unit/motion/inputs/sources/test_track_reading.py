@@ -79,6 +79,7 @@ def test_the_file_may_state_its_size():
     np.testing.assert_allclose(found.xy, exact(), atol=1e-3)
 
 
+@pytest.mark.slow
 def test_the_source_compares_with_its_frames_unless_told_not_to(tmp_path):
     np.savez(tmp_path / "still.npz", tracks=exact([0] * T))
     given = SparseVideo(*video()[:2], place=tmp_path / "still.npz")
@@ -87,6 +88,7 @@ def test_the_source_compares_with_its_frames_unless_told_not_to(tmp_path):
     assert next(TrackFiles(check=False).open(10).tracks(given, 0))[1].all()
 
 
+@pytest.mark.slow
 def test_random_layouts_are_placed_right_or_refused_with_their_cause():
     outcomes = []
     for seed in range(40):
