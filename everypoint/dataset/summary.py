@@ -52,4 +52,6 @@ def summary_lines(results: Path, totals: Mapping[str, int]) -> list[str]:
 
 def _cause_lines(causes: Sequence[tuple[str, list[str]]]) -> list[str]:
     lines = [f"  {some(names)}: {message}" for message, names in causes[:CAUSES_IN_TERMINAL]]
-    return lines + [f"  and {len(causes) - len(lines)} other causes"] * (len(causes) > len(lines))
+    if len(causes) > CAUSES_IN_TERMINAL:
+        lines.append(f"  and {len(causes) - CAUSES_IN_TERMINAL} other causes")
+    return lines

@@ -21,7 +21,7 @@ from everypoint.dataset.clip_tables import result_key
 from everypoint.dataset.parquet import reading, writing
 from everypoint.errors import ArtifactError, shown
 
-CLIPS_PER_FILE = 100
+CLIPS_PER_FILE = 50
 ROWS_PER_GROUP = 2**20
 TEXT = pa.dictionary(pa.int32(), pa.string())  # plain strings in the file
 QUERY = ("query_t", "query_x", "query_y")

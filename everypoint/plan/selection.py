@@ -174,7 +174,8 @@ def _single_clip(row: Row, beside: Callable[[Path], Beside]) -> Source | None:
             images, own, frames = search.images_in(path), {}, path
             if not is_sequence(images) or is_stack(path / images[0]):
                 return None
-            if len(videos_of_images(Source("", path.name, "images", path), images).sources) > 1:
+            whole = Source("", path.name, "images", path)
+            if videos_of_images(whole, images).sources != [whole]:  # several series
                 return None
     except OSError as error:
         raise InputError(f"{shown(path)} ({row.where}) cannot be opened", error.strerror or str(error)) from error

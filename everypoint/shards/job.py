@@ -52,6 +52,7 @@ def track_shard(order: Order, store: ShardStore, supervisor: Supervisor) -> None
             _update(order, task, store, supervisor)
         store.publish(names)
     if left := [name for name in names if store.rows[name]["status"] == UNFINISHED]:
+        left.sort(key=lambda name: "memory" not in store.rows[name]["cause"])  # for which the driver tries again
         raise ResourceError(f"{some(left, 2)} could not be finished", store.rows[left[0]]["cause"])
 
 
@@ -65,7 +66,8 @@ def _update(order: Order, task: Task, store: ShardStore, supervisor: Supervisor)
     if kept and kept["content"] == row["content"]:
         store.rows[name] = kept | row
         return
-    row |= {"version": order.policy.version, "finished": (started := time.time())}
+    started = time.time()
+    row |= {"version": order.policy.version, "finished": started}
     store.add(row | {"status": UNFINISHED, "cause": INTERRUPTED})  # the next record replaces it
     outcome, tracks = supervisor.track(task)
     row = row | {"seconds": time.time() - started} | outcome | {"finished": time.time()}

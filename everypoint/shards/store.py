@@ -13,7 +13,6 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import cast
 
-from everypoint.artifacts import atomic
 from everypoint.artifacts.journal import Journal, Record
 from everypoint.artifacts.stored_tracks import Tracks, load_tracks
 from everypoint.dataset.clip_tables import Row, read_table, result_key, write_table
@@ -65,7 +64,8 @@ class ShardStore:
         self._published, self._journaled = rows, {}
         self._journal.clear()
         for folder in (table.parent, self._layout.tracks(self._shard, 0).parent):
-            atomic.sweep_stale(folder)
+            for left in folder.glob(f".{self._shard:05d}[.-]*.tmp.parquet"):  # of a killed job; *.parquet may match it
+                left.unlink(missing_ok=True)
 
     def _parts(self, rows: list[Row]) -> dict[int, list[Row]]:
         """The rows of each file of tracks. A clip stays in the file that has it, and new ones take free places."""

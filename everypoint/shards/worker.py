@@ -56,7 +56,8 @@ def outcome(runner: ClipRunner, task: Task, channel: Channel) -> dict[str, Any]:
     with notes.warnings() as warnings:
         try:
             opened = runner.open(task)
-            channel.send(opened=(is_opened := True))
+            is_opened = True
+            channel.send(opened=True)
             row = runner.track(opened) | {"status": DONE}
         except (InputError, TrainingError) as error:
             row = {"status": FAILED, "cause": shown(error)}

@@ -27,6 +27,7 @@ from everypoint.plan.shards.orders import Request
 from everypoint.plan.shards.planner import ShardPlan
 from everypoint.plan.shards.tasks import Task
 from everypoint.plan.videos import UNKNOWN, Videos
+from everypoint.plan.view import count
 
 SAMPLED, LARGEST = 96, 16  # clips whose headers are read: evenly spaced ones for the time, large files for the memory
 GPU_THREADS = 4
@@ -57,8 +58,8 @@ class Estimator:
 
     @functools.cached_property
     def _even(self) -> list[Task]:
-        count = min(SAMPLED, len(self._outdated))
-        return [self._outdated[number * len(self._outdated) // count] for number in range(count)]
+        size = min(SAMPLED, len(self._outdated))
+        return [self._outdated[number * len(self._outdated) // size] for number in range(size)]
 
     @functools.cached_property
     def _needs(self) -> Needs:
@@ -120,17 +121,18 @@ class Estimator:
 
     def request(self, preset: str, shard: int) -> Request:
         """What the job of a shard needs. Jobs on CPUs get one thread each, unless cores would be idle."""
-        count = len(self.plan.pending[preset, shard].outdated)
-        clip = self.clip_cost(preset) if count else ClipCost(0.0, 0.0, 0.0, False)
+        clips = len(self.plan.pending[preset, shard].outdated)
+        clip = self.clip_cost(preset) if clips else ClipCost(0.0, 0.0, 0.0, False)
         spare = max(1, processors() // len(self.plan.pending)) if self._here() else 1
-        cost = Cost(0.0, SUPERVISOR_MB + clip.megabytes, START_TORCH, single=count * clip.seconds, disk=count * clip.bytes)
+        seconds, disk = clips * clip.seconds, clips * clip.bytes
+        cost = Cost(0.0, SUPERVISOR_MB + clip.megabytes, START_TORCH, single=seconds, disk=disk)
         return Request(cost, clip.on_gpu, GPU_THREADS if clip.on_gpu else spare)
 
     def lines(self) -> list[str]:
         """What the run will take, in a few lines whatever its size."""
         plan, lines = self.plan, []
         shards = len({shard for shard, _ in plan.assignment.clips.values()})
-        lines.append(f"{len(plan.assignment.clips):,} clips in {shards:,} shard{'s' * (shards != 1)}")
+        lines.append(f"{count(len(plan.assignment.clips), 'clip')} in {count(shards, 'shard')}")
         for preset, total in plan.totals.items():
             counts = [len(shard.outdated) for (name, _), shard in plan.pending.items() if name == preset]
             lines.append(f"{preset}: {total - sum(counts):,} clips are up to date" + self._work(preset, counts))
@@ -146,11 +148,11 @@ class Estimator:
 
     def _work(self, preset: str, counts: list[int]) -> str:
         if not sum(counts):
-            return f"; {len(counts):,} of its shards will be written again" * bool(counts)
+            return f"; {count(len(counts), 'shard')} will be written again" if counts else ""
         clip = self.clip_cost(preset)
         each = clip.seconds / self.plan.config.jobs.speed
         work = Work(gpu_seconds=each * sum(counts)) if clip.on_gpu else Work(core_seconds=each * sum(counts))
-        jobs = f"{len(counts):,} job{'s' * (len(counts) > 1)} of up to {duration(each * max(counts))}"
+        jobs = f"{count(len(counts), 'job')} of up to {duration(each * max(counts))}"
         time = hours(work).removeprefix("0 core hours and ")
         return f", {sum(counts):,} new or changed\n  {jobs}; in all {time} and {amount(clip.bytes * sum(counts))}"
 

@@ -5,11 +5,12 @@ from __future__ import annotations
 import collections
 import logging
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from everypoint.config.depth import DepthFiles
 from everypoint.config.trackers import ModelPreset
 from everypoint.config.user import Config
 from everypoint.config.variants import Run, runs_of
@@ -19,9 +20,10 @@ from everypoint.errors import ConfigError, InputError, some
 from everypoint.plan.selection import Chosen, select, source_text
 from everypoint.plan.shards.assignment import Assignment
 from everypoint.plan.shards.tasks import Policy, Task, TaskMaker
+from everypoint.video.discover import without_priors
 
 COMPARED = ("name", "status", "source", "source_bytes", "shard", "part", "stamp", "options", "version")
-Rows = Mapping[str, Mapping[str, Any]]  # of the tables of a preset, by name
+Rows = Sequence[Mapping[str, Any]]  # of all tables of a preset
 
 logger = logging.getLogger(__name__)
 
@@ -59,14 +61,12 @@ def plan_shards(config: Config, source: str) -> ShardPlan:
     runs, results = runs_of(config, source), Path(os.path.normpath(os.path.expanduser(config.results)))
     _check_options(config, runs, source)
     layouts = {name: Layout(results, name) for name in (*runs, *presets_in(results))}
-    rows = {
-        name: {row["name"]: row for row in read_tables(layout, COMPARED).to_pylist()}
-        for name, layout in layouts.items()
-    }
+    rows = {name: read_tables(layout, COMPARED).to_pylist() for name, layout in layouts.items()}
     stored = Assignment.load(results)
-    recorded = {name: (row["shard"], row["source"]) for table in rows.values() for name, row in table.items()}
+    recorded = {row["name"]: (row["shard"], row["source"]) for table in rows.values() for row in table}
     before = Assignment(stored.size, recorded | stored.clips)
     clips = select(config, {name: path for name, (_, path) in before.clips.items()}, missing_ok=True)
+    clips = _without_depth(clips, runs)
     sources = {clip.entry.name: source_text(clip.entry.path) for clip in clips}
     if unknown := sorted(config.per_video.keys() - sources.keys()):
         raise ConfigError(f"{source}: per_video has the unknown video {some(unknown, 3)}", cure="check its name")
@@ -79,6 +79,14 @@ def plan_shards(config: Config, source: str) -> ShardPlan:
     return plan
 
 
+def _without_depth(clips: list[Chosen], runs: Mapping[str, Run]) -> list[Chosen]:
+    """The clips that no preset reads as the depth of another one."""
+    priors = (getattr(run.preset, "depth", None) for run in runs.values())
+    folders = {depth.folder for depth in priors if isinstance(depth, DepthFiles) and depth.folder}
+    names = {entry.name for entry in without_priors([clip.entry for clip in clips], folders)}
+    return [clip for clip in clips if clip.entry.name in names]
+
+
 def _runs_on(config: Config, run: Run, clip: Chosen) -> bool:
     own = config.per_video.get(clip.entry.name)
     return own is None or own.methods is None or run.method in own.methods
@@ -87,19 +95,20 @@ def _runs_on(config: Config, run: Run, clip: Chosen) -> bool:
 def _add_preset(plan: ShardPlan, layout: Layout, maker: TaskMaker, clips: list[Chosen], rows: Rows) -> None:
     """Add the shards of a preset that have a new, changed or removed clip, a missing file or a journal."""
     policy, shards = maker.policy, collections.defaultdict[int, Pending](lambda: Pending([], []))
-    files = {(row["shard"], row["part"]) for row in rows.values() if row["status"] == DONE}
+    files = {(row["shard"], row["part"]) for row in rows if row["status"] == DONE}
     lost = {file for file in files if not layout.tracks(*file).exists()}
+    intact = {(row["shard"], row["name"]): row for row in rows if (row["shard"], row["part"]) not in lost}
     current, older = collections.Counter[int](), 0
     for task in map(maker.task, clips):
-        shard, row = plan.assignment.clips[task.entry.name][0], rows.get(task.entry.name)
+        shard = plan.assignment.clips[task.entry.name][0]
         shards[shard].tasks.append(task)
-        is_stored = row is not None and row["shard"] == shard and (shard, row["part"]) not in lost
-        if row and is_stored and row["stamp"] == task.stamp and policy.keeps(row, task):
+        row = intact.get((shard, task.entry.name))
+        if row and row["stamp"] == task.stamp and policy.keeps(row, task):
             current[shard] += 1
             older += row["version"] != policy.version
         else:
             shards[shard].outdated.append(task)
-    stored, journals = collections.Counter(row["shard"] for row in rows.values()), layout.journals()
+    stored, journals = collections.Counter(row["shard"] for row in rows), layout.journals()
     for shard in sorted({*shards, *layout.shards(), *journals}):
         if shards[shard].outdated or not 0 < stored[shard] == current[shard] or shard in journals:
             plan.pending[layout.preset, shard] = shards[shard]
@@ -114,7 +123,7 @@ def _add_preset(plan: ShardPlan, layout: Layout, maker: TaskMaker, clips: list[C
 
 def _check_removed(config: Config, rows: Rows, sources: Mapping[str, str]) -> None:
     """Refuse to delete the tracks of many clips, as a wrong list or a disk that is not mounted would."""
-    lost = [name for name, row in rows.items() if row["status"] == DONE and _is_gone(row, sources.get(name))]
+    lost = [row["name"] for row in rows if row["status"] == DONE and _is_gone(row, sources.get(row["name"]))]
     if len(lost) > config.shards.max_removed:
         raise InputError(
             f"this run would delete the tracks of {len(lost)} clips in {config.results}",

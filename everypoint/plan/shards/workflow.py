@@ -12,7 +12,7 @@ import os
 import secrets
 import shutil
 import sys
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -70,14 +70,16 @@ def weight_stages(plan: Plan, shards: ShardPlan) -> list[tuple[str, str]]:
     presets = {preset for (preset, _), shard in shards.pending.items() if shard.outdated}
     stages = [(job.stage, job.key) for name in sorted(presets) for job in jobs_of(name, plan.presets[name])]
     entries = (task.entry for shard in shards.pending.values() for task in shard.outdated)
-    return stages + [("objects", "")] * any(entry.objects or entry.drawn_objects for entry in entries)
+    if any(entry.objects or entry.drawn_objects for entry in entries):
+        stages.append(("objects", ""))
+    return stages
 
 
 class ShardNeeds(Needs):
     """The resources of the jobs of shards, as a cluster job knows them: from its order."""
 
-    def __init__(self, plan: Plan, run: str) -> None:
-        super().__init__(plan)
+    def __init__(self, plan: Plan, run: str, here: Callable[[], bool] = lambda: False) -> None:
+        super().__init__(plan, here)
         self.results = Path(plan.results)
         self.folder = work_folder(self.results) / run
 
@@ -116,11 +118,11 @@ class ShardRun(ShardNeeds):
         from everypoint.plan.shards.estimate import Estimator
         from everypoint.plan.shards.planner import plan_shards
 
-        super().__init__(plan, secrets.token_hex(4))
+        super().__init__(plan, secrets.token_hex(4), here=lambda: not is_for_a_cluster(workflow))
         os.environ[RUN] = self.folder.name
         check_results(self.results, sharded=True)
         self.shards = plan_shards(plan.config, source)
-        self._estimator = Estimator(self.shards, here=lambda: not is_for_a_cluster(workflow))
+        self._estimator = Estimator(self.shards, self._here)
         self._request = functools.cache(self._estimator.request)
         self._counter: ClipCounter | None = None
         self._has_forecast = False
@@ -157,7 +159,7 @@ class ShardRun(ShardNeeds):
         return {
             "title": config.report.title,
             "totals": self.shards.totals,
-            "overlays": config.shards.overlays * config.overlay.enabled,
+            "overlays": config.shards.overlays if config.overlay.enabled else 0,
             "overlay": config.overlay.model_dump(mode="json"),
         }
 
