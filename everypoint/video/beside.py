@@ -11,7 +11,7 @@ import logging
 import os
 import re
 import unicodedata
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 
@@ -52,11 +52,15 @@ class Beside:
             stem, suffix = os.path.splitext(name)
             if suffix.lower() not in (".npz", ".json", SLEAP, *TABLES, *WORKBOOKS, *IMAGE_SUFFIXES):
                 self._videos |= {stem, name}
+        self._starts = Counter(plain.partition(".")[0] for plain, same in self._names.items() for _ in same)
         self.used: set[str] = set()  # names that belong to some video
 
     def of(self, stem: str, name: str) -> dict[str, Path]:
         """The files of a video by attribute of ``Entry``. ``name`` is ``stem`` with the suffix, if there is one."""
-        found = {}
+        found: dict[str, Path] = {}
+        is_listed = name in self._names.get(_plain(name), ())
+        if self._starts[_plain(name).partition(".")[0]] == is_listed:  # no other name starts like it, as for most clips
+            return found
         for kind, endings in KINDS.items():
             files = list(dict.fromkeys(self._candidates(dict.fromkeys((stem, name)), endings)))
             self.used.update(files)

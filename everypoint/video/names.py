@@ -116,7 +116,8 @@ def _as_before(sources: Sequence[Source], results: Path | None) -> Sequence[Sour
     """The sources; those in sub-folders with the name of their results as their stem, unless another one has it."""
     if results is None or not any("/" in item.relative for item in sources):
         return sources
-    known = recall(results / SOURCES, dict[str, tuple[str, str, str]]) or {}
+    if not (known := recall(results / SOURCES, dict[str, tuple[str, str, str]])):
+        return sources
     taken = {slug(item.stem).casefold() for item in sources}
     before = {place: name for name, (_, _, place) in known.items() if name.casefold() not in taken}
     return [
