@@ -23,6 +23,9 @@ _UNUSED = "they look like masks, but fit no video; the masks of clip.mp4 belong 
 def with_masks(found: Found) -> Found:
     """The same videos with their masks, and without the folders of masks."""
     listed = functools.cache(_masks_in)
+    has_masks = functools.cache(functools.partial(_may_have_masks, listed=listed))
+    if all(item.kind == "video" and not has_masks(os.path.dirname(item.path)) for item in found.sources):
+        return found  # in a tenth of the time, which matters for 100,000 clips
     masks = [[folder for folder in _candidates(item, listed) if _fits(folder, item)] for item in found.sources]
     taken = {folder for folders in masks for folder in folders}
     result, used, unused = Found([], found.left, found.remarks), list[str](), list[Source]()
@@ -40,6 +43,12 @@ def with_masks(found: Found) -> Found:
     if used:
         result.remarks.insert(0, f"taken as masks, not as videos: {shown(some(used, 3))}")
     return result
+
+
+def _may_have_masks(folder: str, listed: Callable[[Path], dict[str, list[Path]]]) -> bool:
+    """Whether anything is named like masks in a folder of videos, or in those just above it."""
+    path = Path(os.path.abspath(folder))
+    return any(map(listed, (path, *path.parents)[:LEVELS]))
 
 
 def _masks_in(folder: Path) -> dict[str, list[Path]]:
