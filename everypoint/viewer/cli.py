@@ -9,11 +9,14 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+    from tempfile import TemporaryDirectory
 
     from uvicorn import Server
 
     from everypoint.config.sections import FramesOptions
     from everypoint.viewer.videos import Video
+
+_temporary: list[TemporaryDirectory[str]] = []  # the process ends without Python's own cleaning up
 
 
 def register(subparsers: argparse._SubParsersAction) -> None:
@@ -32,6 +35,7 @@ def register(subparsers: argparse._SubParsersAction) -> None:
         metavar="RESULTS or VIDEO",
         help="a folder of results, a video, a folder of videos, or an .slp of SLEAP (default: results)",
     )
+    parser.add_argument("--clip", metavar="NAME", help="the clip to show, of the results of a run with shards")
     parser.add_argument("--start", type=int, default=0, metavar="N", help="first frame to show, from 0 (default: 0)")
     parser.add_argument("--max-frames", type=int, metavar="N", help="show at most N frames (default: all)")
     parser.add_argument(
@@ -58,7 +62,7 @@ def run(arguments: argparse.Namespace) -> None:
     from everypoint.host import system
     from everypoint.viewer.videos import find_videos
 
-    videos = find_videos(arguments.path, _frames(arguments))
+    videos = find_videos(_path(arguments), _frames(arguments))
     token, ticket = secrets.token_urlsafe(24), secrets.token_urlsafe(24)
     # Only with the protocol named does asyncio set TCP_NODELAY, without which small answers may be held back.
     with socket.socket(proto=socket.IPPROTO_TCP) as listening:
@@ -77,6 +81,20 @@ def run(arguments: argparse.Namespace) -> None:
         if not arguments.no_browser:
             webbrowser.open(f"{address}/{ticket}")
         _server(videos, token, ticket, arguments.cache).run(sockets=[listening])
+
+
+def _path(arguments: argparse.Namespace) -> Path:
+    """What the user has named, or a temporary folder with the results of one clip of a data set."""
+    from everypoint.dataset.layout import is_dataset
+
+    if arguments.clip is None and not is_dataset(arguments.path):
+        return arguments.path
+    import tempfile
+
+    from everypoint.dataset.unpacking import unpack_clip
+
+    _temporary.append(folder := tempfile.TemporaryDirectory(prefix="everypoint-", ignore_cleanup_errors=True))
+    return unpack_clip(arguments.path, arguments.clip, Path(folder.name))
 
 
 def _server(videos: Sequence[Video], token: str, ticket: str, gigabytes: float | None) -> Server:
@@ -110,5 +128,7 @@ def _end(*_: object) -> None:
     try:
         for child in multiprocessing.active_children():
             child.kill()
+        for folder in _temporary:
+            folder.cleanup()
     finally:  # also while another thread is starting the exact tracker, which ends by itself then
         os._exit(0)
