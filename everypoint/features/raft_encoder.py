@@ -26,6 +26,7 @@ from everypoint.networks.raft_encoder import (
     to_network_range,
     without_values,
 )
+from everypoint.networks.reuse import reused
 
 
 def load_encoder(path: str | os.PathLike[str]) -> nn.Module:
@@ -50,7 +51,8 @@ class RaftFeatures(FeatureBackend):
     @functools.cached_property
     def encoder(self) -> nn.Module:
         """The network on its device, created on first use."""
-        return load_encoder(self.weights).to(self._device, memory_format=torch.channels_last)
+        key = RaftFeatures, self.weights, self._device
+        return reused(key, lambda: load_encoder(self.weights).to(self._device, memory_format=torch.channels_last))
 
     def maps(self, frames: np.ndarray, h: int, w: int) -> Iterator[np.ndarray]:
         """Frames are resized (not padded) to multiples of 8, so that the cells tile the frame.

@@ -20,6 +20,7 @@ from everypoint.artifacts.weights import check_fit, load_tensors
 from everypoint.config.cost import Size
 from everypoint.features.base import FeatureBackend
 from everypoint.host.progress import Progress
+from everypoint.networks.reuse import reused
 from everypoint.networks.winograd import Winograd
 from everypoint.numerics.reproducible import full_precision, replace_layers, replace_pointwise, side_by_side
 
@@ -98,6 +99,9 @@ class ResNetFeatures(FeatureBackend):
     @functools.cached_property
     def trunk(self) -> nn.Module:
         """The network on its device, created on first use."""
+        return reused((Trunk, self.weights, self.deep, self._device), self._loaded)
+
+    def _loaded(self) -> nn.Module:
         trunk = Trunk(load_tensors(self.weights), str(self.weights), deep=self.deep)
         trunk.to(self._device).to(memory_format=torch.channels_last)  # type: ignore[call-overload]
         if self._device.type == "cpu":

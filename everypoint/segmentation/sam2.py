@@ -22,6 +22,7 @@ from everypoint.config.segmentation import Segmentation
 from everypoint.errors import require
 from everypoint.features.resnet import DEVIATION, MEAN
 from everypoint.flow.warps import resized
+from everypoint.networks.reuse import reused
 from everypoint.numerics.reproducible import replace_linear, replace_pointwise
 
 USER = "segmenting objects"
@@ -67,6 +68,9 @@ class Sam2(Pretrained):
     @functools.cached_property
     def network(self) -> Any:
         """Raises :class:`MissingPackageError` without transformers, and :class:`AssetError` without weights."""
+        return reused((Sam2, self.options.model_dump_json(), self._device), self._loaded)
+
+    def _loaded(self) -> Any:
         transformers = require("transformers", USER)
         state = load_tensors(self.weights)
         config = configuration(self.options.size, self.weights.parent)

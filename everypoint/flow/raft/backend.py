@@ -36,6 +36,7 @@ from everypoint.flow.raft.readback import encode, one_ahead, to_host
 from everypoint.flow.raft.weights import load_weights
 from everypoint.flow.sweeps import Pair, calls
 from everypoint.networks.raft_encoder import to_network_range
+from everypoint.networks.reuse import reused
 from everypoint.numerics.reproducible import full_precision
 
 logger = logging.getLogger(__name__)
@@ -229,6 +230,9 @@ class RaftBackend(Pretrained):
     @functools.cached_property
     def network(self) -> RaftNetwork:
         """The network on its device, created on first use."""
+        return reused((RaftBackend, self._options.model_dump_json(), self._device), self._loaded)
+
+    def _loaded(self) -> RaftNetwork:
         state, small = load_weights(self.weights)
         options = self._options
         if options.precision == "float16" and self._device.type == "cpu":

@@ -23,6 +23,7 @@ from everypoint.flow.raft.parts import LEVELS
 from everypoint.flow.raft.weights import load_weights
 from everypoint.host.progress import Progress
 from everypoint.networks.raft_encoder import resize_image, to_network_range
+from everypoint.networks.reuse import reused
 from everypoint.numerics.reproducible import full_precision, side_by_side
 
 CELL = 8  # pixels of the encoded image
@@ -63,6 +64,9 @@ class EncodedFrames:
     @functools.cached_property
     def network(self) -> RaftNetwork:
         """The network on its device."""
+        return reused((RaftNetwork, self._weights, self.device), self._loaded)
+
+    def _loaded(self) -> RaftNetwork:
         state, small = load_weights(locate(self._weights))
         lookup = COARSE if self.device.type == "cpu" else VOLUME
         return RaftNetwork(state, small=small, lookup=lookup).to(self.device)

@@ -24,6 +24,7 @@ from everypoint.flow.raft.backend import padding
 from everypoint.geometry import sample_resized
 from everypoint.host.progress import Progress
 from everypoint.networks.raft_encoder import resize_image
+from everypoint.networks.reuse import reused
 from everypoint.trained.alltracker.network import MULTIPLE, AllTrackerNetwork, State, Window
 from everypoint.trained.alltracker.parts import WINDOW
 from everypoint.trained.point_tracks import PointTracks, untracked
@@ -103,7 +104,8 @@ class AllTrackerVideo:
     @functools.cached_property
     def _network(self) -> AllTrackerNetwork:
         path, memory = locate(self._options.weights), int(self._options.memory_gib * 2**29)
-        return AllTrackerNetwork(load_tensors(path), str(path), memory).to(self._device)
+        key = AllTrackerNetwork, path, memory, self._device
+        return reused(key, lambda: AllTrackerNetwork(load_tensors(path), str(path), memory).to(self._device))
 
     def _features(self, t: int) -> Tensor:
         """Features [h, w, C] of frame t; the first ones that fit in memory are kept."""

@@ -38,6 +38,7 @@ from everypoint.config.cotracker_cost import ENCODER_FRAMES, call_megabytes
 from everypoint.config.matches import CotrackerOptions
 from everypoint.errors import AssetError, MissingPackageError
 from everypoint.geometry import scale_corners
+from everypoint.networks.reuse import reused
 from everypoint.numerics.reproducible import full_precision
 from everypoint.trained.cotracker.install import CURE
 from everypoint.trained.point_tracks import PointTracks, untracked
@@ -96,6 +97,9 @@ class CotrackerRunner:
         It loads the weight file with torch.load, which could run code. So we first check that the file contains only
         tensors.
         """
+        return reused((CotrackerRunner, self._options.model, self.weights, self._device), self._loaded)
+
+    def _loaded(self) -> Any:
         package, name = _package(), self._options.model
         load_tensors(self.weights)
         kind = "CoTrackerOnlinePredictor" if self._model.online else "CoTrackerPredictor"

@@ -14,6 +14,7 @@ from everypoint.assets.fetch import locate
 from everypoint.config.pips import PipsOptions
 from everypoint.config.trackers import PipsPreset
 from everypoint.geometry import inside_index
+from everypoint.networks.reuse import reused
 from everypoint.numerics.reproducible import full_precision
 from everypoint.track_arrays import Follow, TrackArrays, empty_tracks
 from everypoint.tracking.base import TrackInputs
@@ -42,8 +43,12 @@ def pips_tracks(
     if not len(queries) or len(frames) < 2:
         return found
     memory = int(options.memory_gib * 2**30)
-    network = load_network(locate(options.weights))
-    inference = PipsInference(network, device, precision=options.precision, memory=memory)
+    inference = reused(
+        (PipsInference, options.weights, device, options.precision, memory),
+        lambda: PipsInference(
+            load_network(locate(options.weights)), device, precision=options.precision, memory=memory
+        ),
+    )
     features = Features(inference, lambda number: frames[number], options.size, keep=memory)
     plan = Plan(options.window, options.iterations, options.beautify)
     size = (frames.shape[1], frames.shape[2])
