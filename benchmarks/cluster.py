@@ -3,10 +3,10 @@
     python benchmarks/cluster.py FOLDER                    30 videos and 2.46 GB, as TAP-Vid-DAVIS
     python benchmarks/cluster.py FOLDER quick=100 best=12  these presets as they are, on so many frames of 480p
 
-The first form tracks all videos with ``chain`` at 256x256, and the first frames of two with RAFT, DINO's filter and a
-few steps of ``omnimotion``. Both start the test cluster, which needs root, and submit the driver as docs/slurm.md does.
-The table has the job of each rule that came closest to its request. Memory is the sum of the resident sizes of a job's
-processes. The exit code is 1 if any job was killed, was tried twice or has failed.
+The first form tracks all videos with a fast ``chain`` at 256x256, and the first frames of two with RAFT, DINO's filter
+and a few steps of ``omnimotion``. Both start the test cluster, which needs root, and submit the driver as
+docs/slurm.md does. The table has the job of each rule that came closest to its request. Memory is the sum of the
+resident sizes of a job's processes. The exit code is 1 if any job was killed, was tried twice or has failed.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ def davis_keys() -> dict[str, Any]:
         "frames": {"resize": [256, 256]},
         "overlay": {"enabled": False},
         "per_video": own | {name: {"frames": {"max_frames": 3}} for name in short},
-        "overrides": {"omnimotion": FEW_STEPS},
+        "overrides": {"chain": {"flow": {"quality": "ultrafast"}}, "omnimotion": FEW_STEPS},
     }
 
 
@@ -94,11 +94,11 @@ def resident_megabytes(folder: Path) -> dict[str, float]:
     return found
 
 
-def run(cluster: Cluster, folder: Path, jobs: int) -> dict[str, tuple[str, int, float]]:
+def run(cluster: Cluster, folder: Path, options: list[str]) -> dict[str, tuple[str, int, float]]:
     """Submit the driver and wait for it. Returns the name, requested MB and most used MB of each job by its number."""
     driver = [sys.executable, "-m", "snakemake", "-s", str(ROOT / "Snakefile"), "--workflow-profile", "slurm"]
     sbatch = ["sbatch", "-t", "2-0", "-c", "2", "--mem", str(DRIVER_MB), "-D", str(folder), "-o", "driver.log"]
-    cluster.call(*sbatch, "--comment", "driver", "--wrap", shlex.join([*driver, "--jobs", str(jobs)]))
+    cluster.call(*sbatch, "--comment", "driver", "--wrap", shlex.join([*driver, *options]))
     requests: dict[str, tuple[str, int]] = {}
     peaks: dict[str, float] = {}
     while queue := cluster.call("squeue", "-h", "-o", "%i %k %m").splitlines():
@@ -127,6 +127,7 @@ def main() -> None:
     parser.add_argument("presets", nargs="*", metavar="PRESET=FRAMES")
     parser.add_argument("--config", type=yaml.safe_load, default={}, metavar="YAML", help="further configuration")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="how many run at once")
+    parser.add_argument("--threads", type=int, default=4, help="of each job, at most")
     arguments = parser.parse_args()
     lengths = {name: int(frames) for name, frames in (text.split("=") for text in arguments.presets)}
     (folder := arguments.folder.resolve()).mkdir(parents=True, exist_ok=True)
@@ -138,7 +139,7 @@ def main() -> None:
     cluster = Cluster(Path(tempfile.mkdtemp(prefix="cluster-", dir=folder)))
     try:
         cluster.start()
-        jobs = run(cluster, folder, arguments.jobs)
+        jobs = run(cluster, folder, [f"--jobs={arguments.jobs}", f"--max-threads={arguments.threads}"])
     finally:
         cluster.stop()
     log = (folder / "driver.log").read_text()
