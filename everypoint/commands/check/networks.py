@@ -108,7 +108,9 @@ def _tracker(preset: str, scene: TinyScene, device: torch.device) -> Job:
 NETWORKS = {
     "raft": Network("flow", _raft, "raft-things", common=True),
     "resnet": Network("features", functools.partial(_features, ResNet()), "resnet18", common=True),
-    "dino": Network("features", functools.partial(_features, Vit(model="dino-vits16")), "dino-vits16", common=True),
+    "dino": Network(
+        "features", functools.partial(_features, Vit(model="dino-vits16", short_side=128)), "dino-vits16", common=True
+    ),
     "dinov2": Network("networks", _dinov2, "dinov2-vits14", common=True),
     "matches": Network("matches", _match_filter),
     "xfeat": Network("sparse", _xfeat, "xfeat"),

@@ -27,9 +27,9 @@ PRESETS = (
     "omnimotion-lite",
     "omnimotion",
 )
-SMALL_BATCH = {"batch": 256, "pairs": 4, "points": 32, "long_points": 32}  # which a CPU computes within a second
+SMALL_BATCH = {"batch": 256, "pairs": 4, "points": 32}  # which a CPU computes within a second
 TIMED_STEPS = 4
-START_SHARE = 0.6  # of the schedule, where every loss term counts
+TYPICAL_SHARE, LATE_SHARE = 0.45, 0.96  # of the schedule; at the second, every loss term counts
 
 
 class Training(NamedTuple):
@@ -49,16 +49,18 @@ def step_on_both(name: str, scene: TinyScene, device: torch.device) -> tuple[dic
     sampler = load_preset(name).model.sampler
     changes = {"model": {"sampler": {key: value for key, value in SMALL_BATCH.items() if hasattr(sampler, key)}}}
     host, other = (_trainer(name, scene, place, "never", changes) for place in (torch.device("cpu"), device))
-    step = round(START_SHARE * host.options.steps)
-    host.step(step - 1)  # layers that start at 0 would hide the gradients of those before them
+    host.step(round(TYPICAL_SHARE * host.options.steps))  # layers that start at 0 would hide the gradients before them
+    step = round(LATE_SHARE * host.options.steps)
+    for trainer in (host, other):
+        trainer.before(step)  # may draw random numbers, so the state is copied afterwards
     other.load_state(copy.deepcopy(host.state()))
     batch = host.draw(step)
 
     def results(trainer: Trainer) -> dict[str, np.ndarray]:
+        plan = trainer.plan(step)
         trainer.write_depth_maps()
         tracks = model_tracks(trainer.model, scene.queries).tracks
-        trainer.before(step)
-        losses = trainer.update(mapped(lambda tensor: tensor.to(trainer.device), batch), trainer.plan(step))
+        losses = trainer.update(mapped(lambda tensor: tensor.to(trainer.device), batch), plan)
         gradients = [torch.zeros_like(one) if one.grad is None else one.grad for one in trainer.model.parameters()]
         return {"tracks": tracks, "losses": _flat(list(losses.values())), "gradients": _flat(gradients)}
 
@@ -68,7 +70,7 @@ def step_on_both(name: str, scene: TinyScene, device: torch.device) -> tuple[dic
 def train(name: str, scene: TinyScene, device: torch.device, capture: str) -> Training:
     """Take steps with the preset's own batch. ``capture`` is the option ``optimize.capture``."""
     trainer = _trainer(name, scene, device, capture, {})
-    before, first = _flat(list(trainer.model.parameters())), round(START_SHARE * trainer.options.steps)
+    before, first = _flat(list(trainer.model.parameters())), round(TYPICAL_SHARE * trainer.options.steps)
     losses, seconds = [], []
     for step in range(first, first + WARM_UP + 1 + TIMED_STEPS):  # one step records the graph
         started = time.perf_counter()
