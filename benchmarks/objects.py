@@ -7,8 +7,9 @@
 thickest part, and "joined" from one mask that holds all objects under one number. "sam2" is SAM 2.1 tiny alone: the
 video session of transformers, at 512 px, on every frame.
 "boxes" has a box in every frame, as from a detector: each side is off by 5 % of the box's size (standard deviation).
-A cell has the intersection over union and the boundary F-measure in %, as means over objects and frames, and the
-processor time in RAFT pairs per object and 90 frames, on one thread in float32.
+A cell has the intersection over union and the boundary F-measure in %, as means over objects and frames, the flicker,
+and the processor time in RAFT pairs per object and 90 frames, on one thread in float32. Flicker counts the pixels per
+frame that are wrong there and right in both neighbouring frames, while their true label stays the same.
 
 Scores are kept in benchmarks/out/objects, so a run can be continued; delete it after a change.
 """
@@ -78,6 +79,13 @@ def boundary_f(found: np.ndarray, true: np.ndarray) -> float:
     return float(2 * precision * recall / max(precision + recall, 1e-9))
 
 
+def flicker(labels: np.ndarray, true: np.ndarray) -> float:
+    """The pixels per frame that flip for a single frame against the truth, of label images [T, H, W]."""
+    right = labels == true
+    constant = (true[:-2] == true[1:-1]) & (true[1:-1] == true[2:])
+    return float((constant & right[:-2] & ~right[1:-1] & right[2:]).sum((1, 2)).mean())
+
+
 def detected(masks: np.ndarray) -> Iterator[tuple[float, ...]]:
     """The frame and the noisy corners of each of an object's masks [T, H, W]."""
     draw = np.random.default_rng(0)
@@ -87,7 +95,7 @@ def detected(masks: np.ndarray) -> Iterator[tuple[float, ...]]:
 
 
 def measured(name: str, method: str) -> list[float]:
-    """The two scores in %, and the processor seconds per object and 90 frames."""
+    """The two scores in %, the flicker, and the processor seconds per object and 90 frames."""
     true, clip = true_masks(name), everypoint.open_clip(folder_of(name), "draft", "cpu", on_cut="ignore")
     true = np.minimum(true, 1) if method == "joined" else true
     ids, sam = np.unique(true[0])[1:], network(512 if method == "sam2" else Segmentation().size)
@@ -108,7 +116,7 @@ def measured(name: str, method: str) -> list[float]:
     atomic.save_npz(WORK / f"{name}.{method}.npz", compressed=True, labels=labels)
     pairs = [(a == k, b == k) for a, b in zip(labels[1:], true[1:], strict=True) for k in ids]
     scores = [((a & b).sum() / (a | b).sum() if (a | b).any() else 1, boundary_f(a, b)) for a, b in pairs]
-    return [*(100 * np.mean(scores, 0)), seconds]
+    return [*(100 * np.mean(scores, 0)), flicker(labels, true), seconds]
 
 
 def kept(name: str, method: str) -> np.ndarray:
@@ -117,7 +125,7 @@ def kept(name: str, method: str) -> np.ndarray:
         atomic.write_json(unit, alone(raft_pair))
     if not (path := WORK / f"{name}.{method}.json").exists():
         atomic.write_json(path, measured(name, method))
-    return np.divide(atomic.read_json(path), [1, 1, atomic.read_json(unit)])
+    return np.divide(atomic.read_json(path), [1, 1, 1, atomic.read_json(unit)])
 
 
 if __name__ == "__main__":

@@ -17,8 +17,7 @@ class Stretch:
     """The frames from one key frame to the next, in a crop. It starts with the first one's image and mask."""
 
     def __init__(self, view: View, image: np.ndarray, mask: np.ndarray) -> None:
-        scale = min(2.0, (CELLS / (view.width * view.height)) ** 0.5)
-        self._view, self._grid = view, (round(scale * view.height), round(scale * view.width))
+        self._view, self._grid = view, grid_of(view)
         self._image, self._carried = self._small(image), [self._start(mask)]
         self._back: list[tuple[Warp, np.ndarray]] = []
 
@@ -64,6 +63,17 @@ class Stretch:
         return np.pad(self._small(mask)[..., None], ((0, 0), (0, 0), (0, 2)))
 
 
+def grid_of(view: View) -> tuple[int, int]:
+    """The size (h, w) at which the flows of a crop are computed."""
+    scale = min(2.0, (CELLS / (view.width * view.height)) ** 0.5)
+    return round(scale * view.height), round(scale * view.width)
+
+
+def trust_in(errors: np.ndarray) -> np.ndarray:
+    """How well each pixel [h, w] was followed, 0 to 1, given the errors [h, w, 2] of its flows."""
+    return 1e-4 + 1 / (1 + (errors[..., 0] / CYCLE) ** 2) / (1 + (errors[..., 1] / CHANGE) ** 2)
+
+
 def _pulled(carried: np.ndarray, warp: Warp, errors: np.ndarray) -> np.ndarray:
     moved = warp.pull(carried)
     moved[..., 1:] += errors
@@ -71,4 +81,4 @@ def _pulled(carried: np.ndarray, warp: Warp, errors: np.ndarray) -> np.ndarray:
 
 
 def _trust(carried: np.ndarray) -> np.ndarray:
-    return 1e-4 + 1 / (1 + (carried[..., 1] / CYCLE) ** 2) / (1 + (carried[..., 2] / CHANGE) ** 2)
+    return trust_in(carried[..., 1:])

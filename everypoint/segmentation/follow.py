@@ -19,6 +19,7 @@ from everypoint.segmentation.instances import instances
 from everypoint.segmentation.prompts import Marked, nothing_found
 from everypoint.segmentation.sam2 import Sam2
 from everypoint.segmentation.spread import Change, without
+from everypoint.segmentation.steady import steadied
 from everypoint.segmentation.sweep import Start, pasted, start_from, sweep
 from everypoint.segmentation.views import View, area_of, disc, logits_of, overlap, packed, unpacked
 
@@ -140,8 +141,9 @@ class Follower:
         if drawn is not None and len(pieces := instances(self._sam, image, groups[0][-1].mask)) > 1:
             groups = [[start_from(self._sam, image, piece)] for piece in pieces]
         guides = Guides(self._marked.guides if len(groups) == 1 else {}, times[0], groups[0][-1].mask)
-        for masks in zip(*(sweep(self._sam, self._frames, times, starts, guides) for starts in groups), strict=True):
-            yield functools.reduce(np.maximum, masks)
+        sweeps = zip(*(sweep(self._sam, self._frames, times, starts, guides) for starts in groups), strict=True)
+        joined = (functools.reduce(np.maximum, masks) for masks in sweeps)
+        yield from steadied(self._frames, times, self._start(times[0]).mask, joined)
 
     def _corrected(self, step: int, mask: np.ndarray) -> np.ndarray:
         t, clicks = self._history.corrections[step - 1]
@@ -179,7 +181,7 @@ class Follower:
         followed = np.minimum(before, -after) if inverse else after
         guides = Guides({} if inverse else self._marked.guides, times[0], followed)
         start = start_from(self._sam, self._frames[times[0]], followed)
-        proposals = sweep(self._sam, self._frames, times, [start], guides)
+        proposals = steadied(self._frames, times, followed, sweep(self._sam, self._frames, times, [start], guides))
         for t in times[1:]:
             if not (changes := [change for change in changes if change.lasts]):
                 return
