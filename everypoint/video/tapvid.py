@@ -113,7 +113,7 @@ def entries_of(path: Path) -> dict[str, Any]:
     data = index_arrays_pickle(path)
     if isinstance(data, dict) and isinstance(data.get("points"), (np.ndarray, StoredArray)):  # a single video
         return {path.stem: data}
-    if isinstance(data, dict) and data:
+    if isinstance(data, dict) and data and all(isinstance(key, str) or isinstance(data[key], dict) for key in data):
         return {key.decode(errors="replace") if isinstance(key, bytes) else str(key): data[key] for key in data}
     if isinstance(data, (list, tuple)) and data:
         return {str(index): entry for index, entry in enumerate(data)}
