@@ -49,7 +49,7 @@ def write_source_notes(folder: Path, notes: Mapping[str, list[str]]) -> None:
 
 
 def notes_of(video: Path) -> list[str]:
-    """What was noticed about a video: its file, and the points, ground truth and mask beside it.
+    """What was noticed about a video: its file, and the points, ground truth, mask and depth beside it.
 
     ``video`` is its folder of results. Results of earlier versions have no notes about the latter.
     """
@@ -62,11 +62,10 @@ def notes_of(video: Path) -> list[str]:
     for stage in ("queries", "objects"):
         with contextlib.suppress(ArtifactError):
             notes += map(str, atomic.read_json(video / stage / FILE))
-    with contextlib.suppress(
-        ArtifactError, OSError
-    ):  # the last measure alone: others may be of an earlier configuration
-        for path in sorted(video.glob(f"measure/*/{FILE}"), key=os.path.getmtime)[-1:]:
-            notes += map(str, atomic.read_json(path))
+    for stage in ("depth", "measure"):  # the last result alone: others may be of an earlier configuration
+        with contextlib.suppress(ArtifactError, OSError):
+            for path in sorted(video.glob(f"{stage}/*/{FILE}"), key=os.path.getmtime)[-1:]:
+                notes += map(str, atomic.read_json(path))
     with contextlib.suppress(ArtifactError, OSError):
         paths = [path for stage in ("sparse", "long_tracks") for path in video.glob(f"{stage}/*/notes.*.json")]
         for path in {path.name: path for path in sorted(paths, key=os.path.getmtime)}.values():  # the last per source
