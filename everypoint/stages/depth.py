@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from everypoint.artifacts.notes import noted
 from everypoint.artifacts.video import load_frames, load_meta
 from everypoint.config.base import method_from
 from everypoint.config.depth import DepthMethod
@@ -32,4 +33,6 @@ def run(
     from everypoint.motion.inputs.depth.prior import compute_depth
 
     video, method = Path(frames).parent, method_from(DepthMethod, options)
-    compute_depth(load_frames(video), load_meta(video), method, Path(output), prepare(device, threads), folder, entry)
+    images, meta, path = load_frames(video), load_meta(video), Path(output)
+    with noted(path.parent):
+        compute_depth(images, meta, method, path, prepare(device, threads), folder, entry)

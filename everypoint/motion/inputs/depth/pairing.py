@@ -51,8 +51,9 @@ def depth_series(
             f"it has {len(series[best])} files like {shown(best)} and {len(series[others[0]])} like {shown(others[0])}"
         )
         raise InputError(what, why, "keep only this video's depth in the folder, or name its one file")
-    if others:
-        unread = some([min(series[pattern]) for pattern in others], 3)
+    rivals = [pattern for pattern in others if ranks[pattern][:3] == ranks[best][:3]]
+    if rivals and "*" not in best:
+        unread = some([min(series[pattern]) for pattern in rivals], 3)
         message = "%s: depth is read from files like %s, and not from those like %s"
         logger.warning(message, meta.name, shown(folder / min(series[best])), shown(unread))
     return best, [folder / name for name in in_order(series[best])]
@@ -71,7 +72,10 @@ def _pattern(file: Path, meta: VideoMeta, names: FrameNames) -> str:
 
 
 def _rank(pattern: str, first: Path, count: int, *, inverse: bool) -> tuple[bool, ...]:
-    """The sort key of a series: the likeliest and most precise depth comes first."""
+    """The sort key of a series: the likeliest and most precise depth comes first.
+
+    The first three items tell that it is no depth at all.
+    """
     kind = "deep" if first.suffix.lower() in NUMBERS else kind_of(first)
     named = bool(DEPTH_WORD.search(pattern))
     stray = count == 1 and not (

@@ -6,9 +6,12 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
+from everypoint.artifacts.notes import notes_of
+from everypoint.artifacts.video import write_video
 from everypoint.config.depth import DepthFiles
 from everypoint.errors import InputError
 from everypoint.motion.inputs.depth.file import FileDepth
+from everypoint.stages import depth as stage
 from everypoint.video.discover import Entry, only_entry
 from everypoint.video.frame_names import FrameNames
 from everypoint.video.paths import natural_key
@@ -151,3 +154,17 @@ def test_maps_may_have_the_shape_of_the_original_or_of_resized_frames(tmp_path):
     np.save(tmp_path / "0.npy", np.ones((480, 640), np.float16))
     with pytest.raises(InputError, match="is 640x480, but the frames are 854x480: their shapes differ"):
         read(tmp_path, meta)
+
+
+def test_the_stage_leaves_its_warnings_for_the_terminal_and_the_report(tmp_path, monkeypatch):
+    source, (frames, meta), video = recording(tmp_path, range(4), range(2)), frames_and_meta(2), tmp_path / "results"
+    for t in range(2):
+        np.save(tmp_path / "depth" / f"{t}.npy", np.ones((2, 3)))
+    write_video(video / "frames", lambda keep: [*map(keep, frames), meta][-1])
+    monkeypatch.setattr(stage, "prepare", lambda device, _: device)  # it would set the threads of other tests
+    paths = {"frames": str(video / "frames/frames.npy"), "output": str(video / "depth/key/depth.npy")}
+    options = DepthFiles(folder="depth").depends()
+    stage.run(**paths, options=options, device="cpu", threads=1, folder=tmp_path / "depth", entry=source)
+    series, rate = notes_of(video)
+    assert "0.npy, and not from those like 0.png" in series
+    assert "has 2 files, and clip has 4 frames" in rate
