@@ -171,7 +171,7 @@ def _check_polarity(reading: _Reading) -> None:
     """Refuse a visibility that looks inverted: many tracks are never visible, and none is always visible."""
     visible = reading.probably_visible
     never = ~visible.any(0)
-    if never.sum() > MAX_STRAY_SHARE * len(never) and not visible.all(0).any():
+    if never.sum() > MAX_STRAY_SHARE * visible.shape[1] and not visible.all(0).any():
         what = f"{never.mean():.0%} of the tracks in {reading.found.source} are never visible"
         raise InputError(what, "its visibility seems to be inverted", f"{INVERT} ({ESCAPE})")
 
