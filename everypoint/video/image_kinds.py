@@ -45,13 +45,21 @@ def _kind_of(path: Path, *_stamp: int) -> Kind:
 def is_depth_of(image: Path, frame: Path) -> bool:
     """Whether an image with the same name as a frame, in another format, is its depth and not a better copy.
 
-    That is a grey image beside a colour one, or a 16-bit PNG beside any 8-bit picture. A 16-bit TIFF beside a grey
-    picture is the original of a microscope's preview.
+    That is a grey image beside a colour one, or one with more than 8 bits beside any 8-bit picture. But a TIFF of
+    integers is the original that a microscope or a thermal camera saves beside its preview.
     """
-    kinds = kind_of(image), kind_of(frame)
-    return kinds in (("deep", "colour"), ("grey", "colour")) or (
-        kinds == ("deep", "grey") and image.suffix.lower() == ".png"
-    )
+    if _is_tiff_of_integers(image):
+        return False
+    return (kind_of(image), kind_of(frame)) in (("deep", "colour"), ("deep", "grey"), ("grey", "colour"))
+
+
+def _is_tiff_of_integers(path: Path) -> bool:
+    from PIL import Image
+
+    if path.suffix.lower() not in (".tif", ".tiff") or kind_of(path) == "unknown":
+        return False
+    with Image.open(path) as image:
+        return image.mode != "F"
 
 
 def may_be_depth(name: str) -> bool:

@@ -39,8 +39,9 @@ def test_depth_with_the_names_of_the_frames(frame, suffix, depth, tmp_path):
     assert reordered(tmp_path)  # results that were made from the depth are outdated
 
 
-def test_the_original_of_a_grey_preview_stays_the_video(tmp_path):
-    series(series(tmp_path, "{}.jpg", np.dstack([GREY] * 3)), "{}.tif", np.tile(DEEP, (4, 4)))
+@pytest.mark.parametrize("preview", [np.dstack([GREY] * 3), COLOUR], ids=["microscope", "thermal camera"])
+def test_the_original_of_a_preview_stays_the_video(preview, tmp_path):
+    series(series(tmp_path, "{}.jpg", preview), "{}.tif", np.tile(DEEP, (4, 4)))
     assert {file.suffix for file in image_files(tmp_path)} == {".tif"}
     assert not reordered(tmp_path)
 
