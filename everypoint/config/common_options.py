@@ -18,6 +18,7 @@ from everypoint.config.yaml_file import read_yaml
 
 # The options that the manual names. A test finds those that are missing here.
 IN_GUIDES = [
+    "depth.folder",
     "depth.kind",
     "depth.weights",
     "features.kind",
