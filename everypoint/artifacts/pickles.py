@@ -159,9 +159,10 @@ class _IndexUnpickler(_ArraysUnpickler):
         self._file.seek(length, os.SEEK_CUR)  # in a truncated file, the next opcode is missing
 
     def load_reduce(self) -> None:
+        """Replace a call on data that has stayed in the file with a ``StoredBytes`` or a ``StoredArray``."""
         function, arguments = self.stack[-2:]
         if function is _encode and isinstance(arguments[0], StoredBytes):
-            _encode("", *arguments[1:])
+            _encode("", *arguments[1:])  # this only validates the encoding
             self.stack[-2:] = [arguments[0]]
         elif function is _scalar and isinstance(arguments[1], StoredBytes):  # a long string of bytes
             self.stack[-2:] = [arguments[1]]
@@ -173,6 +174,7 @@ class _IndexUnpickler(_ArraysUnpickler):
             super().load_reduce()
 
     def load_build(self) -> None:
+        """Replace an empty array with a ``StoredArray`` if its data has stayed in the file."""
         target, state = self.stack[-2:]
         if type(target) is not np.ndarray or not isinstance(state[-1], StoredBytes):
             super().load_build()
@@ -185,8 +187,9 @@ class _IndexUnpickler(_ArraysUnpickler):
             return array
 
         self.stack[-2:] = [_stored_array(data, shape, dtype, not is_fortran, build)]
-        latest = itertools.islice(reversed(self.memo), _MEMO_DEPTH)
-        self.memo.update({key: self.stack[-1] for key in latest if self.memo[key] is target})
+        # The memo still holds the empty array. Later references to it must get the replacement too.
+        recent_keys = itertools.islice(reversed(self.memo), _MEMO_DEPTH)
+        self.memo.update({key: self.stack[-1] for key in recent_keys if self.memo[key] is target})
 
     dispatch[pickle.FRAME[0]] = load_frame
     dispatch[pickle.REDUCE[0]] = load_reduce

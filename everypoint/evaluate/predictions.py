@@ -125,14 +125,18 @@ def _rows(source: str, queries: np.ndarray, size: tuple[int, int], sampled: Samp
 
 
 def _query_readings(queries: np.ndarray, size: tuple[int, int], sampled: SampledQueries) -> Iterator[Tracks]:
-    """The queries in each order of columns: as raster points, as index points, and stretched to the benchmark's."""
+    """Yield each possible interpretation of a file's queries [N, 3], as tracks without frames.
+
+    Each order of the columns is tried with raster coordinates, with index coordinates, and with the points rescaled to
+    the bounding box of the benchmark's queries. The last one covers an unknown frame size.
+    """
     wanted = sampled.query_points[:, [2, 1]] * size[::-1]
     for t, x, y in itertools.permutations(range(3)):
         frames, xy = queries[:, t], queries[:, [x, y]]
         readings = [xy, index_to_raster(xy)]
         if len(xy) and len(wanted) and np.isfinite(xy).all():
-            shares = (xy - xy.min(axis=0)) / np.maximum(np.ptp(xy, axis=0), np.finfo(np.float32).tiny)
-            readings.append(wanted.min(axis=0) + shares * np.ptp(wanted, axis=0))
+            normalised = (xy - xy.min(axis=0)) / np.maximum(np.ptp(xy, axis=0), np.finfo(np.float32).tiny)
+            readings.append(wanted.min(axis=0) + normalised * np.ptp(wanted, axis=0))
         yield from (_only_queries(np.column_stack([frames, reading]), size) for reading in readings)
 
 

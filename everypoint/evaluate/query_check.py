@@ -128,9 +128,10 @@ def _resized(found: np.ndarray, wanted: np.ndarray) -> _Reading:
 
 
 def _has_exchanged_rows(xy: np.ndarray, size: tuple[int, int], targets: Targets) -> bool:
-    """Whether most queries that their own track misses are hit by another track, which misses its own query too.
+    """Whether some rows of the tracks seem to be permuted, even if only two are swapped.
 
-    This also finds a single exchanged pair. Tracks whose true position is near that query do not count.
+    Only the rows that miss their own query are examined. They count as permuted if another of these rows passes
+    through most of their queries. A row is ignored if its ground truth is near that query too.
     """
     misses = _distances(targets.at_queries(xy), size, targets.positions)
     tolerance = np.clip(5 * np.median(misses), *ROW_TOLERANCE_PX)

@@ -116,13 +116,17 @@ class FlowReference:
         return self._compare(steps)
 
     def _compare(self, steps: Callable[[int, int], np.ndarray]) -> Agreement:
-        """``steps(source, target)`` returns index points [2, N, 2] in these two frames."""
+        """Sum the agreement over the sampled frame pairs.
+
+        ``steps(source, target)`` returns the tracks' index points [2, N, 2] in these two frames.
+        """
         total = Agreement()
         for pair in self._pairs:
             ends = steps(pair.source, pair.target)
             ends = ends[:, inside_index(ends, *self._size).all(0)]
             if count := ends.shape[1]:
-                ends = ends[:, :: -(-count // MAX_STEPS_PER_PAIR)]
+                stride = 1 + (count - 1) // MAX_STEPS_PER_PAIR
+                ends = ends[:, ::stride]
                 start, end = scale_index(ends, self._size, self._small).astype(np.float32)
                 total = total.plus(_compare_steps(pair, start, end, max(self._size) / max(self._small)))
         return total

@@ -55,10 +55,14 @@ def _frames_among(named: dict[str, Source]) -> Source | None:
 
 
 def _is_depth(item: Source, name: str, beside: dict[str, Source], frames: Source | None) -> bool:
-    """Whether one ``name`` in the path of a source marks it as depth, given the sources that differ only in that name.
+    """Whether the path component ``name`` shows that the source ``item`` contains depth.
 
-    ``depth`` does so alone, and ``clip_depth`` beside ``clip``. Beside ``rgb``, so does any name with that word,
-    or else the content.
+    ``beside`` contains the sources whose paths differ only in this component. ``frames`` is the one among them that has
+    a name like ``rgb``, if there is one.
+
+    A name like ``depth`` always counts, and ``clip_depth`` counts if ``clip`` exists. If ``frames`` exists, any name
+    that mentions depth counts. So does a folder of 16-bit or float images beside frames in colour, unless its name
+    suggests a camera, such as ``thermal``.
     """
     if word := DEPTH_WORD.search(name):
         return bool(_ONLY_DEPTH.fullmatch(name) or frames or name[: word.start()].rstrip(" _.-") in beside)

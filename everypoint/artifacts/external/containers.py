@@ -96,6 +96,7 @@ def _companions(path: Path) -> dict[str, Path]:
     word = _TRACKS_WORD.search(path.stem)
     before, after = (path.stem[: word.start()], path.stem[word.end() :]) if word else (f"{path.stem}_", "")
     folder = path.absolute().parent
+    # DINO-Tracker saves its occlusions in a sibling folder, with "occlusions" instead of "trajectories" in its name.
     folders = {folder, folder.with_name(folder.name.replace("trajectories", "occlusions"))} if folder.name else {folder}
     found = {}
     for file in sorted(file for one in folders for file in _files_in(one)):

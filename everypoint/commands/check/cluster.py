@@ -14,6 +14,7 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 from everypoint.artifacts import atomic
@@ -21,6 +22,8 @@ from everypoint.commands.check.findings import Finding
 from everypoint.config.load import read_yaml
 from everypoint.errors import EverypointError, ResourceError, nearest, some
 from everypoint.plan.files import workflow_folder
+from everypoint.plan.patches.requests import NEEDED_GPUS, fitted
+from everypoint.plan.patches.slurm import gpu_arguments
 
 PROFILE = Path("profiles/slurm")
 JOB_MINUTES, MIN_JOB_MINUTES = 30, 10  # the second lets SLURM shorten the job to a partition's limit
@@ -57,11 +60,11 @@ class Profile:
         limits = {str(name): values or {} for name, values in partitions.items()}
         return cls(limits, file, resources, float(keys.get("latency-wait", 60)))
 
-    def gpu_option(self) -> str:
-        """The option of sbatch that requests one GPU."""
-        if gres := self.resources.get("gres"):
-            return f"--gres={gres}"
-        return f"--gpus={model}:1" if (model := self.resources.get("gpu_model")) else "--gpus=1"
+    def generic_options(self, gpus: int) -> list[str]:
+        """The options of sbatch for GPUs and other generic resources, as the workflow's jobs have them."""
+        site = {key: self.resources[key] for key in ("gres", "gpu_model") if key in self.resources}
+        resources = fitted(site | {"gpu": gpus, NEEDED_GPUS: gpus}, None)
+        return shlex.split(gpu_arguments(SimpleNamespace(resources=resources)))
 
 
 @dataclass
@@ -136,7 +139,7 @@ def _partitions() -> dict[str, bool]:
 def _options(profile: Profile, account: str | None, gpu: bool) -> list[str]:
     """The options of sbatch that depend on the site."""
     account = account or profile.resources.get("slurm_account")
-    options = [profile.gpu_option(), f"--mem={GPU_JOB_MB}"] if gpu else [f"--mem={CPU_JOB_MB}"]
+    options = [*profile.generic_options(int(gpu)), f"--mem={GPU_JOB_MB if gpu else CPU_JOB_MB}"]
     options += [f"--account={account}"] if account else []
     return options + ([f"--qos={qos}"] if (qos := profile.resources.get("slurm_qos")) else [])
 
@@ -159,7 +162,11 @@ def _submit(partition: str, request: Path, options: list[str], jobs: list[Job]) 
 
 
 def _collect(jobs: list[Job], wait_seconds: float, latency_seconds: float) -> Iterator[Finding]:
-    """Yield the findings of each job as it ends, and remove it from ``jobs``. Those that never started remain."""
+    """Yield the findings of each job as it ends, and remove it from ``jobs``. The caller cancels the rest.
+
+    Polling stops after ``wait_seconds`` if all remaining jobs are pending. Running jobs get their time limit too, and
+    ``latency_seconds`` for their files to become visible.
+    """
     deadline = time.monotonic() + wait_seconds
     while jobs:
         listed, now = _slurm("squeue", "--me", "--noheader", "--format=%i|%T|%r"), time.monotonic()
@@ -168,19 +175,32 @@ def _collect(jobs: list[Job], wait_seconds: float, latency_seconds: float) -> It
         for job in list(jobs):
             if job.ended is None and not listed.returncode and job.number not in queue:
                 job.ended = now
-            path = result_path(job.request)
-            result = atomic.read_json(path) if path.name in os.listdir(path.parent) else {}  # refreshes NFS's cache
+            result = _result_of(job)
             if result.get("complete") or (job.ended is not None and now >= job.ended + latency_seconds):
                 jobs.remove(job)
                 yield from _findings_of(job, result)
         states = [queue.get(job.number, ("", "SLURM does not answer")) for job in jobs]
         only_waiting = all(state == "PENDING" for state, _ in states)
         if now >= deadline + (0 if only_waiting else 60 * JOB_MINUTES + latency_seconds):
-            for job, (_, reason) in zip(jobs, states, strict=True):
-                text = f"not checked: job {job.number} was cancelled while it waited ({reason}); raise --wait"
-                yield Finding("warning", "job", text, "", job.partition)
+            for job, (state, reason) in zip(jobs, states, strict=True):
+                yield from _findings_of_cancelled(job, state, reason)
             return
         time.sleep(POLL_SECONDS if jobs else 0)
+
+
+def _result_of(job: Job) -> dict[str, Any]:
+    """What a job has written so far."""
+    path = result_path(job.request)
+    return atomic.read_json(path) if path.name in os.listdir(path.parent) else {}  # listing refreshes NFS's cache
+
+
+def _findings_of_cancelled(job: Job, state: str, reason: str) -> Iterator[Finding]:
+    """What a job has reported before it is cancelled, and that the rest is not checked."""
+    yield from (Finding(*row)._replace(partition=job.partition) for row in _result_of(job).get("findings", ()))
+    when = "before it had finished" if state == "RUNNING" else f"while it waited ({reason})"
+    yield Finding(
+        "warning", "job", f"not checked: job {job.number} was cancelled {when}; raise --wait", "", job.partition
+    )
 
 
 def _findings_of(job: Job, result: Mapping[str, Any]) -> Iterator[Finding]:

@@ -34,12 +34,13 @@ def check_stages(stages: Collection[str], device: torch.device) -> Iterator[Find
     presets = [name for name in PRESETS if name in stages]
     for name in presets:
         yield _guarded(name, "optimize", functools.partial(_step, name, scene, device))
-    graphs = True  # they come last and stop at the first failure, after which torch frees no GPU memory any more
+    # After a failed capture of a CUDA graph, torch frees no GPU memory any more. So graphs are tested last, and only
+    # until the first capture fails.
+    try_graph = True
     for name in presets:
-        yield (
-            found := _guarded(f"{name} training", "optimize", functools.partial(_training, name, scene, device, graphs))
-        )
-        graphs = graphs and found.status != "warning"
+        finding = _guarded(f"{name} training", "optimize", functools.partial(_training, name, scene, device, try_graph))
+        yield finding
+        try_graph = try_graph and finding.status != "warning"  # a warning means that the capture has failed
 
 
 def relative_error(found: np.ndarray, expected: np.ndarray) -> float:

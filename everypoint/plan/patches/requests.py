@@ -45,16 +45,22 @@ def fitted(resources: Mapping[str, Any], partitions: Partitions | None) -> dict[
 
 
 def _with_gpus(request: dict[str, Any]) -> dict[str, Any]:
-    needed, count = request.pop(NEEDED_GPUS), request.get("gpu", 0)
-    gres = GPU_GRES.fullmatch(str(request.get("gres", "")))
-    if gres:
+    """Rewrite the request for GPUs in the site's form. A job without GPUs loses ``gpu_model`` and the GPU in ``gres``.
+
+    The result uses ``gres`` if the profile does, or if the job has several nodes. Otherwise it uses ``gpu``.
+    """
+    needed, count, model = request.pop(NEEDED_GPUS), request.get("gpu", 0), request.pop("gpu_model", None)
+    entries = [entry for entry in str(request.pop("gres", "")).split(",") if entry]
+    gpu_gres = next(filter(None, map(GPU_GRES.fullmatch, entries)), None)
+    gres = [entry for entry in entries if not GPU_GRES.fullmatch(entry)]  # such as a local disk
+    if gpu_gres:
         count = count or needed  # profiles of earlier releases set `gpu: 0` beside `gres`
-        del request["gres"]
-    model = request.pop("gpu_model", None)
-    if not count:
-        return request
-    if gres:
-        return request | {"gpu": 0, "gres": f"{gres['kind']}:{max(count, int(gres['count'] or 1))}"}
-    if request.get("nodes", 1) != 1:  # sbatch counts --gpus for the whole job, and --gres per node
-        return request | {"gpu": 0, "gres": f"gpu:{model}:{count}" if model else f"gpu:{count}"}
-    return request | ({"gpu_model": model} if model else {})
+    if count and gpu_gres:
+        gres.append(f"{gpu_gres['kind']}:{max(count, int(gpu_gres['count'] or 1))}")
+        request["gpu"] = 0
+    elif count and request.get("nodes", 1) != 1:  # sbatch counts --gpus for the whole job, and --gres per node
+        gres.append(f"gpu:{model}:{count}" if model else f"gpu:{count}")
+        request["gpu"] = 0
+    elif count and model:
+        request["gpu_model"] = model
+    return request | {"gres": ",".join(gres)} if gres else request

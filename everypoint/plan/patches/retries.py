@@ -37,14 +37,19 @@ class RetryPolicy:
         self._report_error(job_info, msg, **options)
 
     def _handle(self, job: Any, **options: Any) -> None:
+        """Prepare a failed job or group for Snakemake's own error handler, and then call that handler.
+
+        A job that has marked its failure as final is not retried. Before a retry, the logs are copied. After the last
+        try, the executor's message is recorded as the cause.
+        """
         members = list(job) if job.is_group() else [job]
         logs = {Path(member.log[0]): member for member in members if member.log}
-        markers = [marker for marker in map(final_failure_path, logs) if marker.exists()]
-        for marker in markers:
+        final_markers = [marker for marker in map(final_failure_path, logs) if marker.exists()]
+        for marker in final_markers:
             marker.unlink()
         message = self._messages.pop(job, "")
-        if markers:
-            job.attempt = job.restart_times + 1
+        if final_markers:
+            job.attempt = job.restart_times + 1  # Snakemake then sees no retries left
         elif job.attempt <= job.restart_times:
             for log in logs:
                 keep_log(log, job.attempt)

@@ -1,5 +1,6 @@
 """What ``everypoint check --slurm`` submits, and how it explains failures. tests/slurm runs it on a real SLURM."""
 
+import json
 import shlex
 import subprocess
 from pathlib import Path
@@ -95,6 +96,24 @@ def test_a_job_that_does_not_start_is_cancelled(slurm, capsys):
     slurm.job, slurm.queue = lambda *_: None, "6|RUNNING|None\n7|PENDING|Priority\n"
     assert "not checked: job 7 was cancelled while it waited (Priority)" in check(capsys, "--wait", "0")[1]
     assert slurm.calls[-1] == ("scancel", "7")
+
+
+def test_a_job_that_hangs_keeps_its_failures(slurm, capsys, monkeypatch):
+    def hang(arguments, _):
+        result = {"findings": [["failed", "GPU", "it is broken", "", ""]]}
+        cluster.result_path(Path(arguments[-1])).write_text(json.dumps(result))
+
+    monkeypatch.setattr(cluster, "JOB_MINUTES", 0)
+    slurm.job, slurm.queue = hang, "7|RUNNING|None\n"
+    code, output = check(capsys, "--wait", "0")
+    assert code == 1
+    assert "it is broken" in output
+    assert "job 7 was cancelled before it had finished" in output
+
+
+def test_a_gres_without_a_gpu_does_not_replace_the_request_for_one(slurm, capsys):
+    Path("profiles/slurm/profile.v9+.yaml").write_text(PROFILE.replace("gpu:a100-80gb:1", "lscratch:50"))
+    assert "job 7 with --gres=lscratch:50 --gpus=1 --mem=8000" in check(capsys, "big")[1]
 
 
 def test_a_misspelt_partition_submits_nothing(slurm, capsys):

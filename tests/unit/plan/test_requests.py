@@ -121,6 +121,12 @@ def test_what_a_user_sets_for_one_rule_stays():
     assert fitted({NEEDED_GPUS: 0, "gres": "scratch:10G"}, None) == {"gres": "scratch:10G"}
 
 
+@pytest.mark.parametrize(("gpus", "argument"), [(0, " --gres=lscratch:50"), (1, " --gres=lscratch:50,gpu:1")])
+def test_only_jobs_that_need_a_gpu_request_the_one_in_a_list_of_resources(gpus, argument):
+    job = as_job(fitted({"gpu": gpus, NEEDED_GPUS: gpus, "gres": "gpu:1,lscratch:50"}, None))
+    assert gpu_arguments(job) == argument
+
+
 @pytest.mark.parametrize(("name", "minutes"), [("debug", 30), ("gpu", 1440), ("endless", 9000), ("unknown", 9000)])
 def test_a_named_partition_has_its_own_limit(partitions, name, minutes):
     assert fitted({NEEDED_GPUS: 0, "runtime": 9000, "slurm_partition": name}, partitions)["runtime"] == minutes

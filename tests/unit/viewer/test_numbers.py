@@ -9,7 +9,7 @@ from PIL import Image
 from everypoint.errors import InputError
 from everypoint.marks.mark import Mark
 from everypoint.marks.reading import read_marks
-from everypoint.segmentation.numbering import numbers_of
+from everypoint.segmentation.numbering import numbers_of, with_numbers
 from everypoint.viewer.document.items import Change, marks_of
 from tests.unit.viewer import test_document
 from tests.unit.viewer.test_document import META, new_item
@@ -26,6 +26,12 @@ def numbers_by_key(work, drawn):
 def test_a_name_that_is_a_number_comes_first_then_a_free_mask_number_then_the_order():
     marks = [Mark("a", 0), Mark("b", 0), Mark("b", 1, mask_number=2), Mark("c", 0, mask_number=3), Mark("3", 0)]
     assert numbers_of(marks, ["1"]) == {"1": 1, "a": 4, "b": 2, "c": 5, "3": 3}
+
+
+@pytest.mark.parametrize("name", ["0", "007"])
+def test_a_name_of_digits_that_is_no_label_keeps_its_number(name):
+    marks = with_numbers([Mark(name, 0), Mark("2", 0)], {name: 3, "2": 2})
+    assert numbers_of(marks) == {name: 3, "2": 2}
 
 
 def test_a_mask_number_must_be_a_whole_number(tmp_path):

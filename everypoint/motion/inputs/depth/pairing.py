@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import collections
+import contextlib
 import logging
 import re
 from collections.abc import Collection, Sequence
@@ -11,8 +12,8 @@ from pathlib import Path
 import numpy as np
 
 from everypoint.artifacts.video import VideoMeta
-from everypoint.errors import InputError, some
-from everypoint.motion.inputs.depth.formats import DISPARITY, NOT_DEPTH, NUMBERS, SUFFIXES
+from everypoint.errors import ArtifactError, InputError, some
+from everypoint.motion.inputs.depth.formats import DISPARITY, NOT_DEPTH, NUMBERS, SUFFIXES, open_maps
 from everypoint.video.frame_names import FrameNames
 from everypoint.video.image_kinds import DEPTH_WORD, kind_of
 from everypoint.video.paths import in_order, is_special, listed, places_of, shown
@@ -39,7 +40,7 @@ def depth_series(
     series = collections.defaultdict(list)
     for name in files:
         if Path(name).suffix.lower() in SUFFIXES and folder / name not in frames:
-            series[_pattern(Path(name), meta, names)].append(name)
+            series[_pattern(folder / name, meta, names)].append(name)
     what = f"{shown(folder)} cannot be used as depth"
     if not series:
         content = shown(some(sorted(item.name for item in items), 3)) or "nothing"
@@ -62,25 +63,35 @@ def depth_series(
 def _pattern(file: Path, meta: VideoMeta, names: FrameNames) -> str:
     """What the names of a series share: ``#`` replaces the name of a frame and numbers, ``*`` that of the video."""
     frame, numbered, like_frames = names.stem_in(file.stem), _NUMBER.sub("#", file.stem), _NUMBER.sub("#", names[0])
-    if frame:
+    of_video = re.sub(rf"^{re.escape(meta.name)}(?=[ _.-]|$)", "*", file.stem)
+    if of_video != file.stem and not _NUMBER.search(of_video) and _is_stack(file):  # 01.npy may be all of 01.mp4
+        pattern = of_video
+    elif frame:
         pattern = "#" + _NUMBER.sub("#", file.stem.removeprefix(frame))
     elif "#" in like_frames and numbered.startswith(like_frames):  # a surplus file belongs to the same series
         pattern = "#" + numbered.removeprefix(like_frames)
     else:
-        pattern = _NUMBER.sub("#", re.sub(rf"^{re.escape(meta.name)}(?=[ _.-]|$)", "*", file.stem))
+        pattern = _NUMBER.sub("#", of_video)
     return pattern + file.suffix.lower()
+
+
+def _is_stack(file: Path) -> bool:
+    """Whether a file contains several maps."""
+    with contextlib.suppress(InputError, ArtifactError), open_maps(file) as maps:
+        return maps.length > 1
+    return False
 
 
 def _rank(pattern: str, first: Path, count: int, *, inverse: bool) -> tuple[bool, ...]:
     """The sort key of a series: the likeliest and most precise depth comes first.
 
-    The first three items tell that it is no depth at all.
+    Each item is a penalty, and the most serious comes first. Any of the first three means that the series is probably
+    not depth. A ``*`` in the pattern stands for the video's name.
     """
-    kind = "deep" if first.suffix.lower() in NUMBERS else kind_of(first)
+    kind = "deep" if first.suffix.lower() in NUMBERS else kind_of(first)  # deep: one channel of more than 8 bits
     named = bool(DEPTH_WORD.search(pattern))
-    stray = count == 1 and not (
-        (named or "*" in pattern) and kind == "deep"
-    )  # unless it is one stack for the whole video
+    may_be_stack = kind == "deep" and (named or "*" in pattern)  # one file may contain the depth of the whole video
+    stray = count == 1 and not may_be_stack
     return (
         bool(NOT_DEPTH.search(pattern)),
         stray,

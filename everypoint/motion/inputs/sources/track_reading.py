@@ -96,6 +96,8 @@ def fit_to_video(found: ExternalTracks, meta: VideoMeta, options: TrackFiles, fl
 
     Without the ``flow``, only shapes, positions and visibility are tested.
     """
+    if not found.xy.size:
+        raise InputError(f"{found.source} contains no visible position", f"its tracks are {list(found.xy.shape)}")
     size = options.size or found.frame_size or meta.original_size
     reading = _Reading(found, (size[0], size[1]), meta, options)
     reading = _frames_first(reading.swapped() if options.columns == "yx" else reading, flow)
@@ -123,14 +125,17 @@ def _length_fit(length: int, meta: VideoMeta) -> int:
 
 
 def _frames_first(reading: _Reading, flow: FlowReference | None) -> _Reading:
-    """The reading whose first axis counts the frames."""
+    """The reading as [T, N, 2], transposed if necessary. Raises :class:`InputError` if no order or both orders fit.
+
+    The option ``order`` decides first, then the number of queries, then the length of the video, and then the flow.
+    """
     found, meta = reading.found, reading.meta
     orders = {"tn": reading, "nt": replace(reading, found=found.transposed())}
     candidates = list(orders.values()) if reading.options.order == "auto" else [orders[reading.options.order]]
     if found.queries is not None:
         candidates = [one for one in candidates if one.found.xy.shape[1] == len(found.queries)] or candidates
     fits = [_length_fit(len(one.found.xy), meta) for one in candidates]
-    if fits.count(2) == 1 or fits == [1]:
+    if fits.count(2) == 1 or fits == [1]:  # exactly one order has the right length, or the only one is long enough
         return candidates[fits.index(max(fits))]
 
     long_enough = [one for one, fit in zip(candidates, fits, strict=True) if fit]

@@ -146,6 +146,17 @@ def test_depth_among_the_frames_needs_no_folder(names, tmp_path):
     assert read(None, frames_and_meta(4)[1], only_entry(tmp_path), tmp_path)[:, 0, 0].tolist() == [1, 2, 3, 4]
 
 
+def test_videos_with_numbers_as_names_find_their_stacks_but_a_frame_is_no_stack(tmp_path):
+    meta, depth = replace(frames_and_meta(3)[1], name="01"), np.arange(1.0, 4)[:, None, None] * np.ones((4, 6))
+    for folder in ("stacks", "frames"):
+        (tmp_path / folder).mkdir()
+    for number in range(3):
+        np.save(tmp_path / "stacks" / f"{number:02d}.npy", depth * (1 if number == 1 else 2))
+        np.save(tmp_path / "frames" / f"{number:02d}.npy", depth[number])
+    for folder in ("stacks", "frames"):
+        assert read(tmp_path / folder, meta)[:, 0, 0].tolist() == [1, 2, 3]
+
+
 def test_maps_may_have_the_shape_of_the_original_or_of_resized_frames(tmp_path):
     meta = replace(frames_and_meta(1, (32, 32))[1], original_height=480, original_width=854)
     for size in ((256, 256), (518, 924), (288, 512), (328, 584)):  # resized; Depth Anything; MonST3R; MegaSaM
