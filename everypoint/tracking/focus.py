@@ -62,7 +62,7 @@ class Region(NamedTuple):
     def contains(self, xy: np.ndarray) -> np.ndarray:
         """Whether index points [..., 2] lie in it, bool [...]."""
         xy = index_to_raster(xy)
-        return ((xy >= self.first) & (xy <= self.last) & (self.first < self.last)).all(-1)
+        return np.asarray(((xy >= self.first) & (xy <= self.last) & (self.first < self.last)).all(-1))
 
 
 class Changes(NamedTuple):

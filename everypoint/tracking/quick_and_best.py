@@ -61,7 +61,7 @@ class FlowTracker:
         if preset.alltracker is not None:
             self._trained = base.open_tracker(AllTrackerPreset(**preset.alltracker.model_dump()), inputs, device)
         keys = inputs.key_frames
-        self._semantic = keys and SemanticSearch(inputs.frames, keys, inputs.cuts, inputs.labels)
+        self._semantic = SemanticSearch(inputs.frames, keys, inputs.cuts, inputs.labels) if keys else None
 
     def track(self, queries: np.ndarray) -> TrackArrays | TracksWithError:
         """Follow queries [N, 3] (t, x, y index). Each step treats every point as if it were the only one."""
