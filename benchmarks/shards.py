@@ -15,6 +15,7 @@ import os
 import sys
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
@@ -143,8 +144,9 @@ def one_job(folder: Path, count: int, method: str) -> dict[str, str]:
     """The script of one job, without Snakemake, and its memory in the second and the last fifth of its time."""
     make_clips(folder, count, keys := {"methods": [method], "shards": {"size": count}})
     write_first_order(folder, keys)
-    job = measured([sys.executable, "-c", JOB.format(method)], folder)
-    loop = measured([sys.executable, "-c", LOOP, method], folder)
+    commands = [sys.executable, "-c", JOB.format(method)], [sys.executable, "-c", LOOP, method]
+    with ThreadPoolExecutor() as pool:  # at the same time, so that both meet the same load
+        job, loop = pool.map(measured, commands, [folder] * 2)
     _, early, _, _, late = map(np.nanmedian, np.array_split(job.megabytes, 5))
     return {
         "shard s": f"{job.seconds:.1f}",

@@ -11,16 +11,12 @@ from typing import Any
 from everypoint.artifacts import atomic
 from everypoint.assets.hub import link_or_copy
 from everypoint.errors import ends_with_a_sentence, some
-from everypoint.plan.patches.origins import DECODING, EXPENSIVE, PARTS, Job, Origins, stage_of
+from everypoint.plan.patches.kept_tracks import KeptTracks
+from everypoint.plan.patches.origins import DECODING, EXPENSIVE, PARTS, Job, Origins, has_origin, stage_of
 from everypoint.plan.rule_names import rule_of
 
 PREVIOUS = "model.previous.pt"  # a model that is being replaced, until its successor is complete
 logger = logging.getLogger(__name__)
-
-
-def has_origin(job: Job) -> bool:
-    """Whether a job makes an expensive result, or what one is made from."""
-    return rule_of(job) in DECODING or rule_of(job) in EXPENSIVE
 
 
 class Keeper:
@@ -53,6 +49,8 @@ class Keeper:
                 self._incomplete.add(job)
         kept = {job for job in jobs if self._can_be_kept(job)}
         kept |= {maker for job in kept for maker in dag.dependencies[job] if self._is_another_shard(maker)}
+        later = KeptTracks(dag, self._origins, self._can_be_kept, self._is_requested)
+        kept |= later.among(job for job in dag.jobs if not dag.finished(job))
         while True:
             dag._finished |= kept
             try:

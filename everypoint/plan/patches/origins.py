@@ -11,6 +11,7 @@ from __future__ import annotations
 import ast
 import contextlib
 import dataclasses
+import math
 import os
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
@@ -89,6 +90,10 @@ class Origins:
     def is_outdated(self, job: Job) -> bool:
         """Whether they were made by another version of their stage."""
         return any(made and made.version != job.params.version for made in self._of(job))
+
+    def since(self, job: Job) -> float:
+        """The time from which the outputs of a job have had their content; infinite if they were never made."""
+        return max(made.since if made else math.inf for made in self._of(job))
 
     def was_told(self, job: Job) -> bool:
         """Whether the user knows of this version of an outdated job."""
@@ -187,6 +192,11 @@ class Origins:
 
     def _name(self, job: Job, file: str) -> str:
         return self._relative(file).removeprefix(f"{job.wildcards.video}/")
+
+
+def has_origin(job: Job) -> bool:
+    """Whether a job makes an expensive result, or what one is made from."""
+    return rule_of(job) in DECODING or rule_of(job) in EXPENSIVE
 
 
 def stage_of(job: Job) -> str:
