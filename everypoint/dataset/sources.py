@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from pathlib import Path
 
 import numpy as np
@@ -20,6 +21,8 @@ from everypoint.video.tiff import is_stack
 def entry_of(name: str, source: str) -> Entry:
     """The source that the table names; raises :class:`InputError` if it is gone."""
     path = Path(source)
+    if not os.path.exists(path):  # the table has escapes in place of bytes that are not UTF-8
+        path = Path(re.sub(r"\\u(dc[89a-f][0-9a-f])", lambda match: chr(int(match[1], 16)), source))
     if not os.path.exists(path):
         why = f"{shown(source)} has been moved or deleted"
         raise InputError(f"the frames of {name} cannot be read", why, "run everypoint on the clips where they are now")

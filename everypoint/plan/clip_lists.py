@@ -48,7 +48,11 @@ def is_list(path: str) -> bool:
 
 
 def read_list(file: Path) -> list[Row]:
-    """The rows of a list, with paths that hold in the working directory; raises :class:`InputError` for a wrong one."""
+    """Read the rows of a list; raises :class:`InputError` for a wrong one.
+
+    Relative paths start either at the list's folder or at the working directory. The one in which more files of a
+    sample exist is used for all rows, and the list's folder wins a tie.
+    """
     if not file.is_file():
         raise InputError(f"there is no list {shown(file)}", cure="check its path")
     if file.stat().st_size < 100 and not bytes_of(file).strip():
@@ -90,7 +94,11 @@ def _exists(written: str, sheet: Sheet) -> bool:
 
 
 def _table_of(sheet: Sheet) -> Table | None:
-    """The table below the line that names the most columns; None for a list without a header."""
+    """Find the header of a list and return its table; None if the list has no header.
+
+    The header is the line above the first clip that has a column of paths, and the most other known columns. A file
+    with the columns x and y, or with DeepLabCut's ``scorer``, contains labels, and gets the advice to import it.
+    """
     headers = []
     for table in sheet.tables(COLUMNS):
         cells = [cell.strip() for cell in table.header]
@@ -115,10 +123,8 @@ def _table_rows(table: Table) -> Iterator[Row]:
             table.name,
             shown(some(meant, 3)),
         )
-    for line, cells in table.rows():
+    for line, cells in table.without_comments().rows():
         values = {column: cells[number].strip() for column, number in table.columns.items()}
-        if cells[0].lstrip().startswith("#"):
-            continue
         if not values["path"]:
             raise table.wrong(line, "it has no path")
         start, end, last = (_frame(values.get(name, ""), name, table, line) for name in ("start", "end", "last"))

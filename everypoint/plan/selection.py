@@ -88,22 +88,23 @@ def select(config: Config, known: Mapping[str, str], *, missing_ok: bool = False
     """
     rows = _checked(list(_rows(config)), missing_ok)
     results = Path(os.path.expanduser(config.results))
-    folders = [os.path.abspath(row.path) for row in rows]
-    stem_of = _stems(folders)
+    paths = [os.path.abspath(row.path) for row in rows]
+    stem_of = _stems(paths)
     beside = functools.cache(Beside)  # a folder is listed once, however many rows it has
+    # Each source carries the number of its row as its key, so that it can be found again among those with masks.
     singles = [
-        source._replace(stem=stem_of(folders[number]), key=str(number))
+        source._replace(stem=stem_of(paths[number]), key=str(number))
         for number, row in enumerate(rows)
         if (source := _single_clip(row, beside))
     ]
-    is_single = {int(source.key) for source in singles}
-    masked = {int(source.key): source for source in with_masks(Found(singles)).sources}
+    single_rows = {int(source.key) for source in singles}
+    source_by_row = {int(source.key): source for source in with_masks(Found(singles)).sources}
     candidates = []
     for number, row in enumerate(rows):
-        if source := masked.get(number):
+        if source := source_by_row.get(number):
             candidates.append(_Candidate(row, Entry(source.stem, source.kind, source.path, **source.sidecars)))
-        elif number not in is_single:
-            prefix = f"{stem_of(folders[number])}-" if len(rows) > 1 else ""
+        elif number not in single_rows:
+            prefix = f"{stem_of(paths[number])}-" if len(rows) > 1 else ""
             candidates += _found_in(row, prefix, results)
     return _named(candidates, known)
 
@@ -205,8 +206,8 @@ def _named(candidates: Sequence[_Candidate], known: Mapping[str, str]) -> list[C
             if (other := taken.setdefault(names[number].casefold(), row)) is not row:
                 raise InputError(f"{other.where} and {row.where} have the same name", cure="rename one of them")
     earlier = {(source, _range_in(name)): name for name, source in known.items() if name.casefold() not in taken}
-    for number, (source, (row, _)) in enumerate(clips):
-        name = earlier.get((source, _range_of(row)))
+    for number, (source, (row, entry)) in enumerate(clips):
+        name = earlier.get((source, _range_of(row) or _range_in(entry.name)))  # a file's name may look like a range
         if name and not row.name and taken.setdefault(name.casefold(), row) is row:
             names[number] = name
     wanted = {number: _path_name(clip) for number, (_, clip) in enumerate(clips) if number not in names}

@@ -77,6 +77,11 @@ class Table:
         """The same table with only those rows whose cell in a column is this text or empty."""
         return dataclasses.replace(self, _only=(column, text))
 
+    def without_comments(self) -> Table:
+        """The same table, in which the lines that start with ``#`` are blank."""
+        rows = re.sub(r"(?<![^\r\n])[ \t]*#[^\r\n]*", "", self._text[self._below :])
+        return dataclasses.replace(self, _text=self._text[: self._below] + rows)
+
     def _lines(self) -> Iterator[str]:
         return (match[0] for match in _LINE.finditer(self._text, self._below))
 

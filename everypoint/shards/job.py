@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import logging
-import os
 import time
 from pathlib import Path
 
@@ -15,7 +14,7 @@ from everypoint.errors import ResourceError, some
 from everypoint.host import progress
 from everypoint.plan.selection import source_text
 from everypoint.plan.shards.orders import Order
-from everypoint.plan.shards.tasks import Task
+from everypoint.plan.shards.tasks import Task, source_bytes
 from everypoint.shards.store import ShardStore
 from everypoint.shards.supervisor import Supervisor
 from everypoint.video.content import content_of
@@ -47,13 +46,14 @@ def track_shard(order: Order, store: ShardStore, supervisor: Supervisor) -> None
         if task.entry.name not in unfinished:
             _update(order, task, store, supervisor)
     store.publish(names)
-    if last := [task for task in order.tasks if task.entry.name in unfinished]:
-        for task in sorted(last, key=lambda task: unfinished[task.entry.name]):
+    if retries := [task for task in order.tasks if task.entry.name in unfinished]:
+        for task in sorted(retries, key=lambda task: unfinished[task.entry.name]):
             _update(order, task, store, supervisor)
         store.publish(names)
-    if left := [name for name in names if store.rows[name]["status"] == UNFINISHED]:
-        left.sort(key=lambda name: "memory" not in store.rows[name]["cause"])  # for which the driver tries again
-        raise ResourceError(f"{some(left, 2)} could not be finished", store.rows[left[0]]["cause"])
+    if remaining := [name for name in names if store.rows[name]["status"] == UNFINISHED]:
+        # Report a memory failure first, because the driver then retries the job with more memory.
+        remaining.sort(key=lambda name: "memory" not in store.rows[name]["cause"])
+        raise ResourceError(f"{some(remaining, 2)} could not be finished", store.rows[remaining[0]]["cause"])
 
 
 def _update(order: Order, task: Task, store: ShardStore, supervisor: Supervisor) -> None:
@@ -80,8 +80,8 @@ def _identity(task: Task) -> Row:
     """The columns that tell which files and options a row belongs to."""
     path = task.entry.path
     try:
-        content, size = content_of(task.inputs), os.path.getsize(path) if path.is_file() else None
+        content = content_of(task.inputs)
     except OSError:  # a folder that may not be listed, which the worker explains
-        content, size = "", None
-    about = {"name": task.entry.name, "source": source_text(path), "source_bytes": size}
+        content = ""
+    about = {"name": task.entry.name, "source": source_text(path), "source_bytes": source_bytes(path)}
     return about | {"stamp": task.stamp, "content": content, "options": task.options.digest}

@@ -46,13 +46,13 @@ class ShardStore:
         """Write the clips with these names into the Parquet files, and remove all others. Unchanged files stay."""
         rows = [self.rows[name] for name in names if name in self.rows]
         parts = self._parts([row for row in rows if row["status"] == DONE])
-        for part, own in parts.items():
-            keys = {row["name"]: result_key(row) for row in own}
+        for part, part_rows in parts.items():
+            keys = {row["name"]: result_key(row) for row in part_rows}
             if keys != self._files.get(part) or keys.keys() & self._journaled.keys():
                 path = self._layout.tracks(self._shard, part)
-                write_tracks(path, ((row, self._tracks(row, path)) for row in own))
+                write_tracks(path, ((row, self._tracks(row, path)) for row in part_rows))
                 self._files[part] = keys
-            self.rows |= {row["name"]: row | {"part": part} for row in own}
+            self.rows |= {row["name"]: row | {"part": part} for row in part_rows}
         rows, table = [self.rows[row["name"]] for row in rows], self._layout.table(self._shard)
         if not rows:
             table.unlink(missing_ok=True)
@@ -63,9 +63,10 @@ class ShardStore:
             del self._files[part]
         self._published, self._journaled = rows, {}
         self._journal.clear()
+        # A killed job may have left temporary files, which another program's pattern *.parquet would match.
         for folder in (table.parent, self._layout.tracks(self._shard, 0).parent):
-            for left in folder.glob(f".{self._shard:05d}[.-]*.tmp.parquet"):  # of a killed job; *.parquet may match it
-                left.unlink(missing_ok=True)
+            for temporary in folder.glob(f".{self._shard:05d}[.-]*.tmp.parquet"):
+                temporary.unlink(missing_ok=True)
 
     def _parts(self, rows: list[Row]) -> dict[int, list[Row]]:
         """The rows of each file of tracks. A clip stays in the file that has it, and new ones take free places."""

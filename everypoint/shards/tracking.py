@@ -66,8 +66,8 @@ class ClipRunner:
         """Track a clip, and return its columns of the table."""
         task, footage = opened
         try:
-            listing = self._segment(opened)
-            request, marked = self._request(opened, listing), objects_in(listing, footage.meta)
+            objects_file = self._segment(opened)
+            request, marked = self._request(opened, objects_file), objects_in(objects_file, footage.meta)
             if isinstance(self._preset, ModelPreset):
                 from everypoint.plan import in_process
 
@@ -96,11 +96,15 @@ class ClipRunner:
         objects.run(entry=entry, options=options, meta=meta, output=output, device=self._device, threads=self._threads)
         return output
 
-    def _request(self, opened: OpenedClip, listing: str | None) -> Request:
-        """The points of a clip: a plain grid, or what the stage queries makes of the files beside it."""
+    def _request(self, opened: OpenedClip, objects_file: str | None) -> Request:
+        """Return the points to track in a clip.
+
+        Without files of queries, a mask, ground truth or objects, they are a plain grid. Otherwise the stage queries
+        chooses them, as in a run without shards.
+        """
         entry, options = opened.task.entry, opened.task.options.queries
-        is_chosen = bool(entry.queries or entry.mask or entry.annotations)
-        if not is_chosen and listing is None:
+        has_point_files = bool(entry.queries or entry.mask or entry.annotations)
+        if not has_point_files and objects_file is None:
             return place_grid(opened.footage.meta, QueryOptions.model_validate(options), lambda _: None)
         output = str(self._folder / "queries" / "queries.npz")
         queries.run(
@@ -109,7 +113,7 @@ class ClipRunner:
             evaluate=self._config.evaluate.depends(),
             frames=self._described(opened.footage),
             output=output,
-            objects=None if is_chosen or options["mask"] == "ignore" else listing,
+            objects=None if has_point_files or options["mask"] == "ignore" else objects_file,
         )
         points, ids, corrections = load_queries(output)
         return Request(points, ids.tolist(), corrections, load_roles(output), load_refill(output))

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from everypoint.artifacts.journal import read_records
 from everypoint.config.depth import DepthFiles
 from everypoint.config.trackers import ModelPreset
 from everypoint.config.user import Config
@@ -19,8 +20,8 @@ from everypoint.dataset.layout import DONE, Layout, presets_in
 from everypoint.errors import ConfigError, InputError, some
 from everypoint.plan.selection import Chosen, select, source_text
 from everypoint.plan.shards.assignment import Assignment
-from everypoint.plan.shards.tasks import Policy, Task, TaskMaker
-from everypoint.video.discover import without_priors
+from everypoint.plan.shards.tasks import Policy, Task, TaskMaker, source_bytes
+from everypoint.video.discover import Entry, without_priors
 
 COMPARED = ("name", "status", "source", "source_bytes", "shard", "part", "stamp", "options", "version")
 Rows = Sequence[Mapping[str, Any]]  # of all tables of a preset
@@ -74,7 +75,7 @@ def plan_shards(config: Config, source: str) -> ShardPlan:
     plan = ShardPlan(config, results, before.updated(sources, config.shards.size or 0, started), {}, {}, {})
     for name, run in runs.items():
         own = [clip for clip in clips if _runs_on(config, run, clip)]
-        _check_removed(config, rows[name], {clip.entry.name: sources[clip.entry.name] for clip in own})
+        _check_removed(config, layouts[name], rows[name], own)
         _add_preset(plan, layouts[name], TaskMaker(config, name, run.preset), own, rows[name])
     return plan
 
@@ -98,19 +99,20 @@ def _add_preset(plan: ShardPlan, layout: Layout, maker: TaskMaker, clips: list[C
     files = {(row["shard"], row["part"]) for row in rows if row["status"] == DONE}
     lost = {file for file in files if not layout.tracks(*file).exists()}
     intact = {(row["shard"], row["name"]): row for row in rows if (row["shard"], row["part"]) not in lost}
-    current, older = collections.Counter[int](), 0
+    valid_rows, older = collections.Counter[int](), 0
     for task in map(maker.task, clips):
         shard = plan.assignment.clips[task.entry.name][0]
         shards[shard].tasks.append(task)
         row = intact.get((shard, task.entry.name))
         if row and row["stamp"] == task.stamp and policy.keeps(row, task):
-            current[shard] += 1
+            valid_rows[shard] += 1
             older += row["version"] != policy.version
         else:
             shards[shard].outdated.append(task)
-    stored, journals = collections.Counter(row["shard"] for row in rows), layout.journals()
+    stored_rows, journals = collections.Counter(row["shard"] for row in rows), layout.journals()
     for shard in sorted({*shards, *layout.shards(), *journals}):
-        if shards[shard].outdated or not 0 < stored[shard] == current[shard] or shard in journals:
+        is_table_current = stored_rows[shard] > 0 and stored_rows[shard] == valid_rows[shard]
+        if shards[shard].outdated or not is_table_current or shard in journals:
             plan.pending[layout.preset, shard] = shards[shard]
     plan.totals[layout.preset], plan.policies[layout.preset] = len(clips), policy
     if older:
@@ -121,22 +123,30 @@ def _add_preset(plan: ShardPlan, layout: Layout, maker: TaskMaker, clips: list[C
         )
 
 
-def _check_removed(config: Config, rows: Rows, sources: Mapping[str, str]) -> None:
+def _check_removed(config: Config, layout: Layout, rows: Rows, clips: list[Chosen]) -> None:
     """Refuse to delete the tracks of many clips, as a wrong list or a disk that is not mounted would."""
-    lost = [row["name"] for row in rows if row["status"] == DONE and _is_gone(row, sources.get(row["name"]))]
+    latest = {row["name"]: row for row in rows}
+    for shard in layout.journals():
+        records = read_records(layout.journal(shard), verify=False)
+        latest |= {record.header["name"]: record.header for record in records}
+    entries = {clip.entry.name: clip.entry for clip in clips}
+    lost = [name for name, row in latest.items() if row["status"] == DONE and _is_gone(row, entries.get(name))]
     if len(lost) > config.shards.max_removed:
         raise InputError(
             f"this run would delete the tracks of {len(lost)} clips in {config.results}",
-            f"{some(lost, 2)} are no longer chosen, are missing, or have given their names to other files",
+            f"{some(lost, 2)} are no longer chosen, lack a readable file, or have given their names to other clips",
             f"name another folder for the results, or set shards.max_removed to {len(lost)} if that is intended",
         )
 
 
-def _is_gone(row: Mapping[str, Any], source: str | None) -> bool:
-    """Whether a clip has no source any more, or another file that is no copy of it."""
-    if source is None or not os.path.exists(source):
+def _is_gone(row: Mapping[str, Any], entry: Entry | None) -> bool:
+    """Whether a clip is no longer chosen, its video or queries cannot be read, or its name now means another video.
+
+    A video at another path counts as the same one if it has the same size.
+    """
+    if entry is None or not all(os.access(path, os.R_OK) for path in (entry.path, entry.queries) if path):
         return True
-    return source != row["source"] and os.path.isfile(source) and os.path.getsize(source) != row["source_bytes"]
+    return source_text(entry.path) != row["source"] and source_bytes(entry.path) != row["source_bytes"]
 
 
 def _check_options(config: Config, runs: Mapping[str, Run], source: str) -> None:

@@ -43,8 +43,9 @@ class ClipCounter:
         return self._total - sum(len(job.names) for job in self._jobs)
 
     def _read(self, job: WatchedJob) -> bool:
-        """Strike out the clips in the new records of a job's journal; returns whether the job has ended."""
-        offset = self._offsets.pop(job.journal, 0)  # without news it starts again at 0: the file may be a new one
+        """Remove the newly journaled clips from ``job.names``, and return whether the job has ended."""
+        # If no new record is found, the next call reads from the start, because the job may have replaced the file.
+        offset = self._offsets.pop(job.journal, 0)
         for record in read_records(job.journal, offset, verify=False):
             self._offsets[job.journal] = record.end
             if record.header["status"] != UNFINISHED and record.header["name"] in job.names:

@@ -22,7 +22,7 @@ from everypoint.plan.plan import stage_module
 from everypoint.plan.preset_jobs import jobs_of
 from everypoint.plan.selection import Chosen
 from everypoint.video.discover import Entry
-from everypoint.video.paths import names_in
+from everypoint.video.paths import is_image_name, names_in
 
 
 class ClipOptions(NamedTuple):
@@ -95,6 +95,15 @@ class TaskMaker:
         }
         plain = frames.model_dump(mode="json"), queries.model_dump(mode="json")
         return ClipOptions(*plain, seed, fingerprint_of(depends)[:16])
+
+
+def source_bytes(path: Path) -> int | None:
+    """The size of a video file, or of all images in a folder; None if it cannot be read."""
+    try:
+        files = [path / name for name in os.listdir(path) if is_image_name(name)] if path.is_dir() else [path]
+        return sum(map(os.path.getsize, files))
+    except OSError:
+        return None
 
 
 def stamp_of_all(paths: list[Path]) -> str:

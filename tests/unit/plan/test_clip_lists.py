@@ -34,6 +34,7 @@ def listed(text, encoding="utf-8", name="list.csv"):
     ("text", "encoding"),
     [
         (TABLE, "utf-8-sig"),
+        (TABLE.replace("\ndata/d", "\n# second day\ndata/d"), "utf-8"),
         (TABLE.replace(",", ";").replace("\n", "\r\n").replace("/", "\\"), "windows-1252"),
         (TABLE.replace(",", "\t"), "utf-16"),
         ("sep=,\nVideo,,,,\n,,,,\n" + TABLE.replace("\ndata/d", "\n,,,,\n\ndata/d"), "utf-8"),
@@ -96,6 +97,12 @@ def test_a_clip_with_results_keeps_its_name_when_others_come():
     assert list(known) == ["a", "a-f4-end"]
     assert [clip[0] for clip in chosen([*rows, "more"])] == ["data-a", "data-a-f4-end", "more-a"]
     assert [clip[0] for clip in chosen([*rows, "more"], known)] == ["a", "a-f4-end", "more-a"]
+
+
+def test_so_does_a_file_whose_name_looks_like_a_range():
+    Path("data/a-f10-50.mp4").write_text("x")
+    known = {"a-f10-50": source_text(Path("data/a-f10-50.mp4"))}
+    assert chosen(["data/a-f10-50.mp4", "more"], known)[0][0] == "a-f10-50"
 
 
 def test_a_run_without_shards_gets_ranges_and_the_files_beside_a_clip():

@@ -4,6 +4,7 @@ import contextlib
 import os
 import random
 import shutil
+import sys
 import tempfile
 from pathlib import Path
 
@@ -15,6 +16,7 @@ from everypoint.artifacts import atomic
 from everypoint.artifacts.journal import Journal
 from everypoint.config.load import parse_config
 from everypoint.dataset.layout import Layout
+from everypoint.dataset.sources import entry_of
 from everypoint.errors import EverypointError, InputError, ResourceError
 from everypoint.plan.shards.orders import Order
 from everypoint.plan.shards.planner import plan_shards
@@ -187,6 +189,40 @@ def test_moved_clips_and_lost_files():
     os.unlink("results/tracks/draft/00000-1.parquet")
     assert run(videos="moved", shards={"size": 2}) == ["c"]
     assert everypoint.open_dataset("results").table["shard"].to_pylist() == [0, 0, 0, 1]
+
+
+def test_the_limit_on_removed_clips_counts_journals_and_missing_queries():
+    write(a="a", b="b", c="kills")
+    Path("q.csv").write_text("t,x,y")
+    rows, strict = [{"path": f"videos/{name}.mp4", "queries": "q.csv"} for name in "abc"], {"size": 3, "max_removed": 1}
+    with pytest.raises(Kill):
+        run(videos=rows)
+    with pytest.raises(InputError, match="tracks of 2 clips"):
+        plan_of(videos=rows[2:], shards=strict)
+    os.unlink("q.csv")
+    with pytest.raises(InputError, match="tracks of 2 clips"):
+        plan_of(videos=rows, shards=strict)
+
+
+def test_other_images_under_the_same_name_count_as_removed_but_a_copy_does_not(monkeypatch):
+    for split, text in (("train", "one"), ("copy", "one"), ("val", "another")):
+        Path(split, "clip").mkdir(parents=True)
+        for number in range(3):
+            Path(split, "clip", f"{number}.png").write_text(text)
+    tracks, mock, strict = random_tracks("clip"), MockSupervisor(), {"size": 3, "max_removed": 0}
+    monkeypatch.setattr(mock, "track", lambda task: (columns_of(tracks) | {"status": "done"}, npz_bytes(tracks)))
+    run(mock, videos="train")
+    assert plan_of(videos="copy", shards=strict).pending
+    with pytest.raises(InputError, match="tracks of 1 clips"):
+        plan_of(videos="val", shards=strict)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="other systems refuse such names")
+def test_a_name_that_is_not_utf8():
+    write(**{os.fsdecode(b"caf\xe9"): "a"})
+    run()
+    assert not plan_of(shards={"size": 3, "max_removed": 0}).pending
+    assert entry_of("clip", everypoint.open_dataset("results").table["source"][0].as_py()).path.read_text() == "a"
 
 
 def test_a_wrong_list_does_not_delete_many_clips():
