@@ -14,6 +14,7 @@ from typing import NamedTuple
 import numpy as np
 import torch
 
+from everypoint.api import open_clip
 from everypoint.artifacts.flows import FlowShardWriter, FlowStore
 from everypoint.assets.fetch import locate
 from everypoint.commands.check.scene import TinyScene
@@ -21,7 +22,6 @@ from everypoint.config.depth import DepthAnything, DepthMethod, ZoeDepth
 from everypoint.config.features import FeatureMethod, ResNet, Vit
 from everypoint.config.flow import Dis, Raft
 from everypoint.config.matches import MatchOptions
-from everypoint.config.presets import load_preset
 from everypoint.config.segmentation import Segmentation
 from everypoint.features.dinov2 import Dinov2
 from everypoint.motion.inputs.match.table import build_matches
@@ -29,7 +29,6 @@ from everypoint.motion.inputs.match.video import MatchVideo
 from everypoint.motion.inputs.sources import xfeat, xfeat_network
 from everypoint.numerics.reproducible import full_precision
 from everypoint.segmentation.sam2 import Sam2
-from everypoint.tracking.base import TrackInputs, open_tracker
 
 Job = Callable[[], np.ndarray]
 
@@ -101,8 +100,11 @@ def _sam2(scene: TinyScene, device: torch.device) -> Job:
 
 
 def _tracker(preset: str, scene: TinyScene, device: torch.device) -> Job:
-    inputs = TrackInputs(scene.frames[:4])
-    return lambda: open_tracker(load_preset(preset), inputs, device)(scene.queries).tracks - scene.queries[:, 1:]
+    def motion() -> np.ndarray:
+        clip = open_clip(scene.frames[:4], preset, str(device), reuse=False, on_cut="ignore")
+        return clip.track(scene.queries).xy - scene.queries[:, 1:]
+
+    return motion
 
 
 NETWORKS = {
