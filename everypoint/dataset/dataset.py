@@ -26,8 +26,8 @@ from everypoint.video.names import safe_name
 if TYPE_CHECKING:
     from everypoint.dataset.batches import Batch
 
-NEEDED = ("name", "source", "shard", "part", "frames", "points", "height", "width", "fps", "meta")
-NEEDED += ("content", "options", "version")
+NEEDED = ["name", "source", "shard", "part", "frames", "points", "height", "width", "fps", "meta"]
+NEEDED += ["content", "options", "version"]
 
 
 class UnknownClipError(InputError, LookupError):
@@ -68,7 +68,8 @@ class Dataset:
         row = {column: self.table[column][number].as_py() for column in NEEDED}
         tracks = read_tracks(self._layout.tracks(row["shard"], row["part"]), row)
         frames = sources.frames_of(sources.entry_of(row["name"], row["source"]), tracks) if self._with_frames else None
-        return Tracks(**vars(tracks) | {"frames": frames})
+        fields: dict[str, Any] = vars(tracks) | {"frames": frames}
+        return Tracks(**fields)
 
     @functools.cached_property
     def _numbers(self) -> dict[str, int]:

@@ -8,8 +8,10 @@ from collections.abc import Container, Iterator
 from pathlib import Path
 
 from everypoint.artifacts.result import Result, record_path
+from everypoint.config.depth import ZoeDepth
 from everypoint.config.legacy import FORMER
 from everypoint.config.long_tracks import MOST_FRAMES
+from everypoint.config.models import Cadex, CadexLosses
 from everypoint.config.shards import USUAL_SIZE
 from everypoint.config.trackers import ModelPreset
 from everypoint.config.variants import idle_options
@@ -23,6 +25,7 @@ from everypoint.video.sizes import MAX_FRAMES, chosen_frames
 
 LONG = 3600.0  # s of one optimisation from which people are warned
 MANY_VIDEOS = 2000
+SMALL_FRAME_PX = 512  # CaDeX++ has learnt a clip with a longer side of 854 px, and failed on it at 256 px
 logger = logging.getLogger(__name__)
 
 
@@ -32,11 +35,19 @@ def needs_a_gpu(name: str, preset: ModelPreset, hours: float, videos: int = 1) -
     return f"{name} needs a GPU: on a CPU its optimisation takes about {time}. {preset.faster} takes minutes per clip."
 
 
-def unproven(name: str, preset: ModelPreset) -> str:
-    """The sentence for CaDeX++ on pairwise matches; empty for other presets."""
-    if preset.model.kind != "cadex" or preset.long_tracks:
+def unproven(name: str, preset: ModelPreset, side_px: int) -> str:
+    """The warning for CaDeX++ on pairwise matches, given the frames' longer side; empty for other presets."""
+    model = preset.model
+    if not isinstance(model, Cadex) or preset.long_tracks:
         return ""
-    return f"{name} learns from pairwise matches, as published. On the one clip measured, cadex-fast is more accurate."
+    text = f"{name} learns from pairwise matches, as published. On the one clip measured, cadex-fast is more accurate."
+    in_metres = isinstance(preset.depth, ZoeDepth) and not model.median_depth
+    if side_px < SMALL_FRAME_PX and in_metres and model.losses.depth >= CadexLosses().depth:
+        text += (
+            " In frames this small, its depth losses in metres can outweigh the flow loss in pixels, so that it misses"
+            " what moves. For a distant scene, lower model.losses.depth and depth_prior: see docs/methods.md."
+        )
+    return text
 
 
 def advice(needs: Needs, outdated: Container[str] = ()) -> Iterator[str]:
@@ -58,7 +69,8 @@ def advice(needs: Needs, outdated: Container[str] = ()) -> Iterator[str]:
         seconds = [on_cpu for model in coming if (on_cpu := _on_cpu(needs, model))]
         if preset.faster and max(seconds, default=0) > LONG:
             yield needs_a_gpu(name, preset, sum(seconds) / 3600, len(seconds))
-        if coming and (sentence := unproven(name, preset)):
+        sides = [max(plan.videos.size(model.video)[1:]) for model in coming]
+        if coming and (sentence := unproven(name, preset, min(sides))):
             yield sentence
         if long := [model.video for model in coming if plan.window_jobs(model.video, name)]:
             jobs = sum(plan.window_jobs(video, name) for video in long)

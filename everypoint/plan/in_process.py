@@ -61,7 +61,7 @@ def fit(
     seconds, tracks = count * costs.optimize(size, preset).seconds, jobs_of(name, preset)[-1]
     if preset.faster and place.type == "cpu" and seconds > LONG:
         logger.warning("%s", needs_a_gpu(name, preset, seconds / 3600))
-    if sentence := unproven(name, preset):
+    if sentence := unproven(name, preset, max(meta.size)):
         logger.warning("%s", sentence)
     work = Path(tempfile.mkdtemp(prefix="everypoint-")) if folder is None else folder
     threads = torch.get_num_threads(), cv2.getNumThreads()  # which stages set for their process

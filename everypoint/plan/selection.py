@@ -102,7 +102,8 @@ def select(config: Config, known: Mapping[str, str], *, missing_ok: bool = False
     candidates = []
     for number, row in enumerate(rows):
         if source := source_by_row.get(number):
-            candidates.append(_Candidate(row, Entry(source.stem, source.kind, source.path, **source.sidecars)))
+            entry = Entry(source.stem, source.kind, source.path, "", **source.sidecars)
+            candidates.append(_Candidate(row, entry))
         elif number not in single_rows:
             prefix = f"{stem_of(paths[number])}-" if len(rows) > 1 else ""
             candidates += _found_in(row, prefix, results)

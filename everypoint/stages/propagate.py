@@ -39,7 +39,7 @@ def run(
 ) -> None:
     """Write a folder with one image per frame and ``video.mp4``. A shot without annotations gets empty images."""
     from everypoint.clip.clip import Clip
-    from everypoint.propagate.annotations import by_name, frames_in_use, in_use, read_images, read_painted
+    from everypoint.propagate.annotations import PlacedLayer, by_name, frames_in_use, in_use, read_images, read_painted
     from everypoint.propagate.result import Propagated
     from everypoint.propagate.stored import RenderedLayer, layer_digest, save_rendered
 
@@ -65,7 +65,7 @@ def run(
     parts = [given._replace(layers=[layer]) for layer in given.layers] or [given]
     carried = [clip.carry(part, footage.config.paint, occluders) for part in parts]
     if given.paint and (given.layers or len(given.images) == 1):  # the viewer shows a single image as a layer
-        placements = given.layers or [(t, image, {}) for t, image in given.images.items()]
+        placements = given.layers or [PlacedLayer(t, image, {}) for t, image in given.images.items()]
         behind = [row["file"] for row in atomic.read_json(objects)["objects"]] if objects else []
         layers = {
             layer_digest(video, *placement): RenderedLayer.of(map(one.file, range(len(one))), behind)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import copy
 import statistics
 import time
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 import numpy as np
 import torch
@@ -13,6 +13,7 @@ from torch import Tensor
 
 from everypoint.commands.check.scene import TinyScene
 from everypoint.config.presets import load_preset
+from everypoint.config.trackers import ModelPreset
 from everypoint.motion.fit import prepare
 from everypoint.motion.inference.readout import model_tracks
 from everypoint.motion.training.cuda_graph import WARM_UP, mapped
@@ -46,7 +47,7 @@ def step_on_both(name: str, scene: TinyScene, device: torch.device) -> tuple[dic
 
     Both get the CPU's state and batch, because CUDA draws other random numbers.
     """
-    sampler = load_preset(name).model.sampler
+    sampler = cast(ModelPreset, load_preset(name)).model.sampler
     changes = {"model": {"sampler": {key: value for key, value in SMALL_BATCH.items() if hasattr(sampler, key)}}}
     host, other = (_trainer(name, scene, place, "never", changes) for place in (torch.device("cpu"), device))
     host.step(round(TYPICAL_SHARE * host.options.steps))  # layers that start at 0 would hide the gradients before them
@@ -81,7 +82,7 @@ def train(name: str, scene: TinyScene, device: torch.device, capture: str) -> Tr
 
 
 def _trainer(name: str, scene: TinyScene, device: torch.device, capture: str, changes: dict[str, Any]) -> Trainer:
-    preset = load_preset(name, {name: changes | {"optimize": {"capture": capture}}})
+    preset = cast(ModelPreset, load_preset(name, {name: changes | {"optimize": {"capture": capture}}}))
     return prepare(scene.long_tracks if preset.long_tracks else scene.matches, preset, device, 0, scene.frames)
 
 

@@ -15,7 +15,7 @@ from everypoint.config.cost import Size
 from everypoint.config.presets import load_preset
 from everypoint.errors import ConfigError
 from everypoint.jobs import costs
-from everypoint.plan.advice import advice, advise
+from everypoint.plan.advice import advice, advise, unproven
 from everypoint.plan.estimate import estimate, jobs_of, total
 from everypoint.plan.make import make_plan
 from everypoint.plan.needs import Needs
@@ -160,6 +160,16 @@ def test_cadex_as_published_warns_once_for_all_videos():
     (sentence,) = advice(needs_of("cadex", "cadex-fast", device="cuda"))
     assert sentence.startswith("cadex learns from pairwise matches")
     assert not list(advice(needs_of("cadex", device="cuda", cadex={"long_tracks": {}})))
+
+
+def test_cadex_warns_of_its_depth_losses_only_in_small_frames_and_with_their_published_weights():
+    def warns(**changes):
+        return "outweigh the flow loss" in "".join(advice(needs_of("cadex", device="cuda", cadex=changes)))
+
+    assert warns()
+    assert not warns(model={"losses": {"depth": 6}})
+    assert not warns(model={"median_depth": 1})
+    assert "outweigh" not in unproven("cadex", load_preset("cadex"), 854)
 
 
 def test_a_finished_model_keeps_its_recipe_until_its_folder_is_deleted(caplog):

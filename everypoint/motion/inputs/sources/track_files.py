@@ -66,12 +66,12 @@ class TrackFileSource(SparseSource):
         own = self._options.model_dump(mode="json", exclude={"file"})
         return {"source": "tracks", "per_pair": self._per_pair} | own
 
-    def rows(self, video: SparseVideo, seed: int) -> MatchRows | Matches:
-        """Rows with frame_i < frame_j and no flags. See :class:`everypoint.motion.inputs.sources.base.SparseSource`."""
+    def rows(self, video: SparseVideo, seed: int) -> MatchRows | Matches:  # type: ignore[override]
+        """Rows with frame_i < frame_j and no flags, or the finished table if the file contains one."""
         if holds_matches(_file_of(video)):
-            return read_table(video.place, video.meta)
+            return read_table(_file_of(video), video.meta)
         options = self._options
-        tracks = read_tracks(video.place, video.meta, options, video.frames)
+        tracks = read_tracks(_file_of(video), video.meta, options, video.frames)
         share = tracks.visible.sum() / max(1, tracks.visible.size)
         logger.info("%s: %d tracks, %.0f %% visible", video.place, tracks.visible.shape[1], 100 * share)
         reservoir = PairReservoir(video.meta.frames, self._per_pair, seed, gap=options.gap)
@@ -81,7 +81,7 @@ class TrackFileSource(SparseSource):
     def tracks(self, video: SparseVideo, seed: int) -> Iterator[tuple[np.ndarray, np.ndarray]]:
         if holds_matches(_file_of(video)):
             raise InputError(f"{video.place} contains matches, not tracks", cure="set long_tracks to null")
-        yield read_tracks(video.place, video.meta, self._options, video.frames)[:2]
+        yield read_tracks(_file_of(video), video.meta, self._options, video.frames)[:2]
 
 
 def _file_of(video: SparseVideo) -> Path:
