@@ -184,8 +184,9 @@ def test_where_nothing_moves_points_stay(name, video):
 
 def test_what_cannot_be_fitted_gets_one_sentence(tmp_path):
     np.savez(tmp_path / "none.npz", tracks=np.zeros((10, 3, 2), "f"), visibility=np.zeros((10, 3), bool))
-    with pytest.raises(InputError, match="has no long track"):
-        fit(options={"flow": None, "sparse": {"tracks": {"file": str(tmp_path / "none.npz")}}})
+    for check, cause in ((True, "are never visible"), (False, "has no long track")):
+        with pytest.raises(InputError, match=cause):
+            fit(options={"flow": None, "sparse": {"tracks": {"file": str(tmp_path / "none.npz"), "check": check}}})
     with pytest.raises(TrainingError, match="diverged"):
         fit(FRAMES[:3], options={"optimize": {"learning_rate": 1e38}})
     with pytest.raises(InputError, match="601 frames, and a model that reads your files of tracks or depth covers 600"):

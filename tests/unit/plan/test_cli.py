@@ -43,7 +43,8 @@ def test_without_methods_the_preset_is_quick_on_every_machine(started, monkeypat
     monkeypatch.setattr(devices, "present", lambda: pytest.fail("the command looked for a GPU"))
     keys = chosen()
     assert parse_config(keys).methods == ("quick",)
-    assert started == [(Path("results/config.yaml"), keys, {"cores": None, "extra": (), "verbose": False})]
+    options = {"cores": None, "extra": (), "verbose": False, "sharded": False}
+    assert started == [(Path("results/config.yaml"), keys, options)]
 
 
 def test_a_data_set_replaces_the_videos(started):
@@ -69,6 +70,7 @@ def test_a_dry_run_uses_the_same_keys_and_writes_nothing(started):
     assert not file.exists()
     assert keys == {"videos": "videos"}
     dry = {"cores": None, "extra": ("--dry-run", "--quiet", "rules", "host", "reason"), "verbose": True}
+    dry |= {"sharded": False}
     assert (options, three) == (dry, dry | {"cores": 3})
 
 

@@ -12,10 +12,9 @@ import numpy as np
 from everypoint.artifacts import atomic
 from everypoint.artifacts.folder import sha256_of
 from everypoint.artifacts.video import VideoMeta
-from everypoint.config.depth import DepthMethod
+from everypoint.config.depth import DepthFiles, DepthMethod
 from everypoint.errors import ArtifactError, InputError
 from everypoint.host.progress import Progress, counted
-from everypoint.motion.inputs.depth.file import FileDepth
 from everypoint.video.discover import Entry
 
 if TYPE_CHECKING:
@@ -61,7 +60,7 @@ def compute_depth(
         EverypointError: a folder, weights or a package is missing, or no depth is known at all.
     """
     backend = options.open(device)
-    if isinstance(backend, FileDepth):
+    if isinstance(options, DepthFiles):
         backend.source = source
     out_path, frame_size = Path(out_path), frames.shape[1:3]
     with atomic.mapped_npy(out_path) as allocate, atomic.mapped_npy(mask_path(out_path)) as allocate_mask:
