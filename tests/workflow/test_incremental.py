@@ -133,7 +133,7 @@ def test_a_deleted_result_is_made_again_if_it_is_a_product(workflow, result, rul
     ("result", "rules"),
     [
         ("flow/*/1of1", {"flow"}),  # restored, which leaves the model valid
-        ("frames/frames.npy", {"frames", "queries"}),
+        ("frames/frames.npy", {"frames"}),  # restored, which leaves the queries valid
         ("matches/*/matches.npz", set()),  # the model is there, which is all that the tracks read
         ("optimize/motion-model/model.pt", {"optimize"}),
     ],
