@@ -69,7 +69,7 @@ def test_an_update_is_told_once_and_frames_with_the_same_pixels_keep_the_model(w
     update(work, "frames", "report")
     run = work.finished()
     assert run.rules == ["report"]
-    assert run.output.count("`everypoint run --recompute-outdated`") == 1
+    assert run.output.count("`everypoint run --recompute-outdated`") == 2  # at the start, and in the closing summary
     (work.results / "report.html").unlink()
     assert "--recompute-outdated" not in work.finished().output
 
