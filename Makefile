@@ -46,7 +46,7 @@ test: $(STAMP) ## Run the quick tests, which cover every stage and preset.
 test-all: $(STAMP) ## Run the quick and the slow tests; ONLY=slow omits those that `make test` runs.
 	@$(BIN)/python -m pytest $(PARALLEL) $(WATCHDOG) -m "$(ONLY)"
 
-test-slurm: $(STAMP) ## Run the tests on a real SLURM: one of their own, on this machine (needs root; about ten minutes).
+test-slurm: $(STAMP) ## Run the tests on a real SLURM: one of their own, on this machine (needs root; about twenty minutes).
 	@$(BIN)/python -m tests.slurm.cluster install
 	@$(BIN)/python -m pytest tests/slurm
 
