@@ -287,8 +287,13 @@ def test_final_tracks_are_asked_for_again_when_objects_have_been_followed(visit)
 def test_an_edit_arrives_once_the_connection_is_back(visit):
     server = faked.Faked()
     page = visit(server)
-    page.route("**/document", lambda route: route.abort())
-    with page.expect_event("requestfailed", lambda request: "changes" in (request.post_data or "")):
+
+    def is_edit(request):
+        return "changes" in (request.post_data or "")
+
+    # The connection breaks while the edit is under way. After a failed poll, the page would refuse the edit.
+    page.route("**/document", lambda route: route.abort() if is_edit(route.request) else route.continue_())
+    with page.expect_event("requestfailed", is_edit):
         page.mouse.click(*at(page, 20, 24))
     page.unroute("**/document")
     page.click("#save")
