@@ -83,14 +83,6 @@ def collapse(rows: Sequence[Mapping[str, Any]]) -> str:
     return recovered
 
 
-def collapse_in(path: Path) -> str:
-    """The :func:`collapse` in a ``train.jsonl``; empty if that is missing or damaged."""
-    try:
-        return collapse(load_rows(path))
-    except (OSError, ArtifactError):
-        return ""
-
-
 def decline(rows: Sequence[Mapping[str, Any]]) -> str:
     """A sentence if a finished model is clearly worse than it has been, without a collapse; otherwise empty."""
     for fit in fits_of(rows):

@@ -8,6 +8,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
+from everypoint.config.depth import DepthFiles
 from everypoint.config.effects import changed_options, flat_options, warn_of_ignored
 from everypoint.config.legacy import RENAMED, successor
 from everypoint.config.presets import changed_preset, load_preset, preset_names
@@ -60,6 +61,12 @@ def preset_of(config: Config, name: str, source: str = "the configuration") -> P
         preset = changed_preset(preset, root, config.overrides.get(variant, {}), f"{source}: overrides.{variant}")
     warn_of_ignored(name, base, preset)
     return preset.model_copy(update={"description": preset.description or _description(config, name, base, preset)})
+
+
+def depth_folders(runs: Mapping[str, Run]) -> set[str]:
+    """The values of ``depth.folder`` from which these runs read the user's depth."""
+    priors = (getattr(run.preset, "depth", None) for run in runs.values())
+    return {depth.folder for depth in priors if isinstance(depth, DepthFiles) and depth.folder}
 
 
 def check_variants(config: Config, source: str) -> None:

@@ -7,11 +7,10 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from everypoint.config.depth import DepthFiles
 from everypoint.config.load import parse_config
 from everypoint.config.presets import former_preset
 from everypoint.config.user import Config
-from everypoint.config.variants import runs_of
+from everypoint.config.variants import depth_folders, runs_of
 from everypoint.errors import ConfigError, nearest
 from everypoint.plan.plan import Plan, expanded
 from everypoint.plan.selection import is_selection, selected_videos
@@ -39,8 +38,7 @@ def make_plan(value: Mapping[str, Any], source: str, cache: str | os.PathLike[st
         found, config = selected_videos(config)
     else:
         found = discover(*_sources(config), cache, Path(os.path.expanduser(config.results)))
-    priors = (getattr(run.preset, "depth", None) for run in runs.values())
-    found = without_priors(found, {depth.folder for depth in priors if isinstance(depth, DepthFiles) and depth.folder})
+    found = without_priors(found, depth_folders(runs))
     videos = Videos(config, {entry.name: entry for entry in found}, cache)
     if others := set(config.paint.methods or ()) - set(config.methods):
         raise ConfigError(f"{source}: paint.methods has {min(others)!r}", cure="add it to methods too")

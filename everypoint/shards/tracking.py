@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from everypoint.artifacts import atomic
+from everypoint.artifacts.fit_log import SCORES
 from everypoint.artifacts.points import load_queries, load_refill, load_roles
 from everypoint.artifacts.stored_tracks import Tracks, save_tracks
 from everypoint.artifacts.video import write_meta
@@ -31,8 +32,6 @@ from everypoint.plan.shards.tasks import Task
 from everypoint.stages import evaluate, objects, queries
 from everypoint.video.decode import STILL_FPS
 from everypoint.video.lazy import LazyFrames
-
-SCORES = ("average_jaccard", "average_pts_within_thresh", "occlusion_accuracy")
 
 
 class OpenedClip(NamedTuple):

@@ -194,9 +194,14 @@ def _result_of(job: Job) -> dict[str, Any]:
     return atomic.read_json(path) if path.name in os.listdir(path.parent) else {}  # listing refreshes NFS's cache
 
 
+def _reported(job: Job, result: Mapping[str, Any]) -> list[Finding]:
+    """The findings in a job's result, each with the job's partition."""
+    return [Finding(*row)._replace(partition=job.partition) for row in result.get("findings", ())]
+
+
 def _findings_of_cancelled(job: Job, state: str, reason: str) -> Iterator[Finding]:
     """What a job has reported before it is cancelled, and that the rest is not checked."""
-    yield from (Finding(*row)._replace(partition=job.partition) for row in _result_of(job).get("findings", ()))
+    yield from _reported(job, _result_of(job))
     when = "before it had finished" if state == "RUNNING" else f"while it waited ({reason})"
     yield Finding(
         "warning", "job", f"not checked: job {job.number} was cancelled {when}; raise --wait", "", job.partition
@@ -205,7 +210,7 @@ def _findings_of_cancelled(job: Job, state: str, reason: str) -> Iterator[Findin
 
 def _findings_of(job: Job, result: Mapping[str, Any]) -> Iterator[Finding]:
     """What a job has reported, and why it has ended early if it has."""
-    yield from (Finding(*row)._replace(partition=job.partition) for row in result.get("findings", ()))
+    yield from _reported(job, result)
     if result.get("complete"):
         return
     log = job.request.with_suffix(".log")

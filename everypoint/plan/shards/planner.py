@@ -11,10 +11,9 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from everypoint.artifacts.journal import read_records
-from everypoint.config.depth import DepthFiles
 from everypoint.config.trackers import ModelPreset
 from everypoint.config.user import Config
-from everypoint.config.variants import Run, runs_of
+from everypoint.config.variants import Run, depth_folders, runs_of
 from everypoint.dataset.clip_tables import read_tables
 from everypoint.dataset.layout import DONE, Layout, presets_in
 from everypoint.errors import ConfigError, InputError, some
@@ -82,9 +81,7 @@ def plan_shards(config: Config, source: str) -> ShardPlan:
 
 def _without_depth(clips: list[Chosen], runs: Mapping[str, Run]) -> list[Chosen]:
     """The clips that no preset reads as the depth of another one."""
-    priors = (getattr(run.preset, "depth", None) for run in runs.values())
-    folders = {depth.folder for depth in priors if isinstance(depth, DepthFiles) and depth.folder}
-    names = {entry.name for entry in without_priors([clip.entry for clip in clips], folders)}
+    names = {entry.name for entry in without_priors([clip.entry for clip in clips], depth_folders(runs))}
     return [clip for clip in clips if clip.entry.name in names]
 
 

@@ -6,7 +6,7 @@ import pytest
 import torch
 
 from everypoint.artifacts.checkpoint import Checkpoints
-from everypoint.artifacts.fit_log import collapse, collapse_in, fit_warnings
+from everypoint.artifacts.fit_log import collapse, fit_warnings, load_rows
 from everypoint.motion.training.loop import Fitting
 from everypoint.report.data import PresetReport, VideoReport
 from tests.unit.motion.inputs.long_tracks.made import exact_tracks, trained, trainer
@@ -80,7 +80,7 @@ def test_the_last_good_state_survives_a_collapse_and_a_restart(name, choice, tmp
     made = fit()
     restored = choice == "restore"
     assert "collapsed after step 5" in caplog.text
-    assert ("the state of step 5" in collapse_in(tmp_path / "train.jsonl")) == restored
+    assert ("the state of step 5" in collapse(load_rows(tmp_path / "train.jsonl"))) == restored
     assert same_state(dict(made.model.bijection.state_dict()), good) == restored
     assert (answers_error(made) < jsonl(tmp_path)[0]["error"] + 1) == restored
 
@@ -108,4 +108,4 @@ def test_a_finished_model_that_the_first_steps_ruin_has_collapsed(tmp_path):
     made = trainer("motion-model", steps=2, tracks=tracks, optimize={"learning_rate": 30})
     made.start_from(trained("motion-model", 2, tracks=tracks))
     Fitting(made, Checkpoints(tmp_path / "checkpoints", "f")).train()
-    assert "The model is the state of step 0" in collapse_in(tmp_path / "train.jsonl")
+    assert "The model is the state of step 0" in collapse(load_rows(tmp_path / "train.jsonl"))
