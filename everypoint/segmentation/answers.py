@@ -9,13 +9,13 @@ from everypoint.flow.warps import resized
 from everypoint.segmentation.sam2 import Answer, Features, Sam2
 
 POSSIBLE = -2.0  # logit from which a pixel may still belong to a clicked thing
-STABLE = 0.8  # SAM's stability score, the area above a logit of 1 over that above -1, from which a mask is one thing
+STABLE = 0.8  # minimum of SAM's stability score (the area above a logit of 1 over that above -1) for one object
 HAZY = 0.5  # the score below which it has no clear outline
 BACKDROP = 0.75  # share of the image's border that a thing covers at most, and of its area that a hazy one's box does
 
 
 def of_click(sam: Sam2, image: Features, click: np.ndarray, choice: int) -> Answer:
-    """One of the three answers to a first click, from the largest. Choice 0 is the whole thing, but no backdrop."""
+    """SAM's mask number ``choice`` for a first click, by falling area. 0 is the whole object, never a backdrop."""
     found = sorted(sam.decode(image, click), key=_area, reverse=True)  # it rates a whole car below its door
     if choice:
         return found[choice]
@@ -24,7 +24,7 @@ def of_click(sam: Sam2, image: Features, click: np.ndarray, choice: int) -> Answ
 
 
 def best_answer(sam: Sam2, image: Features, points: np.ndarray, prior: np.ndarray | None) -> Answer:
-    """The answer that is rated best, and fills the box if there is one."""
+    """SAM's mask with the highest predicted quality. For a box prompt, its overlap with the box counts too."""
 
     def score(answer: Answer) -> float:
         if points[0, 2] != 2:
@@ -46,7 +46,7 @@ def is_backdrop(answer: Answer) -> bool:
 
 
 def _completed(sam: Sam2, image: Features, clicked: Answer) -> Answer:
-    """A click's mask fades far from the click. A box around all that it may cover gives the rest of the thing."""
+    """Extend a click's mask, which fades far from the click, by prompting again with a box around its component."""
     islands = cv2.connectedComponents((clicked.logits > POSSIBLE).view(np.uint8))[1]
     whole = max(sam.decode(image, _box(islands == islands.flat[clicked.logits.argmax()])), key=_area)
     if _area(whole, 1) <= STABLE * _area(whole, -1) or is_backdrop(whole):

@@ -10,7 +10,7 @@ from everypoint.flow.warps import Warp, resized, steps
 from everypoint.segmentation.views import View
 
 CELLS = 320**2  # of the grid on which flows are computed
-CYCLE, CHANGE = 2.0, 20.0  # cells by which flows miss their way back, and levels of colour along them, that halve trust
+CYCLE, CHANGE = 2.0, 20.0  # the cycle error in cells, and the colour change in levels, that halve the trust
 
 
 class Stretch:
@@ -46,7 +46,7 @@ class Stretch:
         return self._view.cuts_off(logits) or self._change[logits > 0].sum() > CHANGE * np.count_nonzero(logits > 0)
 
     def between(self, last: np.ndarray) -> Iterator[np.ndarray]:
-        """The masks of the inner frames, given that of the last. The nearer and the better followed one counts more."""
+        """Interpolate the masks of the inner frames from both key frames, weighted by distance and flow reliability."""
         gap, behind = len(self._back), [self._start(last)]
         for step in self._back[:0:-1]:
             behind.append(_pulled(behind[-1], *step))
@@ -59,7 +59,7 @@ class Stretch:
         return resized(np.ascontiguousarray(self._view.cut(image)), self._grid)
 
     def _start(self, mask: np.ndarray) -> np.ndarray:
-        """What is carried, [h, w, 3]: the logits, and the sums of both errors along the way."""
+        """The initial state [h, w, 3]: the mask's logits, and zeros for the accumulated cycle and colour errors."""
         return np.pad(self._small(mask)[..., None], ((0, 0), (0, 0), (0, 2)))
 
 
@@ -70,11 +70,12 @@ def grid_of(view: View) -> tuple[int, int]:
 
 
 def trust_in(errors: np.ndarray) -> np.ndarray:
-    """How well each pixel [h, w] was followed, 0 to 1, given the errors [h, w, 2] of its flows."""
+    """The reliability [h, w], 0 to 1, of flows with these cycle and colour errors [h, w, 2]."""
     return 1e-4 + 1 / (1 + (errors[..., 0] / CYCLE) ** 2) / (1 + (errors[..., 1] / CHANGE) ** 2)
 
 
 def _pulled(carried: np.ndarray, warp: Warp, errors: np.ndarray) -> np.ndarray:
+    """Warp a carried state to the next frame, and accumulate the errors of this step."""
     moved = warp.pull(carried)
     moved[..., 1:] += errors
     return moved

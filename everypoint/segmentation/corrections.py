@@ -30,7 +30,7 @@ DAB = 0.02  # radius that a click changes if the network offers nothing, over th
 CROPS = 3  # that are tried at most, while an added part reaches the edge of the one before
 
 
-class _Offer(NamedTuple):
+class _Candidate(NamedTuple):
     """A mask in which a click has changed one part."""
 
     mask: np.ndarray
@@ -60,7 +60,7 @@ def corrected(
 
 
 def _view(mask: np.ndarray, click: Click) -> View:
-    """The crop around a mask and a click. Instead of a large one the whole frame, which is often encoded already."""
+    """The crop around a mask and a click. If it is large, use the whole frame, whose encoding is often cached."""
     both = mask > 0
     both[click.pixel(mask.shape)] = True
     view = View.around(both)
@@ -68,10 +68,13 @@ def _view(mask: np.ndarray, click: Click) -> View:
 
 
 def _clicked(sam: Sam2, frame: np.ndarray, view: View, mask: np.ndarray, click: Click, kept: list[Click]) -> np.ndarray:
-    """The mask with all parts changed that have the click near their middle; else with the smallest part."""
+    """Apply a click: change all proposed components that have it near their centre, or else the smallest one.
 
-    def offers(proposals: list[np.ndarray]) -> list[_Offer]:
-        found = [_offer(mask, one, click) for one in proposals if click.holds(one)]
+    Proposals that contradict the ``kept`` clicks are ignored. If none is left, a small disc changes.
+    """
+
+    def offers(proposals: list[np.ndarray]) -> list[_Candidate]:
+        found = [_candidate(mask, one, click) for one in proposals if click.holds(one)]
         return [offer for offer in found if all(one.holds(offer.mask) for one in kept)]
 
     likely, possible = map(offers, _proposals(sam, frame, view, mask, click, kept))
@@ -88,7 +91,7 @@ def _clicked(sam: Sam2, frame: np.ndarray, view: View, mask: np.ndarray, click: 
 def _proposals(
     sam: Sam2, frame: np.ndarray, view: View, mask: np.ndarray, click: Click, kept: list[Click]
 ) -> tuple[list[np.ndarray], list[np.ndarray]]:
-    """Likely and merely possible masks: the object with the click, and the things that the click selects by itself."""
+    """SAM's likely and fallback masks for a click, prompted with the current mask and with the click alone."""
     image = sam.recall(sam.encode(view.cut(frame), keep=True), [])
     things = sam.decode(image, view.within(np.array([[click.x, click.y, 1]])))
     points = view.within(np.array([*_support(mask, click), *kept, click]))
@@ -117,8 +120,8 @@ def _support(mask: np.ndarray, click: Click) -> list[Click]:
     return points
 
 
-def _offer(mask: np.ndarray, proposed: np.ndarray, click: Click) -> _Offer:
-    """The mask with that difference of another which has the click, without the slivers that run on along its edge."""
+def _candidate(mask: np.ndarray, proposed: np.ndarray, click: Click) -> _Candidate:
+    """Apply the connected component of the difference to ``proposed`` that contains the click, without slivers."""
     at = click.pixel(mask.shape)
     differs = ((proposed > 0) == click.inside) & ((mask > 0) != click.inside)
     thick = cv2.morphologyEx(differs.view(np.uint8), cv2.MORPH_OPEN, disc(1))
@@ -126,4 +129,4 @@ def _offer(mask: np.ndarray, proposed: np.ndarray, click: Click) -> _Offer:
     part = parts == parts[at]
     depth = depth_of(part)
     changed = with_part(mask, proposed, part, DAB * area_of(mask) ** 0.5, adds=click.inside)
-    return _Offer(changed, area_of(part), bool(depth[at] >= CENTRAL * depth.max()))
+    return _Candidate(changed, area_of(part), bool(depth[at] >= CENTRAL * depth.max()))

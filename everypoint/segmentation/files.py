@@ -72,7 +72,7 @@ def export_objects(objects: ObjectMasks, path: Path, kind: str | None, frames: I
 def save_objects(
     objects: ObjectMasks, folder: Path, frames: Callable[[], Iterator[np.ndarray]], cutouts: bool, videos: Sequence[str]
 ) -> None:
-    """Write all results, and delete outdated ones. Nothing is written if another's file is in the way."""
+    """Write all results, and delete outdated ones. Nothing is written if a user's file would be overwritten."""
     if unknown := [kind for kind in videos if kind not in VIDEOS]:
         raise InputError(f"{unknown[0]!r} is no format for a video with alpha", cure="choose prores or webm")
     mattes = _matte_folders(objects, folder) if cutouts else {}
@@ -118,7 +118,7 @@ def _write_table(objects: ObjectMasks, path: Path) -> None:
 
 
 def _boxes(objects: ObjectMasks, frames: Iterable[object]) -> BoxWriter:
-    """The masks of all frames. Going through ``frames`` tells the progress."""
+    """Collect all masks in a box writer. ``frames`` is iterated only to report progress."""
     boxes = BoxWriter(objects.names, objects.meta, _entry(objects))
     for t, _ in enumerate(frames):
         for number in objects.names:

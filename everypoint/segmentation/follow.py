@@ -27,14 +27,14 @@ Ways = dict[tuple[str, str, range, str], list[bytes]]  # masks from a prompt on,
 
 
 def reusable(ways: Ways, marked: Iterable[Marked], meta: VideoMeta) -> Ways:
-    """Those ways that still start at an anchor of one of these objects."""
+    """The cached sweeps whose prompts are still anchors of one of these objects."""
     histories = [History(one, meta) for one in marked]
     anchors = {history.digest(t) for history in histories for t in history.anchors}
     return {key: way for key, way in list(ways.items()) if anchors.issuperset(key[:2])}
 
 
 class Follower:
-    """One object. ``ways`` keeps what another follower of the same video can reuse after a new anchor."""
+    """Computes one object's masks. ``ways`` caches its sweeps, so that a new anchor recomputes only some."""
 
     def __init__(
         self, sam: Sam2, frames: np.ndarray, meta: VideoMeta, marked: Marked, ways: Ways | None = None
@@ -66,7 +66,7 @@ class Follower:
             yield from self._correct(masks, step) if step else self._follow(masks)
 
     def _follow(self, masks: list[bytes]) -> Iterator[int]:
-        """Each frame follows the nearest anchor in its span, or the one beyond where that has lost the object."""
+        """Write each frame's mask from the nearest anchor, or from the anchor on its other side if that one lost it."""
 
         def write(found: Iterable[tuple[int, bytes]]) -> Iterator[int]:
             for t, masks[t] in found:
@@ -87,7 +87,7 @@ class Follower:
                 yield from write(self._way(outer))
 
     def _way(self, times: range) -> Iterator[tuple[int, bytes]]:
-        """The frames after the prompted one that ``times`` starts with, in either direction, and their packed masks."""
+        """Yield (frame, packed mask) for ``times[1:]``, swept from the anchor ``times[0]``. The masks are cached."""
         first, own = map(self._history.digest, (self._first, times[0]))
         points, _, drawn = self._history.prompt(times[0])
         ended = drawn is not None and not drawn.any() and not len(points) and not self._history.anchors[times[0]]
@@ -121,7 +121,7 @@ class Follower:
         return corrected(self._sam, self._frames[t], self._selected(t), self._history.clicks(t, step))
 
     def _started(self, t: int) -> Start:
-        """An anchor with its clicks. A small object that was only clicked gets a finer edge from its crop."""
+        """An anchor's mask with its clicks applied. A small clicked object is segmented again in a crop."""
         points, mask = self._history.prompt(t).points, self._selected(t)
         view, image = View.around(mask), self._frames[t]
         if len(points) and points[0, 2] < 2 and 2 * view.width * view.height < mask.size:
@@ -135,7 +135,7 @@ class Follower:
         return start_from(self._sam, image, corrected(self._sam, image, mask, self._history.anchors[t]))
 
     def _sweeps(self, times: range) -> Iterator[np.ndarray]:
-        """The masks of :meth:`_way`. The things in a drawn mask are followed side by side, each in its own crop."""
+        """Compute the masks of :meth:`_way`. Separate things in a drawn mask are swept each in its own crop."""
         groups, image = [[self._start(t) for t in dict.fromkeys((self._first, times[0]))]], self._frames[times[0]]
         _, _, drawn = self._marked.prompts[times[0]]
         if drawn is not None and len(pieces := instances(self._sam, image, groups[0][-1].mask)) > 1:
@@ -150,7 +150,7 @@ class Follower:
         return corrected(self._sam, self._frames[t], mask, clicks, self._history.clicks(t, step - 1))
 
     def _correct(self, masks: list[bytes], step: int) -> Iterator[int]:
-        """Change a correction's frame, and both ways from it for as long as that makes a difference.
+        """Apply a correction to its frame, and spread it in both directions until it makes no difference.
 
         Frames with earlier marks keep their masks. If such a mark contradicts the change, so do the frames that are
         nearer to it.

@@ -26,17 +26,17 @@ class Guides:
         self._least = MIN_FIT * (self._fit(t, mask) if t in boxes else 1)  # boxes may be loose, or a part removed
 
     def steps(self, times: range, most: int) -> int:
-        """The frames from ``times[0]`` to the next key frame, which has a box if one is within reach."""
+        """The number of frames to the next key frame: at most ``most``, and fewer if that frame then has a box."""
         return next((step for step in range(most, most // 2, -1) if times[step] in self._boxes), most)
 
     def expected(self, t: int, mask: np.ndarray) -> np.ndarray:
-        """Where to look for the object: at this mask, or in the box that contradicts it."""
+        """Where to look for the object in frame t: in ``mask``, or in the detector's box if the two disagree."""
         return self._filled(t) if self.contradicts(t, mask) else mask
 
     def corrected(
         self, sam: Sam2, image: Features, view: View, t: int, answer: Answer, mask: np.ndarray
     ) -> tuple[Answer, np.ndarray]:
-        """A key frame's answer and mask, or those of the box that contradicts them. ``image`` shows ``view``."""
+        """If a key frame's mask disagrees with the detector's box, prompt with the box. ``image`` shows ``view``."""
         if not self.contradicts(t, mask):
             return answer, mask
         boxed = best_answer(sam, sam.recall(image, []), view.within(self._boxes[t]), None)
@@ -48,6 +48,7 @@ class Guides:
         return t in self._boxes and self._fit(t, mask) < self._least
 
     def _fit(self, t: int, mask: np.ndarray) -> float:
+        """The intersection over union of a mask's bounding box and the detector's box in frame t."""
         left, top, width, height = cv2.boundingRect((mask > 0).view(np.uint8))
         return overlap(self._rectangle(left, top, left + width, top + height), self._filled(t))
 

@@ -51,7 +51,7 @@ class History:
         self.corrections: list[Correction] = []
         clicked, anchored, corrected = {t for t, *_ in marked.clicks}, set(), set()
         for t in marked.prompts:
-            if t not in clicked or self.span(t) not in anchored or _outlines(marked.prompts[t]):
+            if t not in clicked or self.span(t) not in anchored or _has_box_or_mask(marked.prompts[t]):
                 self.anchors[t] = []
                 anchored.add(self.span(t))
         for t, x, y, inside in marked.clicks:
@@ -65,18 +65,18 @@ class History:
                 corrected.add(self.span(t))
 
     def span(self, t: int) -> range:
-        """That of a marked frame."""
+        """The range of frames in which the object is followed, among ``spans``, that contains frame t."""
         return next(span for span in self.spans if t in span)
 
     def prompt(self, t: int) -> Prompt:
         """What an anchor starts from: its box or drawn mask, else its first click inside."""
         prompt = self._marked.prompts[t]
-        if _outlines(prompt):
+        if _has_box_or_mask(prompt):
             return prompt._replace(points=prompt.points[prompt.points[:, 2] > 1])
         return prompt._replace(points=prompt.points[:1])
 
     def clicks(self, t: int, step: int) -> list[Click]:
-        """Those in frame t up to a step."""
+        """The clicks in frame t: those of its anchor, and those of the first ``step`` corrections."""
         later = (click for one in self.corrections[:step] if one.t == t for click in one.clicks)
         return [*self.anchors.get(t, []), *later]
 
@@ -85,11 +85,11 @@ class History:
         return bool(self.clicks(t, step)) or (t in self.anchors and t not in self._marked.guides)
 
     def digest(self, t: int) -> str:
-        """What tells an anchor from all others."""
+        """A hash of the anchor in frame t, for use as a cache key."""
         return fingerprint_of([digest(t, self.prompt(t)), self.anchors[t]])
 
     def digests(self) -> list[str]:
-        """The same for the masks after each step."""
+        """One cache key per step, which covers the anchors and all corrections up to that step."""
         spans = [(span.start, span.stop) for span in self.spans]
         found = [fingerprint_of([*map(self.digest, self.anchors), spans, self._marked.guides_digest])]
         for correction in self.corrections:
@@ -97,5 +97,5 @@ class History:
         return found
 
 
-def _outlines(prompt: Prompt) -> bool:
+def _has_box_or_mask(prompt: Prompt) -> bool:
     return prompt.drawn is not None or bool(prompt.points[0, 2] == 2)

@@ -49,11 +49,11 @@ class ObjectMasks(Sequence[np.ndarray]):
         return self._logits(name, t, self.meta.original_size) > 0
 
     def matte(self, name: str | int, t: int) -> np.ndarray:
-        """Its opacity uint8 [H, W], which differs from the mask only along its edge."""
+        """One object's alpha matte uint8 [H, W] in frame t. It differs from the mask only along its edge."""
         return self._matte(name, t, self._frames[t])
 
     def mattes(self, t: int, frame: np.ndarray) -> dict[int, np.ndarray]:
-        """Those of all objects by number, for an image of frame t at any size."""
+        """The alpha mattes of all objects by number, for an image of frame t at any size."""
         return {number: self._matte(number, t, frame) for number in self.names}
 
     def cutout(self, t: int, frame: np.ndarray | None = None) -> np.ndarray:

@@ -65,6 +65,7 @@ def _box(mask: np.ndarray, margin: int) -> tuple[slice, slice]:
 
 
 def _opacity(logits: np.ndarray, image: np.ndarray, band: int) -> np.ndarray:
+    """Solve closed-form matting for the pixels within ``band`` px of the mask's edge. Returns alpha [H, W]."""
     alpha = (logits > 0).astype(np.float32)
     unknown = np.nonzero(~_core(logits, band) & ~_core(-logits, band))
     matrix, pull = laplacian(image, alpha, unknown)
@@ -146,7 +147,7 @@ def _add_windows(
 
 
 def _solved(matrix: sparse.csr_array, weight: float, right: np.ndarray, x: np.ndarray) -> np.ndarray:
-    """Conjugate gradients for ``matrix @ x + weight * x = right``. The sums of scipy's depend on the threads."""
+    """Solve ``matrix @ x + weight * x = right`` by conjugate gradients. SciPy's result depends on the threads."""
     diagonal, residual = matrix.diagonal() + weight, right - matrix @ x - weight * x
     direction, before = np.zeros_like(x), 1.0
     for _ in range(ITERATIONS):

@@ -57,7 +57,7 @@ class Objects(ObjectMasks):
         return replace(tracks, objects=np.array([self.names.get(number, "") for number in numbers], np.str_))
 
     def hold(self, tracks: Found) -> Found:
-        """The tracks of :meth:`label`, whose occluded points stay with their objects."""
+        """Label tracks as :meth:`label` does, and move occluded points that stray back to their object."""
         tracks, scale = self.label(tracks), np.tile(np.divide(self.meta.original_size, self.meta.size)[::-1], 2)
         xy = tracks.xy.copy()
         for number, name in self.names.items():

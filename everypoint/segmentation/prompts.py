@@ -52,7 +52,7 @@ class Marked(NamedTuple):
 
     @property
     def guides_digest(self) -> str:
-        """What tells its guides from all others; empty if it has none."""
+        """A hash of the detector's boxes, for use as a cache key; empty if there are none."""
         return fingerprint_of([[t, box.round(6).tolist()] for t, box in self.guides.items()]) if self.guides else ""
 
     def spans(self, meta: VideoMeta) -> list[range]:
@@ -99,7 +99,7 @@ def objects_of(marks: Sequence[Mark], drawn: Mapping[int, np.ndarray], meta: Vid
 
 
 def _with_marks(drawn: Marked, marks: Sequence[Mark], meta: VideoMeta, used: range) -> Marked:
-    """An object that has only its drawn masks so far, with its marks in the frames that are ``used``."""
+    """Add the marks in the ``used`` frames to an object that has only its drawn masks so far."""
     prompts = dict(drawn.prompts)
     shapes: dict[int, str] = {}
     clicks = []
@@ -126,7 +126,7 @@ def _with_marks(drawn: Marked, marks: Sequence[Mark], meta: VideoMeta, used: ran
 
 
 def _guided(marked: Marked, meta: VideoMeta) -> Marked:
-    """The same object with a detector's boxes as guides. One box per span stays a prompt.
+    """If the boxes are as dense as a detector's, turn them into guides. One box per span stays a prompt.
 
     That is the first of at least the median size, because an object that comes into view shows only a part at first.
     """
@@ -185,7 +185,7 @@ def _with_mark(prompt: Prompt, mark: Mark, meta: VideoMeta) -> Prompt:
 
 
 def digest(t: int, prompt: Prompt) -> str:
-    """What tells a prompt from all others."""
+    """A hash of a prompt and its frame, for use as a cache key."""
     drawn = None if prompt.drawn is None else hashlib.sha256(np.packbits(prompt.drawn).tobytes()).hexdigest()
     return fingerprint_of([t, prompt.points.round(6).tolist(), prompt.answer, drawn])
 

@@ -100,7 +100,7 @@ class Sam2(Pretrained):
 
     @torch.no_grad()
     def recall(self, image: Features, prompted: Sequence[Memory], recent: Sequence[Memory] = ()) -> Features:
-        """The features given the memories of prompted frames, and of the key frames since then, the latest first."""
+        """Condition an image's features on the memories of prompted frames and of ``recent`` ones, latest first."""
         net, recent, (*fine, coarse) = self.network, list(recent)[:POINTERS], image.maps
         if not prompted:
             return image._replace(maps=[*fine, coarse + net.no_memory_embedding.view(1, -1, 1, 1)])
@@ -150,7 +150,7 @@ class Sam2(Pretrained):
 
     @torch.no_grad()
     def remember(self, image: Features, logits: np.ndarray, answer: Answer | None = None) -> Memory:
-        """The memory of an image of :meth:`encode` with a mask [h, w]: a prompted one, or one made of an ``answer``."""
+        """Run the memory encoder on an encoded image and its mask [h, w], which is a prompt unless ``answer`` is set."""
         net, mask = self.network, self._tensor(resized(logits, (self.options.size,) * 2))[None, None]
         mask = mask.sigmoid() if answer else (mask > 0).to(mask.dtype)
         answer = answer or max(self.decode(image, prior=net.mask_downsample(mask)), key=lambda one: one.quality)
@@ -164,7 +164,7 @@ class Sam2(Pretrained):
 
 
 def configuration(size: int, folder: Path) -> Any:
-    """That of transformers for inputs of ``size``: SAM 2.1 tiny, or the encoder in the folder's ``config.json``."""
+    """The ``Sam2VideoConfig`` for inputs of ``size``: SAM 2.1 tiny, or the encoder in ``folder/config.json``."""
     path, config = folder / "config.json", require("transformers", USER).Sam2VideoConfig
     given = (atomic.read_json(path) if path.is_file() else {}).get("vision_config", {}).get("backbone_config", {})
     encoder = {key: given[key] for key in ENCODER if key in given} | {"model_type": "sam2_hiera_det_model"}

@@ -70,7 +70,7 @@ def each_mask(
 
 
 def _resumed(names: Sequence[str], folders: Sequence[Path]) -> tuple[int, list[bytes]] | None:
-    """How many steps are done, and the masks after them."""
+    """The latest cached step: how many steps are done, and the masks after them; None if none is cached."""
     for done in range(len(names), 0, -1):
         if masks := kept_masks(*(folder / names[done - 1] for folder in folders)):
             return done, masks

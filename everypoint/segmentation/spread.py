@@ -15,7 +15,7 @@ GROWTH = 2.0  # factor on its largest area so far that a removed part can reach 
 
 
 class Change:
-    """The pixels that a correction ``adds`` to a mask, or else removes, on their way in one direction of time."""
+    """The region that a correction ``adds`` to a mask, or else removes, tracked from frame to frame."""
 
     def __init__(self, before: np.ndarray, after: np.ndarray, *, adds: bool) -> None:
         self._adds = adds
@@ -31,7 +31,7 @@ class Change:
         return self._faded < PATIENCE_FRAMES
 
     def applied(self, shown: np.ndarray, proposed: np.ndarray) -> np.ndarray:
-        """The next frame's mask with those differences of the ``proposed`` one that continue this change."""
+        """Advance one frame: change ``shown`` by those components of its difference to ``proposed`` near the region."""
         centre = _centre(proposed if self._adds else shown)
         shift = np.column_stack([np.eye(2), centre - self._centre])
         expected = self._part | cv2.warpAffine(self._part, shift, shown.shape[::-1], flags=cv2.INTER_NEAREST)
@@ -55,7 +55,7 @@ class Change:
 
 
 def without(mask: np.ndarray, thing: np.ndarray) -> np.ndarray:
-    """A mask less another, and less the outline that would stay where their edges differ."""
+    """Subtract ``thing`` from a mask, and remove the thin outline that stays where their edges differ."""
     return cv2.morphologyEx(np.minimum(mask, -thing), cv2.MORPH_OPEN, disc(2 * SLIVER * area_of(thing) ** 0.5))
 
 

@@ -63,6 +63,7 @@ def _aligned(image: np.ndarray, mask: np.ndarray) -> _Frame:
 
 
 def _mask_of(inside: np.ndarray, frame: _Frame) -> np.ndarray:
+    """Convert averaged coverage [H, W] to logits, after restoring the thin parts that averaging has faded."""
     thin = cv2.morphologyEx(inside, cv2.MORPH_TOPHAT, np.ones((THIN_PX, THIN_PX)))
     thin = np.minimum(thin, frame.inside)  # else the speck of a neighbouring frame would appear in this one
     return logits_of(cv2.GaussianBlur(np.minimum(inside + THIN_GAIN * thin, 1), (0, 0), BLUR_PX))

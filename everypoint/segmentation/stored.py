@@ -1,4 +1,4 @@
-"""Masks on disk. Each object has a file, named by all that it depends on, so it outlasts changes of others."""
+"""The cache of masks on disk. Each object has its own file, named by a hash of all that its masks depend on."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def file_of(marked: Marked, meta: VideoMeta, options: Segmentation) -> str:
 
 
 def files_of(marked: Marked, meta: VideoMeta, options: Segmentation) -> list[str]:
-    """Those for its masks after each step of its :class:`History`."""
+    """The names of the cache files with an object's masks, one per step of its :class:`History`."""
     video = [meta.source_hash, meta.start, meta.stride, meta.frames, meta.size, meta.cuts]
     shared = [VERSION, video, options.model_dump(exclude={"cutouts", "videos"})]
     return [fingerprint_of([*shared, step])[:16] + ".npz" for step in History(marked, meta).digests()]
@@ -38,13 +38,13 @@ def save_masks(path: Path, masks: Sequence[bytes]) -> None:
 
 
 def load_masks(path: Path) -> list[bytes]:
-    """Read them; raises :class:`ArtifactError` if the file is missing or damaged."""
+    """Read the packed masks of one object; raises :class:`ArtifactError` if the file is missing or damaged."""
     stored = atomic.load_npz(path)
     return [part.tobytes() for part in np.split(stored["data"], stored["ends"][:-1])]
 
 
 def kept_masks(*paths: Path) -> list[bytes] | None:
-    """Those of the first of these files that can be read."""
+    """The packed masks in the first of these files that can be read; None if none can."""
     for path in paths:
         with contextlib.suppress(ArtifactError):
             return load_masks(path)

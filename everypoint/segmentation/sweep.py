@@ -32,7 +32,7 @@ class Start(NamedTuple):
 
 
 def start_from(sam: Sam2, image: np.ndarray, mask: np.ndarray) -> Start:
-    """A frame uint8 [H, W, 3] with a known mask. It is encoded only if a sweep needs it."""
+    """The start of a sweep from a frame uint8 [H, W, 3] and its mask. The frame is encoded only on demand."""
 
     def memory(crop: View) -> Memory:
         return sam.remember(sam.encode(crop.cut(image), keep=True), crop.cut(mask))
@@ -41,9 +41,9 @@ def start_from(sam: Sam2, image: np.ndarray, mask: np.ndarray) -> Start:
 
 
 def sweep(sam: Sam2, frames: np.ndarray, times: range, starts: list[Start], guides: Guides) -> Iterator[np.ndarray]:
-    """The masks after ``times[0]``, the frame of the last of ``starts``.
+    """Yield the masks of ``times[1:]``. The last of ``starts`` is the mask of ``times[0]``.
 
-    The more a mask has changed against the flows, the sooner comes a key frame.
+    The more SAM's mask differs from the one that the flows have carried, the sooner the next key frame comes.
     """
     most = sam.options.max_gap
     (mask, view, _), starts = starts[-1], [start for start in starts if start.mask.max() > 0]
@@ -84,7 +84,7 @@ def pasted(view: View, answer: Answer) -> np.ndarray:
 
 
 def _reconciled(answers: list[Answer], view: View, carried: np.ndarray, trust: np.ndarray) -> tuple[Answer, np.ndarray]:
-    """The answer that is rated well and agrees with the carried mask, and its mask with the parts that it drops.
+    """Choose SAM's answer by its quality and its agreement with the carried mask, and restore parts that it lost.
 
     A part stays if the carried mask has it, and either another answer has it too or the flows have followed it well.
     """

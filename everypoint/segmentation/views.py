@@ -52,7 +52,7 @@ class View(NamedTuple):
         return cls(left, top, int(sides[0]), int(sides[1]), frame)
 
     def cut(self, image: np.ndarray) -> np.ndarray:
-        """Its part of an image [H, W, ...]."""
+        """Crop an image [H, W, ...] to this rectangle, without a copy."""
         return image[self.top : self.top + self.height, self.left : self.left + self.width]
 
     def paste(self, logits: np.ndarray) -> np.ndarray:
@@ -68,13 +68,13 @@ class View(NamedTuple):
         return any(room and (edge > 0).any() for room, edge in zip(inner, edges, strict=True))
 
     def within(self, points: np.ndarray) -> np.ndarray:
-        """Rows (x, y, label) in widths and heights of the view, from those of the frame."""
+        """Convert rows (x, y, label) from coordinates normalised by the frame to those normalised by the view."""
         xy = (points[:, :2] * self.frame[::-1] - (self.left, self.top)) / (self.width, self.height)
         return np.column_stack([xy, points[:, 2]])
 
 
 def logits_of(inside: np.ndarray) -> np.ndarray:
-    """The mask of a share [H, W] of each pixel, or of bools."""
+    """Convert coverage [H, W] from 0 to 1, or bools, to logits."""
     return (2 * CERTAIN * inside - CERTAIN).astype(np.float32)
 
 
@@ -89,18 +89,18 @@ def disc(radius: float) -> np.ndarray:
 
 
 def with_part(mask: np.ndarray, other: np.ndarray, part: np.ndarray, margin: float, *, adds: bool) -> np.ndarray:
-    """A mask with what another ``adds`` to it, or else removes, within ``margin`` px of the pixels of ``part``."""
+    """Take the union (``adds``) or intersection of two masks, but only within ``margin`` px of ``part``."""
     near = cv2.dilate(part.view(np.uint8), disc(max(margin, 2)))
     return np.where(near, np.maximum(mask, other) if adds else np.minimum(mask, other), mask)
 
 
 def depth_of(inside: np.ndarray) -> np.ndarray:
-    """How far pixels bool [H, W] are from the nearest one outside."""
+    """The distance transform of bool [H, W]: px to the nearest false pixel or to the border."""
     return cv2.distanceTransform(np.pad(inside.view(np.uint8), 1), cv2.DIST_L2, 5)[1:-1, 1:-1]
 
 
 def without_crumbs(before: np.ndarray, after: np.ndarray) -> np.ndarray:
-    """A mask from which a part was removed, without the small, thin islands beside it. Each would take a click."""
+    """Remove from ``after`` the small, thin components that are left beside the part removed from ``before``."""
     left, speck = after > 0, SPECK * max(after.shape)
     removed = (before > 0) & ~left
     if not removed.any():
@@ -121,7 +121,7 @@ def overlap(one: np.ndarray, other: np.ndarray) -> float:
 
 
 def packed(mask: np.ndarray) -> bytes:
-    """A mask in a few kilobytes, with 256 levels; an empty one in none."""
+    """Quantise a mask to 256 levels and compress it. An empty mask gives empty bytes."""
     return (
         zlib.compress(((mask + CERTAIN) * (127.5 / CERTAIN) + 0.499).astype(np.uint8).data) if mask.max() > 0 else b""
     )

@@ -20,7 +20,7 @@ from everypoint.viewer.opened import Opened
 
 
 def saved_data(video: Opened) -> dict[str, Any]:
-    """The saved points, the ids that are taken, and those that presets have tracked."""
+    """The JSON of the saved points, the ids in use, the points that presets have tracked, and the cached view."""
     with warnings() as notes:
         labels = video.work.points.labels()
         saved = video.work.points.marked(labels) if labels else []
@@ -32,7 +32,7 @@ def saved_data(video: Opened) -> dict[str, Any]:
 
 
 def carried_data(video: Opened) -> dict[str, Any]:
-    """The saved points without a place in these frames, followed into them; and a sentence about that."""
+    """The JSON of the saved points that have no label in this range of frames, after tracking them into it."""
     labels, meta = video.work.points.labels(), video.meta
     if labels is None or video.video.entry is None:
         return {"points": [], "note": ""}
@@ -51,7 +51,7 @@ def carried_data(video: Opened) -> dict[str, Any]:
 
 
 def opened_data(video: Opened, name: str, content: bytes) -> dict[str, Any]:
-    """The points in a file that the page has sent, and what was noticed about it."""
+    """Parse an uploaded file of labels, and return its points and the reader's warnings as JSON."""
     file = Path(shown(PureWindowsPath(name).name).replace("\\", "")[-100:])
     if not is_labels(file):
         raise InputError(f"{file} cannot be opened", cure="choose a CSV table, or an .slp file of SLEAP")

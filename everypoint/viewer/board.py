@@ -1,4 +1,4 @@
-"""What is known so far of the tracks that people ask for, frame by frame. Several threads write and read it."""
+"""A thread-safe cache of the viewer's tracks, which fill up frame by frame."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from everypoint.live import LiveTracks, Rank
 from everypoint.points.queries_csv import Place
 from everypoint.track_arrays import TracksWithError, concatenate_tracks, cut
 
-MEMORY = 300e6  # bytes of tracks, from which on those that nobody has asked for lately are dropped
+MEMORY = 300e6  # bytes of tracks, above which the least recently used ones are evicted
 PER_FRAME = 18  # bytes
 
 
@@ -27,7 +27,7 @@ class Piece(NamedTuple):
 
 
 def changed_since(track: LiveTracks, change: int) -> list[Piece]:
-    """What has changed of one track since so many changes, in pieces that are final or not."""
+    """The frames of a track that changed after its first ``change`` updates, as final or provisional pieces."""
     changed, final = np.zeros(len(track.rank), bool), track.final
     for frames in track.changes[change:]:
         changed[frames.start : frames.stop] = True
@@ -39,13 +39,13 @@ def changed_since(track: LiveTracks, change: int) -> list[Piece]:
 
 
 def runs(known: np.ndarray) -> list[tuple[int, int]]:
-    """The first and last + 1 of all frames in a row that are known, bool [F]."""
+    """The ranges [start, stop) of consecutive true values in bool [F]."""
     edges = np.flatnonzero(np.diff(np.pad(known, 1).astype(np.int8)))
     return [(int(first), int(last)) for first, last in edges.reshape(-1, 2)]
 
 
 def key_of(places: Sequence[Place]) -> str:
-    """What a track depends on: equal places give equal tracks, whatever the point is called."""
+    """The cache key of a track: its query and corrections as JSON, without the point's name."""
     return json.dumps([[place.t, place.x, place.y, place.visible] for place in places])
 
 
@@ -68,7 +68,7 @@ class Board:
         self._found: dict[str, LiveTracks] = {}  # in the order of their last use
 
     def found(self, key: str) -> LiveTracks:
-        """The track [T, 1] with this key. Hold ``changed`` while you read or write it."""
+        """Get or create the track [T, 1] with this key. Hold ``changed`` while you read or write it."""
         found = self._found.pop(key, None) or LiveTracks((self.frames, 1), given_by(key))
         self._found[key] = found
         if PER_FRAME * self.frames * len(self._found) > MEMORY and len(self._found) > 1:

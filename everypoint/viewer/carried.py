@@ -1,4 +1,4 @@
-"""Saved points that have no place in the frames on screen go on from the nearest frame in which they are known."""
+"""Tracks saved points into the open range of frames if they have no label in it."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def keep_saved(file: Path, frames: np.ndarray, xy: np.ndarray, places: dict[str,
 
 
 def with_kept(file: Path, saved: dict[str, list[Place]], meta: VideoMeta) -> dict[str, Place]:
-    """Of each point the known place that is nearest to the frames in use: a saved one, or one of its kept track."""
+    """For each point, the saved label or cached track position that is nearest in time to the frames in use."""
     known = {name: [place for place in places if place.visible] for name, places in saved.items()}
     with contextlib.suppress(ArtifactError, KeyError):  # nothing was kept
         kept = atomic.load_npz(file)
@@ -78,5 +78,5 @@ def _target(t: int, meta: VideoMeta) -> int:
 
 
 def _key(places: Sequence[Place]) -> str:
-    """The same for places before and after they are saved."""
+    """A cache key of places that does not depend on their order, or on the rounding to float32 when they are saved."""
     return key_of(sorted(Place(t, float(np.float32(x)), float(np.float32(y)), seen) for t, x, y, seen in places))

@@ -1,4 +1,4 @@
-"""Points followed by the preset ``draft`` as soon as they are asked for, nearest to the person's frame first."""
+"""Tracks clicked points with the preset ``draft`` in the background, the frames nearest to the screen's first."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from everypoint.video.frame_cache import FrameCache
 from everypoint.viewer.board import Board, key_of, runs
 
 SLICE = 0.01  # s for which one group of points is followed before others get their turn
-SOON = 0.05  # s between two looks whether frames have come
+SOON = 0.05  # s between two polls for decoded frames
 REACH = 1000  # frames around the one on screen to which points are followed
 CALM = 0.25  # s after a click in which distant frames are not decoded: that takes two cores
 
@@ -30,7 +30,7 @@ logger = logging.getLogger(__name__)
 
 
 class Walk:
-    """Some points of one frame on their way in one direction of time."""
+    """The progress of a group of points that are tracked from one frame in one direction of time."""
 
     def __init__(self, keys: list[str], steps: Iterator[Arrived], start: int, direction: int, end: int) -> None:
         self.end = end  # the last frame that they need
@@ -39,7 +39,7 @@ class Walk:
 
 
 class Corrected:
-    """A point with several places, of which those that have unlabelled frames beside them are followed."""
+    """A point's query and corrections. Each visible one is tracked through the unlabelled frames beside it."""
 
     def __init__(self, places: Sequence[Place], frames: int) -> None:
         self.key = key_of(places)
@@ -90,12 +90,12 @@ class Drafts:
 
     @property
     def resting(self) -> bool:
-        """Whether all points have been followed as far as they are for now."""
+        """Whether no tracking is left to do within ``REACH`` of the frame on screen."""
         with self._asked:
             return not self._busy and self._nearest(self._walks) is None
 
     def look(self, t: int) -> None:
-        """The person looks at frame t."""
+        """Set the frame on screen. The frames around it are tracked first."""
         with self._asked:
             self._look = t
             if self._frames is not None:
@@ -151,12 +151,12 @@ class Drafts:
             walk.fetched = t
 
     def _wait(self, ready: bool) -> Walk | None:
-        """The nearest group whose next frame is there, or is not; None once closed."""
+        """Block until a walk's next frame is decoded (``ready``) or needs decoding, and return it; None once closed."""
         with self._asked:
             self._asked.notify_all()  # what this thread has done may give work to the other
             while not self._closed:
                 walk = self._nearest(
-                    [of for of in self._walks if ready == (of.fetched == of.next or self._there(of.next))]
+                    [of for of in self._walks if ready == (of.fetched == of.next or self._is_decoded(of.next))]
                 )
                 if ready:
                     self._busy = walk is not None
@@ -165,7 +165,7 @@ class Drafts:
                 self._asked.wait(SOON if self._nearest(self._walks) else None)  # frames come and go unasked, too
         return None
 
-    def _there(self, t: int) -> bool:
+    def _is_decoded(self, t: int) -> bool:
         return self._frames is None or not 0 <= t < len(self._frames) or self._frames.has(t)
 
     def _nearest(self, walks: Sequence[Walk]) -> Walk | None:
@@ -174,14 +174,14 @@ class Drafts:
         return None if walk is None or abs(walk.next - self._look) > REACH else walk
 
     def _advance(self, walk: Walk) -> None:
-        """Follow a group for a moment, and write where it has been."""
+        """Track a group for one time slice, and write the new frames to the board."""
         until, arrived, ended = time.monotonic() + SLICE, [], True
         try:
             for step in walk.steps:
                 arrived.append(step)
                 if step.t == walk.end:
                     break
-                if time.monotonic() > until or not self._there(step.t + walk.direction):
+                if time.monotonic() > until or not self._is_decoded(step.t + walk.direction):
                     ended = False
                     break
         except EverypointError as error:  # the rest of the video cannot be read
@@ -203,7 +203,7 @@ class Drafts:
                 self._join(point, range(arrived[0].t, arrived[-1].t + 1))
 
     def _join(self, point: Corrected, frames: range) -> None:
-        """Write the draft of a point with corrections from those of its places.
+        """Write the draft of a corrected point in ``frames``, by blending the tracks that start at its labels.
 
         Hold the board's lock throughout. Otherwise a slow call overwrites what another thread has joined meanwhile.
         """

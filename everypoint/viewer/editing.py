@@ -1,4 +1,4 @@
-"""What the addresses of the document, its objects, its paint and its tasks answer."""
+"""The HTTP handlers for the document, its objects, its paint and its tasks."""
 
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ def opening(asked: Asked) -> Any:
 
 
 def exchange(asked: Asked) -> Any:
-    """Apply an edit, and tell what is new in the document and in all that is computed from it."""
+    """Apply a tab's edit or command, and return the new state of the document, objects, paint and tasks."""
     video, sent = asked.video, SentEdit.model_validate_json(asked.body)
     document = video.work.document
     if sent.clicked is not None:
@@ -102,7 +102,7 @@ def look(asked: Asked) -> None:
 
 
 def follow_objects(asked: Asked) -> None:
-    """Go on after a stop."""
+    """Resume the segmentation after it was stopped or has failed."""
     asked.video.objects.resume()
 
 
@@ -119,7 +119,7 @@ def object_grid(asked: Asked) -> Any:
 
 
 def object_formats(_: Asked) -> Any:
-    """The titles of their exports, by name."""
+    """The titles of the export formats for objects, by name."""
     from everypoint.segmentation.files import FORMATS  # a page without objects must not wait for it
 
     return {name: one.title for name, one in FORMATS.items()}
@@ -149,7 +149,7 @@ def image(asked: Asked) -> bytes:
 
 
 def paint_options(asked: Asked) -> Any:
-    """Those in force, for layers that set none."""
+    """The configured ``warp`` and ``shading``, which are the defaults of layers."""
     return asked.video.config.paint.model_dump(include={"warp", "shading"})
 
 
@@ -159,7 +159,7 @@ def follow_paint(asked: Asked) -> None:
 
 
 def paint_layer(asked: Asked) -> bytes:
-    """One frame of a ``result``, or else of the top layer once that is followed."""
+    """The PNG of one frame of the paint with the id ``result``; by default, wait for the top layer."""
     paint, t = asked.video.paint, asked.path["t"]
     data = paint.png(t, asked.query["result"]) if "result" in asked.query else paint.results()[-1].file(t)
     if data is None:
@@ -168,7 +168,7 @@ def paint_layer(asked: Asked) -> bytes:
 
 
 def export_paint(asked: Asked, *, images: bool = False) -> tuple[str, BinaryIO]:
-    """The video with the layers that a tab shows, whatever others have done since; or their ``images`` too."""
+    """Export the video with the layers that the tab sends, and with ``images`` their PNG images too."""
     layers = SentExport.model_validate_json(asked.body or "{}").layers
     return painted(asked.video, None if layers is None else list(map(layer_of, layers)), images=images)
 
@@ -177,7 +177,7 @@ def export_paint(asked: Asked, *, images: bool = False) -> tuple[str, BinaryIO]:
 
 
 def objects(asked: Asked) -> Any:
-    """The marks and objects, after taking the marks that are sent, or preparing the frame ``t``."""
+    """Return the marks and objects. First replace the marks if the request has a body, else encode frame ``t``."""
     tool = asked.video.objects
     if asked.body:
         tool.mark([sent.mark() for sent in TypeAdapter(list[SentMark]).validate_json(asked.body)], asked.frame)

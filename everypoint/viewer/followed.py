@@ -27,12 +27,12 @@ from everypoint.viewer.messages import DenseShare, Failed, Left, Tracked, Tracke
 from everypoint.viewer.tasks import CHECK_SECONDS, report
 from everypoint.viewer.videos import Video
 
-SOON = 0.05  # s between two looks whether the drafts are done
+SOON = 0.05  # s between two polls whether the drafts are done
 INTEREST = 15.0  # s for which the exact tracker works on points after the page has last asked for them
 
 
 class Asked(NamedTuple):
-    """A point that the page asks for, and how many changes of its track it has."""
+    """A point that the page requests, and how many updates of its track the page already has."""
 
     places: Sequence[Place]
     have: int = 0
@@ -66,7 +66,7 @@ def improve(video: Video, link: Connection) -> None:
 
 
 def _post(outbox: Outbox, link: Connection) -> None:
-    """Send messages until None comes. Many labels fill the pipe, and drafts must not wait until it is read."""
+    """Send queued messages until None comes. It runs in a thread, because a full pipe would block the drafts."""
     with contextlib.suppress(OSError, TypeError):  # it has ended, or the link was closed in the middle of a message
         while (message := outbox.get()) is not None:
             link.send(message)
@@ -99,10 +99,10 @@ class Followed:
         self._dense_share: float | None = None
         self.left: float | None = None  # seconds until all is final
         self.error = ""  # why there will be no exact tracks
-        threading.Thread(target=self._keep, name="kept", daemon=True).start()
+        threading.Thread(target=self._cache_tracks, name="kept", daemon=True).start()
 
     def close(self) -> None:
-        """End what is at work. The exact tracker ends with the connection to it."""
+        """Stop the drafts and the exact tracker, and write the final tracks to the cache."""
         self._drafts.close()
         self._closed = True
         self._new.set()
@@ -113,7 +113,7 @@ class Followed:
         self._kept.keep_tracks(self._board)
 
     def news(self, asked: Sequence[Asked], look: int, within: range, wait: float) -> list[News]:
-        """What is new of some points as soon as there is anything, after ``wait`` seconds in any case."""
+        """Long poll: return the updates of these points as soon as there are any, or after ``wait`` seconds."""
         self.want([point.places for point in asked], look, within)
         until, keys = time.monotonic() + wait, [key_of(point.places) for point in asked]
         with self._board.changed:
@@ -146,7 +146,7 @@ class Followed:
         wanted = Wanted(self._unfinished(within), look, within)
         if wanted != self._sent and (wanted.points or self._link):
             self._sent, self.error = wanted, ""
-            self._say(wanted)
+            self._post_message(wanted)
 
     def _unfinished(self, within: range) -> dict[str, list[Place]]:
         """The points that were asked for lately and whose tracks are not final."""
@@ -163,7 +163,7 @@ class Followed:
             self._dense.pop(frame, None)
             self._dense_share = None
             self.error = ""
-            self._say(WantedDense(frame, list(files)))
+            self._post_message(WantedDense(frame, list(files)))
         try:
             with self._board.changed:
                 while not self._board.changed.wait_for(lambda: frame in self._dense or self.error, CHECK_SECONDS):
@@ -171,14 +171,14 @@ class Followed:
                 found = self._dense.get(frame, TrackedDense(frame, None, self.error))
         except CancelledError:
             with self._lock:
-                self._say(WantedDense(frame, []))
+                self._post_message(WantedDense(frame, []))
             raise
         if found.file is None:
             raise InputError(found.error)
         return found.file
 
     def rows(self, points: Sequence[Sequence[Place]], *, final: bool) -> TracksWithError:
-        """The tracks [T, N] of points: when they are final, or now, with drafts as far as these go."""
+        """Wait for the tracks [T, N] of points: the ``final`` ones, or else only until the drafts are idle."""
         keys, whole = [key_of(places) for places in points], range(self._board.frames)
         self._sent = None  # what has failed is tried again
         while True:
@@ -195,8 +195,8 @@ class Followed:
         """The tracks [T, N] of points as far as they are known, without waiting for any."""
         return self._board.rows(map(key_of, points))
 
-    def _say(self, message: Wanted | WantedDense) -> None:
-        """Tell the exact tracker something. It is started when it is first needed."""
+    def _post_message(self, message: Wanted | WantedDense) -> None:
+        """Queue a message for the exact tracker, and start its process if it is not running."""
         if self._closed:
             return
         if self._link is None:
@@ -208,17 +208,17 @@ class Followed:
         self._outbox.put(message)
 
     def _listen(self, link: Connection) -> None:
-        """Take what the exact tracker says, until it ends."""
+        """Receive the exact tracker's messages until its process ends."""
         with contextlib.suppress(EOFError, OSError, TypeError):  # the last: closed in the middle of a message
             while True:
-                self._take(link.recv())
+                self._handle_message(link.recv())
         with self._lock, self._board.changed:
             self._outbox.put(None)
             self._link = self._sent = None  # it is started again when it is needed
             self.error = self.error or "the process that computes final tracks has ended; click again to restart it"
             self._board.changed.notify_all()
 
-    def _take(self, said: Tracked | TrackedDense | DenseShare | Left | Failed) -> None:
+    def _handle_message(self, said: Tracked | TrackedDense | DenseShare | Left | Failed) -> None:
         if isinstance(said, Tracked):
             self._board.write(*said)
             self._new.set()
@@ -234,8 +234,8 @@ class Followed:
                 self.error = said.error
             self._board.changed.notify_all()
 
-    def _keep(self) -> None:
-        """Take over the tracks that were kept the last time, and keep those that come."""
+    def _cache_tracks(self) -> None:
+        """Load the cached tracks, and then keep writing new ones to the cache until the video is closed."""
         self._kept.load(self._board)
         with self._lock:
             self._loaded.set()

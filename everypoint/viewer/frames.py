@@ -32,7 +32,7 @@ def open_frames(video: Video) -> FrameCache:
 
 
 def _streamed(video: Video, meta: VideoMeta) -> FrameCache:
-    """The frames of a long video, of which the results have only the description."""
+    """Reopen the source of a long video, whose results have its metadata but no stored frames."""
     frames = _reopened(video.entry, meta, meta.size) if video.entry else None
     if frames is None:
         raise moved_source(meta)

@@ -29,13 +29,13 @@ PRESET = "quick"  # follows points exactly
 GIGABYTES = 5.0  # default limit
 PAGE, TRACKS, TEMPLATES, EXPORT = "page.json", "tracks.npz", "templates.json", "export.json"
 FLOWS = 0.5  # share of the limit that the flows of one video may take
-REST = 5.0  # times as long as writing tracks takes is the pause until they are written again
+REST = 5.0  # the pause between two writes of tracks, as a multiple of the time that a write takes
 
 logger = logging.getLogger(__name__)
 
 
 class Kept:
-    """The files of one video.
+    """The cache folder of one video.
 
     Args:
         source: what identifies the video, its content and the options with which it is read.
@@ -101,7 +101,7 @@ class Kept:
             return
         try:
             data = atomic.load_npz(path)
-            if str(data["made"]) != _made(self._overrides()) or data["rank"].shape[0] != board.frames:
+            if str(data["made"]) != _tracker_cache_key(self._overrides()) or data["rank"].shape[0] != board.frames:
                 return
             unknown = np.nan * data["confidence"]  # earlier releases kept no errors
             rows = TracksWithError(data["xy"], data["visible"], data["confidence"], data.get("error", unknown))
@@ -116,11 +116,11 @@ class Kept:
                 return
             arrays = fields_of(concatenate_tracks(one.rows for one in found.values()))
             arrays |= {"rank": np.hstack([one.rank for one in found.values()]), "keys": np.array(list(found))}
-        made = np.array(_made(self._overrides()))
+        made = np.array(_tracker_cache_key(self._overrides()))
         self.write(lambda: atomic.save_npz(self.folder / TRACKS, compressed=False, **arrays, made=made))
 
     def write(self, write: Any) -> None:
-        """Write a file if anything is to be kept. The page works without it."""
+        """Call ``write`` unless caching is off. A failure logs a warning and turns caching off."""
         if not self._limit:
             return
         try:
@@ -133,12 +133,12 @@ class Kept:
 
 
 def digest_of(source: Sequence[object]) -> str:
-    """The name of the folder for what these values identify."""
+    """A short hash of these values, for use as the name of a cache folder."""
     return hashlib.sha256("\0".join(map(str, source)).encode("utf-8", "surrogateescape")).hexdigest()[:24]
 
 
 def identity(path: Path) -> list[object]:
-    """What changes when a video does: its path, size and times; for a folder those of its files."""
+    """The path, size and modification time of a file, or of a folder's files, to detect changes."""
     try:
         paths = sorted(path.iterdir()) if path.is_dir() else [path]
         stats = [(item.name, status.st_size, status.st_mtime_ns) for item in paths for status in [item.stat()]]
@@ -147,8 +147,8 @@ def identity(path: Path) -> list[object]:
     return [os.path.abspath(path), stats]
 
 
-def _made(overrides: Any) -> str:
-    """What tracks depend on besides the video."""
+def _tracker_cache_key(overrides: Any) -> str:
+    """The version and the options of the exact tracker, on which cached tracks depend."""
     from everypoint.config.presets import load_preset  # takes longer to load than people wait for their first track
     from everypoint.stages.tracks import VERSION
 

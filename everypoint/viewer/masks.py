@@ -30,7 +30,7 @@ ALONG, MOST_POINTS = 8, 200  # of the grid on an object: along its longer side, 
 
 @dataclass
 class Shown:
-    """One object with its packed masks, which are those of its earlier marks until it is followed."""
+    """One object on screen. Until it is ``final``, some of its packed masks come from its earlier marks."""
 
     marked: Marked
     file: str  # names all that its masks depend on
@@ -47,7 +47,7 @@ class Shown:
 
 
 class Masks:
-    """Those of one video. The network is loaded only if some are not stored."""
+    """The masks of one video's objects. SAM 2 is loaded only if some are not cached."""
 
     def __init__(self, footage: Footage, kept: Kept) -> None:
         self._footage = footage
@@ -90,7 +90,7 @@ class Masks:
         tasks.report()
 
     def take(self, marks: Sequence[Mark], t: int = -1) -> None:
-        """Replace all marks, of which the newest is in frame t. After an exception the earlier ones stay."""
+        """Replace all marks, and preview frame t, which has the newest. After an exception the earlier ones stay."""
         entry, meta = self._footage.entry, self._footage.meta
         found = marked_objects(marks, entry and entry.drawn_objects, meta, entry, some=False)
         shown = [self._shown(one, t) for one in found]
@@ -103,6 +103,7 @@ class Masks:
         self.version += 1
 
     def _shown(self, marked: Marked, t: int) -> Shown:
+        """An object with its cached masks, or else with its previous masks and a preview of frame t."""
         meta = self._footage.meta
         file = file_of(marked, meta, self._sam.options)
         same = next((one for one in self.shown if one.file == file), None)

@@ -35,7 +35,7 @@ def models_of(video: Video) -> dict[str, Path]:
 
 
 class Answering:
-    """One model, which is loaded when it is first needed. Clicks and depth maps wait for each other."""
+    """Answers queries with one motion model, which is loaded on first use. A lock serialises its calls."""
 
     def __init__(self, footage: Footage, path: Path) -> None:
         self._footage, self._path = footage, path

@@ -37,8 +37,8 @@ class ObjectTool:
         self._lock = threading.RLock()
         self._masks: Masks | None = None
         self._items: list[Item] | None = None if drawn else []  # for which masks are wanted
-        self._turn = 0  # counts these lists
-        self._taken = 0  # the one that the masks on screen belong to
+        self._turn = 0  # counts the versions of that list
+        self._taken = 0  # the version that the masks on screen belong to
         self._queue: Task | None = None  # the last of the short tasks, which run in order beside the following
         self._looking: Task | None = None
         self._taking: Task | None = None
@@ -48,11 +48,11 @@ class ObjectTool:
 
     @property
     def marks(self) -> list[Mark]:
-        """Those of all objects."""
+        """The marks of all objects."""
         return marks_of(self._document.of_kind("object").values())
 
     def look(self, t: int) -> Task:
-        """Begin to prepare a frame for a click, instead of the one before."""
+        """Start encoding frame t so that a click is fast, and cancel the previous such task."""
         with self._lock:
             if self._looking:
                 self._looking.stopped.set()
@@ -79,6 +79,7 @@ class ObjectTool:
                 self._start()
 
     def _sync(self) -> None:
+        """Start segmenting if the document's objects have changed."""
         with self._lock:
             if list(self._document.of_kind("object").values()) != self._items:
                 self._start()
@@ -93,6 +94,7 @@ class ObjectTool:
         return self._taking
 
     def _take(self, items: Sequence[Item], turn: int, t: int, edit: Step | None) -> None:
+        """Give new marks to the masks and start following them. If that fails, retract the ``edit``."""
         try:
             masks = self._loaded()
             masks.take(marks_of(items), t)
@@ -134,7 +136,7 @@ class ObjectTool:
         return next((one.error for one in failed if one and one.error), "")
 
     def state(self) -> dict[str, Any]:
-        """The ``rows`` of the objects. ``followed`` is null until all are final, and then tells them from others."""
+        """The state for the page. ``followed`` is null until all masks are final, and then a version number."""
         with self._lock:
             self._sync()
             return {
@@ -144,7 +146,7 @@ class ObjectTool:
             } | (self._masks.state() if self._masks else {"rows": [], "version": 0})
 
     def digest(self) -> frozenset[str]:
-        """What the masks on screen depend on. Their names do not count."""
+        """The cache keys of the masks on screen. Renaming an object does not change them."""
         return frozenset(one.file for one in (self._masks.shown if self._masks else ()))
 
     def _wait(self) -> None:

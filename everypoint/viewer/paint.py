@@ -77,7 +77,7 @@ class PaintTool:
         self._of_run: dict[str, Carried | None] = {}  # the same; None if the run has not rendered it
 
     def layers(self) -> dict[str, Layer]:
-        """Those that are placed in the frames in use, by key."""
+        """The layers that are placed in the frames in use, by key."""
         items = self._work.document.of_kind("paint")
         return {key: layer_of(item) for key, item in items.items() if item["frame"] in self._used}
 
@@ -100,13 +100,13 @@ class PaintTool:
         }
 
     def follow(self, layers: Sequence[Layer] | None = None) -> Task:
-        """Begin to follow those that have changed, of some layers or of all."""
+        """Start a task that propagates the outdated ones of these layers, by default of all."""
         with self._lock:
             self._task = self._tasks.start("Following the paint", lambda: self._follow(layers), self._task)
             return self._task
 
     def results(self, layers: Sequence[Layer] | None = None) -> list[Propagated]:
-        """Waits until some layers, or all, have been followed."""
+        """Propagate these layers, by default all, and wait for the result of each."""
         from everypoint.propagate.result import Propagated  # imports torch
 
         layers = list(self.layers().values()) if layers is None else layers
@@ -123,7 +123,7 @@ class PaintTool:
         return [Propagated(footage, one.files, PALETTE, footage.entry) for one in map(self._known, layers) if one]
 
     def result(self, layers: Sequence[Layer] | None = None) -> Propagated:
-        """The same, one over the other."""
+        """The :meth:`results` composited into one, with later layers on top."""
         return functools.reduce(lambda below, above: below.under(above), self.results(layers))
 
     def png(self, t: int, result: str) -> bytes | None:
@@ -132,7 +132,7 @@ class PaintTool:
         return next((one.files[t] for one in known if one and one.id == result), None)
 
     def _known(self, layer: Layer) -> Carried | None:
-        """A layer as it was followed here, or else as the run has rendered it."""
+        """The cached result of a layer: this session's, or else the workflow's; None if there is none."""
         placement = _placement(layer)
         with self._lock:
             if placement not in self._carried and placement not in self._of_run:
@@ -152,9 +152,9 @@ class PaintTool:
 
     def _is_final(self, layer: Layer) -> bool:
         found = self._known(layer)
-        return found is not None and found.behind == self._occluders()
+        return found is not None and found.behind == self._objects_cache_key()
 
-    def _occluders(self) -> frozenset[str]:
+    def _objects_cache_key(self) -> frozenset[str]:
         return self._objects.digest() if self._objects.known(wait=False) else frozenset()
 
     def _follow(self, layers: Sequence[Layer] | None) -> None:
@@ -164,7 +164,7 @@ class PaintTool:
         self._objects.resume()
         self._clip = self._clip or clip_with_model(footage, PRESET, self._path, self._kept, self._objects.known())
         objects = self._objects.known()
-        behind = self._occluders()
+        behind = self._objects_cache_key()
         layers = layers or list(self.layers().values())  # as they are after the fit
         for layer in (layer for layer in layers if not self._is_final(layer)):
             with step(f"Following {layer.name}"):

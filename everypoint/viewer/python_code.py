@@ -66,10 +66,12 @@ def _has_objects(video: Opened) -> bool:
 
 
 def _unsaved(video: Opened) -> bool:
+    """Whether the objects have unsaved changes."""
     return "object" in video.work.document.unsaved()
 
 
 def _segmenting(video: Opened) -> str:
+    """The lines of code that segment the objects: from their file, or from the unsaved marks."""
     if not _unsaved(video):
         return "objects = clip.segment()  # as marked beside the video\n"
     marks = "".join(f"    {mark!r},\n" for mark in video.objects.marks)

@@ -24,7 +24,7 @@ SAME = 0.5  # px: a query this near to an annotated point belongs to that point'
 
 
 class RunResults:
-    """Those of one video, which may have none."""
+    """The workflow's results for one video, which may have none."""
 
     def __init__(self, video: Video, meta: VideoMeta) -> None:
         self.video = video
@@ -87,6 +87,6 @@ class RunResults:
         return next((scores.get("average_jaccard") for scores in modes.values()), None)
 
     def points(self) -> list[Marked]:
-        """Those that the presets have tracked."""
+        """The points that the workflow has tracked; empty without results."""
         file = self.video.results and self.video.results / "queries" / "queries.npz"
         return points_of(*load_queries(file)) if file and file.is_file() else []

@@ -20,7 +20,7 @@ HEAD_START = 5.0  # s in which the page and the first click have the processor, 
 
 
 def footage_of(video: Video, frames: FrameCache, meta: VideoMeta | None = None) -> Footage:
-    """Open frames with the options in force. Without results, they have cuts and bars only if ``meta`` does."""
+    """Wrap open frames as footage with the run's options. Without results, cuts and bars come from ``meta``."""
     from everypoint.clip.footage import Footage  # these take longer to load than people wait for a video
     from everypoint.clip.opening import of_results
 

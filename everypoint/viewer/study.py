@@ -15,7 +15,7 @@ from everypoint.viewer.sent import SentStudy
 
 
 def shown_tracks(video: Opened, sent: SentStudy, ids: list[str] | None = None) -> Tracks:
-    """The tracks of the page, or some of them, as far as they are known. Each is the page's own or a preset's."""
+    """The current tracks of the page's points, or of those with ``ids``: clicked ones and those of presets."""
     from everypoint.exports.formats import chosen  # loaded when it is needed, since a page waits for this module
 
     points = [point for point in sent.points if ids is None or point.id in ids]
@@ -60,4 +60,5 @@ def study_data(video: Opened, sent: SentStudy) -> dict[str, Any]:
 
 
 def _floats(values: np.ndarray) -> str:
+    """Encode an array as base64 of little-endian float32."""
     return base64.b64encode(values.astype("<f4").tobytes()).decode()

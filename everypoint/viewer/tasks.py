@@ -14,7 +14,7 @@ from typing import Any
 from everypoint.errors import EverypointError
 from everypoint.host import progress
 
-CHECK_SECONDS = 0.1  # between two looks whether a task that waits has been stopped
+CHECK_SECONDS = 0.1  # between two checks whether a waiting task has been stopped
 BUG = "This is a bug in everypoint; the terminal shows its traceback."
 
 logger = logging.getLogger(__name__)
@@ -22,7 +22,7 @@ _current: ContextVar[Task | None] = ContextVar("task", default=None)
 
 
 class Task:
-    """One piece of work. That of a thread has a ``future``, which ends with the sentence of its failure, or with ""."""
+    """A cancellable piece of work. If it runs in a thread, ``future`` gives its error message, or "" on success."""
 
     def __init__(self, title: str) -> None:
         self.title = title
@@ -37,7 +37,7 @@ class Task:
 
 
 class Tasks:
-    """Those of one video. Loops of the library report their progress by themselves."""
+    """The running tasks of one video. The library's progress bars report to them automatically."""
 
     def __init__(self) -> None:
         self._running: dict[int, Task] = {}
@@ -55,13 +55,13 @@ class Tasks:
             task.stopped.set()
 
     def close(self) -> None:
-        """Stop all, and those that are yet to begin."""
+        """Stop all running tasks, and cancel any that start later."""
         self._closed = True
         for number in list(self._running):
             self.stop(number)
 
     def running(self, title: str) -> contextlib.AbstractContextManager[None]:
-        """The work of this context, which raises ``CancelledError`` once stopped. Within a task it is a step."""
+        """A context that runs as a task, or as a step of the current one. A stop raises ``CancelledError``."""
         return step(title) if _current.get() else self._listed(Task(title))
 
     def start(self, title: str, work: Callable[[], object], after: Task | None = None) -> Task:
@@ -87,6 +87,7 @@ class Tasks:
 
     @contextlib.contextmanager
     def _listed(self, task: Task) -> Iterator[None]:
+        """Register a task as running and as this thread's current one, and connect the progress bars to it."""
         number = next(self._numbers)
         token = _current.set(task)
         self._running[number] = task
@@ -126,7 +127,7 @@ def step(title: str) -> Iterator[None]:
 
 
 def rest(seconds: float) -> None:
-    """Let this thread's task wait, unless it is stopped."""
+    """Sleep in this thread's task. Raises ``CancelledError`` as soon as the task is stopped."""
     if task := _current.get():
         task.stopped.wait(seconds)
     report()

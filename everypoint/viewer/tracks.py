@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 
 
 class PointTracks:
-    """Those of one video. ``config`` gives the options in force, and ``start`` starts the exact tracker."""
+    """The tracks of one video. ``config`` returns its options, and ``start`` starts the exact tracker."""
 
     def __init__(
         self,
@@ -97,7 +97,7 @@ class PointTracks:
             return self._answering[preset]
 
     def by_models(self, marked: Sequence[Marked]) -> dict[int, TracksWithError]:
-        """The tracks of those points that name a model, by their places in the list."""
+        """Track the points that name a motion model. Returns their tracks by index in ``marked``."""
         found: dict[int, TracksWithError] = {}
         for preset in {point.model for point in marked} - {""}:
             own = [n for n, point in enumerate(marked) if point.model == preset]
@@ -122,7 +122,7 @@ class PointTracks:
         return objects.label(tracks) if objects else tracks
 
     def held(self, marked: Sequence[Marked], rows: TracksWithError) -> TracksWithError:
-        """The tracks [T, N] of points, which stay with their objects while they are occluded."""
+        """Correct tracks [T, N] so that occluded points move with the objects on which they lie."""
         objects = self._objects.known(wait=False)
         return rated_of(objects.hold(self._tracks(marked, rows))) if objects else rows
 
@@ -136,7 +136,7 @@ class PointTracks:
         )
 
     def _made(self, meta: VideoMeta) -> dict[str, Any]:
-        """How the exact tracks are made."""
+        """The metadata of the exact tracks: the video, the preset, its options and the seed."""
         from everypoint.config.presets import load_preset  # takes longer to load than people wait for a video
 
         return describe(meta, PRESET, load_preset(PRESET, self._config().overrides), self._config().seed)
@@ -155,7 +155,7 @@ class PointTracks:
             return kept[frame]
 
     def _dense(self, frame: int) -> Dense:
-        """The dense tracks of a frame. They are kept in a file, and read if they fit the present frames."""
+        """The dense tracks of a frame, from their cache file if its metadata still matches, or else computed."""
         folder = self._video.results / "dense" if self._video.results else self._kept.folder
         file = folder / f"{PRESET}-{frame}.npz"
         made = self._made(self._scan.result().meta)
@@ -173,7 +173,7 @@ class PointTracks:
         return Kept(identity(cast(Entry, self._video.entry).path), 0).folder / "saved.npz"
 
     def keep_saved(self, marked: Sequence[Marked]) -> None:
-        """Write that file."""
+        """Write the current tracks of the points that are being saved to :attr:`saved_tracks`."""
         if marked and "_followed" in vars(self):
             start, stride = self._meta.start, self._meta.stride
             places = [[place._replace(t=start + place.t * stride) for place in point.places] for point in marked]

@@ -19,7 +19,7 @@ from everypoint.viewer.videos import Video
 
 
 class Work:
-    """What people have made of a video. It is small, and stays in memory when the video is closed."""
+    """A video's document with its files. It is small, and stays in memory when the video is closed."""
 
     def __init__(self, video: Video, meta: VideoMeta, kept: Kept) -> None:
         self.images = Images()
@@ -38,7 +38,7 @@ class Work:
 
 
 def _recovery(video: Video, meta: VideoMeta, kept: Kept, images: Images) -> Recovery:
-    """The same frames have the same unsaved work, before a run and in its results."""
+    """The store of unsaved work for these frames. Its key is the same for a video and for its results."""
     source = (video.entry.path if video.entry else video.results or Path()).resolve()
     frames = meta.start, meta.stride, meta.frames
     folder = cache_entry("unsaved") / digest_of([source, *frames, *meta.original_size])

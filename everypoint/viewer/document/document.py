@@ -26,10 +26,10 @@ class Store(Protocol):
     """Where the items of one kind are saved. Expected failures are an :class:`EverypointError`."""
 
     def checked(self, item: Item) -> Item:
-        """An item from the page, as it would be read back."""
+        """Validate an item from the page, and normalise it to what reading it back would give."""
 
     def stamp(self) -> object:
-        """What changes when the file does."""
+        """A value that changes whenever the file changes."""
 
     def read(self) -> list[Item]:
         """The items as they are saved now."""
@@ -39,7 +39,9 @@ class Store(Protocol):
 
 
 class Document:
-    """Starts with the files of ``stores``, which are by kind, and with the unsaved work in ``recovery``.
+    """The shared state of one video's editor, with undo, redo and Save.
+
+    It loads the files of ``stores``, one per kind of item, and then the unsaved work in ``recovery``.
 
     ``drawn`` returns the names of the objects in drawn masks, which are no items.
     """
@@ -82,7 +84,7 @@ class Document:
         return {(saved or item or {})["kind"] for saved, item in pairs if saved != item}
 
     def state(self, since: int = 0) -> dict[str, Any]:
-        """What a tab lacks that has the revision ``since``. ``items`` is null where one is unchanged."""
+        """The changes since the revision ``since``, as JSON for a tab. Unchanged items are null."""
         with self._lock:
             self.refresh()
             items = [[key, item if self._revisions[key] > since else None] for key, item in self._items.items() if item]
@@ -103,7 +105,7 @@ class Document:
 
     def edit(self, changes: Sequence[Change]) -> Step:
         """Apply the changes of a tab, which may not have seen the latest ones, as one step of the history."""
-        checked = [Change(key, self._base(key, before), self._checked(after)) for key, before, after in changes]
+        checked = [Change(key, self._checked_base(key, before), self._checked(after)) for key, before, after in changes]
         with self._lock:
             self.refresh()
             if step := self._apply(checked):
@@ -112,7 +114,7 @@ class Document:
             return step
 
     def replacing(self, kind: str, items: Sequence[Item]) -> list[Change]:
-        """The changes after which these are all items of a kind."""
+        """The changes that replace all items of one kind by ``items``."""
         new = {item["name"]: item for item in items}
         changes = [Change(key, old, new.pop(old["name"], None)) for key, old in self.of_kind(kind).items()]
         return changes + [Change(f"{kind}:{secrets.token_hex(6)}", None, item) for item in new.values()]
@@ -130,7 +132,7 @@ class Document:
                 self._past.append(self._revert(self._future.pop()))
 
     def retract(self, step: Step, reason: str) -> None:
-        """Take back a step that has turned out to be impossible, as if it had never been made."""
+        """Revert a step that has failed, remove it from the undo history, and show the reason."""
         with self._lock:
             if step in self._past:
                 self._past.remove(step)
@@ -144,8 +146,8 @@ class Document:
             raise InputError("the page sent invalid values", cure="reload it")
         return self._stores[item["kind"]].checked(item) | ({"view": item["view"]} if item.get("view") else {})
 
-    def _base(self, key: str, item: Item | None) -> Item | None:
-        """What a tab has changed. A file may have an item that the page could not make, and people must mend it."""
+    def _checked_base(self, key: str, item: Item | None) -> Item | None:
+        """Validate the item that an edit starts from, unless it is ours: an invalid one must remain editable."""
         return item if item == self._items.get(key) else self._checked(item)
 
     def _revert(self, step: Step) -> Step:
@@ -153,16 +155,17 @@ class Document:
         return self._apply([Change(key, after, before) for key, before, after in step])
 
     def _apply(self, changes: Sequence[Change]) -> Step:
+        """Merge changes into the items, resolve duplicate names, and return what has really changed."""
         old = dict(self._items)
         objects = self.of_kind("object")
         for key, before, after in changes:
             self._put(key, item := merged(before, after, old.get(key)))
             if item and not after:
                 self._note(f"{item['name']} stays, because it has been changed elsewhere.")
-        self._name_apart({key: item for key, item in old.items() if item})
+        self._resolve_duplicate_names({key: item for key, item in old.items() if item})
         if objects and objects != self.of_kind("object"):
             self._keep_numbers(objects)
-        self._keep()
+        self._write_recovery()
         return [Change(key, old.get(key), item) for key, item in self._items.items() if item != old.get(key)]
 
     def _keep_numbers(self, before: Mapping[str, Item]) -> None:
@@ -184,8 +187,8 @@ class Document:
         self._revision += 1
         self._notes.append((self._revision, text))
 
-    def _name_apart(self, elders: Mapping[str, Item]) -> None:
-        """Of two items with one name, that which has it among the ``elders`` keeps it. An exact copy is dropped."""
+    def _resolve_duplicate_names(self, elders: Mapping[str, Item]) -> None:
+        """Rename items whose name is taken, and drop exact copies. Those in ``elders`` keep their names."""
         present = {key: item for key, item in self._items.items() if item}
         taken = {(item["kind"], item["name"]) for item in present.values()}
         owners: dict[tuple[str, str], Item] = {}
@@ -202,14 +205,14 @@ class Document:
                 self._put(key, item | {"name": free})
                 self._note(f"The name {name} has been taken meanwhile, so yours is now {free}.")
 
-    def _keep(self) -> None:
+    def _write_recovery(self) -> None:
         pairs = [(self._saved.get(key), item) for key, item in self._items.items()]
         self._recovery.write([(saved, item) for saved, item in pairs if saved != item])
 
     # -------------------------------------------------------------------------------------------------- files
 
     def refresh(self) -> None:
-        """Take in what has changed in the files."""
+        """Merge the files that have changed on disk into the items."""
         with self._lock:
             changed = [kind for kind, store in self._stores.items() if store.stamp() != self._stamps.get(kind, ...)]
             for kind in changed:
@@ -220,7 +223,7 @@ class Document:
                 for note in (note for note in notes if "not in use" not in note):
                     self._note(note)
             if changed:
-                self._keep()
+                self._write_recovery()
 
     def save(self, kinds: Sequence[str] = ()) -> list[str]:
         """Write the changes of all kinds, or of some, into their files as these are now. Returns their names.
@@ -234,7 +237,7 @@ class Document:
                     names.append(self._save(kind))
                 except EverypointError as error:
                     failures.append(str(error))
-            self._keep()
+            self._write_recovery()
         if failures:
             raise InputError(" ".join([*(f"Saved in {name}." for name in names), "Not saved:", *failures]))
         return names
@@ -269,10 +272,10 @@ class Document:
             if before.get(key) != now.get(key):
                 self._put(key, merged(before.get(key), self._items.get(key), now.get(key)))
         self._saved = {key: item for key, item in self._saved.items() if key not in before} | now
-        self._name_apart(now)
+        self._resolve_duplicate_names(now)
         return list(now)
 
     def _new_key(self, item: Item) -> str:
-        """Its name where possible, by which the page finds the tracks that a run has made of a point."""
+        """A key for a new item. It is ``kind:name`` if possible, by which the page finds a run's track of a point."""
         key = f"{item['kind']}:{item['name']}"
         return f"{key} {secrets.token_hex(6)}" if key in self._items and item["name"] else key

@@ -33,7 +33,7 @@ from everypoint.viewer.kept import identity
 
 
 class Sidecar:
-    """A file of a video, which has none if its source is missing or part of a data set."""
+    """Base class for a file beside a video. It has no path if the source is missing or part of a data set."""
 
     def __init__(self, entry: Entry | None, meta: VideoMeta) -> None:
         self._entry = entry if entry and entry.kind != "tapvid" else None
@@ -48,7 +48,7 @@ class Sidecar:
         return self._path_of(self._entry) if self._entry else None
 
     def stamp(self) -> object:
-        """What changes when the file does."""
+        """The file's path, size and modification time, to detect changes."""
         return self.path and identity(self.path)
 
     def _source(self, what: str) -> Entry:
@@ -77,7 +77,7 @@ class PointsFile(Sidecar):
         return [point._replace(role=labels.roles.get(point.id, Role())) for point in points]
 
     def read(self) -> list[Item]:
-        """The same of this file, as items."""
+        """Read the points that are visible in the frames in use as items, and update ``unseen``."""
         labels = self.labels()
         points = self.marked(labels) if labels else []
         self.unseen = sorted(set(labels.rows.ids if labels else ()) - {point.id for point in points})
@@ -115,7 +115,7 @@ class MeasureFile(Sidecar):
         return {"kind": "measure", "name": "", "options": checked_measure(item.get("options"))}
 
     def options(self) -> dict[str, Any]:
-        """Those in the file."""
+        """The options in the file; empty if there is no file."""
         if self.path is None or not self.path.is_file():
             return {}
         from everypoint.config.load import read_measure
@@ -123,7 +123,7 @@ class MeasureFile(Sidecar):
         return read_measure(self.path)
 
     def read(self) -> list[Item]:
-        """The same as an item."""
+        """The file's options as a list of one item."""
         return [{"kind": "measure", "name": "", "options": self.options()}]
 
     def write(self, before: Sequence[Item], after: Sequence[Item]) -> str:

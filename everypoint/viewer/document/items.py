@@ -92,7 +92,7 @@ class SentMark(BaseModel, allow_inf_nan=False):
 
 
 def content(item: Item | None) -> Item | None:
-    """What is saved of an item."""
+    """The item without its ``view``, which is never saved."""
     return item and {field: value for field, value in item.items() if field != "view"}
 
 
@@ -114,7 +114,7 @@ def points_data(points: list[Marked], others: Iterable[str] = ()) -> list[dict[s
 
 
 def point_items(points: list[Marked], others: Iterable[str] = ()) -> list[Item]:
-    """The same as items."""
+    """Convert points to items of the document. Lines may also lead to the ids in ``others``."""
     items = points_data(points, others)
     for item in items:
         item.update(kind="point", name=item.pop("id"))
@@ -147,7 +147,7 @@ def marks_of(items: Iterable[Item]) -> list[Mark]:
 
 
 def checked_point(item: Item) -> Item:
-    """A point from the page, as it would come back from its file."""
+    """Validate a point from the page, and normalise it to what reading it back would give."""
     point = point_of(item)
     if not point.places or not point.places[0].visible:
         raise InputError(f"the point {shown(point.id)!r} has no query")
@@ -155,7 +155,7 @@ def checked_point(item: Item) -> Item:
 
 
 def checked_object(item: Item) -> Item:
-    """The same for an object."""
+    """Validate an object from the page, and normalise it to what reading it back would give."""
     if not (name := name_in(item["name"])):
         raise InputError(f"an object cannot be called {shown(item['name'])!r}", "tables write that for none")
     marks = [SentMark.model_validate(mark | {"object": name}).mark() for mark in _SentObject.model_validate(item).marks]

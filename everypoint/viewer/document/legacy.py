@@ -17,7 +17,7 @@ ABSENT = (EverypointError, KeyError, TypeError, ValueError)
 
 
 def former_changes(kept: Kept) -> list[Pair]:
-    """Each item that differs from its file as that was then."""
+    """Read an earlier release's unsaved work as pairs (saved item, edited item)."""
     page = kept.page
     pairs = []
     with contextlib.suppress(*ABSENT):

@@ -1,7 +1,6 @@
-"""The one rule for changes that meet, whether they come from a tab, from undo, from a file or from a crash.
+"""A three-way merge of concurrent changes from tabs, undo, files and crash recovery.
 
-Both changes apply. If they concern the same value, the person at the page wins. Nobody deletes work that they have not
-seen.
+Both changes apply. If they concern the same value, the edit in the page wins. An edit wins over a deletion.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ IDENTITIES: dict[str, Callable[[Any], Hashable]] = {  # what makes two entries o
 
 
 def merged(base: Item | None, ours: Item | None, theirs: Item | None) -> Item | None:
-    """An item with two sets of changes from ``base``. Of two values for the same thing, ours wins."""
+    """The three-way merge of two versions of ``base``; None if it is deleted. In a conflict, ``ours`` wins."""
     if ours is None or theirs is None:
         left = ours or theirs
         return None if content(left) == content(base) else left

@@ -34,7 +34,7 @@ def item_of(layer: Layer) -> Item:
 
 
 class PaintFolder(Sidecar):
-    """Until there is one, the paint of ``NAME.propagate.png`` is its only layer. That file is never changed."""
+    """The store of paint layers. Until the folder exists, ``NAME.propagate.png`` is read as the only layer."""
 
     def __init__(self, entry: Entry | None, meta: VideoMeta, images: Images) -> None:
         super().__init__(entry, meta)
@@ -59,7 +59,7 @@ class PaintFolder(Sidecar):
         folder = self.path
         self._files = {}
         if folder is None or not has_layers(folder):
-            return self._drawn(self._entry.propagate if self._entry else None)
+            return self._single_image_items(self._entry.propagate if self._entry else None)
         items = []
         for layer in read_layers(folder):
             digest = self.images.add(bytes_of(folder / layer.image))
@@ -67,8 +67,8 @@ class PaintFolder(Sidecar):
             items.append(item_of(layer) | {"image": digest})
         return items
 
-    def _drawn(self, path: Path | None) -> list[Item]:
-        """One image of paint, which covers the first frame in use. Masks and folders are no layers."""
+    def _single_image_items(self, path: Path | None) -> list[Item]:
+        """A transparent image as one layer over the first frame in use; empty for a mask or a folder."""
         if path is None or not path.is_file() or SHOT.match(self._meta.name):
             return []
         if not (image := read_stored(path)).transparent:
@@ -91,7 +91,7 @@ class PaintFolder(Sidecar):
             atomic.write_bytes(folder / f"{digest}.png", self.images[digest])
             self._files[digest] = f"{digest}.png"
         layers = [layer_of(item | {"image": self._files[item["image"]]}) for item in after]
-        if layers or self._drawn(covered):  # which would come back
+        if layers or self._single_image_items(covered):  # which would come back
             atomic.write_json(folder / LAYERS, {"layers": [one.model_dump(exclude_none=True) for one in layers]})
         else:
             (folder / LAYERS).unlink(missing_ok=True)

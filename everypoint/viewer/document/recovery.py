@@ -43,7 +43,7 @@ class Images(dict[str, bytes]):
 
 
 class Recovery:
-    """The changes of one video. Without a ``folder`` nothing is kept. ``former`` has those of an earlier release."""
+    """Stores one video's unsaved changes in ``folder``, if set. ``former`` are those of an earlier release."""
 
     def __init__(
         self, folder: Path | None, images: Images, former: Sequence[Pair] = (), origin: Origin | None = None
@@ -90,7 +90,7 @@ class Recovery:
         return sorted(found)
 
     def write(self, pairs: Sequence[Pair]) -> None:
-        """Replace the kept changes. The page works without that, but then warns before it is closed."""
+        """Store the unsaved changes. A failure only clears ``works``, so that the page warns before it closes."""
         if self._folder is None or pairs == self._written:
             return
         try:
