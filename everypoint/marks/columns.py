@@ -108,12 +108,12 @@ def is_result(table: Table) -> bool:
 
 
 def named(table: Table, columns: tuple[str, ...]) -> str:
-    """Columns as the header spells them."""
+    """The names of these columns as the header spells them, joined by commas for a message."""
     return shown(",".join(table.header[table.columns[key]].strip() for key in columns))
 
 
 def check_unread(table: Table, layout: Layout) -> None:
-    """Warn of geometry that the layout does not use. Raises :class:`InputError` if it would be misread without it."""
+    """Warn of unused columns that look like coordinates. Raises :class:`InputError` if they make it ambiguous."""
     names = [plain(name_and_unit(cell)[0]) for cell in table.header]
     known = {name for key in _GEOMETRY for name in NAMES[key]}
     used = {table.columns[key] for key in layout.columns}

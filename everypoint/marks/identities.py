@@ -1,4 +1,4 @@
-"""Makes objects of a detector's boxes: which boxes are one thing, and from when to when it is there."""
+"""Groups a detector's boxes into objects, and finds the frames in which each object begins and ends."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ log = logging.getLogger(__name__)
 
 
 def identified(source: MarkSource, detections: Sequence[Detection]) -> list[Detection]:
-    """The usable detections, each with the name of its object, and after them the ends of these objects.
+    """Filter detections, give each the name of its object, and append the marks at which objects end.
 
     Boxes without an identity are named by their category. A name with two boxes in one frame is several objects.
     """
@@ -61,7 +61,7 @@ def _is_unsure(one: Detection) -> bool:
 
 
 def _usable(source: MarkSource, detections: Sequence[Detection]) -> list[Detection]:
-    """Without unsure detections that no tracker has confirmed, and without boxes that cover nothing of the frame."""
+    """Drop low-scoring boxes without an identity, and boxes that are empty or outside the frame."""
     sure = [one for one in detections if not _is_unsure(one)]
     if len(sure) < len(detections):
         log.warning(
@@ -82,7 +82,10 @@ def _usable(source: MarkSource, detections: Sequence[Detection]) -> list[Detecti
 
 
 def _names(source: MarkSource, name: str, marks: Sequence[Mark], taken: Container[str]) -> list[str]:
-    """The object of each of the marks that share a name, which may be empty. A false detection gets none."""
+    """An object's name for each mark called ``name``; empty for a false detection.
+
+    If a frame has several such boxes, they are linked into separate objects by position.
+    """
     distinct = list(dict.fromkeys(marks))
     counts = Counter(mark.t for mark in distinct if mark.box)
     free = (f"{name}-{number}" if name else str(number) for number in itertools.count(1))
@@ -134,7 +137,7 @@ def linked(marks: Sequence[Mark]) -> list[int]:
 
 
 def ends_of(marks: Sequence[Mark]) -> list[Mark]:
-    """Where a detector has looked and not found an object: before its first box, and after its last."""
+    """The end marks that make a detector's objects absent before their first box and after their last."""
     frames = defaultdict(list)
     for mark in marks:
         if mark.box:

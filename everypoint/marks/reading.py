@@ -44,7 +44,7 @@ def read_marks(path: Path, meta: VideoMeta = NO_VIDEO, entry: Entry | None = Non
 
 
 def read_file(source: MarkSource) -> MarkFile:
-    """The same with the rows that they are from."""
+    """Read a file or folder of marks of any known format. For a table, also return the parsed table."""
     if source.path.is_dir():
         return MarkFile(identified(source, _of_folder(source)))
     if source.path.suffix.lower() == ".json":
@@ -91,7 +91,7 @@ def _of_json(source: MarkSource) -> list[Detection]:
 
 @contextlib.contextmanager
 def _opened(path: Path) -> Iterator[Any]:
-    """The content of a JSON file. What is missing or of a wrong type while it is used becomes an InputError."""
+    """Parse a JSON file. Missing keys and wrong types within the block become an :class:`InputError`."""
     name = shown(path.name)
     if path.exists() and path.stat().st_size > MOST_MB * 1e6:
         raise InputError(f"{name} is too large", f"it may have up to {MOST_MB} MB", "keep only this video's images")

@@ -91,7 +91,7 @@ def _table_beside(path: Path) -> Path:
 
 
 def _editable(file: MarkFile) -> tuple[Table, list[_Row]] | None:
-    """The file's own table, with the columns named as a mark's fields, if each mark stands in it as it is."""
+    """The file's table and rows if they can be edited in place; None if reading them converts any mark."""
     read = file.table
     if read is None or read.converted or read.layout.columns[0] not in ("x", "x1"):
         return None
@@ -106,7 +106,7 @@ def _editable(file: MarkFile) -> tuple[Table, list[_Row]] | None:
 
 
 def _converted(file: MarkFile) -> tuple[Table, list[_Row]]:
-    """A new table with the file's marks, and those of its columns that a reader cannot mistake for ours."""
+    """A new table in our layout with the file's marks. It keeps the user's columns unless they clash with ours."""
     header = file.table.table.header if file.table else []
     own = [k for k, name in enumerate(header) if plain(name_and_unit(name)[0]) not in READ_FIRST]
     rows = [_Row(one.mark, [""] * len(COLUMNS) + [one.cells[k] for k in own if one.cells]) for one in file.detections]
@@ -137,7 +137,7 @@ def _changed(rows: Sequence[_Row], before: Sequence[Mark], after: Sequence[Mark]
 
 
 def _take(counts: Counter[Mark], mark: Mark) -> bool:
-    """Count a mark down, and tell whether one was left."""
+    """Decrement a mark's count, and return whether it was positive."""
     counts[mark] -= 1
     return counts[mark] >= 0
 

@@ -54,11 +54,11 @@ class MarkSource(Source):
 
     @functools.cached_property
     def frame_names(self) -> FrameNames:
-        """Those of the video."""
+        """The names of the video's frames."""
         return FrameNames(self.entry, self.meta.start + self.meta.stride * self.meta.frames)
 
     def own_among(self, videos: Iterable[str]) -> str:
-        """This video among those that the file names. A single one of another name is accepted with a warning.
+        """Choose this video among those that the file names. A single one of another name causes only a warning.
 
         Raises :class:`InputError` if there are several, and none of them or more than one fits.
         """

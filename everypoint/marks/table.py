@@ -142,7 +142,7 @@ class MarkTable:
         return self.table.wrong(line, why)
 
     def _in_pixels(self, marks: list[Mark]) -> Callable[[Mark], Mark]:
-        """What turns the numbers of each of these rows into raster pixels of two corners."""
+        """A function that converts a mark to raster pixels of two corners. ``marks`` show if they are normalised."""
         values = np.array([mark.box or (mark.x, mark.y) * 2 for mark in marks]).reshape(-1, 4)
         normalised = bool((values % 1).any() and abs(values).max() <= MAX_NORMALISED)
         kind = self.layout.kind
@@ -169,7 +169,7 @@ class MarkTable:
         return converted if normalised or origin or "size" in kind else lambda mark: mark
 
     def _in_source(self, marks: list[Mark]) -> Callable[[Mark], Mark]:
-        """What counts the frame of each of these rows in the source, from 0."""
+        """A function that converts a mark's frame to that of the source, from 0. ``marks`` show where they start."""
         meta = self._source.meta
         if self._images is not None or not marks:
             return lambda mark: mark
@@ -185,6 +185,6 @@ class MarkTable:
 
 
 def _score(text: str) -> float:
-    """A detector's confidence. A column of that name may as well hold a person's notes."""
+    """Parse a detector's confidence; 1 if the cell is no number, because the column may hold a person's notes."""
     score = Numbers().read(text, 0)
     return score if math.isfinite(score) else 1.0

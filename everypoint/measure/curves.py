@@ -38,7 +38,7 @@ class _Vector(NamedTuple):
     covariance: np.ndarray  # [T, 2, 2]
 
     def variance(self, gradient: np.ndarray) -> np.ndarray:
-        """Of a quantity [T] that changes with this vector by ``gradient`` [T, 2]."""
+        """The variance [T] of a quantity with this ``gradient`` [T, 2], by linear error propagation."""
         return np.vecdot(gradient, np.matvec(self.covariance, gradient))
 
 

@@ -26,7 +26,7 @@ def fitted(source: np.ndarray, target: np.ndarray, weights: np.ndarray | None = 
 
 
 def similarity(source: np.ndarray, target: np.ndarray, weights: np.ndarray | None = None) -> np.ndarray:
-    """The same of position, rotation and scale alone; of position alone if all points are in one place."""
+    """The similarity transform of pairs [N, 2] by weighted least squares; a translation if the points coincide."""
     a, b = source @ (1, 1j), target @ (1, 1j)
     start, end = np.average(a, weights=weights), np.average(b, weights=weights)
     spread = np.average(abs(a - start) ** 2, weights=weights)
@@ -36,7 +36,7 @@ def similarity(source: np.ndarray, target: np.ndarray, weights: np.ndarray | Non
 
 
 def robust(source: np.ndarray, target: np.ndarray, tolerance: float) -> np.ndarray:
-    """The most general map that pairs [N, 2] determine, without those that are off by much more than the others.
+    """Robustly fit a homography to pairs [N, 2], or an affine map or a similarity if they determine no more.
 
     It is near the identity. That decides which of a few points is the wrong one, since any four fit a homography.
     """

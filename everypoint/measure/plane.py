@@ -96,7 +96,10 @@ def plane_of(tracks: Tracks, corners: ArrayLike | None = None, frame: int | None
 def followed(
     xy: np.ndarray, seen: np.ndarray, frame: int, outline: np.ndarray, tolerance: float
 ) -> tuple[np.ndarray, np.ndarray, list[float]]:
-    """The homographies and their support; and in frames with many points, the share of these that agree."""
+    """Chain homographies [T, 3, 3] from the reference ``frame`` through all frames.
+
+    Also returns the number of points behind each, and the share of inliers in the frames with many points.
+    """
     matrices, support, shares = np.tile(np.eye(3), (len(xy), 1, 1)), seen.sum(axis=1), []
     for way in (range(frame + 1, len(xy)), range(frame - 1, -1, -1)):
         home, matrix = np.where(seen[frame, :, None], xy[frame], np.nan), np.eye(3)  # places in the reference

@@ -41,6 +41,7 @@ class Smoother:
         return np.minimum(start[:, None] + np.arange(self._window), end[:, None] - 1)
 
     def _fit(self, t: np.ndarray, frames: np.ndarray) -> np.ndarray:
+        """The weights [3, n, W] of the window ``frames`` in position, velocity and acceleration at frames t [n]."""
         counts, away = np.diff(frames, prepend=-1) > 0, self._times[frames] - self._times[t, None]
         weights = np.full((3, *frames.shape), np.nan)
         weights[0] = counts & (frames == t[:, None])

@@ -92,7 +92,7 @@ class Cells:
 
 
 class Collected:
-    """Labels as a reader finds them, one after another. A point is a part of an individual, whose name may be empty."""
+    """Accumulates the labels that a reader finds. A point is a body part of an individual, which may be unnamed."""
 
     def __init__(self, source: Source) -> None:
         self._source, self._points = source, dict[tuple[str, str], int]()

@@ -1,4 +1,4 @@
-"""Numbers as people and spreadsheets write them, in one table after another's custom: 30.5 or 30,5."""
+"""Parses numbers with a decimal point or a decimal comma: 30.5 or 30,5."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ class Numbers:
             return math.nan
 
     def doubt(self) -> tuple[int, str, str] | None:
-        """Line, cause and cure where the decimal sign cannot be told; asked after the last number."""
+        """The line, cause and remedy if the decimal sign is mixed or ambiguous. Call it after the last number."""
         comma = self.comma or self.unclear
         if comma and self.point:
             line, text = comma

@@ -36,7 +36,7 @@ COLUMNS = ("t", "x", "y", "id", "visible")
 
 
 class Place(NamedTuple):
-    """Where a track goes in one frame, by a person: one row of the file."""
+    """A point's position in one frame as a person has set it: one row of the file."""
 
     t: int  # counts the frames in use, or in a row of the file those of the source
     x: float = math.nan  # raster pixels of the original frame; NaN for hidden points whose place is unknown
@@ -206,7 +206,7 @@ def _write(
 
 
 def _written(cells: list[str], table: Table, t: int, place: Place, sign: str) -> list[str]:
-    """The cells of a row with another place at frame t of the source; those of other columns stay."""
+    """A copy of a row's cells with this place at frame t of the source. ``sign`` is the decimal sign."""
     x, y = (
         "" if math.isnan(value) else np.format_float_positional(np.float32(value), trim="-").replace(".", sign)
         for value in place[1:3]

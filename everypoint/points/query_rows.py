@@ -72,7 +72,7 @@ def read_rows(table: Table) -> Rows:
     visible = table.columns.get("visible")
     for line, name, cells in rows_of(table):
         frame = frame_of(cells[t], numbers, table, line)
-        sight = True if visible is None else _sight(cells[visible], table, line)
+        sight = True if visible is None else _parse_visible(cells[visible], table, line)
         hidden = not sight and not (cells[x].strip() or cells[y].strip())
         for values, column, text in ((xs, "x", cells[x]), (ys, "y", cells[y])):
             value = math.nan if hidden else numbers.read(text.strip(), line)
@@ -102,7 +102,7 @@ def frame_of(text: str, numbers: Numbers, table: Table, line: int) -> int:
     return int(value)
 
 
-def _sight(text: str, table: Table, line: int) -> bool:
+def _parse_visible(text: str, table: Table, line: int) -> bool:
     """Whether a point is visible, by the column of that name."""
     seen = SEEN.get(text.strip().lower())
     if seen is None:
@@ -165,7 +165,7 @@ def check_rows(table: Table, rows: Rows, meta: VideoMeta, last: int | None) -> N
 
 
 def warn_of(table: Table, rows: Rows) -> None:
-    """Tell what may be meant in another way."""
+    """Warn of likely mistakes: a legacy encoding, a missing column id, and ids that differ only in case or spaces."""
     if table.encoding == WESTERN and not all(map(str.isascii, rows.ids)):
         log.warning("%s is not Unicode; if names look wrong, save it as 'CSV UTF-8'", table.name)
     if "id" not in table.columns and len(table.header) > 3 + ("visible" in table.columns):

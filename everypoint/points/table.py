@@ -184,7 +184,7 @@ def open_points(path: Path) -> Table:
 
 
 def _numbered(table: Table) -> Table:
-    """The same table, with ``t`` as its frames if the column ``frame`` has names of images or empty cells."""
+    """Use the column ``t`` for frame numbers if the column ``frame`` has image names or empty cells."""
     frame, other = table.columns["t"], _columns(table.header, {"t": ["t"]}).get("t")
     if other is None or other == frame:
         return table
@@ -199,7 +199,7 @@ def too_large(name: str) -> InputError:
 
 
 def _columns(header: list[str], names: Mapping[str, Sequence[str]]) -> dict[str, int]:
-    """The number of each known column. One with a unit is the last choice, and the last of equal names counts."""
+    """The index of each known column. Names without a unit are preferred, and the last of equal names counts."""
     cells = [name_and_unit(cell) for cell in header]
     written = {(plain(name), bool(unit)): number for number, (name, unit) in enumerate(cells)}
     found = {}

@@ -91,7 +91,7 @@ def own_pixel(meta: VideoMeta) -> tuple[tuple[float, float], str] | None:
 
 
 def _pixel_in_metres(meta: VideoMeta, entry: Entry | None) -> tuple[float, float] | None:
-    """By the video's file, which other programs also go by; else by a line in its ``NAME.measure.yaml``."""
+    """A pixel's width and height in metres, from the video's header or else from the scale in its measure file."""
     if (own := own_pixel(meta)) and (metres := _metres(own[1])):
         return own[0][0] * metres, own[0][1] * metres
     if entry is None or entry.measure is None:

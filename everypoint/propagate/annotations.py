@@ -67,7 +67,7 @@ def read_annotations(pictures: Mapping[int, Picture], meta: VideoMeta, *, mask: 
 
 
 def read_images(pictures: Mapping[int, Picture], meta: VideoMeta, *, mask: bool = False) -> Annotations:
-    """The same for images of any frames, such as those of all shots of a video."""
+    """As :func:`read_annotations`, without checking that the frames are in use."""
     if not pictures:
         raise InputError("there is nothing to propagate", cure="give an image for one frame")
     stored = {int(frame): read_stored(pictures[frame]) for frame in sorted(pictures)}
@@ -113,7 +113,7 @@ def in_use(files: Mapping[int, Path], meta: VideoMeta) -> dict[int, Picture]:
 
 
 def frames_in_use(meta: VideoMeta) -> range:
-    """Their numbers in the source."""
+    """The source's frame numbers of the frames in use."""
     return range(meta.start, meta.start + meta.stride * meta.frames, meta.stride)
 
 

@@ -35,7 +35,7 @@ class Layer(Options):
 
     @property
     def changes(self) -> dict[str, Any]:
-        """Its own values for the section ``paint``."""
+        """The options of the section ``paint`` that this layer overrides."""
         return self.model_dump(include={"warp", "shading"}, exclude_none=True)
 
 
@@ -46,7 +46,7 @@ class Listing(Options):
 
 
 def read_layers(folder: Path) -> list[Layer]:
-    """Those of a folder; raises :class:`EverypointError` if its list is malformed."""
+    """Read the layers of a folder ``NAME.paint``; raises :class:`EverypointError` if its list is malformed."""
     from everypoint.config.checking import checked
 
     name = shown(f"{folder.name}/{LAYERS}")
@@ -94,7 +94,7 @@ def placed(image: np.ndarray, corners: np.ndarray, size: tuple[int, int], name: 
 
 
 def rendered(layer: Layer, data: bytes, size: tuple[int, int]) -> np.ndarray:
-    """The same for a layer whose image file contains ``data``."""
+    """Decode a layer's image file ``data``, and warp it to its corners in an RGBA image of ``size`` (H, W)."""
     corners = np.array(layer.corners, np.float32)
     return placed(rgba_of(data, layer.image), corners, size, f"the paint {shown(layer.name)!r}")
 

@@ -72,7 +72,7 @@ class Window:
 
 
 def windows(clip: ClipTracker, model: VideoModel | WindowedModel | None, frames: range) -> Iterator[Window]:
-    """Those that cover ``frames``, which begin beside an annotated one. Without a model, the clip's preset tracks."""
+    """Yield windows that cover ``frames``, which begin beside an annotated one. Without a model, use dense tracks."""
     while frames:
         start = frames[0] - frames.step
         if isinstance(model, WindowedModel):
@@ -89,7 +89,7 @@ def windows(clip: ClipTracker, model: VideoModel | WindowedModel | None, frames:
 
 
 def _of_model(model: VideoModel, first: int, start: int, frames: range) -> Window:
-    """A pixel is carried back at its depth, and forth again at the depth of its place."""
+    """A window whose backward maps come from a motion model, weighted by their cycle consistency."""
     size = model.frame_size
     cells = small_size(size, RAY_SIDE if model.has_rays else SIDE)
     own, depths = cell_centres(cells, size).numpy(), depth_map(model, start - first, cells)
@@ -107,7 +107,7 @@ def _of_model(model: VideoModel, first: int, start: int, frames: range) -> Windo
 
 
 def _of_dense(clip: ClipTracker, start: int, frames: range) -> Window:
-    """Dense tracks are inverted. Pixels that none of them reaches move like the nearest that one does."""
+    """A window whose backward maps invert dense tracks. Pixels that no track reaches copy the nearest motion."""
     first, size = min(start, frames[-1]), clip.meta.size
     images = clip.frames[first : first + len(frames) + 1]
     meta = replace(clip.meta, frames=len(images), original_height=size[0], original_width=size[1])

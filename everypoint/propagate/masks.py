@@ -69,7 +69,7 @@ class Objects:
         self._owners = np.broadcast_to(np.arange(self.labels.shape[2]), self.labels.shape)  # the same per channel
 
     def follow(self, labels: np.ndarray, *expected: np.ndarray) -> None:
-        """Give each pixel of each channel to the object that is ``expected`` nearest; later expectations count more."""
+        """Assign each pixel of each channel to the nearest object in the ``expected`` id maps; later maps win."""
         owners = []
         for channel in range(1, labels.shape[2]):
             seeds = np.zeros_like(self.places)
@@ -80,13 +80,13 @@ class Objects:
         self.places = np.take_along_axis(self._owners, labels.argmax(-1)[..., None], -1)[..., 0]
 
     def ids(self, channels: np.ndarray) -> np.ndarray:
-        """The mask [H, W] in which these channels have won."""
+        """Convert the winning channel of each pixel [H, W] to the id of its object."""
         cells = np.ix_(*map(nearest_cells, self.size, channels.shape))
         return self._ids[self._owners[*cells, channels]]
 
 
 def _spread(numbers: np.ndarray, areas: np.ndarray) -> np.ndarray:
-    """A channel per number in a mask: that whose objects so far are farthest away. The background has 0."""
+    """Assign a channel to each object, greedily, so that those in one channel lie far apart. The background has 0."""
     y, x = (np.bincount(numbers.ravel(), axis.ravel())[1:] / areas for axis in np.indices(numbers.shape))
     channels, room = np.zeros(len(areas) + 1, int), np.full((CHANNELS, len(areas)), np.inf)
     for k in np.argsort(-areas, kind="stable"):
@@ -96,7 +96,7 @@ def _spread(numbers: np.ndarray, areas: np.ndarray) -> np.ndarray:
 
 
 def _outlined(labels: np.ndarray, image: np.ndarray) -> np.ndarray:
-    """Lay only the background along the image's edges, or neighbours of one colour would exchange their rims."""
+    """Snap only the background to the image's edges: neighbours of one colour would exchange their rims."""
     background, objects = along_edges(labels[..., :1].copy(), image), labels[..., 1:]
     return np.dstack([background, (1 - background) * objects / (objects.sum(-1, keepdims=True) + 1e-6)]) + 1e-9
 

@@ -49,7 +49,7 @@ class Surface:
         self._counts = np.zeros((2, BINS**3))  # of the changes of colour on the surface, and on occluders
 
     def matte(self, patch: np.ndarray, tracked: np.ndarray) -> np.ndarray:
-        """How far [h, w] the next patch shows the surface, given the share [h, w] of its tracks that are visible."""
+        """The visibility [h, w], 0 to 1, of the surface in the next patch. ``tracked`` is that of its tracks."""
         now = _Appearance(patch)
         alike = np.maximum(_evidence(now, self._painted), _evidence(now, _Appearance(self._recent)))
         evidence = alike + BY_TRACKS * (tracked - 0.5)
@@ -63,7 +63,7 @@ class Surface:
         return (2 * blurred(soft, 0.8) - 0.5).clip(0, 1)
 
     def _learned(self, colours: np.ndarray, evidence: np.ndarray) -> np.ndarray:
-        """More evidence, from other pixels whose colours have changed alike: one shadow has one tint."""
+        """Evidence from running histograms of colour changes on surface and occluders: one shadow has one tint."""
         ratios = np.log(colours + 8) - np.log(self._painted.colours + 8)
         cell = (cv2.transform(ratios, TINTS) + BINS / 2).clip(0, BINS - 1).astype(int) @ [BINS**2, BINS, 1]
         new = [np.bincount(cell[side * evidence > 0.5], minlength=BINS**3) for side in (1, -1)]
@@ -72,7 +72,7 @@ class Surface:
         return (BY_TINT * (surface - occluder) / (surface + occluder + 50))[cell] * (abs(_grey(ratios)) > RELIT)
 
     def light(self, patch: np.ndarray, matte: np.ndarray) -> np.ndarray:
-        """Since the painted frame: the factor of shadows and the levels that highlights add, [h, w, 2]."""
+        """The change of light since the painted frame, [h, w, 2]: a factor for shadows and an offset for highlights."""
         weight = cv2.erode(matte, np.ones((3, 3))) + 1e-3
         now, then = (blurred(_grey(of) * weight, LIGHT_PX) / blurred(weight, LIGHT_PX) for of in (patch, self._first))
         return np.dstack([np.minimum((now + GLOSS) / (then + GLOSS), 1), np.maximum(now - then, 0)])
@@ -83,7 +83,7 @@ def _grey(image: np.ndarray) -> np.ndarray:
 
 
 def _evidence(patch: _Appearance, known: _Appearance) -> np.ndarray:
-    """Positive [h, w] where a patch shows the surface of a known one."""
+    """A score [h, w] from texture correlation and colour, positive where a patch shows the ``known`` surface."""
     covariance = blurred(patch.texture * known.texture, WINDOW_PX)
     texture = 3 * (covariance - 0.35 * np.sqrt(patch.variance * known.variance))
     now, then = patch.colours, known.colours
@@ -94,7 +94,7 @@ def _evidence(patch: _Appearance, known: _Appearance) -> np.ndarray:
 
 
 def _parts(mask: np.ndarray, seeds: np.ndarray) -> np.ndarray:
-    """The connected parts of a mask that are no crumbs and contain a seed."""
+    """The connected components of a mask that are large enough and contain a seed."""
     count, parts, stats, _ = cv2.connectedComponentsWithStats(mask.view(np.uint8))
     large = stats[:, cv2.CC_STAT_AREA] >= min(CRUMB_PX, mask.size / 30)
     return mask & (large & (np.bincount(parts[seeds], minlength=count) > 0))[parts.astype(int)]

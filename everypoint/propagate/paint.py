@@ -95,7 +95,7 @@ class Paint:
     def layers(
         self, way: range, windows: Iterable[Window], *, competes: bool
     ) -> Iterator[tuple[np.ndarray, np.ndarray]]:
-        """For each frame of a way from the painted one: its paint, and whether the painted frame sees its cells.
+        """Yield the paint of each frame in ``way``, with a mask of the cells that the painted frame also shows.
 
         The latter is known beside the paint only if it ``competes`` with that of other frames.
         """
@@ -112,6 +112,7 @@ class Paint:
             yield found, seen | (resized(found[..., 3], seen.shape) > 127) if competes else seen
 
     def _draw(self, canvas: Image.Image, piece: Piece, surface: Surface, t: int, mattes: dict[int, np.ndarray]) -> None:
+        """Warp one piece into frame t, apply its occlusion and shading, and composite it onto the canvas."""
         places, size = piece.shape.forth(t - self._first, piece.grid), canvas.size[::-1]
         if not (inside := inside_index(places, *self._size)).any():
             return
@@ -133,7 +134,7 @@ class Paint:
 
 
 def _with_objects(matte: np.ndarray, objects: dict[int, np.ndarray], owner: int) -> np.ndarray:
-    """A matte whose edges near objects are those of their own mattes uint8. Paint stays on its ``owner``."""
+    """Limit a matte to its ``owner`` and cut out the other objects, using their mattes uint8 at the edges."""
     shown = np.min([of if k == owner else 255 - of for k, of in objects.items()], axis=0) / np.float32(255)
     square = np.ones((2 * BESIDE_OBJECT_PX + 1,) * 2)
     return shown * np.where(cv2.erode(shown, square) < 0.5, cv2.dilate(matte, square), matte)

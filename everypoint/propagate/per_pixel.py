@@ -54,7 +54,7 @@ def propagate_paint(
 
 
 def _smoothed(warp: Warp, size: tuple[int, int]) -> tuple[Warp, np.ndarray]:
-    """The warp at ``size`` without the noise of its depths, and where it does not jump, bool [H, W]."""
+    """Smooth a warp with a bilateral filter and resize it. Also return where it is continuous, bool [H, W]."""
     cell, pixels = size[0] / len(warp.shift), warp.shift * np.array(size[::-1], np.float32)
     reach = SMOOTHING / cell
     smooth = cv2.bilateralFilter(np.dstack([pixels, 0 * pixels[..., 0]]), 2 * round(2 * reach) + 1, EDGE, reach)
@@ -64,7 +64,7 @@ def _smoothed(warp: Warp, size: tuple[int, int]) -> tuple[Warp, np.ndarray]:
 
 
 def _aligned(image: np.ndarray, source: np.ndarray, warp: Warp, box: Box) -> Warp:
-    """The warp, corrected within a box by the small and consistent part of the flow that is left."""
+    """Refine a warp within a box by the small, cycle-consistent part of the residual flow."""
     flow, cycle = flows(image[box], warp.pull(source)[box])
     weight = (1 / (1 + (cycle / CYCLE) ** 2) / (1 + (np.linalg.norm(flow, axis=-1) / CORRECTION) ** 4))[..., None]
     mean = cv2.GaussianBlur(np.dstack([flow * weight, weight]), (0, 0), SMOOTHING)
@@ -93,7 +93,7 @@ def _change(image: np.ndarray, warped: np.ndarray) -> np.ndarray:
 
 
 def _unoccluded(image: np.ndarray, warped: np.ndarray, evidence: np.ndarray) -> np.ndarray:
-    """How far, from 0 to 1, pixels show the painted surface. ``evidence`` for it is positive, and coarse."""
+    """A visibility score per pixel, from coarse ``evidence`` and the colour difference to the warped frame."""
     change = _change(image, warped)
     likely = 0.5 + 0.5 * (evidence.clip(-2, 1) + 2 * (1 - change / CHANGE).clip(-2, 0.5)).clip(-1, 1)
     return 4 * along_edges(likely[..., None], image)[..., 0] - 1.5

@@ -85,7 +85,7 @@ def propagate(
     objects: Objects | None = None,
     shown: Shown | None = None,
 ) -> Propagated:
-    """Each pixel follows the nearest annotated frame that sees it, or else the nearest. Nothing crosses a cut.
+    """Propagate masks or paint. Each pixel follows the nearest annotated frame that sees it, within its shot.
 
     An object that a mask leaves out goes on through its frame, unless that mask is empty. Images of frames that the
     clip does not have are ignored. ``options`` and ``objects`` concern paint. The result is saved with the frames
@@ -127,7 +127,7 @@ def propagate(
 
 
 def _ways(times: list[int], meta: VideoMeta, reach: int) -> list[range]:
-    """From each annotated frame up to the ``reach``-th next one or a cut: all forwards, then all backwards."""
+    """The ranges from each annotated frame to the ``reach``-th next one or a cut: all forwards, then backwards."""
     forwards, backwards = [], []
     for k, start in enumerate(times):
         after = [meta.frames, *(cut for cut in meta.cuts if cut > start), *times[k + reach : k + reach + 1]]
@@ -142,7 +142,7 @@ def _same_shot(a: int, b: int, meta: VideoMeta) -> bool:
 
 
 def completed(mask: np.ndarray, other: np.ndarray) -> np.ndarray:
-    """A mask with those objects of another on its background that it does not have itself."""
+    """Fill a mask's background with those objects of ``other`` that the mask lacks."""
     return np.where((mask == 0) & ~np.isin(other, mask), other, mask)
 
 

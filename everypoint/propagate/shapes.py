@@ -46,9 +46,9 @@ class Shape:
         kernel = self._kernel(self._home)
         weights = np.array([_spline(kernel, *of) for of in zip(off, visible & self.own, strict=True)])
         bent = length(off - kernel @ weights)
-        before, after = (np.median(_usual(of, visible)[self.own]) for of in (length(off), bent))
+        before, after = (np.median(_upper_quartile(of, visible)[self.own]) for of in (length(off), bent))
         bends = before > max(TOLERANCE_PX / 2, FLAT * self._sides.max(), after / BENDS)
-        self.astray = np.mean(_usual(bent[early], visible[early])[under] > ASTRAY_PX)  # share of the piece
+        self.astray = np.mean(_upper_quartile(bent[early], visible[early])[under] > ASTRAY_PX)  # share of the piece
         self._weights = _steady(weights, start) if warp == "free" or (warp == "auto" and bends) else None
 
     def _surface(self, xy: np.ndarray, visible: np.ndarray, under: np.ndarray, start: int) -> np.ndarray:
@@ -56,17 +56,17 @@ class Shape:
 
         The plane of all comes first, because a shadow or an occluder can drag most of those under the paint away.
         """
-        usual = _usual(length(self._fit_plane(xy, visible, np.ones_like(under), start)), visible)
+        usual = _upper_quartile(length(self._fit_plane(xy, visible, np.ones_like(under), start)), visible)
         if np.mean(usual[under] < ON_PLANE_PX) >= ON_PLANE:
             return under | (usual < ASTRAY_PX)
         own = under
         for _ in range(2):  # the surface grows outwards
-            usual = _usual(length(self._fit_plane(xy, visible, own, start)), visible)
+            usual = _upper_quartile(length(self._fit_plane(xy, visible, own, start)), visible)
             own = under | (usual < max(ON_PLANE_PX, 2 * np.median(usual[under])))
         return own
 
     def _fit_plane(self, xy: np.ndarray, visible: np.ndarray, some: np.ndarray, start: int) -> np.ndarray:
-        """Set the homographies by some tracks. Returns how all [T, N, 2] miss them, as seen in the painted frame."""
+        """Fit ``matrices`` to the tracks ``some``. Returns all residuals [T, N, 2] in the painted frame."""
         few = visible[:, some].sum(1, keepdims=True) < min(MANY, some.sum() / 2)  # then occluded ones place it
         outline = self._outline
         corners = mapped(followed(xy[:, some], visible[:, some] | few, start, outline, TOLERANCE_PX)[0], outline)
@@ -98,17 +98,17 @@ class Shape:
         return cv2.perspectiveTransform(self._bend(t, xy), self.matrices[t])
 
     def back(self, t: int, xy: np.ndarray) -> np.ndarray:
-        """The inverse."""
+        """Where points float32 [h, w, 2] of frame t are in the painted frame."""
         return self._bend(t, cv2.perspectiveTransform(xy, np.linalg.pinv(self.matrices[t])), rounds=5)
 
 
-def _usual(misses: np.ndarray, visible: np.ndarray) -> np.ndarray:
+def _upper_quartile(misses: np.ndarray, visible: np.ndarray) -> np.ndarray:
     """The upper quartile [N] of each track's misses [T, N] in its visible frames."""
     return np.sort(np.where(visible, misses, np.inf), 0)[3 * visible.sum(0) // 4, np.arange(visible.shape[1])]
 
 
 def _steady(values: np.ndarray, start: int) -> np.ndarray:
-    """Values [T, ...] that are smooth in time, and still 0 in the painted frame. Their trend goes on at the ends."""
+    """Smooth values [T, ...] in time, and shift them so that they are 0 in the frame ``start``."""
     pad = [(round(4 * STEADY_FRAMES),) * 2, (0, 0), (0, 0)]
     smooth = gaussian_filter1d(np.pad(values, pad, "reflect", reflect_type="odd"), STEADY_FRAMES, 0)
     return smooth[pad[0][0] :][: len(values)] - smooth[pad[0][0] + start]

@@ -44,7 +44,7 @@ class BarDetector:
 
 
 def picture_of(frames: np.ndarray, size: tuple[int, int]) -> list[float] | None:
-    """The same from a few of the frames uint8 [T, h, w, 3], which may be read on demand."""
+    """The box of the picture between its bars, from a few of the frames uint8 [T, h, w, 3]; None without bars."""
     detector = BarDetector(every=1)
     for t in range(0, len(frames), -(-len(frames) // EVERY)):
         detector.add(frames[t])

@@ -75,7 +75,7 @@ class Beside:
         return found
 
     def name_unread(self, stem: str) -> None:
-        """Name tables that look like the points of a video, whose points are not chosen by any table."""
+        """Warn of tables that look like the points of a video but are not read because of their name."""
         meant = re.compile(rf"({re.escape(_plain(stem))}(\..*|.*(quer|point|spots|dlc).*)?|quer[^.]*|points)\.\w+")
         tables = [plain for plain in self._names if plain.endswith((*TABLES, *WORKBOOKS)) and meant.fullmatch(plain)]
         for name in [name for plain in tables for name in self._names[plain] if ".objects." not in plain]:
@@ -94,7 +94,7 @@ class Beside:
 
 
 def is_meant(name: str) -> bool:
-    """Whether a file that belongs to no video looks as if it should."""
+    """Whether a file's name suggests labels or masks, so that it deserves a warning if it fits no video."""
     endings, name = (*TABLES, *WORKBOOKS, *IMAGE_SUFFIXES, ".npz"), name.lower()
     return name.endswith(SLEAP) or (
         name.endswith(endings) and re.search("quer|point|annot|mask|propag|objects", name) is not None
@@ -130,14 +130,14 @@ def has_layers(path: Path) -> bool:
 
 
 def _is_of_kind(path: Path, kind: str) -> bool:
-    """A folder ``NAME.objects`` holds either another program's marks or drawn masks."""
+    """Whether a folder's content fits ``kind``: ``NAME.objects`` may hold a detector's files or drawn masks."""
     if path.suffix.lower() == ".paint":
         return has_layers(path)
     return path.suffix.lower() != ".objects" or bool(frame_files(path)) == (kind == "objects")
 
 
 def _is_left_alone(path: Path) -> bool:
-    """Whether this is a ``NAME.slp`` with predictions alone, of SLEAP or ours, or one that no package here reads."""
+    """Whether to ignore a ``NAME.slp``: it has only predictions, or the packages that read it are missing."""
     if not path.name.lower().endswith(SLEAP) or path.name.lower().endswith(f".queries{SLEAP}"):
         return False
     try:

@@ -84,7 +84,7 @@ def calibrated(meta: VideoMeta, calibration: Calibration) -> VideoMeta:
 
 
 def completed(meta: VideoMeta, entry: Entry | None) -> VideoMeta:
-    """The same description; if an earlier release has written it, with the calibration of its source."""
+    """Add the source's calibration to metadata that an earlier release wrote without one."""
     if meta.assumed_rate is None and entry is not None:
         with contextlib.suppress(InputError):  # results are usable without their source
             return calibrated(meta, of_stills(entry) if is_stills(entry) else of_stream(probe(entry.path)))

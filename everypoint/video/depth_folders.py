@@ -21,7 +21,7 @@ Place = tuple[tuple[str, ...], tuple[str, ...]]  # the parts of a path before an
 
 
 def without_depth(found: Found) -> Found:
-    """The same videos without the folders and TIFF stacks of depth. If there is nothing else, the user means them."""
+    """Remove the folders and TIFF stacks of depth images from the videos, unless nothing else would be left."""
     if all(item.kind == "video" and not is_image_name(item.path.name) for item in found.sources):
         return found
     places: dict[Place, dict[str, Source]] = collections.defaultdict(dict)

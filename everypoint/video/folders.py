@@ -60,7 +60,7 @@ class Found:
             self.left.setdefault(why, []).extend(paths)
 
     def add(self, other: Found) -> None:
-        """Take over all of another search."""
+        """Merge the results of another search into these."""
         self.sources += other.sources
         self.remarks += other.remarks
         for why, paths in other.left.items():
@@ -224,6 +224,7 @@ def depth_among_frames(folder: Path) -> bool:
 
 
 def _why_not(name: str) -> str:
+    """The reason, for a message, why a file of this name is not read as a video."""
     suffix = os.path.splitext(name)[1].lower()
     if is_meant(name):
         return NO_VIDEO

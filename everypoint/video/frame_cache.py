@@ -1,4 +1,4 @@
-"""Keep the frames around where people look in memory. A thread decodes them."""
+"""A cache of decoded frames around the one on screen, which a background thread fills."""
 
 from __future__ import annotations
 
@@ -73,7 +73,7 @@ class FrameCache(FrameArray):
             self._changed.notify_all()
 
     def pause(self, seconds: float) -> None:
-        """Leave the processor to others: for so long only frames beside the look are decoded, if they are needed."""
+        """For so many seconds, decode only requested frames beside the one on screen, to free the processor."""
         with self._changed:
             self._paused_until = time.monotonic() + seconds
             self._changed.notify_all()
@@ -137,7 +137,7 @@ class FrameCache(FrameArray):
                 self._changed.notify_all()
 
     def _landing(self, t: int) -> int:
-        """The earliest end of a jump for frame t. Frames before it come anyway; reading backwards needs many."""
+        """The earliest frame to seek to for frame t. It lies further back if the video is being read backwards."""
         backwards, most = t + 1 < self._count and self._here[t + 1], max(1, len(self.memory) // 8)
         return max(0, t + 1 - (most if backwards else min(most, BESIDE)))
 
@@ -162,7 +162,7 @@ class FrameCache(FrameArray):
             return None
 
     def _near(self) -> tuple[int, int]:
-        """The frames around the look that are decoded ahead: [first, end)."""
+        """The range [first, end) of frames to prefetch around the one on screen."""
         if self.whole:
             return 0, self._count
         eighth = len(self.memory) // 8  # 5 of 8 parts, so that there is always something else to forget
@@ -172,13 +172,13 @@ class FrameCache(FrameArray):
         with self._changed:
             chunk = t // self._chunk
             if chunk not in self._places:
-                self._places[chunk] = self._free.pop() if self._free else self._leave()
+                self._places[chunk] = self._free.pop() if self._free else self._evict()
             self.memory[self._places[chunk] + t % self._chunk] = frame
             self._here[t] = True
             self._changed.notify_all()
 
-    def _leave(self) -> int:
-        """Forget the chunk that was not used for the longest time and is not near the look; returns its place."""
+    def _evict(self) -> int:
+        """Evict the least recently used chunk outside the prefetched range, and return its offset in memory."""
         first, end = self._near()
         chunk = next(n for n in self._places if n * self._chunk >= end or (n + 1) * self._chunk <= first)
         self._here[chunk * self._chunk : (chunk + 1) * self._chunk] = False

@@ -64,7 +64,7 @@ class FrameNames:
         return found, [file for frame, file in zip(frames, files, strict=True) if frame is None]
 
     def _has_gap(self, stems: list[str], frames: Sequence[int | None]) -> bool:
-        """Whether most names mean frames, but their numbers skip one. In order, all after it would be shifted."""
+        """Whether the files are mostly named after frames but skip a number, so that pairing by order would shift."""
         skipping = places_of(stems)[0] not in (list(range(len(stems))), places_of(self._stems)[0])
         return skipping and 2 * frames.count(None) < len(frames)
 
@@ -81,7 +81,7 @@ class FrameNames:
         return next((stem[:end] for end in ends if stem[:end] in self._by_stem), "")
 
     def _frame(self, stem: str, number: int | None) -> int | None:
-        """By a frame's name, or else by its number."""
+        """The frame that a file's stem names, or else the one with its number; None if there is none."""
         if own := self.stem_in(stem):
             return self._by_stem[own]
         return number if self._by_number is None or number is None else self._by_number.get(number)

@@ -125,7 +125,7 @@ class FrameStream:
         ]  # fmt: skip
 
     def _filters(self) -> Iterator[str]:
-        """What happens to each frame inside ffmpeg."""
+        """The chain of ffmpeg filters: deinterlacing, frame selection, scaling, colour conversion and time stamps."""
         if self.stream.fields:  # the two halves of a picture were taken one after the other: keep the first
             yield f"bwdif=mode=send_frame:parity={self.stream.fields}:deint=all"
         if self.seek:

@@ -37,7 +37,7 @@ logger = logging.getLogger(__name__)
 def open_video(
     entry: Entry, options: FramesOptions, megabytes: float = STORED_MB
 ) -> tuple[np.ndarray | LazyFrames, VideoMeta]:
-    """The same as :func:`everypoint.video.decode.read_frames`, but frames of more ``megabytes`` stay in the file."""
+    """Like :func:`everypoint.video.decode.read_frames`, but decode on demand if the frames exceed ``megabytes``."""
     size = source_sizes([entry])[entry.name]
     if size is None or not is_streamed(entry, working(size, options), megabytes):
         return read_frames(entry, options)
@@ -108,7 +108,7 @@ class LazyFrames(FrameArray):
             return self._get(t, backwards=t + 1 in self._cache and t - 1 not in self._cache)
 
     def read(self, numbers: Sequence[int]) -> Generator[np.ndarray, None, None]:
-        """The frames of rising numbers, from a decoder of their own and past the cache."""
+        """Yield the frames of rising numbers from a separate decoder, bypassing the cache."""
         decoder: _Decoder | None = None
         with contextlib.ExitStack() as running:
             for t in numbers:

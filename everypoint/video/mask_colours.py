@@ -65,18 +65,18 @@ def plain_colours(
 
 
 def _apart(colours: np.ndarray, other: np.ndarray) -> np.ndarray:
-    """The largest difference of a channel."""
+    """The largest absolute difference between two colours in any channel."""
     return np.abs(colours.astype(np.int16) - other).max(-1)
 
 
 def _commonest(colours: np.ndarray) -> np.ndarray:
-    """Of colours [N, 3]."""
+    """The most frequent of colours [N, 3]."""
     _, first, counts = np.unique(packed(colours), return_index=True, return_counts=True)
     return colours[first[counts.argmax()]]
 
 
 def _background(image: np.ndarray, drift: int) -> np.ndarray:
-    """One of the usual colours, or else the commonest along the border."""
+    """The background colour: one of ``BACKGROUNDS`` if the image has it, else the commonest along the border."""
     for colour in BACKGROUNDS:
         near = cv2.inRange(image, colour.astype(float) - drift, colour.astype(float) + drift)
         if (cv2.erode(near, _SQUARE) if drift else near).any():
@@ -97,7 +97,7 @@ def _cut_out(contrast: np.ndarray, drawn: np.ndarray) -> np.ndarray | None:
 def _objects(
     image: np.ndarray, contrast: np.ndarray, plain: np.ndarray, background: np.ndarray, known: list[np.ndarray]
 ) -> np.ndarray:
-    """A pixel belongs to the nearest plain area if it has at least half of its contrast."""
+    """Give each pixel the packed colour of the nearest plain area, or 0 if it has under half of its contrast."""
     from scipy.ndimage import distance_transform_edt  # which takes longer to import than a mask takes to read
 
     left, objects = image[plain], np.zeros((plain.sum(), 3), np.uint8)

@@ -21,7 +21,7 @@ _UNUSED = "they look like masks, but fit no video; the masks of clip.mp4 belong 
 
 
 def with_masks(found: Found) -> Found:
-    """The same videos with their masks, and without the folders of masks."""
+    """Attach folders of masks to their videos, and remove these folders from the list of videos."""
     listed = functools.cache(_masks_in)
     has_masks = functools.cache(functools.partial(_may_have_masks, listed=listed))
     if all(item.kind == "video" and not has_masks(os.path.dirname(item.path)) for item in found.sources):
@@ -52,7 +52,7 @@ def _may_have_masks(folder: str, listed: Callable[[Path], dict[str, list[Path]]]
 
 
 def _masks_in(folder: Path) -> dict[str, list[Path]]:
-    """What is named like masks in a folder, by the name of its video in lower case; that is empty for ``masks``."""
+    """A folder's entries that are named like masks, by their video's name in lower case; "" for ``masks``."""
     found: dict[str, list[Path]] = {}
     try:
         names = [name for name in os.listdir(folder) if _MASKS.fullmatch(name) or _OF_NAME.fullmatch(name)]

@@ -204,7 +204,7 @@ def _tiff_numbers(data: bytes) -> np.ndarray | None:
 
 
 def _are_ids(indices: np.ndarray, palette: np.ndarray) -> bool:
-    """Whether the indices of a palette are labels. Programs that merely save space put colours in any order."""
+    """Whether a palette image's indices are object ids, rather than a compressed picture's arbitrary order."""
     counts = np.bincount(indices.ravel())
     used = np.flatnonzero(counts)
     if np.array_equal(palette[used], PALETTE[used]) or (palette[used] == 255 - used[:, None]).all():
@@ -265,7 +265,7 @@ def _numbers(numbers: np.ndarray, image: Stored) -> np.ndarray:
 
 
 def _scaled(keys: np.ndarray, size: tuple[int, int]) -> np.ndarray:
-    """Keys at another size. Objects that would fall between its pixels stay."""
+    """Resize a label image by nearest neighbour, without losing objects that fall between the new pixels."""
     if keys.shape == size:
         return keys
     found = resize_nearest(keys, size)

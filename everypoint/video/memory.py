@@ -46,6 +46,6 @@ class GrowingFrames:
         self._count += 1
 
     def frames(self) -> np.ndarray:
-        """All of them, uint8 [T, H, W, 3]."""
+        """All frames that were added, uint8 [T, H, W, 3]."""
         self._array.resize((self._count, *self._array.shape[1:]), refcheck=False)
         return self._array

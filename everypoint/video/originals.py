@@ -21,7 +21,7 @@ Originals = Callable[[Sequence[int]], Generator[np.ndarray, None, None]]
 
 
 def originals_of(source: Entry | np.ndarray | None, meta: VideoMeta) -> Originals | None:
-    """Reads the frames that ``meta`` describes from a video or an array; None where that would show nothing new."""
+    """A reader of the frames at their original size; None without a source, or if they were not shrunk."""
     if source is None or not meta.shrunk:
         return None
     if isinstance(source, np.ndarray):
@@ -32,7 +32,7 @@ def originals_of(source: Entry | np.ndarray | None, meta: VideoMeta) -> Original
 
 @contextlib.contextmanager
 def started(originals: Originals, count: int) -> Iterator[Originals]:
-    """Start to read ``count`` frames beside the work in the block: opening a file takes as long as many frames.
+    """Prefetch the first of ``count`` frames in a thread during the block, because opening a file is slow.
 
     The first reading in the block goes on from there, and raises the errors. The decoder ends with the block.
     """

@@ -100,7 +100,7 @@ def _packets(stream: Stream) -> tuple[list[_Packet], Fraction]:
 
 
 def _listed(stream: Stream) -> tuple[list[_Packet], Fraction]:
-    """The same, but empty only if ffmpeg reports errors."""
+    """List the packets in the order of decoding, and their time base. The list is empty if ffmpeg reports errors."""
     packets: list[_Packet] = []
     unit = Fraction(0)
     with examine(
@@ -138,7 +138,7 @@ def _packet(line: bytes) -> _Packet:
 
 
 def _ordered(packets: list[_Packet], unit: Fraction) -> FrameIndex | None:
-    """The packets by time, without those that an edit list hides; None if times are missing or shared."""
+    """Build the index from packets, without those that an edit list hides; None if times are missing or shared."""
     shown = sorted((packet for packet in packets if not packet.flags & _DISCARD), key=lambda packet: packet.pts)
     known = all(abs(packet.pts) < _NO_TIME for packet in shown)
     if not known or not shown or any(packet.flags & _CORRUPT for packet in packets):

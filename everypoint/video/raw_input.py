@@ -35,7 +35,7 @@ class RawInput(NamedTuple):
 
 
 def at_rate(frames: Iterable[np.ndarray], shape: tuple[int, ...], fps: float) -> RawInput:
-    """Contiguous frames uint8 of ``shape`` (H, W, 3 or 4) that follow each other evenly."""
+    """The input of ffmpeg for contiguous frames uint8 of ``shape`` (H, W, 3 or 4) at a constant rate."""
     height, width, channels = shape
     rate = 1 / Fraction(1 / fps).limit_denominator(1001) if 0 < fps < 1 else Fraction(fps).limit_denominator(1001)
     before = [
@@ -46,7 +46,7 @@ def at_rate(frames: Iterable[np.ndarray], shape: tuple[int, ...], fps: float) ->
 
 
 def at_times(frames: Iterable[np.ndarray], shape: tuple[int, ...], times: Sequence[float]) -> RawInput:
-    """The same at ``times`` in seconds from 0: one per frame, and then the end of the last frame."""
+    """The input of ffmpeg for frames at ``times`` in seconds from 0: one per frame, and then the end of the last."""
     earliest = MIN_FRAME_MICROSECONDS * np.arange(len(times))
     stamps = np.rint(np.multiply(times, 1e6)).astype(np.int64)
     stamps = np.maximum.accumulate(stamps - earliest) + earliest

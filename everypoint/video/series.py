@@ -72,7 +72,7 @@ def series_of(stems: Sequence[str]) -> dict[str, list[int]]:
 
 
 def labels_of(patterns: Sequence[str]) -> list[str]:
-    """What tells each pattern from the others; it may be empty.
+    """For each pattern, the words that not all patterns share; this label may be empty.
 
     >>> labels_of(["well_t#_c0", "well_t#_c1"])
     ['c0', 'c1']

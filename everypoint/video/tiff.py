@@ -168,7 +168,7 @@ def _header(file: BinaryIO, layout: _Layout, tags: dict[int, int]) -> Header:
 
 
 def _every(path: Path, header: Header, samples: int, following: int) -> int:
-    """Pages per moment: all channels of a plane, then the other planes, then the next moment.
+    """The number of pages per time point: all channels of one plane come first, then those of the other planes.
 
     Files that name only the first of their images, as ImageJ writes them from 4 GB on, are refused.
     """

@@ -53,8 +53,8 @@ def of_own_video(source: MarkSource, images: Sequence[Image], videos: Sequence[V
 def frames_of(source: MarkSource, images: Sequence[Image]) -> dict[Any, int]:
     """The frame of each image by its id.
 
-    Images that have the names of the video's own are those. Otherwise the frame numbers of the file count, if it has
-    reliable ones, or else the numbers in the names.
+    Images are matched to the video's own by name if possible. Otherwise the file's frame numbers count if they are
+    reliable, or else the numbers in the names.
     """
     files = [PureWindowsPath(image["file_name"]) for image in images]
     named = all(source.frame_names.stem_in(file.stem) for file in files)

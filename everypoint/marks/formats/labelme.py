@@ -37,7 +37,7 @@ def read(source: MarkSource, data: dict[str, Any], t: int) -> list[Detection]:
 def _marks(
     source: MarkSource, name: str, t: int, shapes: Sequence[dict[str, Any]], scale: np.ndarray
 ) -> Iterator[Mark]:
-    """Those of one thing: its clicks, and its mask or else its box."""
+    """The marks of one object's shapes: its clicks, and its mask or else its box."""
     corners = []
     polygons = []
     patches = []
@@ -70,7 +70,7 @@ def _circle(centre: np.ndarray, rim: np.ndarray) -> np.ndarray:
 
 
 def _placed(png: str, corner: np.ndarray, scale: np.ndarray, size: tuple[int, int]) -> np.ndarray:
-    """The mask of the frame, from that of a box."""
+    """Decode a base64 PNG mask, and place it at ``corner`` in a mask bool [H, W] of the whole frame."""
     data = base64.b64decode(png)
     if not data or (patch := cv2.imdecode(np.frombuffer(data, np.uint8), cv2.IMREAD_GRAYSCALE)) is None:
         raise ValueError("a mask is not an image")

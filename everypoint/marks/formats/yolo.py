@@ -72,6 +72,7 @@ def _are_poses(rows: Sequence[list[float]]) -> bool:
 
 
 def _frames(source: MarkSource, files: Sequence[Path]) -> list[int]:
+    """The frame of each label file, from its name. Ultralytics' ``VIDEO_N.txt`` counts from 1."""
     if files[0].stem.lower().endswith(".objects"):
         return [source.meta.start]
     matches = [match for file in files if (match := _OF_A_VIDEO.fullmatch(file.stem))]

@@ -150,7 +150,7 @@ def _origin_of_image(source: Source, crops: list[list[int]], folder: str, image:
 
 
 def _assumed(source: Source, crops: list[list[int]], *, known: bool) -> tuple[int, int]:
-    """The corner of the crop where neither images nor metadata show it; ``known``: the project has been found."""
+    """Guess the crop's corner from config.yaml, with a warning. ``known``: the project has been found."""
     if not known:
         cure = "if the video was cropped in DeepLabCut, import the table from there"
         log.warning("%s is not in its project, so it is read as uncropped; %s", source.name, cure)
@@ -161,7 +161,7 @@ def _assumed(source: Source, crops: list[list[int]], *, known: bool) -> tuple[in
 
 
 def _frame_numbers(source: Source) -> Callable[[str], int | None]:
-    """From an image's name to its frame: its place if the video consists of these images, else its number."""
+    """A function from an image's name to its frame: its index in the video's folder, else its number."""
     own = image_files(source.entry.path) if source.entry and source.entry.kind == "images" else []
     places = {path.name: t for t, path in enumerate(own)}
 
@@ -186,7 +186,7 @@ def _config(table: Path, video: Path) -> dict[str, Any]:
 
 
 def surroundings(table: Path, video: Path) -> list[Any]:
-    """What other files add to the meaning of a table: skeleton and crops. Empty for a table of another program."""
+    """The skeleton and crops that a DeepLabCut table takes from other files; empty for any other table."""
     try:
         if b"scorer" not in bytes_of(table, 32).replace(b"\0", b"").lower():
             return []

@@ -40,7 +40,7 @@ def read(source: Source) -> Labels | None:
 
 
 def _frames(source: Source, times: np.ndarray, unit: str) -> np.ndarray:
-    """MTrackJ writes times: by the interval of a calibrated stack, else by 1 s or by an interval that someone typed."""
+    """Convert a column of times to frame numbers. MTrackJ writes times: calibrated ones, or 1 s per frame."""
     rate = source.meta.fps * (seconds(unit) or np.nan)
     for factor in (1,) if unit in ("", FROM_1) else (rate,) if source.meta.playback_fps else (1, rate):
         frames = times * factor - (unit == FROM_1)

@@ -52,7 +52,7 @@ def read_slp(source: Source) -> Labels | None:
 
 
 def videos_named_in(path: Path) -> list[Path]:
-    """The videos of an ``.slp`` that are there: beside it under its name or theirs, or where it has them."""
+    """The existing video files of an ``.slp``: beside it under its name or theirs, or at their stored paths."""
     stem = re.sub(r"(\.v\d+)?(\.queries|\.predictions|\.pkg)*\.slp$", "", path.name, flags=re.IGNORECASE)
     beside = [file for file in sorted(path.parent.iterdir()) if stem in (file.stem, file.name)]
     if videos := [file for file in beside if file.suffix.lower() in VIDEO_SUFFIXES]:
@@ -67,7 +67,7 @@ def videos_named_in(path: Path) -> list[Path]:
 
 @contextlib.contextmanager
 def _opened(path: Path) -> Iterator[Any]:
-    """The project, without opening any video that it names; of an ``.h5``, the file."""
+    """Open an ``.slp`` project without its videos, or an ``.h5`` file. Read errors become :class:`InputError`."""
     name = shown(path.name)
     bytes_of(path, 1)
     sleap_io, h5py = require("sleap_io", name) if path.suffix.lower() == SLEAP else None, require("h5py", name)
@@ -90,7 +90,7 @@ def _file_of(video: Any) -> PureWindowsPath:
 
 
 def _own(source: Source, paths: Sequence[str]) -> str:
-    """Which of these is our video. Whoever names the labels after a video means that one."""
+    """Choose our video among ``paths``. If the file is named after our video, a single other name is accepted."""
     named = source.path.name.casefold().startswith(f"{source.video.stem.casefold()}.")
     return own_video(source, paths, renamed=named)
 
@@ -190,7 +190,7 @@ def read_csv(source: Source) -> Labels | None:
 
 
 def _collected(source: Source, instances: list[Instance]) -> Collected:
-    """A person's labels, or the predictions if there are none. Each of SLEAP's tracks is an individual."""
+    """Collect the manual labels, or the predictions if there are none. Each of SLEAP's tracks is an individual."""
     instances = [one for one in instances if any(math.isfinite(x) and seen for _, x, _, seen in one.points)]
     instances = [one for one in instances if not one.predicted] or instances
     if len({one.t for one in instances}) < len(instances) or len({one.track for one in instances} - {""}) > 1:
@@ -206,7 +206,7 @@ def _collected(source: Source, instances: list[Instance]) -> Collected:
 
 
 def _identified(instances: list[Instance], file: str) -> list[Instance]:
-    """Of several animals those with a track. Without any tracks, nothing tells who is who in a second frame."""
+    """Keep the instances that have a track. If none has, keep and name those of the fullest frame."""
     known = [one for one in instances if one.track]
     if not known:
         ((t, _),) = Counter(one.t for one in instances).most_common(1)
