@@ -126,6 +126,7 @@ def _saved_row(fit: Sequence[Mapping[str, Any]]) -> Mapping[str, Any]:
 
 
 def _missed(last: Mapping[str, Any]) -> str:
+    """A warning if a log row shows that the model has not learned the moving points; otherwise empty."""
     moving, still, motion = (last.get(name) for name in ("error_moving", "error_still", "motion"))
     if moving is None or still is None or motion is None or moving <= MISSED * motion:
         return ""

@@ -27,7 +27,7 @@ logger = logging.getLogger(__name__)
 
 @contextlib.contextmanager
 def beating(lock: Path) -> Iterator[str | None]:
-    """Show within the block that this process holds a lock. Yields the name of another living holder, or None."""
+    """Keep touching a heartbeat file within the block. Yields the name of another living holder, or None."""
     lock, host = lock.absolute(), re.sub(r"[^\w.-]", "_", socket.gethostname())  # the working directory may change
     own, ended = lock.with_name(f"{lock.name}.{os.getpid()}@{host}"), threading.Event()
 
@@ -40,7 +40,7 @@ def beating(lock: Path) -> Iterator[str | None]:
     thread = threading.Thread(target=beat, name="heartbeat", daemon=True)
     thread.start()
     try:
-        yield next(filter(None, (_living(path, host, now) for path in _signs(lock) if path != own)), None)
+        yield next(filter(None, (_living(path, host, now) for path in _heartbeat_files(lock) if path != own)), None)
     finally:
         ended.set()
         thread.join()
@@ -48,13 +48,13 @@ def beating(lock: Path) -> Iterator[str | None]:
 
 
 def wait_for_silence(lock: Path) -> None:
-    """Wait until the present holders of a lock have ended or died. Others do not see who waits."""
-    for path in _signs(lock):
+    """Wait until the present holders of a lock have ended or died, without writing a heartbeat."""
+    for path in _heartbeat_files(lock):
         while (last := _touched(path)) is not None and _beats(path, last, SILENCE):
             pass
 
 
-def _signs(lock: Path) -> list[Path]:
+def _heartbeat_files(lock: Path) -> list[Path]:
     return list(lock.parent.glob(f"{glob.escape(lock.name)}.*@*"))
 
 

@@ -19,12 +19,12 @@ Labels = Callable[[range], np.ndarray]  # the label images uint8 [n, h, w] of th
 
 
 def labels_from(labels: Labels | None, first: int) -> Labels | None:
-    """The same, with frames counted from ``first``."""
+    """Wrap a function of label images so that its frame 0 is the frame ``first``."""
     return labels and (lambda frames: labels(range(first + frames.start, first + frames.stop)))
 
 
 def labels_key(labels: Labels | None, meta: VideoMeta) -> list[int]:
-    """What objects add to the key of a result: a checksum per frame."""
+    """A checksum of each frame's label image, for a cache key; empty without objects."""
     return [zlib.crc32(labels(range(t, t + 1)).data) for t in range(meta.frames)] if labels else []
 
 
@@ -67,7 +67,7 @@ class LongTracks:
         return self.xy.shape[1]
 
     def shown(self, *frames: int) -> tuple[np.ndarray, ...]:
-        """The numbers [n] of the tracks that all these frames show, and their points [n, 2] in each."""
+        """The indices [n] of the tracks that are visible in all these frames, and their points [n, 2] in each."""
         rows = np.flatnonzero((self.first <= min(frames)) & (self.first > max(frames) - self.span))
         for t in frames:
             rows = rows[self.visible[rows, t - self.first[rows]]]
@@ -118,7 +118,7 @@ def load_long_tracks(path: str | os.PathLike[str]) -> LongTracks:
 
 
 def checked(tracks: LongTracks, frames: int) -> LongTracks:
-    """Tracks from a file; raises ValueError unless they fit so many frames, since compiled loops check no index."""
+    """Validate the types and shapes of loaded tracks, since compiled loops check no index. Raises ValueError."""
     arrays = tracks.xy, tracks.visible, tracks.first, tracks.appearance
     kinds = [(array.dtype, array.ndim) for array in arrays]
     if kinds != [(np.float32, 3), (np.bool_, 2), (np.int64, 1), (np.int8, 4)] or not all(tracks.appearance.shape[:3]):
@@ -131,12 +131,12 @@ def checked(tracks: LongTracks, frames: int) -> LongTracks:
         raise ValueError("its arrays do not fit each other")
     if not (np.isfinite(tracks.xy).all() and ((tracks.first >= 0) & (tracks.first <= frames - tracks.span)).all()):
         raise ValueError("its tracks lie outside the video")
-    if tracks.key_times is not None and not _fit(tracks.key_times, tracks.key_edges, tracks.key_cells):
+    if tracks.key_times is not None and not _are_key_frames_valid(tracks.key_times, tracks.key_edges, tracks.key_cells):
         raise ValueError("its key frames do not fit each other")
     return tracks
 
 
-def _fit(times: np.ndarray, edges: np.ndarray | None, cells: np.ndarray | None) -> bool:
+def _are_key_frames_valid(times: np.ndarray, edges: np.ndarray | None, cells: np.ndarray | None) -> bool:
     if edges is None or cells is None or (times.dtype, times.ndim, edges.ndim, cells.ndim) != (np.int64, 1, 3, 3):
         return False
     counts = (edges > 0).sum(2).prod(1)

@@ -1,4 +1,4 @@
-"""What a stage noticed about somebody's files, for the terminal and the report; its log alone is read by nobody."""
+"""Collects a stage's warnings about the user's files, for the terminal and the report."""
 
 from __future__ import annotations
 

@@ -14,7 +14,7 @@ EARLY = 0.25  # of a frame that a time stamp may lie behind its place
 
 
 def steady_rate(times: Sequence[float]) -> float:
-    """The usual frame rate whose frames are as short as the shortest tenth of these, in seconds from the first."""
+    """The standard frame rate that is nearest to the 10th percentile of the intervals between ``times``."""
     shortest = np.quantile(np.diff(times), 0.1)
     return float(min(USUAL, key=lambda rate: abs(np.log(rate * max(shortest, 1e-4)))))
 
@@ -48,7 +48,7 @@ def played(tracks: Tracks) -> tuple[float, np.ndarray, np.ndarray]:
 
 
 def steady(tracks: Tracks) -> Tracks:
-    """Tracks of a video of varying rate in the frames of :func:`played`. Those of other videos stay as they are."""
+    """Resample the tracks of a video of varying rate to the constant rate of :func:`played`. Others stay."""
     if len(tracks.meta.get("times", ())) < 2:
         return tracks
     rate, numbers, shown = played(tracks)
@@ -68,7 +68,7 @@ def start_time(tracks: Tracks) -> float:
 
 
 def advice(times: Sequence[float]) -> str:
-    """What people need to know who take such tracks to a compositor."""
+    """The warning that exported keyframes of a video of varying rate may not fit in a compositor."""
     rate = steady_rate(times)
     return (
         f"its frame rate varies, so exported keyframes lie at {rate:g} frames per second; if they do not fit in your "

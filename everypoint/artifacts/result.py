@@ -6,7 +6,7 @@ from typing import Self
 
 
 class Result(str):
-    """A path that knows what it consists of, and so can stand for the wildcards of the job that makes it."""
+    """A result's path with its parts as attributes, so that it can also serve as the wildcards of its job."""
 
     video: str
     stage: str
@@ -25,7 +25,7 @@ class Result(str):
 
     @property
     def job(self) -> tuple[str, str, str, str]:
-        """What the results of one job have in common."""
+        """The stage, video, key and shard, which identify the job that writes this result."""
         return self.stage, self.video, self.key, self.shard
 
 

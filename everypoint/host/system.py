@@ -39,7 +39,7 @@ SAVES = _known("SIGINT", "SIGTERM", "SIGUSR1", "SIGBREAK")  # make a training sa
 
 
 def is_litter(name: str) -> bool:
-    """Whether Finder, Explorer or their like leave a file of this name in folders, unseen by the user.
+    """Whether this is a file manager's metadata file, such as ``.DS_Store`` or ``Thumbs.db``.
 
     Such files travel with copies and on shared drives, so this holds on every system.
     """
@@ -89,7 +89,7 @@ def program(name: str) -> str:
 
 
 def user() -> str:
-    """What tells this user's temporary files from those of others. On Windows each user has a folder for them."""
+    """A per-user suffix for temporary files: the user id, or a constant on Windows, where each user has a folder."""
     return "user" if sys.platform == "win32" else str(os.getuid())
 
 
@@ -130,7 +130,7 @@ def reserve(path: str | os.PathLike[str]) -> None:
 
 
 def patiently(action: Callable[..., Any], *arguments: Any) -> Any:
-    """Call a function that opens, renames or removes files. On Windows, try again while another process has them."""
+    """Call a file operation. On Windows, retry on PermissionError, since another process may have the file open."""
     until = time.monotonic() + PATIENCE
     while WINDOWS and time.monotonic() < until:
         with contextlib.suppress(PermissionError):
@@ -198,7 +198,7 @@ def allow_forks() -> None:
 
 
 def confine(pid: int, memory: int) -> bool:
-    """Limit a new child's address space, and forbid it to write files. Returns False where only Linux could.
+    """Limit a new child's address space, and forbid it to write files. Returns False on systems other than Linux.
 
     Setting limits from outside is safe; Python code between fork and exec is not once there are threads.
     """

@@ -130,7 +130,7 @@ def _report(child: int, caller: socket.socket) -> None:
 
 
 def _adopt(environment: dict[str, str], folder: str) -> None:
-    """Apply what a new interpreter would have read at its start."""
+    """Set the working directory, environment and thread count that a new interpreter would have started with."""
     os.chdir(folder)
     os.environ.clear()
     os.environ.update(environment)

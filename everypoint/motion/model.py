@@ -56,11 +56,11 @@ class VideoModel(nn.Module):
         return -1.0, 1.0
 
     def set_camera(self, homographies: np.ndarray) -> None:
-        """Take out the camera's motion: affine maps [T, 3, 3] of index points into any common plane."""
+        """Compensate the camera's motion, given affine maps [T, 3, 3] of index points into any common plane."""
         self.steady.set(homographies, self.frame_size)
 
     def set_paths(self, paths: np.ndarray) -> None:
-        """Take out the motion [T, K, 2] that is left at K depths over :attr:`depth_range`, after :meth:`set_camera`."""
+        """After :meth:`set_camera`, also compensate the residual motion [T, K, 2] at K depths."""
         self.steady.paths, self.steady.span = torch.from_numpy(paths), torch.tensor(self.depth_range).double()
 
     def start_without_prior(self) -> None:
@@ -75,7 +75,7 @@ class VideoModel(nn.Module):
         self.long_tracks = tracks
 
     def frame_parameters(self) -> Any:
-        """What is the same for all points; computed once per step or read-out."""
+        """The bijection's values that depend only on the frame. Compute them once per step or inference."""
         return self.bijection.frame_parts()
 
     def anchor(self, xy: Tensor, frame: Tensor, parts: Any) -> Anchor:
@@ -134,7 +134,7 @@ class CameraCompensation(nn.Module):
         self.maps = torch.from_numpy(np.stack([into, np.linalg.inv(into)])[:, :, :2].reshape(2, -1, 6))
 
     def forward(self, xy: Tensor, frame: Tensor, back: bool = False, z: Tensor | None = None) -> Tensor:
-        """Index points [N, 2] of frames [N] in the plane, or the other way. Paths count where depths [N] are given."""
+        """Map index points [N, 2] of frames [N] into the plane, or ``back``. With depths ``z``, apply the paths."""
         if self.maps is None:
             return xy
         shift = None if z is None else self.shift(z, frame)

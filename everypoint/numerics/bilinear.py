@@ -30,7 +30,7 @@ def corners(xy: np.ndarray, sides: np.ndarray) -> tuple[np.ndarray, np.ndarray, 
 
 
 def mixed(values: Callable[[np.ndarray], np.ndarray], xy: np.ndarray, sides: np.ndarray) -> np.ndarray:
-    """The exact look-up [N, C] in a table, whose ``values`` are float32 [4, N, C] for its :func:`corners`."""
+    """Interpolate a table bilinearly to [N, C]. ``values`` maps the cells of :func:`corners` to float32 [4, N, C]."""
     cells, *inside = corners(xy, sides)
     (a, b, c, d), (across, down) = values(cells), (of.astype(np.float32)[:, None] for of in inside)
     above, below = a + (b - a) * across, c + (d - c) * across

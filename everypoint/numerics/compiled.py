@@ -113,7 +113,7 @@ def _hash(value: Any) -> str:
 
 
 def _parts(value: Any, seen: set[int]) -> Iterator[str]:
-    """Describe a loop with all constants and loops that it uses, as they are in memory: their files may be newer."""
+    """Yield a loop's bytecode and the constants and loops that it uses, recursively, for its cache key."""
     inner: Any = ()
     if is_jitted(value):
         yield value.py_func.__name__

@@ -25,7 +25,7 @@ _helpers: dict[int, subprocess.Popen[bytes]] = {}  # by the process that started
 
 
 def begin_compiling(module: str, cache: str) -> None:
-    """Called before a loop of a module is compiled into a folder."""
+    """Announce that a module's loops are being compiled, and start a process that compiles the later ones."""
     _announce()
     is_python = Path(sys.executable or "").name.startswith("python")  # not a program that embeds it
     may_help = is_python and processors() > 1 and os.access(cache, os.W_OK)
@@ -35,7 +35,7 @@ def begin_compiling(module: str, cache: str) -> None:
 
 
 def wait_for_helper(module: str) -> None:
-    """Called before a loop is looked up in the cache."""
+    """Wait for the helper process if it compiles this module's loops."""
     if module.startswith(LATER) and (helper := _helpers.get(os.getpid())):
         with contextlib.suppress(subprocess.TimeoutExpired):
             helper.wait(PATIENCE_SECONDS)

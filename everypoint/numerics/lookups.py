@@ -10,7 +10,7 @@ ONE = np.float32(1)
 
 
 def per_point(number: int | np.ndarray, xy: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-    """Numbers int64 [N] and points float32 [N, 2] of one layout, so that a loop is compiled only once."""
+    """Convert to int64 [N] and contiguous float32 [N, 2], so that a loop is compiled for only one signature."""
     numbers = np.empty(len(xy), np.int64)
     numbers[:] = number
     return numbers, np.require(xy, np.float32, ["C", "W", "E"])
@@ -110,7 +110,7 @@ def squares_at(images: np.ndarray, t: np.ndarray, xy: np.ndarray, radius: int, o
 
 
 def packed(image: np.ndarray) -> tuple[np.ndarray, int, int]:
-    """A frame uint8 [H, W, 3] for :func:`colours_at`: the four bytes from each byte on, its height and its width."""
+    """View a frame uint8 [H, W, 3] as overlapping 32-bit words for :func:`colours_at`; also its height and width."""
     flat = np.ascontiguousarray(image, np.uint8).ravel()
     flat = flat if len(flat) > 3 else np.tile(flat, 2)
     return readable(np.ndarray(len(flat) - 3, "<u4", flat, strides=(1,))), image.shape[0], image.shape[1]

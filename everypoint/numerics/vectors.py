@@ -29,13 +29,13 @@ _VECTOR = _Vector("float32x8")
 register_model(_Vector)(lambda manager, kind: models.PrimitiveModel(manager, kind, _FLOATS))
 
 
-def _repeated(builder: Any, value: Any) -> Any:
+def _broadcast(builder: Any, value: Any) -> Any:
     first = builder.insert_element(ir.VectorType(value.type, LANES)(None), value, ir.IntType(32)(0))
     return builder.shuffle_vector(first, first, _INDICES(None))
 
 
 def _lanes(context: Any, builder: Any, value: Any, kind: Any) -> Any:
-    return value if kind == _VECTOR else _repeated(builder, context.cast(builder, value, kind, types.float32))
+    return value if kind == _VECTOR else _broadcast(builder, context.cast(builder, value, kind, types.float32))
 
 
 def _pointer(context: Any, builder: Any, signature: Any, values: Any) -> Any:
@@ -44,6 +44,8 @@ def _pointer(context: Any, builder: Any, signature: Any, values: Any) -> Any:
 
 
 def _define(function: Any, instruction: Any) -> None:
+    """Register a binary function for vectors with numba. ``instruction`` emits its LLVM code."""
+
     def lower(context: Any, builder: Any, signature: Any, values: Any) -> Any:
         return instruction(builder, *(_lanes(context, builder, *of) for of in zip(values, signature.args, strict=True)))
 
@@ -85,6 +87,8 @@ def store(_: Any, array: Any, index: Any, vector: Any) -> Any:
 
 
 def _of_llvm(name: str) -> Any:
+    """Wrap LLVM's unary intrinsic ``name`` for vectors."""
+
     def lower(context: Any, builder: Any, signature: Any, values: Any) -> Any:
         kind = ir.FunctionType(_FLOATS, [_FLOATS])
         return builder.call(cgutils.get_or_insert_function(builder.module, kind, f"llvm.{name}.v8f32"), values)
@@ -119,7 +123,7 @@ def gather(_: Any, image: Any, x: Any, y: Any) -> Any:
         )
         width = builder.trunc(builder.extract_value(array.shape, 1), ir.IntType(32))
         columns, rows = (builder.fptosi(of, _INDICES) for of in values[1:])
-        indices = builder.add(builder.mul(rows, _repeated(builder, width)), columns)
+        indices = builder.add(builder.mul(rows, _broadcast(builder, width)), columns)
         for lane in map(ir.IntType(32), range(LANES)):
             first = builder.gep(array.data, [builder.extract_element(indices, lane)])
             pair = builder.load(builder.bitcast(first, ir.IntType(64).as_pointer()), align=4)

@@ -114,7 +114,7 @@ class CadexTrainer(Trainer):
     def _depth_terms(
         self, ends: _Ends, weights: Mapping, prefix: str, on_map: Tensor, on_prior: Tensor, inside: Tensor
     ) -> dict[str, Tensor]:
-        """Masks bool [N] select the points that are held to the depth map and to the prior, and the full slopes."""
+        """The depth losses. The masks bool [N] select the points for the depth map, the prior and the slopes."""
         terms = {}
         if f"{prefix}depth" in weights:
             terms["depth"] = losses.depth_agreement(ends.moved.z, ends.depth_j, on_map)
@@ -126,6 +126,7 @@ class CadexTrainer(Trainer):
         return {prefix + name: term for name, term in terms.items()}
 
     def _ends(self, batch: Batch, parts: Parts) -> _Ends:
+        """Map a batch's points into frames j, and read the depths and their slopes at both ends of each match."""
         depth = self.model.depth
         rows = torch.cat([*depth.cells(batch.xy_i, batch.i), *depth.cells(batch.xy_j, batch.j)])
         stored, prior = (maps.reshape(-1).index_select(0, rows).reshape(2, 3, -1) for maps in (depth.map, self.prior))

@@ -119,7 +119,7 @@ class LatticeModel(VideoModel):
         self.register_buffer("appearance", torch.zeros(frames, 1, 1, 0, dtype=torch.int8), persistent=False)
 
     def set_camera(self, homographies: np.ndarray) -> None:
-        """Leave it in. The coarsest level learns it, and what the camera follows then stays within the lattices."""
+        """Do nothing. The coarsest level learns the camera's motion, so a followed subject stays in the lattices."""
 
     def roughness(self) -> Tensor:
         """See :meth:`LatticeBijection.acceleration`."""
@@ -151,7 +151,7 @@ class LatticeModel(VideoModel):
         return self._placed(anchor.points, frame, parts)
 
     def seen(self, anchor: Origin, there: Transported, frame: Tensor, parts: Tensor) -> Tensor:  # type: ignore[override]
-        """A point is seen if the surface at its place comes from where the point does, and looks like it.
+        """Visibility [N] from the cycle error of mapping the point back, and from the similarity of its features.
 
         Unlike a comparison of depths, this needs no threshold in their arbitrary unit, and not their right order.
         """

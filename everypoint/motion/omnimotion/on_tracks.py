@@ -101,7 +101,7 @@ class FieldTrackTrainer(TrackTrainer):
         return Given(*batches, places.view(count, -1), (2 * off - 1) * THICKNESS * 2 / (samples - 1))
 
     def _mines_in(self, step: int) -> bool:
-        """Not in the second phase: the field must learn the whole surface."""
+        """Whether this step uses hard mining. The second phase does not: the field must learn the whole surface."""
         return self._mines and not self._begins[1] <= step < self._begins[2]
 
     def note(self, given: Given, error: Tensor | None) -> None:
@@ -144,7 +144,7 @@ class FieldTrackTrainer(TrackTrainer):
         return self._rendering_terms(batch, weights, depths, rays.composite(weights, colours))
 
     def _rendering_terms(self, batch: Batch, weights: Tensor, depths: Tensor, colour: Tensor) -> dict[str, Tensor]:
-        """The colour, and how far the weights [R, K] are from the two samples around the surface."""
+        """The colour loss, and a cross-entropy that pulls the rays' weights [R, K] to the surface."""
         surface = self._surface_of(batch)
         target = (1 - (depths - surface[:, None]).abs() / (2 * self.unit / (self.model.samples - 1))).relu()
         target = target / target.sum(1, keepdim=True).clamp(min=1e-6)
@@ -178,17 +178,17 @@ class FieldTrackTrainer(TrackTrainer):
         return terms | self._rendering_terms(batch, traced.weights, traced.depths, traced.colour)
 
     def predicted(self, batch: Batch, parts: Any) -> Tensor:
-        """Points of the surface in the first phase, and then the model's own answers."""
+        """Predicted points [R, 2]: from the surface in the first phase, and from the model's rays later."""
         return Trainer.predicted(self, batch, parts) if self._phase else super().predicted(batch, parts)
 
     def restore(self, learned: Mapping[str, Tensor], done: int) -> None:
-        """In the first phase the rays had no guide yet, so they get the surface."""
+        """Restore a state. If it is from the first phase, also copy its surface into the rays' guide."""
         super().restore(learned, done)
         if done <= self._begins[1]:
             self.write_surface(self.model.guide)
 
     def write_depth_maps(self) -> None:
-        """In the first phase the rays get the surface. Later their guide stays as the field has learned with it."""
+        """Copy the surface into the rays' guide, in the first phase only: later the field depends on that guide."""
         if not self._phase and self.model.guide is not None:
             self.write_surface(self.model.guide)
 

@@ -83,7 +83,7 @@ class PublishedRays(RayModel):
 
 
 class PublishedPixels(PixelDepthModel):
-    """The variant with one depth per pixel. Its program hides no point; here that is done as in omnimotion-depth."""
+    """The variant with one depth per pixel. Its code predicts no occlusion, so we use omnimotion-depth's rule."""
 
     def __init__(self, tensors: Tensors, frames: int, options: Any) -> None:
         _, height, width, _ = tensors["depths"].shape

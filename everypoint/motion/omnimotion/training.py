@@ -87,7 +87,7 @@ class RayTrainer(Trainer):
 
 
 def freeze_codes(model: Any, step: int, steps: int) -> None:
-    """Keep the codes frozen from the step that ``freeze_code`` names. A model that trains on may arrive frozen."""
+    """Freeze the frame codes from the step that ``freeze_code`` sets, and unfreeze a loaded model's before it."""
     due = omnimotion_schedules.code_frozen(step, steps, model.options.nvp.freeze_code)
     if due and not model.bijection.codes_frozen:
         model.bijection.freeze()

@@ -1,4 +1,4 @@
-"""The steps of the model of one video: a row of the log every few steps, and the conditions for an early end."""
+"""The training loop of one video's model, with its log, early stopping and recovery from a collapse."""
 
 import logging
 import math
@@ -32,7 +32,7 @@ class Fitting(Loop):
         self._pictures, self._snapshots = pictures, snapshots
 
     def train(self) -> None:
-        """Also go back to the last good state after a collapse, and warn of a failed fit."""
+        """Train, restore the last good state after a collapse, and warn of a failed fit."""
         super().train()
         if self._health.collapsed and self._good:
             self.trainer.restore(self._good, self._health.good_step)
@@ -108,7 +108,7 @@ class Fitting(Loop):
         return values
 
     def _row(self, step: int, seconds: float) -> None:
-        """Note the means since the last row, within the present phase. Here the host waits for the device."""
+        """Append a log row with the mean losses and the held-out errors. Here the host waits for the device."""
         count, trainer = min((step - 1) % self.options.log_every, step - self._phase_start) + 1, self.trainer
         row, self._sums = {name: float(value) / count for name, value in self._sums.items()}, {}
         self.require_finite(math.isfinite(row["loss"]), step)

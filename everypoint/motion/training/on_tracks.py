@@ -90,13 +90,13 @@ class TrackTrainer(Trainer):
         return terms, xy
 
     def robust(self, xy: Tensor, batch: Batch) -> Tensor:
-        """The mean distance of points [B, 2] to their visible matches in px; far ones count less and less."""
+        """A robust (logarithmic) mean distance in px of points [B, 2] from their visible matches."""
         x, y = (xy - batch.xy_j).unbind(1)
         error = (x * x + y * y + SMOOTH**2).sqrt()
         return self.weights.scale * (batch.omega * (error / self.weights.scale).log1p()).mean()
 
     def update(self, given: Any, plan: StepSettings) -> dict[str, Tensor]:
-        """Also move the surface."""
+        """Take an optimiser step, and also one of the surface's own optimiser."""
         with small_products_by_torch():
             found = super().update(given, plan)
         self.surface.step(plan.rates[-1])
@@ -113,18 +113,18 @@ class TrackTrainer(Trainer):
 
     @torch.no_grad()
     def write_surface(self, depth: Any) -> None:
-        """Write it into a module of depth maps."""
+        """Copy the surface into a module of depth maps, at that module's size and in the model's unit."""
         depth.map.copy_((self.middle + self.unit * self.surface.maps(depth.size)).view_as(depth.map))
 
     def start_from(self, finished: nn.Module) -> None:
-        """Also take its depth. Matches span whole tracks at once, or the model would forget distant frames."""
+        """Start from a finished model and its depth. Matches span whole tracks, or it would forget distant frames."""
         super().start_from(finished)
         depth = self.model.guide or self.model.depth
         self.surface.set_maps((depth.map.detach().view(-1, *depth.size) - self.middle) / self.unit)
         self.sampler.first_gap = self.model.frames
 
     def learned(self) -> dict[str, Tensor]:
-        """With the surface in place of the depth maps, which are written from it."""
+        """The trained tensors, with the surface in place of the depth maps that are written from it."""
         weights = {name: values for name, values in super().learned().items() if name != "depth.map"}
         return weights | {"surface": self.surface.values}
 
@@ -145,7 +145,7 @@ class TrackTrainer(Trainer):
 
 
 def started(tracks: LongTracks, setup: Setup) -> tuple[Any, Surface, TrackLosses, OptimizeOptions]:
-    """A model with the camera of long tracks, its first depth, and the losses and options of its training.
+    """Initialise a model, its depth surface, its loss weights and its options for training on long tracks.
 
     Without a prior, or with a constant one, the tracks give the first depth.
     """

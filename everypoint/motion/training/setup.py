@@ -18,7 +18,7 @@ Prior = tuple[np.ndarray, np.ndarray | None]  # depth [T, h, w], and bool of the
 
 
 class Setup(NamedTuple):
-    """Of one fit."""
+    """The preset, device, seed, frames and depth prior of one fit."""
 
     preset: ModelPreset
     device: torch.device | str

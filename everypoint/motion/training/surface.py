@@ -60,7 +60,7 @@ class Surface:
 
     @torch.no_grad()
     def step(self, rate: float | Tensor) -> None:
-        """Move the cells that :meth:`learning` has read. A cell that was read twice gets the same value twice."""
+        """Take an RMSProp step on the cells that :meth:`learning` has read. Gradients of repeated cells are summed."""
         read, self._read = self._read, None
         if read is None or read[1].grad is None:
             return

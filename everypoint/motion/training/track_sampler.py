@@ -52,6 +52,7 @@ class TrackSampler(BaseSampler):
         return self.rows.index_select(0, between(0, len(self.rows), which))
 
     def _matches(self, step: int, rows: Tensor, where: Tensor) -> Batch:
+        """Pair each row with a random other frame of its track, within a gap that grows with the step."""
         span = self._span
         column = rows % span
         gap = self.first_gap + int(span * step / (GROWING * self._steps))

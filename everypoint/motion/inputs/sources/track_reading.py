@@ -77,7 +77,7 @@ class _Reading:
         return self.found.visible(min(THRESHOLD, self.options.visibility)) & np.isfinite(self.found.xy).all(-1)
 
     def agreement(self, flow: FlowReference | None) -> Agreement:
-        """How the tracks compare with the flow; no steps without one."""
+        """How well the tracks agree with the flow; an empty result without a flow."""
         return flow.compare(*self.tracks()[:2]) if flow else Agreement()
 
     def swapped(self) -> _Reading:
