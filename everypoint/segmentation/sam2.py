@@ -150,7 +150,7 @@ class Sam2(Pretrained):
 
     @torch.no_grad()
     def remember(self, image: Features, logits: np.ndarray, answer: Answer | None = None) -> Memory:
-        """Run the memory encoder on an encoded image and its mask [h, w], which is a prompt unless ``answer`` is set."""
+        """Run the memory encoder on an encoded image and its mask [h, w]: a prompt, unless ``answer`` is set."""
         net, mask = self.network, self._tensor(resized(logits, (self.options.size,) * 2))[None, None]
         mask = mask.sigmoid() if answer else (mask > 0).to(mask.dtype)
         answer = answer or max(self.decode(image, prior=net.mask_downsample(mask)), key=lambda one: one.quality)
