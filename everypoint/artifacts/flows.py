@@ -1,4 +1,8 @@
-"""Flows on disk: int16 (1/32 px), the flows of neighbouring source frames in one file, in folders with a manifest."""
+"""Flows on disk: int16 (1/32 px), the flows of neighbouring source frames in one file, in folders with a manifest.
+
+A file has up to 128 MB, because clusters limit the number of files. Values beyond the range are read as NaN, never
+clipped.
+"""
 
 from __future__ import annotations
 

@@ -3,6 +3,9 @@
 Only this module uses ``pickle``. Allowing the names of numpy's functions is not enough: a manipulated ``numpy.dtype``
 state can make numpy treat an array's bytes as pointers, and ``numpy.ndarray`` can allocate any amount of memory. So
 this module replaces the functions by checked versions, never calls classes, and checks every state before it is set.
+
+Large arrays are indexed, and read from the original file. Splitting a pickle instead would double its disk space, hold
+all of it in memory, and hide its videos from a dry run.
 """
 
 from __future__ import annotations

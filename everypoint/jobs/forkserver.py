@@ -2,6 +2,9 @@
 
 A script still has its own process, environment and exit code. The server computes nothing and has one thread, so a
 fork inherits no locks. Between the server and each script, a small process waits for it and reports how it ended.
+
+The fork server of ``multiprocessing`` would import Snakemake's main script in every job, and reports neither a job's
+time nor its memory.
 """
 
 from __future__ import annotations

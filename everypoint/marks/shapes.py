@@ -1,6 +1,8 @@
 """Masks as COCO's ``segmentation``: a list of polygons [x, y, x, y ...], or a run-length encoding (RLE).
 
 A mark holds one as JSON text. The functions raise one of :data:`MALFORMED` for one that is malformed.
+
+We need nothing else of pycocotools, so this saves a compiled dependency.
 """
 
 from __future__ import annotations

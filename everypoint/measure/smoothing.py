@@ -1,4 +1,7 @@
-"""The Savitzky-Golay filter at the frames' own times. Where these are even, it equals SciPy's ``savgol_filter``."""
+"""The Savitzky-Golay filter at the frames' own times. Where these are even, it equals SciPy's ``savgol_filter``.
+
+SciPy's filter needs even time steps and no gaps.
+"""
 
 from __future__ import annotations
 

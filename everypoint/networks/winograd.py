@@ -2,6 +2,8 @@
 
 A tile of 6x6 inputs x gives 4x4 outputs A^T [(G w G^T) * (B^T x B)] A. In float32 these differ from direct sums in the
 fifth digit. Source: Lavin and Gray, Fast Algorithms for Convolutional Neural Networks, CVPR 2016, section 4.
+
+Unlike bfloat16, this needs no special instructions and keeps the features in float32.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""Tables that people type or save from a spreadsheet, with whatever separator, encoding and title it writes."""
+"""Tables that people type or save from a spreadsheet, with whatever separator, encoding and title it writes.
+
+We use Python's ``csv`` and search for the header ourselves. pandas pads short rows and reports no line numbers, and
+``csv.Sniffer`` fails on title rows. Text that is not Unicode is read as Windows-1252, because encoding detection fails
+on short tables.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Paint in layers, as the viewer saves it: a folder ``NAME.paint`` with images, and a list of where each is placed."""
+"""Paint in layers, as the viewer saves it: a folder ``NAME.paint`` with images, and a list of where each is placed.
+
+``NAME.propagate/`` cannot hold layers: its painted frames compete for each pixel, and do not record where an image was
+placed.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""An object's marks as a history: anchors define it, and each later click corrects the masks that were shown then."""
+"""An object's marks as a history: anchors define it, and each later click corrects the masks that were shown then.
+
+A correction starts from the masks before it, so every run gives what the viewer has shown.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,8 @@
 
 The opacity is that of closed-form matting (Levin et al., 2008), solved in a narrow band alone. The colours are those of
 blur fusion (Forte and Pitié, 2021).
+
+``pymatting`` is about as accurate, but several times slower, and compiles for over a minute at its first import.
 """
 
 from __future__ import annotations

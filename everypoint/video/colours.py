@@ -1,4 +1,8 @@
-"""What the RGB values of a video mean: its primaries and transfer function, and the tone mapping of HDR."""
+"""What the RGB values of a video mean: its primaries and transfer function, and the tone mapping of HDR.
+
+HDR is tone-mapped when it is decoded, because networks, the viewer, PNG images and paint all expect SDR. With the HDR
+tags kept, white paint would mean 10,000 nits in PQ.
+"""
 
 from __future__ import annotations
 

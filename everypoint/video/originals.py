@@ -1,4 +1,7 @@
-"""The frames of a video at its own size, read again from the source for full-resolution refinement."""
+"""The frames of a video at its own size, read again from the source for full-resolution refinement.
+
+They are not stored, because a 4K frame takes 25 MB.
+"""
 
 from __future__ import annotations
 

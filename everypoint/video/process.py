@@ -1,4 +1,7 @@
-"""Run ffmpeg as a child process with limited time and memory, and read its messages."""
+"""Run ffmpeg as a child process with limited time and memory, and read its messages.
+
+Unlike a binding, a process can be limited whatever a file does to its decoder.
+"""
 
 from __future__ import annotations
 

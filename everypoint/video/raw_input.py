@@ -1,6 +1,8 @@
 """Uncompressed frames as the input of an encoder, at a constant rate or each with its own time.
 
 Plain pixels cannot carry times. Timed frames therefore travel in a minimal Matroska stream (RFC 9559).
+
+Repeating frames at a constant rate would cost as much as a still frame lasts. PyAV would add a second copy of ffmpeg.
 """
 
 from __future__ import annotations

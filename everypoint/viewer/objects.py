@@ -1,4 +1,7 @@
-"""The Object tool: tasks keep the masks in step with the document's marks. Without objects it loads nothing."""
+"""The Object tool: tasks keep the masks in step with the document's marks. Without objects it loads nothing.
+
+Loading SAM 2 earlier would cost everybody its memory, and compete with the first clicks on points.
+"""
 
 from __future__ import annotations
 

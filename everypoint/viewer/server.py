@@ -1,4 +1,8 @@
-"""The server of the page. Every address begins with a random token, and only requests to this machine are answered."""
+"""The server of the page. Every address begins with a random token, and only requests to this machine are answered.
+
+The token is no cookie, because all ports of a machine share their cookies. Frames are sent as images, because a video
+element does not guarantee which frame it shows.
+"""
 
 from __future__ import annotations
 

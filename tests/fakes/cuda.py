@@ -6,6 +6,8 @@ values are real, so networks, optimiser steps with their backward pass, and read
 CPU's. The calls in which the host would wait for the device are counted.
 
 Not seen: what CUDA's own kernels do, and what happens inside of torch's functions.
+
+torch's ``FakeTensorMode`` has no values, so no stage could finish in it.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""The examples in the library's docstrings print what they show."""
+"""The examples in the library's docstrings print what they show.
+
+The notebook's cells run with ``exec``, because nbclient would add a kernel and 15 packages.
+"""
 
 import doctest
 import itertools

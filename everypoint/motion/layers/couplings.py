@@ -1,4 +1,7 @@
-"""A chain of couplings. A coupling is an invertible function of one coordinate, given the others and the time."""
+"""A chain of couplings. A coupling is an invertible function of one coordinate, given the others and the time.
+
+OmniMotion's coordinates are float64, because in float32 its bijection loses its inverse at large weights.
+"""
 
 from __future__ import annotations
 

@@ -3,6 +3,8 @@
 Rays from a random field rarely find a moving animal, and each costs as much as dozens of points. So the bijection first
 learns from points on the surface. Then the field learns that surface while the bijection rests. Finally both learn
 from rays, with OmniMotion's losses. Rays have samples only near the surface, so nothing can float in front of it.
+
+The bijection also learns slightly off the surface, because a field locates a surface only to within one sample.
 """
 
 from __future__ import annotations

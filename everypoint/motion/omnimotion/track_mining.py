@@ -1,4 +1,8 @@
-"""Hard mining on long tracks, by the same two rules as on a table of matches."""
+"""Hard mining on long tracks, by the same two rules as on a table of matches.
+
+It is used only with ``sampler.mining``. Finished models record ``hard_share: 0.5``, which never acted, so activating it
+would change the preset under the same key.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Training of any motion model on long tracks. Each match is one point on the surface that its frame shows."""
+"""Training of any motion model on long tracks. Each match is one point on the surface that its frame shows.
+
+The camera's motion is fitted before training, because learning it takes too long on a CPU. Only ``motion-model`` learns
+it: otherwise its lattices lose the subject in long pans.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,8 @@
 """A three-way merge of concurrent changes from tabs, undo, files and crash recovery.
 
 Both changes apply. If they concern the same value, the edit in the page wins. An edit wins over a deletion.
+
+Files are not locked instead, because that would shut out a text editor.
 """
 
 from __future__ import annotations
