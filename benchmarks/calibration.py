@@ -44,7 +44,7 @@ from everypoint.tracking import quick_and_best
 from everypoint.tracking.draft import Draft, tracker
 
 KINDS = {"draft": "draft", "quick": "resnet", "best": "joined"}
-# Wheel and cables are in neither: exact.py shows with them how the confidence meets losses that it was not fitted to.
+# Wheel and cables are held out, as kinds of losses that the confidence was not fitted to.
 SCENES = {
     "quick": [name for name in THIN | PRESETS if name not in ("wheel", "cables")],
     "draft": [name for name in THIN | PRESETS if name not in ("wheel", "cables")],

@@ -18,9 +18,8 @@ import cv2
 import numpy as np
 import torch
 from objects import network
-from propagate import true_masks
 from runs import ROOT, markdown, provenance
-from whole_clips import HELD_OUT, TUNING, folder_of
+from whole_clips import HELD_OUT, TUNING, folder_of, true_masks
 
 import everypoint
 from everypoint.config.segmentation import Segmentation

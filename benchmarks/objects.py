@@ -1,11 +1,8 @@
 """Masks of twelve whole clips from a prompt in the first frame, against DAVIS's masks of all other frames.
 
-    python benchmarks/objects.py mask box click sam2 [--clips NAME ...]
-    python benchmarks/objects.py joined --clips india gold-fish
+    python benchmarks/objects.py mask box boxes [--clips NAME ...]
 
-"mask" starts from the first mask, "box" from a box around each object, "click" from the first answer to a click on its
-thickest part, and "joined" from one mask that holds all objects under one number. "sam2" is SAM 2.1 tiny alone: the
-video session of transformers, at 512 px, on every frame.
+"mask" starts from the first mask, and "box" from a box around each object.
 "boxes" has a box in every frame, as from a detector: each side is off by 5 % of the box's size (standard deviation).
 A cell has the intersection over union and the boundary F-measure in %, as means over objects and frames, the flicker,
 and the processor time in RAFT pairs per object and 90 frames, on one thread in float32. Flicker counts the pixels per
@@ -25,16 +22,13 @@ import cv2
 import numpy as np
 import torch
 from peers import alone, raft_pair
-from propagate import true_masks
 from runs import ROOT, markdown, provenance
-from whole_clips import HELD_OUT, TUNING, folder_of
+from whole_clips import HELD_OUT, TUNING, folder_of, true_masks
 
 import everypoint
 from everypoint.artifacts import atomic
 from everypoint.clip.arguments import asked_objects
 from everypoint.config.segmentation import Segmentation
-from everypoint.features.resnet import DEVIATION, MEAN
-from everypoint.flow.warps import resized
 from everypoint.segmentation.sam2 import Sam2
 from everypoint.segmentation.segment import segment
 
@@ -48,22 +42,6 @@ def network(size: int) -> Sam2:
     sam = Sam2(Segmentation(size=size, precision="float32"))
     _ = sam.network
     return sam
-
-
-def sam2_alone(sam: Sam2, frames: np.ndarray, first: np.ndarray) -> Iterator[np.ndarray]:
-    """The labels of all frames by the library's own session."""
-    from transformers import Sam2VideoInferenceSession
-
-    square, ids = (sam.options.size,) * 2, np.unique(first)[1:]
-    video = torch.from_numpy(np.float32([(resized(frame, square) / 255 - MEAN) / DEVIATION for frame in frames]))
-    session = Sam2VideoInferenceSession(video.permute(0, 3, 1, 2), *first.shape, dtype=torch.float32)
-    for k in ids.tolist():
-        mask = torch.from_numpy(resized(np.float32(first == k), square) >= 0.5)
-        session.add_mask_inputs(session.obj_id_to_idx(k), 0, mask.float()[None, None])
-    session.obj_with_new_inputs = ids.tolist()
-    for found in sam.network.propagate_in_video_iterator(session, start_frame_idx=0):
-        logits = np.stack([resized(one, first.shape) for one in found.pred_masks[:, 0].numpy()])
-        yield np.where(logits.max(0) > 0, ids[logits.argmax(0)], 0)
 
 
 def boundary_f(found: np.ndarray, true: np.ndarray) -> float:
@@ -97,21 +75,14 @@ def detected(masks: np.ndarray) -> Iterator[tuple[float, ...]]:
 def measured(name: str, method: str) -> list[float]:
     """The two scores in %, the flicker, and the processor seconds per object and 90 frames."""
     true, clip = true_masks(name), everypoint.open_clip(folder_of(name), "draft", "cpu", on_cut="ignore")
-    true = np.minimum(true, 1) if method == "joined" else true
-    ids, sam = np.unique(true[0])[1:], network(512 if method == "sam2" else Segmentation().size)
+    ids, sam = np.unique(true[0])[1:], network(Segmentation().size)
     boxes = {k: cv2.boundingRect(np.uint8(true[0] == k)) for k in ids}
     marks = {k: [(0, x, y, x + width, y + height)] for k, (x, y, width, height) in boxes.items()}
     if method == "boxes":
         marks = {k: list(detected(true == k)) for k in ids}
-    if method == "click":
-        depths = {k: cv2.distanceTransform(np.uint8(true[0] == k), cv2.DIST_L2, 5) for k in ids}
-        marks = {k: [(0, *cv2.minMaxLoc(depth)[3])] for k, depth in depths.items()}
-    marked = asked_objects(
-        clip.meta, None, *((marks, None) if method in ("box", "boxes", "click") else (None, true[0]))
-    )
+    marked = asked_objects(clip.meta, None, *((None, true[0]) if method == "mask" else (marks, None)))
     began = time.process_time()
-    found = sam2_alone(sam, clip.frames, true[0]) if method == "sam2" else segment(sam, clip.frames, clip.meta, marked)
-    labels = np.uint8(list(found))
+    labels = np.uint8(list(segment(sam, clip.frames, clip.meta, marked)))
     seconds = (time.process_time() - began) * 90 / len(true) / len(ids)
     atomic.save_npz(WORK / f"{name}.{method}.npz", compressed=True, labels=labels)
     pairs = [(a == k, b == k) for a, b in zip(labels[1:], true[1:], strict=True) for k in ids]
@@ -130,7 +101,7 @@ def kept(name: str, method: str) -> np.ndarray:
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("methods", nargs="+", choices=["mask", "box", "boxes", "click", "joined", "sam2"])
+    parser.add_argument("methods", nargs="+", choices=["mask", "box", "boxes"])
     parser.add_argument("--clips", nargs="+", default=TUNING + HELD_OUT, choices=TUNING + HELD_OUT)
     given = parser.parse_args()
     torch.set_num_threads(1)

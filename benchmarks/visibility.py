@@ -19,9 +19,8 @@ import cv2
 import numpy as np
 from calibration import Table
 from long_clips import FULL, NEAR, joints_of
-from propagate import true_masks
 from runs import markdown, provenance
-from whole_clips import HELD_OUT, TUNING, WORK, tracker_of, true_ends
+from whole_clips import HELD_OUT, TUNING, WORK, tracker_of, true_ends, true_masks
 
 import everypoint
 from everypoint.artifacts import atomic

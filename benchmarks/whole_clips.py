@@ -16,6 +16,7 @@ from typing import Any
 import cv2
 import numpy as np
 from long_clips import FULL, NEAR
+from PIL import Image
 from runs import ROOT, SHARED, add_options, markdown, provenance
 
 import everypoint
@@ -59,6 +60,12 @@ def true_ends(name: str) -> np.ndarray:
     truth = atomic.load_npz(FULL / f"{name}.truth.npz")
     both = (truth["known_position"] & truth["known_occlusion"] & ~truth["occluded"])[:, [0, -1]].all(1)
     return truth["points"][both][:, [0, -1]].swapaxes(0, 1) * truth["size"]
+
+
+def true_masks(name: str) -> np.ndarray:
+    """DAVIS's masks [T, H, W], with the objects numbered from 1."""
+    masks = np.stack([Image.open(path) for path in sorted((SHARED / "data" / "davis480_masks" / name).glob("*.png"))])
+    return np.minimum(masks, 1) if masks.max() == 255 else masks
 
 
 def found_ends(tracker: everypoint.Model | everypoint.Clip, ends: np.ndarray) -> np.ndarray:
