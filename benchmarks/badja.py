@@ -1,7 +1,7 @@
 """The joints of animals through seven whole clips (BADJA), by the protocol of PIPs.
 
     python benchmarks/badja.py quick motion-model [--clips dog camel]
-    python benchmarks/badja.py quick --options '{"semantic": null}'    # without DINOv2
+    python benchmarks/badja.py quick --overrides '{all: {semantic: null}}'    # without DINOv2
 
 The shared clips are 854x480, where the papers shrink 1080p. Time is processor time, with the fit.
 """
@@ -14,7 +14,7 @@ from typing import Any
 
 import numpy as np
 from cases import Case
-from runs import SHARED, add_options, markdown, provenance
+from runs import SHARED, add_overrides, markdown, options_of, provenance, read_overrides
 
 import everypoint
 from everypoint.config.presets import load_preset
@@ -59,11 +59,12 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("presets", nargs="+", metavar="PRESET")
     parser.add_argument("--clips", nargs="+", default=TUNING + HELD_OUT, choices=TUNING + HELD_OUT)
-    add_options(parser)
+    add_overrides(parser)
     given = parser.parse_args()
+    overrides = read_overrides(given.overrides, given.presets)
     print(provenance())
     for method in given.presets:
-        table = {name: measure(name, method, given.options) for name in given.clips}
+        table = {name: measure(name, method, options_of(method, overrides)) for name in given.clips}
         for title, names in (("tuning clips", TUNING), ("held-out clips", HELD_OUT), ("all", TUNING + HELD_OUT)):
             if set(names) <= table.keys():
                 table[title] = np.mean([table[name] for name in names], axis=0)

@@ -16,7 +16,7 @@ from typing import Any
 import numpy as np
 import psutil
 from peers import alone, raft_pair
-from runs import add_options, markdown, provenance
+from runs import add_overrides, markdown, options_of, provenance, read_overrides
 from tracking import SHARED
 
 FOOTAGE = SHARED / "data" / "footage"
@@ -62,11 +62,12 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("presets", nargs="+", metavar="PRESET")
     parser.add_argument("--corrections", type=int, default=0, metavar="N", help="per leg")
-    add_options(parser)
+    add_overrides(parser)
     arguments = parser.parse_args()
+    overrides = read_overrides(arguments.overrides, arguments.presets)
     pair, rows = alone(raft_pair), []
     for preset in arguments.presets:
-        cells, seconds = alone(measure, preset, arguments.corrections, arguments.options)
+        cells, seconds = alone(measure, preset, arguments.corrections, options_of(preset, overrides))
         rows.append([preset, *cells, f"{seconds / pair:.1f}"])
     confident = ["confidence 0.9 and more", "of these within 8 px", "while they walk"]
     header = ["", "all but legs", *GROUPS, *confident, "MB", "RAFT pairs"]

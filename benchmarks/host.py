@@ -25,7 +25,7 @@ from unittest import mock
 import numpy as np
 import torch
 import yaml
-from runs import ROOT, markdown, provenance
+from runs import ROOT, add_overrides, markdown, provenance, read_overrides
 from torch.overrides import TorchFunctionMode
 from torch.utils._pytree import tree_leaves
 from tracking import CLIPS
@@ -107,12 +107,12 @@ def main() -> None:
     parser.add_argument("preset")
     parser.add_argument("--frames", type=int, default=8)
     parser.add_argument("--until", default="overlay")
-    parser.add_argument("--overrides", type=yaml.safe_load, default={})
+    add_overrides(parser)
     parser.add_argument("--mock-raft", action="store_true")
     asked = parser.parse_args()
     for name in LOADED:
         importlib.import_module(name)
-    overrides = {asked.preset: asked.overrides}
+    overrides = read_overrides(asked.overrides, [asked.preset])
     config = {
         "videos": str(CLIPS.with_name("davis480_full")),
         "methods": [asked.preset],

@@ -22,6 +22,8 @@ import yaml
 from everypoint.artifacts import atomic
 from everypoint.artifacts.stored_tracks import load_tracks
 from everypoint.config.load import deep_merge
+from everypoint.config.presets import check_overrides_for_all, load_preset, preset_names
+from everypoint.errors import ConfigError
 from everypoint.evaluate.sampling import SampledQueries, sample_queries
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -98,28 +100,54 @@ def provenance() -> str:
 
 
 def add_overrides(parser: argparse.ArgumentParser) -> None:
-    """The argument ``--overrides``."""
+    """Add ``--overrides``, the one way in which benchmarks change presets."""
     parser.add_argument(
         "--overrides",
         nargs="*",
         default=[],
         metavar="YAML",
-        help="as overrides: in the configuration; files or text, later ones on top of earlier ones",
+        help="as overrides: in the configuration, such as '{all: {semantic: null}, quick: {patches: false}}'; "
+        "files or text, later ones on top of earlier ones",
     )
 
 
-def add_options(parser: argparse.ArgumentParser) -> None:
-    """The argument ``--options``, for benchmarks that track from Python."""
-    parser.add_argument("--options", type=json.loads, default={}, metavar="JSON", help="overrides of the presets")
+def read_overrides(given: list[str], methods: Sequence[str]) -> dict[str, Any]:
+    """Merge the values of ``--overrides``, and leave out the presets that do not run.
 
-
-def read_overrides(given: list[str], methods: list[str]) -> dict[str, Any]:
-    """What is given, merged; presets that do not run are left out."""
+    Exits with a message if they are invalid, since a figure must never come from silently ignored options.
+    """
     merged: dict[str, Any] = {}
-    for one in given:
-        text = Path(one).read_text(encoding="utf-8") if one.endswith((".yaml", ".yml")) else one
-        merged = deep_merge(merged, yaml.safe_load(text) or {})
+    try:
+        for one in given:
+            text = Path(one).read_text(encoding="utf-8") if one.endswith((".yaml", ".yml")) else one
+            overrides = yaml.safe_load(text) or {}
+            if not _has_options_by_preset(overrides):
+                raise ConfigError(f"{one} must have the form {{PRESET: {{OPTION: VALUE}}}}, with a preset or all")
+            merged = deep_merge(merged, overrides)
+        check_overrides_for_all(merged.get("all", {}), "the command line")
+        for method in methods:
+            load_preset(method, merged, "the command line")
+    except (OSError, yaml.YAMLError, ConfigError) as error:
+        sys.exit(f"cannot use the presets with these --overrides: {error}")
     return {name: options for name, options in merged.items() if name in ("all", *methods)}
+
+
+def _has_options_by_preset(overrides: Any) -> bool:
+    names = ("all", *preset_names())
+    return isinstance(overrides, dict) and all(key in names and isinstance(of, dict) for key, of in overrides.items())
+
+
+def options_of(preset: str, overrides: dict[str, Any]) -> dict[str, Any]:
+    """Convert overrides to the argument ``options`` of the Python interface, for one preset."""
+    for_all = load_preset(preset, {"all": overrides.get("all", {})})  # skips the options that this preset lacks
+    return deep_merge(_changes(load_preset(preset).model_dump(), for_all.model_dump()), overrides.get(preset, {}))
+
+
+def _changes(old: Any, new: Any) -> Any:
+    """The values of ``new`` that differ from ``old``, section by section. A method of another kind is kept whole."""
+    if not (isinstance(old, dict) and isinstance(new, dict)) or old.get("kind") != new.get("kind"):
+        return new
+    return {key: _changes(old.get(key), value) for key, value in new.items() if value != old.get(key)}
 
 
 def training_seconds(video: Path, method: str) -> str:

@@ -17,7 +17,7 @@ import cv2
 import numpy as np
 from long_clips import FULL, NEAR
 from PIL import Image
-from runs import ROOT, SHARED, add_options, markdown, provenance
+from runs import ROOT, SHARED, add_overrides, markdown, options_of, provenance, read_overrides
 
 import everypoint
 from everypoint.artifacts import atomic
@@ -108,15 +108,17 @@ if __name__ == "__main__":
     parser.add_argument("presets", nargs="+", metavar="PRESET")
     parser.add_argument("--clips", nargs="+", default=TUNING + HELD_OUT, choices=TUNING + HELD_OUT)
     parser.add_argument("--draw", metavar="FILE", help="also write a picture of the errors, a row per clip and preset")
-    add_options(parser)
+    add_overrides(parser)
     given = parser.parse_args()
+    overrides = read_overrides(given.overrides, given.presets)
+    options = {preset: options_of(preset, overrides) for preset in given.presets}
     WORK.mkdir(parents=True, exist_ok=True)
-    found = {name: [arrived(name, preset, given.options) for preset in given.presets] for name in given.clips}
+    found = {name: [arrived(name, preset, options[preset]) for preset in given.presets] for name in given.clips}
     for title, names in (("tuning clips", TUNING), ("held-out clips", HELD_OUT)):
         if some := [found[name] for name in names if name in found]:
             found[title] = [np.hstack(of) for of in zip(*some, strict=True)]
     rows = [[name, str(row[0].shape[1]), *map(cell, row)] for name, row in found.items()]
     print(provenance(), markdown(["clip", "points", *given.presets], rows), sep="\n\n")
     if given.draw:
-        drawn = np.vstack([picture(name, preset, given.options) for name in given.clips for preset in given.presets])
+        drawn = np.vstack([picture(name, preset, options[preset]) for name in given.clips for preset in given.presets])
         cv2.imwrite(given.draw, drawn, [cv2.IMWRITE_JPEG_QUALITY, 70])
