@@ -1,33 +1,28 @@
-"""Fit the weights of confidence and error (weights.json), and check them on clips that they were not fitted to.
+"""Fit the weights of confidence and error, and check them on clips that they were not fitted to. refit.py stores them.
 
     python benchmarks/calibration.py quick            # each of the 8 development clips is left out in turn
     python benchmarks/calibration.py quick --more     # and 8 further clips, which chose nothing
-    python benchmarks/calibration.py best --write     # store the weights of the development clips and the scenes
 
-Run it after any change to the tracks or the predictors. It takes a minute for draft, five for quick, fifty for best.
+It takes a minute for draft, five for quick, fifty for best.
 """
 
 from __future__ import annotations
 
 import argparse
-import json
 from collections.abc import Callable
 from operator import attrgetter
-from typing import NamedTuple
+from typing import Any, NamedTuple
 from unittest import mock
 
 import cases
 import numpy as np
-from runs import markdown, percent, provenance
-from scipy.optimize import minimize
-from scipy.special import expit
+from fitting import WITHOUT_SEARCH, Workspace, gamma_regression, logistic_regression, pooled, pooled_predictors
+from runs import ROOT, markdown, percent, provenance
 from tracking import NAMES
 
-import everypoint
-from everypoint.artifacts import atomic
 from everypoint.artifacts.stored_tracks import DOUBTFUL
 from everypoint.confidence import flow_predictors
-from everypoint.confidence.regression import WEIGHTS, Predictors, Weights, predicted, rated
+from everypoint.confidence.regression import Predictors, Weights, predicted, rated
 from everypoint.config.draft import DraftOptions
 from everypoint.geometry import (
     inside_index,
@@ -43,18 +38,27 @@ from everypoint.track_arrays import TracksWithError, empty_tracks
 from everypoint.tracking import quick_and_best
 from everypoint.tracking.draft import Draft, tracker
 
-KINDS = {"draft": "draft", "quick": "resnet", "best": "joined"}
 # Wheel and cables are held out, as kinds of losses that the confidence was not fitted to.
-SCENES = {
-    "quick": [name for name in THIN | PRESETS if name not in ("wheel", "cables")],
-    "draft": [name for name in THIN | PRESETS if name not in ("wheel", "cables")],
-    "best": ["rods4", "foot", "hand"],
-}
+SCENES = tuple(name for name in THIN | PRESETS if name not in ("wheel", "cables"))
 CAUTION = 10  # times that a lost point counts in the fit of their risk if it is shown, because they are few
 RARE = 0.02  # share of the right positions that exceed the limit of an alarm
-RIDGE = 2.5  # draws weights towards 0; the frames of a track are far from independent
 
-Loss = Callable[[np.ndarray], tuple[np.ndarray, np.ndarray]]  # weighted sums -> their losses, and the slopes of these
+
+class Tracker(NamedTuple):
+    """A preset with options that has weights of its own, and the scenes that these are fitted on."""
+
+    kind: str  # the key in weights.json
+    preset: str
+    options: dict[str, Any]
+    scenes: tuple[str, ...] = SCENES
+
+
+TRACKERS = {
+    "draft": Tracker("draft", "draft", {}),
+    "raft": Tracker("raft", "quick", WITHOUT_SEARCH | {"features": None, "points": {}}),
+    "best": Tracker("joined", "best", WITHOUT_SEARCH, ("rods4", "foot", "hand")),
+    "quick": Tracker("resnet", "quick", WITHOUT_SEARCH),
+}
 
 
 class Seen(NamedTuple):
@@ -93,12 +97,12 @@ class Seen(NamedTuple):
         return self.case.asked & inside_index(self.xy, *self.size)
 
 
-def observe(case: cases.Case, preset: str) -> Seen:
-    """Track a case, and note the predictors."""
-    if preset == "draft":
+def observe(name: str, method: Tracker, workspace: Workspace) -> Seen:
+    """Track a clip or a scene, and note the predictors."""
+    case = workspace.case(name)
+    if method.preset == "draft":
         return drafted(case)
-    clip = everypoint.open_clip(case.frames, preset, on_cut="ignore")
-    clip.prepare()
+    clip = workspace.open(name, case.frames, method.preset, method.options)
     with mock.patch.object(quick_and_best, "rated", wraps=rated) as called:
         clip.track(case.queries)
     (xy, queries, signs, _, *rest), size = called.call_args.args, clip.preset.tracked_size(clip.meta.size)
@@ -123,38 +127,6 @@ def drafted(case: cases.Case) -> Seen:
     )
 
 
-class Table(NamedTuple):
-    """Signs [M] of some positions."""
-
-    signs: Predictors
-
-    @classmethod
-    def of(cls, signs: list[Predictors], chosen: list[np.ndarray]) -> Table:
-        """The chosen positions of several cases."""
-        return cls({name: _joined([one[name] for one in signs], chosen) for name in signs[0]})
-
-    def solved(self, loss: Loss, counts: np.ndarray | float = 1.0) -> dict[str, float]:
-        """The weights of least loss, in which each position ``counts`` so many times."""
-        x = np.stack(list(self.signs.values()), -1).astype(float)
-        scale = np.where(x.std(0) > 0, x.std(0), 0.1)  # so that the ridge treats all signs alike
-        x /= scale
-
-        def total(w: np.ndarray) -> tuple[float, np.ndarray]:
-            value, slope = loss(x @ w)
-            return np.sum(counts * value) + RIDGE * w @ w, (counts * slope) @ x + 2 * RIDGE * w
-
-        weights = minimize(total, np.zeros(len(scale)), jac=True).x / scale
-        return dict(zip(self.signs, weights.round(3).tolist(), strict=True))
-
-    def logistic(self, true: np.ndarray, counts: np.ndarray | float = 1.0) -> dict[str, float]:
-        """The weights of the log-odds of ``true`` [M]."""
-        return self.solved(lambda z: (np.logaddexp(0, z) - true * z, expit(z) - true), counts)
-
-
-def _joined(values: list[np.ndarray], chosen: list[np.ndarray]) -> np.ndarray:
-    return np.concatenate([of[some] for of, some in zip(values, chosen, strict=True)])
-
-
 def _without(one: Seen, seen: list[Seen]) -> list[Seen]:
     return [other for other in seen if other is not one]
 
@@ -162,21 +134,27 @@ def _without(one: Seen, seen: list[Seen]) -> list[Seen]:
 def fit(seen: list[Seen]) -> Weights:
     """Logistic regressions for the confidence, and a gamma regression for the error of visible points."""
     counts = [one.counts for one in seen]
-    table = Table.of([one.signs for one in seen], counts)
+    predictors = pooled_predictors([one.signs for one in seen], counts)
     right, lost, off, in_sight = (
-        _joined(list(map(attrgetter(name), seen)), counts) for name in ("right", "lost", "off", "case.visible")
+        pooled(list(map(attrgetter(name), seen)), counts) for name in ("right", "lost", "off", "case.visible")
     )
-    visible = table.signs["seen"] > 0
-    alarms = {name: table.signs.pop(name)[right] for name in flow_predictors.THRESHOLDED if name in table.signs}
+    visible = predictors["seen"] > 0
+    alarms = {name: predictors.pop(name)[right] for name in flow_predictors.THRESHOLDED if name in predictors}
     weights = {
-        "right": table.logistic(right),
-        "error": table.solved(lambda z: (z + off * np.exp(-z), 1 - off * np.exp(-z)), visible & in_sight),
+        "right": logistic_regression(predictors, right),
+        "error": gamma_regression(predictors, off, visible & in_sight),
     }
     if not alarms:
         return weights
-    risk = table.logistic(lost, np.where(lost & visible, CAUTION, 1))
+    risk = logistic_regression(predictors, lost, np.where(lost & visible, CAUTION, 1))
     limits = {name: round(float(np.quantile(values, 1 - RARE)), 3) for name, values in alarms.items()}
     return weights | {"lost": risk | {"seen": round(risk["seen"] - np.log(CAUTION), 3)}, "limits": limits}
+
+
+def refit(name: str, workspace: Workspace) -> Weights:
+    """The weights of one of the ``TRACKERS``, from all tuning clips and its scenes."""
+    method = TRACKERS[name]
+    return fit([observe(of, method, workspace) for of in (*workspace.select(NAMES), *workspace.select(method.scenes))])
 
 
 def check(clips: dict[str, Seen], weights: Callable[[Seen], Weights]) -> str:
@@ -213,23 +191,16 @@ def _compared(names: list[str], predicted: np.ndarray, true: np.ndarray, groups:
 def main() -> None:
     """Print the tables."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("preset", choices=KINDS)
-    parser.add_argument("--write", action="store_true", help="store the weights in the package")
+    parser.add_argument("preset", choices=TRACKERS)
     parser.add_argument("--more", action="store_true", help="check them on the 8 further clips too")
     arguments = parser.parse_args()
-    preset = arguments.preset
-    sizes = {name: ((480, 854), 16) if name in THIN else ((256, 256), 24) for name in SCENES[preset]}
-    clips = [observe(cases.real(name), preset) for name in NAMES]
-    scenes = [observe(cases.rendered(name, *size), preset) for name, size in sizes.items()]
+    method, workspace = TRACKERS[arguments.preset], Workspace(ROOT / "benchmarks" / "out" / "models")
+    clips, scenes = ([observe(name, method, workspace) for name in names] for names in (NAMES, method.scenes))
     tables = check(dict(zip(NAMES, clips, strict=True)), lambda one: fit(_without(one, clips) + scenes))
     print(provenance(), tables, sep="\n\n", flush=True)
-    named = fit(clips + scenes)
-    if arguments.write:
-        stored = atomic.read_json(WEIGHTS)
-        stored[KINDS[preset]] |= named
-        atomic.write_text(WEIGHTS, json.dumps(stored, indent=1) + "\n")
     if arguments.more:
-        print("", check({name: observe(cases.real(name), preset) for name in cases.FURTHER}, lambda _: named), sep="\n")
+        weights, held_out = fit(clips + scenes), {name: observe(name, method, workspace) for name in cases.FURTHER}
+        print("", check(held_out, lambda _: weights), sep="\n")
 
 
 if __name__ == "__main__":

@@ -1,30 +1,28 @@
 """Fit the weights of the fast models' confidence, error and refinement, and score the models with them.
 
-    python benchmarks/model_calibration.py --write     # fit on five tuning clips and two scenes, and store the weights
-    python benchmarks/model_calibration.py --more      # score the held-out clips with the stored weights
+    python benchmarks/model_calibration.py             # score the tuning clips with the stored weights
+    python benchmarks/model_calibration.py --more      # the held-out clips
 
+refit.py fits them on five tuning clips and two scenes, and stores them.
 Models are kept in --work as CLIP.PRESET.pt. Delete them after a change to the long tracks or to the training.
 """
 
 from __future__ import annotations
 
 import argparse
-import functools
-import json
-from collections.abc import Callable
+from collections.abc import Iterator
 from pathlib import Path
 from unittest import mock
 
 import cases
 import numpy as np
 import torch
-from calibration import Table
+from fitting import WITHOUT_SEARCH, Workspace, gamma_regression, logistic_regression, pooled, pooled_predictors
 from runs import ROOT, markdown, percent, provenance
 from tracking import NAMES
 
 import everypoint
-from everypoint.artifacts import atomic
-from everypoint.confidence.regression import WEIGHTS, Predictors, Weights, weights_of
+from everypoint.confidence.regression import Predictors, Weights
 from everypoint.geometry import inside_index, length
 from everypoint.motion.inference import fusion
 from everypoint.motion.inference.confidence import ConfidenceEstimator
@@ -33,6 +31,7 @@ PRESETS = ("motion-model", "cadex-fast", "omnimotion-fast")
 TUNING = ("bmx-trees", "car-roundabout", "dog", "horsejump-high", "libby")
 SCENES = ("occluder", "parallax")
 OF_FEATURES = ("like the query", "like it in all frames", "stands out", "plainly like it")
+VARIANTS = {"": (), " without features": OF_FEATURES}  # suffix of the key in weights.json -> predictors left out
 RIGHT = 8.0  # px
 EXACT = 0.5  # px below which the fusion gains nothing from a smaller error
 RIDGE = 1e-3  # draws its weights towards 0
@@ -41,33 +40,32 @@ PER_CASE = 1500  # positions that each clip counts as, however many it has
 Seen = tuple[cases.Case, np.ndarray, Predictors]  # with index positions [T, N, 2]
 
 
-def model_of(name: str, preset: str, work: Path) -> tuple[cases.Case, everypoint.Model]:
-    """A clip or scene, and its model."""
-    case = cases.rendered(name, (256, 256), 24) if name in SCENES else cases.real(name)
-    if not (path := work / f"{name}.{preset}.pt").exists():
-        everypoint.fit(case.frames, preset, folder=work / "stages", on_cut="ignore").save(path)
-    return case, everypoint.load_model(path, case.frames)
+def model_of(name: str, preset: str, workspace: Workspace, *, refine: bool) -> tuple[cases.Case, everypoint.Clip]:
+    """A clip or scene, and its model without the semantic search."""
+    case = workspace.case(name)
+    return case, workspace.open(name, case.frames, preset, WITHOUT_SEARCH | {"refine": refine})
 
 
-def observed(case: cases.Case, model: everypoint.Model, refine: bool) -> Seen:
+def observed(case: cases.Case, model: everypoint.Clip) -> Seen:
     """Track a case, and note the predictors."""
     with mock.patch.object(ConfidenceEstimator, "rated", autospec=True, side_effect=ConfidenceEstimator.rated) as rated:
-        model.track(case.queries, refine=refine)
+        model.track(case.queries)
     return case, *rated.call_args_list[0].args[2:4]  # later calls follow what was found again
 
 
 def fit(seen: list[Seen], without: tuple[str, ...] = ()) -> Weights:
     """A logistic regression for the confidence, and a gamma regression for the error of visible points."""
     chosen = [case.asked & inside_index(xy, *case.frames.shape[1:3]) for case, xy, _ in seen]
-    table = Table.of([{name: of for name, of in signs.items() if name not in without} for *_, signs in seen], chosen)
-    off = np.concatenate([length(xy + 0.5 - case.xy)[some] for (case, xy, _), some in zip(seen, chosen, strict=True)])
-    visible = np.concatenate([case.visible[some] for (case, *_), some in zip(seen, chosen, strict=True)])
+    predictors = pooled_predictors([signs for *_, signs in seen], chosen)
+    predictors = {name: values for name, values in predictors.items() if name not in without}
+    off = pooled([length(xy + 0.5 - case.xy) for case, xy, _ in seen], chosen)
+    visible = pooled([case.visible for case, *_ in seen], chosen)
     counts = np.concatenate([np.full(some.sum(), PER_CASE / some.sum()) for some in chosen])
-    error = table.solved(lambda z: (z + off * np.exp(-z), 1 - off * np.exp(-z)), counts * (visible & (off < 4 * RIGHT)))
-    return {"right": table.logistic(visible & (off < RIGHT), counts), "error": error}
+    error = gamma_regression(predictors, off, counts * (visible & (off < 4 * RIGHT)))
+    return {"right": logistic_regression(predictors, visible & (off < RIGHT), counts), "error": error}
 
 
-def sources(lattices: list[tuple[cases.Case, everypoint.Model]], without: tuple[str, ...] = ()) -> dict[str, float]:
+def sources(lattices: list[tuple[cases.Case, everypoint.Clip]], without: tuple[str, ...] = ()) -> dict[str, float]:
     """The weights by which the fusion puts visible points nearest to their true places."""
     tables, errors, counts = [], [], []
     for case, model in lattices:
@@ -93,28 +91,28 @@ def sources(lattices: list[tuple[cases.Case, everypoint.Model]], without: tuple[
     return dict(zip(names, (weights / scale).detach().numpy().round(3).tolist(), strict=True))
 
 
-def calibrate(work: Path) -> None:
-    """Store the weights of the fusion, then those of confidence and error. Lattices and CaDeX++ teach together."""
-    lattices = [model_of(name, PRESETS[0], work) for name in TUNING + SCENES]
-    stored, variants = atomic.read_json(WEIGHTS), {"": (), " without features": OF_FEATURES}
+def refit(workspace: Workspace) -> Iterator[tuple[str, Weights]]:
+    """The weights of the fusion, then those of confidence and error, each with its key in weights.json.
 
-    def store(kind: str, weights: Callable[[tuple[str, ...]], Weights]) -> None:
-        for variant, without in variants.items():
-            stored[kind + variant] |= weights(without)
-        atomic.write_text(WEIGHTS, json.dumps(stored, indent=1) + "\n")
-        weights_of.cache_clear()
+    The confidence rates fused tracks, so the caller must store each result before it takes the next.
+    """
+    lattices = [(name, "motion-model") for name in (*workspace.select(TUNING), *workspace.select(SCENES))]
+    others = [(name, "cadex-fast") for name in workspace.select(TUNING)]
+    for suffix, without in VARIANTS.items():
+        models = [model_of(*pair, workspace, refine=True) for pair in lattices]
+        yield f"refined model{suffix}", {"source": sources(models, without)}
+    for kind, pairs in (("refined model", lattices), ("model", lattices + others)):
+        seen = [observed(*model_of(*pair, workspace, refine=kind == "refined model")) for pair in pairs]
+        for suffix, without in VARIANTS.items():
+            yield kind + suffix, fit(seen, without)
 
-    store("refined model", lambda without: {"source": sources(lattices, without)})
-    store("refined model", functools.partial(fit, [observed(*one, True) for one in lattices]))
-    others = [model_of(name, PRESETS[1], work) for name in TUNING]
-    store("model", functools.partial(fit, [observed(*one, False) for one in lattices + others]))
 
-
-def scored(names: tuple[str, ...], preset: str, work: Path) -> list[str]:
+def scored(names: tuple[str, ...], preset: str, workspace: Workspace) -> list[str]:
     """A row with the mean scores, the share of confident positions and how many are right, and each clip's AJ."""
     scores, sure, right = [], [], []
-    for case, model in (model_of(name, preset, work) for name in names):
-        found = model.track(case.queries)
+    for name in names:
+        case = workspace.case(name)
+        found = workspace.open(name, case.frames, preset, {}).track(case.queries)
         scores.append(case.scores(found.xy, found.visible))
         sure.append(found.confidence[case.asked] >= 0.9)
         right.append((case.visible & (length(found.xy - case.xy) < RIGHT))[case.asked][sure[-1]])
@@ -126,18 +124,14 @@ def scored(names: tuple[str, ...], preset: str, work: Path) -> list[str]:
 def main() -> None:
     """Print the table."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--write", action="store_true", help="fit the weights and store them in the package")
     parser.add_argument("--more", action="store_true", help="score the held-out clips instead of the tuning clips")
     parser.add_argument("--presets", nargs="+", default=PRESETS, choices=PRESETS)
     parser.add_argument("--work", type=Path, default=ROOT / "benchmarks" / "out" / "models")
     arguments = parser.parse_args()
-    arguments.work.mkdir(parents=True, exist_ok=True)
-    if arguments.write:
-        calibrate(arguments.work)
-        return
+    workspace = Workspace(arguments.work)
     names = cases.FURTHER if arguments.more else NAMES
     header = ["preset", "AJ", "delta_avg", "OA", "confidence 0.9 and more", "of these right", *names]
-    print(provenance(), markdown(header, [scored(names, of, arguments.work) for of in arguments.presets]), sep="\n\n")
+    print(provenance(), markdown(header, [scored(names, of, workspace) for of in arguments.presets]), sep="\n\n")
 
 
 if __name__ == "__main__":

@@ -1,25 +1,16 @@
-"""Fit how DINOv2's matches are rated (weights.json), on the tuning clips of TAP-Vid and BADJA.
-
-    python benchmarks/semantic_calibration.py [--write]
-
-Run it after any change to everypoint/redetection/semantic/. It takes ten minutes.
-"""
+"""Fit how DINOv2's matches are rated, on the tuning clips of TAP-Vid and BADJA. refit.py runs this."""
 
 from __future__ import annotations
-
-import argparse
-import json
 
 import badja
 import cases
 import numpy as np
-from calibration import Table
+from fitting import TINY_FRAMES, WITHOUT_SEARCH, Workspace, gamma_regression, logistic_regression
 from tracking import NAMES
 
 import everypoint
-from everypoint.artifacts import atomic
 from everypoint.confidence.flow_predictors import RIGHT_SHARE
-from everypoint.confidence.regression import WEIGHTS, Predictors, Weights
+from everypoint.confidence.regression import Predictors, Weights
 from everypoint.config.semantic import SemanticOptions
 from everypoint.features.key_frames import LiveKeyFrames
 from everypoint.geometry import length, raster_to_index
@@ -32,7 +23,7 @@ JOINT_FRAMES = 5  # for which a label of BADJA stands
 
 def observe(case: cases.Case) -> Predictors:
     """Track a case without the search, and return its :func:`samples`."""
-    tracks = everypoint.track(case.frames, case.queries, options={"semantic": None}, on_cut="ignore")
+    tracks = everypoint.track(case.frames, case.queries, options=WITHOUT_SEARCH, on_cut="ignore")
     keys = LiveKeyFrames(case.frames, SemanticOptions(), "cpu")
     keys.provide(range(len(keys.times)))
     found = TracksWithError(raster_to_index(tracks.xy), tracks.visible, tracks.confidence, tracks.error)
@@ -61,25 +52,16 @@ def fit(observed: list[Predictors]) -> Weights:
     observed = list(filter(None, observed))
     columns = {name: np.concatenate([one[name] for one in observed]) for name in observed[0] if name != "frames"}
     off, in_sight, counts = (columns.pop(name) for name in ("off", "in sight", "counts"))
-    table = Table(columns)
     return {
-        "visible": table.logistic(in_sight & (off < SAME_PART_PX), counts),
-        "right": table.logistic(in_sight & (off < RIGHT_SHARE * SIDE_PX), counts),
-        "error": table.solved(lambda z: (z + off * np.exp(-z), 1 - off * np.exp(-z)), counts * in_sight),
+        "visible": logistic_regression(columns, in_sight & (off < SAME_PART_PX), counts),
+        "right": logistic_regression(columns, in_sight & (off < RIGHT_SHARE * SIDE_PX), counts),
+        "error": gamma_regression(columns, off, counts * in_sight),
     }
 
 
-def write(weights: Weights) -> None:
-    """Store the weights beside the others."""
-    text = json.dumps(atomic.read_json(WEIGHTS) | {"semantic": weights}, indent=1)
-    atomic.write_text(WEIGHTS, text + "\n")
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--write", action="store_true")
-    given = parser.parse_args()
-    fitted = fit([observe(cases.real(name)) for name in NAMES] + [observe(badja.clip(of)[0]) for of in badja.TUNING])
-    print(json.dumps(fitted, indent=1))
-    if given.write:
-        write(fitted)
+def refit(workspace: Workspace) -> Weights:
+    """The weights from all tuning clips."""
+    count = TINY_FRAMES if workspace.tiny else None
+    observed = [observe(workspace.case(name)) for name in workspace.select(NAMES)]
+    observed += [observe(workspace.reduced(badja.clip(name, count)[0])) for name in workspace.select(badja.TUNING)]
+    return fit(observed)

@@ -1,31 +1,29 @@
 """Are points that are in their place far from their query also called visible? This also fits the weights for that.
 
     python benchmarks/visibility.py quick motion-model cadex-fast omnimotion-fast     # the held-out whole clips
-    python benchmarks/visibility.py --write                                           # fit on tuning clips and scenes
 
-Each cell has two figures: by the confidence of single frames, and by the history of each track. Models and predictors
-are kept in benchmarks/out/whole; delete it after a change to the tracking.
+Each cell has two figures: by the confidence of single frames, and by the history of each track. Both are before the
+semantic search, which rates its own matches. Models are kept in benchmarks/out/whole; delete it after a change to their
+training. refit.py fits the weights on tuning clips and scenes, and stores them.
 """
 
 from __future__ import annotations
 
 import argparse
-import json
 from typing import NamedTuple
 from unittest import mock
 
 import cases
 import cv2
 import numpy as np
-from calibration import Table
+from fitting import WITHOUT_SEARCH, Workspace, logistic_regression, pooled, pooled_predictors
 from long_clips import FULL, NEAR, joints_of
 from runs import markdown, provenance
-from whole_clips import HELD_OUT, TUNING, WORK, tracker_of, true_ends, true_masks
+from whole_clips import HELD_OUT, TUNING, WORK, folder_of, true_ends, true_masks
 
-import everypoint
 from everypoint.artifacts import atomic
 from everypoint.confidence import history
-from everypoint.confidence.regression import WEIGHTS, weights_of
+from everypoint.confidence.regression import Weights, weights_of
 from everypoint.evaluate.tapvid import SCORED_SIZE
 from everypoint.geometry import length, scale_raster
 
@@ -79,23 +77,19 @@ def truth_of(name: str) -> Truth:
     return Truth(*map(np.concatenate, zip(*parts, strict=True)))
 
 
-def observed(name: str, preset: str) -> dict[str, np.ndarray]:
+def observed(name: str, preset: str, workspace: Workspace) -> dict[str, np.ndarray]:
     """The predictors [T, N] of a clip of one window, with what is true of its tracks."""
-    if not (path := WORK / f"{name}.{preset}.history.npz").exists():
-        method, options = ("motion-model", {"refine": False}) if preset == "alone" else (preset, {})
-        if name in SCENES:
-            case = cases.approached(name)
-            xy = np.where(case.visible[..., None], case.xy, np.inf).swapaxes(0, 1)
-            truth = Truth(case.queries, np.full(len(xy), ANNOTATED), xy)
-            tracker = (everypoint.fit if options else everypoint.open_clip)(case.frames, method, on_cut="ignore")
-        else:
-            truth, tracker = truth_of(name), tracker_of(name, method)
-        if method == "quick":
-            tracker.prepare()
-        with mock.patch.object(history, "predictors_of", wraps=history.predictors_of) as called:
-            found = tracker.track(truth.queries, **options)
-        atomic.save_npz(path, **judged(name, truth, found.xy, found.frame_size, called.call_args.args))
-    return atomic.load_npz(path)
+    method, options = ("motion-model", {"refine": False}) if preset == "alone" else (preset, {})
+    if name in SCENES:
+        case = cases.approached(name)
+        xy = np.where(case.visible[..., None], case.xy, np.inf).swapaxes(0, 1)
+        truth, video = Truth(case.queries, np.full(len(xy), ANNOTATED), xy), case.frames
+    else:
+        truth, video = truth_of(name), folder_of(name)
+    tracker = workspace.open(name, video, method, WITHOUT_SEARCH | options)
+    with mock.patch.object(history, "predictors_of", wraps=history.predictors_of) as called:
+        found = tracker.track(truth.queries)
+    return judged(name, truth, found.xy, found.frame_size, called.call_args.args)
 
 
 def judged(name: str, truth: Truth, xy: np.ndarray, size: tuple[int, int], given: tuple) -> dict[str, np.ndarray]:
@@ -119,51 +113,53 @@ def fit(seen: list[dict[str, np.ndarray]]) -> dict[str, float]:
         known = ~np.isnan(one["off"]) & (one["frames"] > 0) & one["possible"]
         astray = (one["kind"] == SUBJECT) & (one["outside"] > OFF_MASK_PX) & one["possible"]
         counts.append(known * (1 + 2 * (one["frames"] > FAR)) / known.sum() + astray / ON_SUBJECT / len(known))
-    columns = [
-        {name: one[name] for name in (*PREDICTORS, "off")} | {"count": of} for one, of in zip(seen, counts, strict=True)
-    ]
-    table = Table.of(columns, [of > 0 for of in counts])
-    weights = table.logistic(table.signs.pop("off") <= NEAR, PER_CLIP * table.signs.pop("count"))
+    chosen = [count > 0 for count in counts]
+    predictors = pooled_predictors([{name: one[name] for name in PREDICTORS} for one in seen], chosen)
+    near = pooled([one["off"] for one in seen], chosen) <= NEAR
+    weights = logistic_regression(predictors, near, PER_CLIP * pooled(counts, chosen))
     real = [one for one in seen if SUBJECT in one["kind"]]
-    while shares(real, weights)[-1] > shares(real, None)[-1] + MOST_RISE:
+    while off_mask(real, weights) > off_mask(real, None) + MOST_RISE:
         weights["always"] = round(weights["always"] - 0.05, 3)
     return weights
+
+
+def refit(kind: str, workspace: Workspace) -> Weights:
+    """The weights of visibility of one kind of ``FITTED``."""
+    clips = [(name, preset) for preset, names in FITTED[kind].items() for name in workspace.select(names)]
+    return {"visible": fit([observed(name, preset, workspace) for name, preset in clips])}
+
+
+def called_visible(one: dict[str, np.ndarray], weights: dict[str, float] | None) -> np.ndarray:
+    """Which positions [T, N] of a clip are called visible, with some weights or without history."""
+    return history.visible_by(one, weights) if weights else one["before"]
+
+
+def off_mask(seen: list[dict[str, np.ndarray]], weights: dict[str, float] | None) -> float:
+    """The share in % of a subject's visible positions that are off its mask, as a mean over clips."""
+    distances = [one["outside"][called_visible(one, weights) & (one["kind"] == SUBJECT)] for one in seen]
+    return 100 * np.mean([np.mean(distance > 0) for distance in distances])
 
 
 def shares(seen: list[dict[str, np.ndarray]], weights: dict[str, float] | None) -> list[float]:
     """The columns of the table in %, with some weights or without history."""
     counts = []
     for one in seen:
-        visible = history.visible_by(one, weights) if weights else one["before"]
+        visible = called_visible(one, weights)
         ends = (one["kind"] == END) & (one["frames"] == len(visible) - 1)
-        right, subject = ends & (one["off"] <= NEAR), visible & (one["kind"] == SUBJECT)
-        counts.append(
-            [of.sum() for of in (right, ends & visible, right & visible, subject, subject & (one["outside"] > 0))]
-        )
-    right, shown, both, subject, outside = np.transpose(counts)
-    found = (
-        both.sum() / right.sum(),
-        min(both[right > 0] / right[right > 0]),
-        both.sum() / shown.sum(),
-        np.mean(outside / subject),
-    )
-    return [100 * of for of in found]
+        right = ends & (one["off"] <= NEAR)
+        counts.append([of.sum() for of in (right, ends & visible, right & visible)])
+    right, shown, both = np.transpose(counts)
+    found = both.sum() / right.sum(), min(both[right > 0] / right[right > 0]), both.sum() / shown.sum()
+    return [*(100 * of for of in found), off_mask(seen, weights)]
 
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("presets", nargs="*", metavar="PRESET")
-    parser.add_argument("--write", action="store_true", help="fit the weights and store them in the package")
+    parser.add_argument("presets", nargs="+", metavar="PRESET")
     asked, rows = parser.parse_args(), []
-    if asked.write:
-        stored = atomic.read_json(WEIGHTS)
-        for kind, clips in FITTED.items():
-            stored[kind]["visible"] = fit([observed(name, preset) for preset in clips for name in clips[preset]])
-        atomic.write_text(WEIGHTS, json.dumps(stored, indent=1) + "\n")
-        weights_of.cache_clear()
     for preset in asked.presets:
         seen, kind = (
-            [observed(name, preset) for name in HELD_OUT],
+            [observed(name, preset, Workspace(WORK)) for name in HELD_OUT],
             next((of for of in FITTED if preset in FITTED[of]), "model"),
         )
         pairs = zip(shares(seen, None), shares(seen, weights_of(kind)["visible"]), strict=True)

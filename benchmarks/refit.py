@@ -1,0 +1,96 @@
+"""Fit all weights of confidence, error and visibility (everypoint/confidence/weights.json) on the tuning clips.
+
+    python benchmarks/refit.py                              # everything; hours on a CPU
+    python benchmarks/refit.py quick semantic               # some steps; they always run in the order below
+    python benchmarks/refit.py --tiny --output dry-run.json # tests this command in minutes; useless weights
+
+    step      fits                                                            tracks with the weights of
+    draft     confidence and error
+    raft      the same for quick with RAFT's features instead of ResNet's
+    best      the same for best
+    quick     confidence and error, then visibility
+    semantic  the rating of DINOv2's matches                                  quick
+    models    the fast models' fusion, confidence and error, then visibility  semantic, which mends their long tracks
+
+After a change to tracks or predictors, run its step and those that depend on it. The file is saved after each fit, so
+an interrupted run can continue with the remaining steps. Models are trained from scratch in a temporary folder.
+calibration.py, model_calibration.py, visibility.py and badja.py score the weights in the package.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import tempfile
+from collections.abc import Collection, Iterator
+from dataclasses import replace
+from pathlib import Path
+from unittest import mock
+
+import calibration
+import model_calibration
+import semantic_calibration
+import visibility
+from fitting import Workspace
+
+from everypoint.artifacts import atomic
+from everypoint.confidence import regression
+from everypoint.confidence.regression import WEIGHTS, Weights
+
+STEPS = ("draft", "raft", "best", "quick", "semantic", "models")
+
+
+def fits(step: str, workspace: Workspace) -> Iterator[tuple[str, Weights]]:
+    """The fits of a step, each with its key in weights.json. The caller stores each before the next one is computed."""
+    whole_clips = replace(workspace, folder=workspace.folder / "whole")  # their names are those of the short clips
+    if step == "semantic":
+        yield "semantic", semantic_calibration.refit(workspace)
+    elif step == "models":
+        yield from model_calibration.refit(workspace)
+        for kind in ("refined model", "model"):
+            yield kind, visibility.refit(kind, whole_clips)
+    else:
+        kind = calibration.TRACKERS[step].kind
+        yield kind, calibration.refit(step, workspace)
+        if kind in visibility.FITTED:
+            yield kind, visibility.refit(kind, whole_clips)
+
+
+def refit(steps: Collection[str], output: Path, workspace: Workspace) -> None:
+    """Run some steps in order, and update ``output``. A new file starts as a copy of the package's."""
+    stored = atomic.read_json(output if output.exists() else WEIGHTS)
+
+    def save() -> None:
+        atomic.write_text(output, json.dumps(stored, indent=1, allow_nan=False) + "\n")
+        regression.weights_of.cache_clear()
+
+    try:
+        with mock.patch.object(regression, "WEIGHTS", output):  # later fits track with the weights of earlier ones
+            save()
+            for step in (step for step in STEPS if step in steps):
+                for kind, weights in fits(step, workspace):
+                    stored[kind] |= weights
+                    save()
+                    print(f"{step}: fitted {', '.join(weights)} of '{kind}'", flush=True)
+    finally:
+        regression.weights_of.cache_clear()
+
+
+def main() -> None:
+    """The command line."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("steps", nargs="*", default=STEPS, metavar="STEP", help="default: all")
+    parser.add_argument("--output", type=Path, default=WEIGHTS, help="the file to update (default: the package's)")
+    parser.add_argument("--tiny", action="store_true", help="a dry run on a few small frames")
+    arguments = parser.parse_args()
+    if unknown := set(arguments.steps) - set(STEPS):
+        parser.error(f"there is no step {min(unknown)}; the steps are {', '.join(STEPS)}")
+    if arguments.tiny and arguments.output.resolve() == WEIGHTS.resolve():
+        parser.error("--tiny needs --output, so that its weights do not replace those of the package")
+    with tempfile.TemporaryDirectory() as folder:
+        refit(arguments.steps, arguments.output, Workspace(Path(folder), arguments.tiny))
+    print(f"The weights are in {arguments.output}.")
+
+
+if __name__ == "__main__":
+    main()
