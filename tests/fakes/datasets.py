@@ -8,12 +8,14 @@ layout. ``tapnet`` is github.com/google-deepmind/tapnet at c2cbab8.
 from __future__ import annotations
 
 import io
+import json
 import math
 import os
 import pickle
 import sys
 import types
 import zipfile
+from collections.abc import Collection
 from pathlib import Path
 from unittest import mock
 
@@ -54,6 +56,7 @@ DAVIS_FRAMES = {  # the validation set of DAVIS 2017, which TAP-Vid annotates: 1
     "shooting": 40,
     "soapbox": 99,
 }
+DAVIS_TRAINING_FRAMES = {"bear": 82, "dog-agility": 25, "horsejump-low": 60}  # those of its training set in BADJA
 VideoArray = type("_VideoArray", (np.ndarray,), {"__module__": "mediapy"})  # what mediapy.read_video returns
 
 
@@ -118,10 +121,10 @@ def _encoded(image: Image.Image, kind: str) -> bytes:
     return memory.getvalue()
 
 
-def tapvid_davis(folder: Path) -> Path:
+def tapvid_davis(folder: Path, size: tuple[int, int] = (480, 854)) -> Path:
     """One dict by name, 2.46 GB: ``create_davis_dataset`` in tapnet/tapvid/evaluation_datasets.py."""
-    head = first_frame(480, 854).tobytes()
-    videos = {name: _example(SparseArray((count, 480, 854, 3), head=head), 22) for name, count in DAVIS_FRAMES.items()}
+    head = first_frame(*size).tobytes()
+    videos = {name: _example(SparseArray((count, *size, 3), head=head), 22) for name, count in DAVIS_FRAMES.items()}
     return dump(videos, folder / "tapvid_davis.pkl")
 
 
@@ -166,13 +169,13 @@ def kinetics_table(path: Path, clips: int = 1189) -> Path:
     return path
 
 
-def davis_2017(path: Path, frames: int | None = None) -> Path:
+def davis_2017(path: Path, frames: int | None = None, only: Collection[str] | None = None) -> Path:
     """The archive of 90 videos, cut to ``frames`` each if given: davis2017/davis.py of davis2017-evaluation.
 
-    Its masks are palette images whose values number the objects. The 60 training videos have the mean length, and
-    assumed names.
+    Its masks are palette images whose values number the objects. Training videos outside BADJA have the mean length,
+    and assumed names. ``only`` leaves out the files of all other videos.
     """
-    lengths = DAVIS_FRAMES | {f"train-{number}": 70 for number in range(60)}
+    lengths = DAVIS_FRAMES | DAVIS_TRAINING_FRAMES | {f"train-{number}": 70 for number in range(57)}
     labels = np.zeros((480, 854), np.uint8)
     labels[100:200, 100:300], labels[300:400, 500:600] = 1, 2
     mask = Image.fromarray(labels)
@@ -184,8 +187,33 @@ def davis_2017(path: Path, frames: int | None = None) -> Path:
     with zipfile.ZipFile(path, "w") as archive:
         archive.writestr("DAVIS/ImageSets/2017/val.txt", "\n".join(DAVIS_FRAMES))
         archive.writestr("DAVIS/ImageSets/2017/train.txt", "\n".join(sorted(lengths.keys() - DAVIS_FRAMES.keys())))
-        for name, length in lengths.items():
+        for name in only or lengths:
             for pattern, data in files.items():
-                for number in range(frames or length):
+                for number in range(frames or lengths[name]):
                     archive.writestr("DAVIS/" + pattern.format(name, number), data)
     return path
+
+
+def badja(path: Path, files: dict[str, bytes]) -> Path:
+    """GitHub's archive of benjiebob/BADJA, with the ``files`` of some clips: its README and code/badja_data.py."""
+    with zipfile.ZipFile(path, "w") as archive:
+        root = "BADJA-e96f94da975e512e707462c2b5c1412b4c10b555"
+        archive.mkdir(root)
+        archive.writestr(f"{root}/README.md", "# BADJA")
+        for name, text in files.items():
+            archive.writestr(f"{root}/joint_annotations/{name}.json", text)
+    return path
+
+
+def badja_joints(name: str) -> bytes:
+    """A clip's file, with labels in every fifth frame from frame 2 on. Joint n of frame t is at x = 20 n, y = 9 t."""
+    rows = [
+        {
+            "image_path": f"DAVIS/JPEGImages/Full-Resolution/{name}/{t:05}.jpg",
+            "segmentation_path": f"DAVIS/Annotations/Full-Resolution/{name}/{t:05}.png",
+            "joints": [[9 * t, 20 * n] for n in range(37)],
+            "visibility": [n >= 8 and n != 9 for n in range(37)],
+        }
+        for t in range(2, (DAVIS_FRAMES | DAVIS_TRAINING_FRAMES)[name], 5)
+    ]
+    return json.dumps(rows).encode()
