@@ -69,6 +69,17 @@ objects:
   # Also write the cut-out as videos with alpha: ProRes 4444 for editors, WebM for browsers.
   videos: []
 
+# Cameras and depth (docs/geometry.md).
+geometry:
+  # Run the stage geometry; `--geometry` does the same.
+  enabled: false
+  # The focal length in pixels of the original frames. null: that of `measure.lens`, or estimated.
+  focal: null
+  # A depth network or your own depth, such as {kind: zoedepth}. null: depth from parallax alone.
+  depth: null
+  # A depth network sees every n-th frame.
+  depth_every: 24
+
 # How paint follows its surface (docs/paint.md).
 paint:
   # Of each piece. planar: a homography; free: a smooth spline; auto: the stiffest that fits.

@@ -5,6 +5,8 @@ methods: [quick, omnimotion-fast, cadex-fast]
 per_video:
   bikes: # a van hides a cyclist completely for about 20 frames
     frames: {start: 76, max_frames: 45}
+geometry:
+  enabled: true
 queries:
   grid: 56
 paint:

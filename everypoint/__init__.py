@@ -12,7 +12,19 @@ from typing import TYPE_CHECKING, Any
 from everypoint import legacy
 
 if TYPE_CHECKING:
-    from everypoint.api import Clip, Dense, Tracks, load_dense, load_tracks, open_clip, segment, track
+    from everypoint.api import (
+        Clip,
+        Dense,
+        Geometry,
+        Tracks,
+        load_dense,
+        load_geometry,
+        load_tracks,
+        open_clip,
+        reconstruct,
+        segment,
+        track,
+    )
     from everypoint.artifacts.points import Corrections
     from everypoint.dataset.dataset import Dataset, open_dataset
     from everypoint.fitted import Model, fit, load_model
@@ -25,16 +37,19 @@ __all__ = [
     "Corrections",
     "Dataset",
     "Dense",
+    "Geometry",
     "Model",
     "Objects",
     "Propagated",
     "Tracks",
     "fit",
     "load_dense",
+    "load_geometry",
     "load_model",
     "load_tracks",
     "open_clip",
     "open_dataset",
+    "reconstruct",
     "segment",
     "track",
 ]

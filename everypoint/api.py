@@ -19,15 +19,17 @@ from everypoint.artifacts.weights import is_model_file
 from everypoint.clip.arguments import Marks, Points, checked_device
 from everypoint.clip.clip import DRAFT, Clip
 from everypoint.clip.opening import DEFAULTS as FRAMES
-from everypoint.clip.opening import Video, open_footage, options_in_force, preset_in_force
-from everypoint.clip.runs import finished_model
+from everypoint.clip.opening import Video, open_footage, open_results, options_in_force, preset_in_force
+from everypoint.clip.runs import finished_model, is_results
 from everypoint.config.legacy import successor
+from everypoint.config.reconstruction import GeometryOptions
 from everypoint.config.segmentation import Segmentation
 from everypoint.config.trackers import ModelPreset
 from everypoint.errors import ConfigError
 from everypoint.host import system
 from everypoint.numerics.modes import default_modes
-from everypoint.results import Dense, Tracks, load_dense, load_tracks
+from everypoint.reconstruction import result as stored_geometry
+from everypoint.results import Dense, Geometry, Tracks, load_dense, load_tracks
 from everypoint.video.decode import STILL_FPS
 from everypoint.video.lazy import LazyFrames
 
@@ -35,7 +37,19 @@ if TYPE_CHECKING:
     from everypoint.segmentation.objects import Objects
     from everypoint.video.masks import Picture
 
-__all__ = ["Clip", "Dense", "Tracks", "load_dense", "load_tracks", "open_clip", "segment", "track"]
+__all__ = [
+    "Clip",
+    "Dense",
+    "Geometry",
+    "Tracks",
+    "load_dense",
+    "load_geometry",
+    "load_tracks",
+    "open_clip",
+    "reconstruct",
+    "segment",
+    "track",
+]
 system.allow_forks()  # by which multiprocessing starts its workers on Linux
 
 HELD_BY_TRACKS = 50e6  # bytes of frames; what `track` returns reads more from the file on demand
@@ -51,6 +65,7 @@ def track(
     query_frame: int = 0,
     refill: bool | int = False,
     objects: Objects | None = None,
+    geometry: Geometry | bool | None = None,
     preset: str = "quick",
     options: Mapping[str, Any] | None = None,
     device: str = "auto",
@@ -78,7 +93,8 @@ def track(
     used |= {"on_cut": on_cut, "cut_threshold": cut_threshold}
     used |= {"fps": fps, "checkpoint": checkpoint, "published": published, "options": options, "objects": objects}
     clip = open_clip(video, preset, device, reuse=False, **used, **misspelt)
-    tracks = clip.track(points, ids, grid=grid, mask=mask, query_frame=query_frame, refill=refill, objects=objects)
+    where: dict[str, Any] = {"grid": grid, "mask": mask, "query_frame": query_frame, "refill": refill}
+    tracks = clip.track(points, ids, objects=objects, geometry=geometry, **where)
     frames: Any = clip.frames
     if isinstance(frames, LazyFrames):
         frames.close()
@@ -98,6 +114,26 @@ def segment(
     """The masks of objects in all frames: :func:`open_clip`, then :meth:`Clip.segment`, which explain the arguments."""
     own = {key: options.pop(key) for key in Segmentation.model_fields if key in options}
     return open_clip(video, DRAFT, device, **options).segment(marks, masks, **own)
+
+
+def reconstruct(
+    video: Video,
+    *,
+    objects: Objects | None = None,
+    lens: Mapping[str, Any] | None = None,
+    device: str = "auto",
+    **options: Any,
+) -> Geometry:
+    """The cameras and the depth: :func:`open_clip`, then :meth:`Clip.reconstruct`, which explain the arguments."""
+    own = {key: options.pop(key) for key in GeometryOptions.model_fields if key in options}
+    return open_clip(video, DRAFT, device, **options).reconstruct(objects, lens, **own)
+
+
+def load_geometry(path: str | os.PathLike[str]) -> Geometry:
+    """Read the geometry in a video's folder of results, or in a folder that :meth:`Geometry.save` has written."""
+    stored, folder = stored_geometry.load_geometry(path), Path(os.path.abspath(path))
+    results = next(filter(is_results, (folder, *folder.parents[:2])), None)
+    return Geometry(**vars(stored), frames=results and open_results(results).originals())
 
 
 @default_modes()

@@ -27,7 +27,7 @@ from everypoint.motion.windows import WindowedModel
 from everypoint.numerics.modes import default_modes
 from everypoint.plan import in_process
 from everypoint.propagate.result import Propagated
-from everypoint.results import Dense, Tracks
+from everypoint.results import Dense, Geometry, Tracks
 from everypoint.segmentation.objects import Objects
 from everypoint.video.decode import STILL_FPS
 from everypoint.video.masks import Picture
@@ -64,15 +64,17 @@ class Model:
         refill: bool | int = False,
         refine: bool = True,
         objects: Objects | None = None,
+        geometry: Geometry | bool | None = None,
     ) -> Tracks:
         """Follow points through all frames, as :meth:`everypoint.Clip.track` does. ``tracks.depth`` [T, N] is set too.
 
         Presets that refine their tracks need the video for it. Without ``refine`` the model alone answers, much faster.
         """
         clip = self._clip if refine else self._clip.unrefined
-        found = clip.track(
-            points, ids, corrections, grid=grid, mask=mask, query_frame=query_frame, refill=refill, objects=objects
-        )
+        if geometry and not self._has_frames:
+            raise InputError("the model cannot use geometry without its video", cure="pass the video to load_model")
+        where: dict[str, Any] = {"grid": grid, "mask": mask, "query_frame": query_frame, "refill": refill}
+        found = clip.track(points, ids, corrections, objects=objects, geometry=self._has_frames and geometry, **where)
         return found if self._has_frames else replace(found, frames=None)
 
     def propagate(

@@ -10,15 +10,18 @@ import numpy as np
 from numpy.typing import ArrayLike
 
 from everypoint.artifacts import stored_dense, stored_tracks
+from everypoint.config.exports import TAPVID3D
 from everypoint.config.load import checked
 from everypoint.config.measure import MeasureOptions
 from everypoint.config.sections import OverlayOptions
 from everypoint.errors import InputError
+from everypoint.exports.cameras import save_tapvid3d, write_cameras
 from everypoint.exports.derived import DERIVED, write_derived
 from everypoint.exports.formats import write
 from everypoint.exports.stmap import save_stmaps
 from everypoint.measure.curves import Measures, measures_of
 from everypoint.measure.plane import Plane, plane_of
+from everypoint.reconstruction import result as stored_geometry
 from everypoint.report.overlay import draw_overlay
 
 logger = logging.getLogger(__name__)
@@ -45,6 +48,8 @@ class Tracks(stored_tracks.Tracks):
         final: bool [T], the frames for which ``Clip.follow`` will bring no better tracks; None where all are final.
         depth: float32 [T, N], a motion model's pseudo-depth: larger is farther, without a unit. Otherwise None.
         objects: str [N], the object on which each query lies, or an empty name; None if no objects were given.
+        xyz: float32 [T, N, 3], with geometry: positions in each camera's coordinates; NaN where depth is unknown.
+        at_rest: bool [N], with geometry: which points stay where they are in the scene.
     """
 
     def calibrate(
@@ -109,12 +114,49 @@ class Tracks(stored_tracks.Tracks):
 
         >>> everypoint.track("clip.mp4", [(0, 30, 20)]).export("nuke", "out")
         """
+        if kind == TAPVID3D:
+            save_tapvid3d(path, self, **options)
+            return
         if kind in DERIVED:
             write_derived(self, path, kind, **options)
             return
         written = write(self, path, kind, **options)
         if written.count + written.unseen < written.total:
             logger.warning("%s: only %d of %d tracks, evenly chosen; set limit", path, written.count, written.total)
+
+
+@dataclass(frozen=True, eq=False, repr=False)
+class Geometry(stored_geometry.Geometry):
+    """The cameras and the depth of a video. What is unknown is NaN. See docs/geometry.md.
+
+    Attributes:
+        shots: each range of frames with its ``start``, ``stop``, ``verdict``, ``focal_known`` and ``unit``.
+        camera_to_world: float64 [T, 4, 4], with OpenCV's axes. The world of a shot is that of its first camera.
+        depth: float16 [T, h, w], along the camera's axis. The cells tile the frame.
+        moving: bool [T, h, w], the cells that show something that moves.
+        tracks: the N corners that the cameras were solved from.
+        at_rest: bool [N], which of them a point at rest explains.
+        points: float64 [N, 3], their positions in the world, where there is enough parallax.
+        colours: uint8 [N, 3], their RGB colours.
+        frame_size: (H, W) of the original frames.
+        meta: describes the video, as for tracks.
+        frames: uint8 [T, H, W, 3] at their original size, for exports; None if the video is not at hand.
+    """
+
+    frames: Any = None
+
+    def export(
+        self, kind: str, path: str | os.PathLike[str], frame: int | None = None, first: int | None = None
+    ) -> str:
+        """Write one shot as ``colmap``, ``nerfstudio`` or ``blender-camera``, and return a summary.
+
+        Args:
+            kind: the format.
+            path: a folder, or a script for Blender.
+            frame: any frame of the shot. None: the longest shot that suits the format.
+            first: the frame of Blender's scene in which the video starts. Default: 1.
+        """
+        return write_cameras(self, self.frames, path, kind, frame=frame, first=first)
 
 
 @dataclass(frozen=True, eq=False)

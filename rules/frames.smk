@@ -86,6 +86,28 @@ use rule torch_stage as objects with:
         version=VERSIONS["objects"],
 
 
+use rule torch_stage as geometry with:
+    """Solve the cameras and the depth of every shot."""
+    input:
+        unpack(lambda wildcards: plan.windows(wildcards.video)),
+        unpack(lambda wildcards: plan.objects(wildcards.video)),
+    output:
+        cameras="<results>/{video}/geometry/geometry.npz",
+        depth="<results>/{video}/geometry/depth.npy",
+        moving="<results>/{video}/geometry/moving.npy",
+    pathvars:
+        job="geometry",
+    threads: 2
+    resources:
+        **needs.of("geometry"),
+    params:
+        entry=plan.entry,
+        options=plan.config.geometry.depends(),
+        lens=plan.lens,
+        content=plan.geometry_content,
+        version=VERSIONS["geometry"],
+
+
 use rule stage as queries with:
     """The points to track: a grid, the user's points, or those of the ground truth."""
     input:

@@ -50,6 +50,7 @@ use rule torch_stage as tracks with:
     input:
         unpack(plan.of("tracks").inputs),
         unpack(lambda wildcards: plan.objects(wildcards.video)),
+        unpack(lambda wildcards: plan.geometry(wildcards.video)),
         queries="<results>/{video}/queries/queries.npz",
     output:
         tracks=report(

@@ -87,8 +87,9 @@ class FolderWriter:
         """Write the manifest and rename the work folder to its final name."""
         manifest = {"fingerprint": self.fingerprint, "count": len(self.items), "items": self.items}
         atomic.write_json(self.work / MANIFEST, manifest)
+        kept = {MANIFEST, *(name.partition("/")[0] for name in self.items)}  # files, and the folders that contain some
         for stray in self.work.iterdir():  # includes the journal
-            if stray.name != MANIFEST and stray.name not in self.items:
+            if stray.name not in kept:
                 shutil.rmtree(stray) if stray.is_dir() else stray.unlink()
         old = self.final.with_name(f".{self.final.name}.replaced")
         try:

@@ -59,7 +59,7 @@ def notes_of(video: Path) -> list[str]:
         notes += meta.warnings
         if (times := meta.uneven_times) and not meta.playback_fps and (video / "export").is_dir():
             notes.append(advice(times))
-    for stage in ("queries", "objects"):
+    for stage in ("queries", "objects", "geometry"):
         with contextlib.suppress(ArtifactError):
             notes += map(str, atomic.read_json(video / stage / FILE))
     for stage in ("depth", "measure"):  # the last result alone: others may be of an earlier configuration

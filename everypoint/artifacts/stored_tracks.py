@@ -46,15 +46,17 @@ class Tracks:
     final: np.ndarray | None = None
     depth: np.ndarray | None = field(default=None, kw_only=True)
     objects: np.ndarray | None = field(default=None, kw_only=True)
+    xyz: np.ndarray | None = field(default=None, kw_only=True)
+    at_rest: np.ndarray | None = field(default=None, kw_only=True)
 
     def __post_init__(self) -> None:
         frames, points = self.visible.shape
         if self.error.shape != self.visible.shape:  # not given, or left over where the other arrays were replaced
             object.__setattr__(self, "error", np.full((frames, points), np.nan, np.float32))
-        if self.depth is not None and self.depth.shape != self.visible.shape:  # also left over
-            object.__setattr__(self, "depth", None)
-        if self.objects is not None and len(self.objects) != points:
-            object.__setattr__(self, "objects", None)
+        optional = {"depth": (frames, points), "xyz": (frames, points, 3), "objects": (points,), "at_rest": (points,)}
+        for name, shape in optional.items():
+            if np.shape(getattr(self, name)) != shape:  # also left over
+                object.__setattr__(self, name, None)
         expected = {"xy": (frames, points, 2), "confidence": (frames, points), "queries": (points, 3)}
         for name, shape in expected.items():
             if getattr(self, name).shape != shape:
@@ -92,6 +94,8 @@ class Tracks:
             error=self.error[:, columns],
             depth=None if self.depth is None else self.depth[:, columns],
             objects=None if self.objects is None else self.objects[columns],
+            xyz=None if self.xyz is None else self.xyz[:, columns],
+            at_rest=None if self.at_rest is None else self.at_rest[columns],
             queries=self.queries[columns],
             query_ids=np.asarray(self.query_ids)[columns],
         )
@@ -176,7 +180,7 @@ def save_tracks(path: str | os.PathLike[str], tracks: Tracks) -> None:
         schema_version=np.int64(SCHEMA_VERSION),
         meta=np.array(json.dumps(tracks.meta, sort_keys=True)),
         **({} if tracks.depth is None else {"depth": tracks.depth.astype(np.float32)}),
-        **({} if tracks.objects is None else {"objects": tracks.objects}),
+        **{name: values for name in ("objects", "xyz", "at_rest") if (values := getattr(tracks, name)) is not None},
     )
 
 
@@ -190,8 +194,7 @@ def load_tracks(path: str | os.PathLike[str]) -> Tracks:
             visible=data["visibility"],
             **{name: data[name] for name in ("confidence", "queries", "query_ids")},
             error=data.get("error", np.empty(0)),
-            depth=data.get("depth"),
-            objects=data.get("objects"),
+            **{name: data.get(name) for name in ("depth", "objects", "xyz", "at_rest")},
             frame_size=(height, width),
             fps=float(data["fps"]),
             meta=json.loads(str(data["meta"])),

@@ -20,11 +20,14 @@ from everypoint.artifacts.points import Corrections
 from everypoint.artifacts.video import VideoMeta
 from everypoint.clip.arguments import Marks, Points, asked_objects, asked_points
 from everypoint.clip.footage import Footage
+from everypoint.clip.geometry import geometry_for, reconstructed, settled
 from everypoint.clip.objects import checked_objects, segmented, segmented_masks
 from everypoint.clip.queries import Request
 from everypoint.config.cost import Size
 from everypoint.config.load import checked
+from everypoint.config.measure import Lens
 from everypoint.config.presets import load_preset
+from everypoint.config.reconstruction import GeometryOptions
 from everypoint.config.sections import PaintOptions
 from everypoint.config.segmentation import Segmentation
 from everypoint.config.trackers import ModelPreset, Preset
@@ -33,7 +36,7 @@ from everypoint.jobs import costs, devices
 from everypoint.jobs.device import torch_device
 from everypoint.live import LiveTracks, Rank, fields_of, rated_of
 from everypoint.numerics.modes import default_modes
-from everypoint.results import Dense, Tracks
+from everypoint.results import Dense, Geometry, Tracks
 from everypoint.track_arrays import TracksWithError
 from everypoint.tracking.base import TrackInputs
 from everypoint.tracking.clip import ClipTracker, tracked_windows
@@ -50,6 +53,7 @@ if TYPE_CHECKING:
     from everypoint.clip.models import Saved
     from everypoint.propagate.annotations import Annotations
     from everypoint.propagate.result import Propagated
+    from everypoint.reconstruction.result import Geometry as StoredGeometry
     from everypoint.segmentation.objects import Objects
     from everypoint.video.masks import Picture
 
@@ -220,6 +224,7 @@ class Clip:
         query_frame: int = 0,
         refill: bool | int = False,
         objects: Objects | None = None,
+        geometry: Geometry | bool | None = None,
     ) -> Tracks:
         """Follow points through all frames, both ways in time.
 
@@ -234,6 +239,8 @@ class Clip:
             refill: start new points wherever a part of a frame has no visible one, up to 5,000 or this many. A mask
                 limits them; it can then be one per frame, as an array [T, h, w] or a folder.
             objects: of :meth:`segment`. Each track gets the name of its object, and a grid lies on them alone.
+            geometry: of :meth:`reconstruct`, or True to compute it. Points at rest then follow the cameras, and tracks
+                get ``xyz``. None: only for the results of a run with geometry.
 
         Raises :class:`InputError` for points outside the video.
 
@@ -245,10 +252,13 @@ class Clip:
         """
         objects = checked_objects(objects, self.footage)
         where: dict[str, Any] = {"grid": grid, "mask": mask, "query_frame": query_frame, "refill": refill}
-        return self.answer(asked_points(self.footage, points, ids, corrections, objects=objects, **where), objects)
+        request = asked_points(self.footage, points, ids, corrections, objects=objects, **where)
+        return self.answer(request, objects, geometry_for(self.footage, geometry, objects))
 
     @default_modes()
-    def answer(self, request: Request, objects: Objects | None = None) -> Tracks:
+    def answer(
+        self, request: Request, objects: Objects | None = None, geometry: StoredGeometry | None = None
+    ) -> Tracks:
         """The tracks of points that have been checked: tracked, refilled, with depth, and held by their objects."""
         tracker = self._tracker_with(objects)
         found = tracker.track(request.queries, request.ids, request.corrections)
@@ -258,6 +268,8 @@ class Clip:
             from everypoint.motion.windows import with_depth
 
             found = with_depth(found, self.model)
+        if geometry is not None:
+            found = settled(found, request, geometry, self.footage, objects)
         return self._finished(found, request, objects)
 
     def _tracker_with(self, objects: Objects | None) -> ClipTracker:
@@ -291,6 +303,22 @@ class Clip:
         marked = asked_objects(self.meta, self.entry, marks, masks)
         chosen = checked(Segmentation, self.footage.config.objects.model_dump() | options, "segment")
         return segmented(self.footage.with_options(objects=chosen), marked)
+
+    @default_modes()
+    def reconstruct(
+        self, objects: Objects | None = None, lens: Mapping[str, Any] | None = None, **options: Any
+    ) -> Geometry:
+        """The cameras and the depth of every shot; see docs/geometry.md.
+
+        Args:
+            objects: of :meth:`segment`. They count as moving, so the cameras are solved from the rest.
+            lens: ``focal``, ``centre`` and ``distortion``, as OpenCV finds them. None: that of the video's measures.
+            options: those of the section ``geometry`` in docs/config.md, such as ``focal`` and ``depth``.
+        """
+        chosen = checked(GeometryOptions, self.footage.config.geometry.model_dump() | options, "reconstruct")
+        footage, known = self.footage.with_options(geometry=chosen), checked(Lens, lens, "lens") if lens else None
+        found = reconstructed(footage, checked_objects(objects, footage), known)
+        return Geometry(**vars(found), frames=footage.originals())
 
     def propagate(
         self,

@@ -6,12 +6,17 @@ import argparse
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from everypoint.config.exports import DERIVED, FORMATS, LABELS, LIMIT, STMAP
+from everypoint.config.exports import BLENDER_CAMERA, CAMERAS, DERIVED, FORMATS, LABELS, LIMIT, STMAP, TAPVID3D
 from everypoint.dataset.layout import is_dataset
 from everypoint.errors import InputError
 
 if TYPE_CHECKING:
     from everypoint.artifacts.stored_tracks import Tracks
+
+OF_TRACKS = (  # the options that no format of cameras has
+    *("limit", "clip", "preset", "ids", "scorer", "group", "measure", "video", "corners", "perspective"),
+    *("start", "max_frames", "stabilise"),
+)
 
 
 def register(subparsers: argparse._SubParsersAction) -> None:
@@ -28,16 +33,20 @@ def register(subparsers: argparse._SubParsersAction) -> None:
         type=Path,
         metavar="TRACKS",
         help="a tracks.npz written by everypoint, or the results of a run with shards; for stmap a video, "
-        "a folder of images or saved dense tracks",
+        "a folder of images or saved dense tracks; for cameras the results of a video with geometry",
     )
     parser.add_argument(
         "out",
         type=Path,
         metavar="OUT",
-        help=f"the file to write; a folder for nuke, after-effects and {STMAP}; the project for {LABELS}",
+        help=f"the file to write; a folder for formats with many files, such as {STMAP}; the project for {LABELS}",
     )
     parser.add_argument(
-        "--format", required=True, choices=[*FORMATS, STMAP, *DERIVED], metavar="NAME", help="%(choices)s"
+        "--format",
+        required=True,
+        choices=[*FORMATS, STMAP, *DERIVED, *CAMERAS, TAPVID3D],
+        metavar="NAME",
+        help="%(choices)s",
     )
     parser.add_argument(
         "--first", type=int, metavar="N", help=f"number of the video's first frame (default {firsts}, 1 for {STMAP})"
@@ -71,7 +80,8 @@ def register(subparsers: argparse._SubParsersAction) -> None:
         "--frame",
         type=int,
         metavar="N",
-        help="the painted frame, counted from --start (default 0); or a surface's reference",
+        help="the painted frame, counted from --start (default 0); a surface's reference; "
+        "or a frame of the shot whose cameras are written",
     )
     maps.add_argument(
         "--stabilise",
@@ -84,8 +94,11 @@ def register(subparsers: argparse._SubParsersAction) -> None:
 
 def run(arguments: argparse.Namespace) -> None:
     """Write the export and print a summary. Raises :class:`everypoint.errors.EverypointError`."""
-    _check_options(arguments)
-    summary = _export_stmaps(arguments) if arguments.format == STMAP else _export_tracks(arguments)
+    if arguments.format in CAMERAS:
+        summary = _export_cameras(arguments)
+    else:
+        _check_options(arguments)
+        summary = _export_stmaps(arguments) if arguments.format == STMAP else _export_tracks(arguments)
     print(f"{arguments.out}: {summary}")
 
 
@@ -104,7 +117,7 @@ def _check_options(arguments: argparse.Namespace) -> None:
     if not (maps or saved or sharded):
         cure = f"run `everypoint run {arguments.source}`, then export the tracks.npz in its results"
         raise InputError(f"{arguments.source} cannot be written as {arguments.format}", "it is not a tracks.npz", cure)
-    numbered = maps or (FORMATS | DERIVED)[arguments.format].first is not None
+    numbered = maps or (arguments.format != TAPVID3D and (FORMATS | DERIVED)[arguments.format].first is not None)
     applies = {"first": numbered, "limit": numbered and not maps, "ids": not maps, "stabilise": maps}
     applies |= dict.fromkeys(("start", "max_frames", "frame"), maps and not saved)
     applies |= dict.fromkeys(("clip", "preset"), sharded)
@@ -133,15 +146,18 @@ def _source_tracks(arguments: argparse.Namespace) -> Tracks:
 def _export_tracks(arguments: argparse.Namespace) -> str:
     from everypoint.config.load import read_measure
     from everypoint.exports import formats
+    from everypoint.exports.cameras import save_tapvid3d
     from everypoint.exports.derived import write_derived
 
     limit = LIMIT if arguments.limit is None else arguments.limit
     if limit < 1:
         raise InputError(f"--limit must be 1 or more, not {limit}")
-    if arguments.out.is_file() and arguments.format != LABELS:
-        raise InputError(f"{arguments.out} already exists", cure="delete it first, or name another file to write")
+    if arguments.format != LABELS:
+        _check_new(arguments.out)
     tracks = formats.chosen(_source_tracks(arguments), arguments.ids or ())
     tracks = tracks.group(arguments.group) if arguments.group else tracks
+    if arguments.format == TAPVID3D:
+        return save_tapvid3d(arguments.out, tracks)
     if arguments.format in DERIVED:
         xy = arguments.corners
         given = vars(arguments) | {
@@ -152,6 +168,22 @@ def _export_tracks(arguments: argparse.Namespace) -> str:
         return write_derived(tracks, arguments.out, arguments.format, **options)
     options = {"first": arguments.first, "limit": limit, "scorer": arguments.scorer}
     return sentence(formats.write(tracks, arguments.out, arguments.format, **options))
+
+
+def _check_new(out: Path) -> None:
+    if out.is_file():
+        raise InputError(f"{out} already exists", cure="delete it first, or name another file to write")
+
+
+def _export_cameras(arguments: argparse.Namespace) -> str:
+    import everypoint
+
+    for name in (*OF_TRACKS, *(() if arguments.format == BLENDER_CAMERA else ("first",))):
+        if getattr(arguments, name) is not None:
+            raise InputError(f"--{name.replace('_', '-')} does not apply to {arguments.format}", cure="omit it")
+    _check_new(arguments.out)
+    geometry = everypoint.load_geometry(arguments.source)
+    return geometry.export(arguments.format, arguments.out, arguments.frame, arguments.first)
 
 
 def _export_stmaps(arguments: argparse.Namespace) -> str:

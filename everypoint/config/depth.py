@@ -9,6 +9,8 @@ from pydantic import Field, PositiveFloat
 from everypoint.config.base import Added, Method, Weights, choice
 from everypoint.config.cost import NOTES, TORCH_MB, Cost, Size
 
+PARALLAX_SIDE = 256  # cells along the longer side of a depth map from parallax
+
 
 class DepthMethod(Method):
     """A depth map of every frame."""
@@ -94,6 +96,28 @@ class ZoeDepth(DepthMethod):
 
     def cells(self, size: Size) -> float:
         return 384 * 512
+
+
+class ParallaxDepth(DepthMethod):
+    """Depth from the camera's own motion, as in the stage geometry. It needs no network, but a camera that moves."""
+
+    kind: Literal["parallax"] = "parallax"
+    implementation: ClassVar[str] = "everypoint.motion.inputs.depth.parallax"
+    needs_device: ClassVar[bool] = False
+    has_outliers: ClassVar[bool] = False
+
+    def cells(self, size: Size) -> float:
+        return size.pixels * min(1.0, PARALLAX_SIDE / max(size.height, size.width)) ** 2
+
+    def cost(self, size: Size) -> Cost:
+        own = parallax_cost(size)
+        return own._replace(megabytes=own.megabytes + TORCH_MB)
+
+
+def parallax_cost(size: Size) -> Cost:
+    """What cameras and depth from parallax take, without the process itself. The first run compiles their loops."""
+    disk = ParallaxDepth().disk(size) + 10e3 * size.frames
+    return Cost(0.0, 450 + 0.1 * size.frames + 2 * disk / 1e6, single=30 + 0.3 * size.frames, disk=disk)
 
 
 Depth = choice(DepthMethod)

@@ -38,6 +38,9 @@ DERIVED = {  # not the tracks, but what follows from them
     STABILISED: Format(".mp4", options=("video", "corners", "frame", "perspective")),
 }
 
+COLMAP, BLENDER_CAMERA, TAPVID3D = "colmap", "blender-camera", "tapvid3d"
+CAMERAS = (COLMAP, "nerfstudio", BLENDER_CAMERA)  # of a video's geometry; TAPVID3D is for tracks that were made with it
+
 STMAP = "stmap"  # for dense tracks, while all others are for single ones
 LIMIT = 500  # default number of tracks in the formats of compositors
 

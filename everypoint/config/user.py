@@ -11,6 +11,7 @@ from everypoint.config.base import Distinct, Options
 from everypoint.config.experiment import Seed, TableOptions, Variant
 from everypoint.config.exports import FormatName
 from everypoint.config.measure import MeasureOptions
+from everypoint.config.reconstruction import GeometryOptions
 from everypoint.config.sections import (
     EvaluateOptions,
     FramesOptions,
@@ -66,6 +67,7 @@ class Config(Options):
     frames: FramesOptions = Field(FramesOptions(), description="Which frames are used, and at which size.")
     queries: QueryOptions = Field(QueryOptions(), description="Which points are tracked.")
     objects: Segmentation = Field(Segmentation(), description="How marked objects are segmented (docs/objects.md).")
+    geometry: GeometryOptions = Field(GeometryOptions(), description="Cameras and depth (docs/geometry.md).")
     paint: PaintOptions = Field(PaintOptions(), description="How paint follows its surface (docs/paint.md).")
     evaluate: EvaluateOptions = Field(EvaluateOptions(), description="How tracks are compared with ground truth.")
     overlay: OverlayOptions = Field(OverlayOptions(), description="How overlays are drawn.")

@@ -197,10 +197,12 @@ def check_replaceable(folder: Path) -> None:
     cure = "choose a new folder"
     if not folder.is_dir():
         raise InputError(f"{folder} is a file", "this format needs a folder, with one file per track", cure)
-    present = {path.name for path in folder.iterdir() if not system.is_litter(path.name)}
     try:
-        exported = {MANIFEST, *check_folder(folder)["items"]} if present else set()
+        files = [Path(name) for name in (MANIFEST, *check_folder(folder)["items"])]
     except ArtifactError:
-        exported = set()
-    if present - exported:
-        raise InputError(f"{folder} is not empty", f"it contains {sorted(present - exported)[0]}", cure)
+        files = []
+    exported = {*files, *(parent for file in files for parent in file.parents)}
+    for inner in sorted(path for path in {Path(), *exported} if (folder / path).is_dir()):
+        for name in sorted(os.listdir(folder / inner)):
+            if inner / name not in exported and not system.is_litter(name):
+                raise InputError(f"{folder} is not empty", f"it contains {(inner / name).as_posix()}", cure)

@@ -13,6 +13,7 @@ from everypoint.numerics.compiled import compiled
 
 RADIUS, SPACING = 6, 2  # px of the filter's window, and between its samples
 COLOUR = 12.0  # standard deviation of the colours that it mixes, of 255
+CYCLE, CHANGE = 2.0, 20.0  # the cycle error in cells, and the colour change in levels, that halve the trust
 
 
 class Warp(NamedTuple):
@@ -84,6 +85,11 @@ def steps(one: np.ndarray, other: np.ndarray) -> list[tuple[Warp, np.ndarray]]:
         change = cv2.absdiff(images[k], warp.pull(images[1 - k])) @ np.full(3, 1 / 3, np.float32)
         found.append((warp, np.dstack([cycle, cv2.blur(change, (3, 3))])))
     return found
+
+
+def trust_in(errors: np.ndarray) -> np.ndarray:
+    """The reliability [h, w], 0 to 1, of flows with these cycle and colour errors [h, w, 2]."""
+    return 1e-4 + 1 / (1 + (errors[..., 0] / CYCLE) ** 2) / (1 + (errors[..., 1] / CHANGE) ** 2)
 
 
 def along_edges(values: np.ndarray, image: np.ndarray) -> np.ndarray:

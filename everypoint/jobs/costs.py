@@ -43,6 +43,7 @@ GPU_SPEED = {  # cores of the reference machine that one GPU replaces; not measu
     "features": 60.0,
     "depth": 60.0,
     "objects": 30.0,
+    "geometry": 60.0,
     "sparse": 30.0,
     "matches": 15.0,
     "networks": 30.0,

@@ -46,6 +46,7 @@ LOWER = {
     " model.sampler.points)",
     "tracks": f"memory_gib (alltracker and pips2), points_at_once (cotracker), queries.grid, {_SHORTER}",
     "objects": f"objects.size, {_SHORTER}",
+    "geometry": _SHORTER,
     "propagate": _SHORTER,
     "overlay": "overlay.max_side, overlay.max_points",
     "export": "queries.grid",

@@ -2,17 +2,13 @@
 
 from __future__ import annotations
 
-import cv2
 import numpy as np
 
-from everypoint import geometry
 from everypoint.artifacts.stored_tracks import Tracks
-from everypoint.config.measure import Lens, MeasureOptions
+from everypoint.config.measure import MeasureOptions
 from everypoint.errors import ConfigError
 from everypoint.measure.homography import fitted, mapped
-
-STEPS = (cv2.TERM_CRITERIA_COUNT | cv2.TERM_CRITERIA_EPS, 200, 1e-12)  # the usual five are too few for wide lenses
-EXACT = 0.01  # px
+from everypoint.measure.lens import undistorted
 
 
 def seconds(tracks: Tracks, capture_fps: float | None) -> np.ndarray:
@@ -56,10 +52,10 @@ def in_units(xy: np.ndarray, options: MeasureOptions, tracks: Tracks | None = No
     Without a scale they are in the unit of the video of ``tracks``, or in square pixels, from its upper left corner.
     """
     pixel = (1.0, 1.0) if tracks is None else tracks.meta.get("pixel_size", (pixel_aspect(tracks), 1.0))
-    xy = _undistorted(xy.astype(np.float64), options.lens) * pixel
+    xy = undistorted(xy.astype(np.float64), options.lens) * pixel
     if options.scale is None:
         return xy
-    known, lengths = _undistorted(np.array(options.scale.points), options.lens) * pixel, options.scale.lengths
+    known, lengths = undistorted(np.array(options.scale.points), options.lens) * pixel, options.scale.lengths
     if not np.isfinite(known).all():
         raise ConfigError("the lens does not fit the scale", "its distortion cannot be undone at the scale's points")
     if len(known) == 2:
@@ -75,16 +71,3 @@ def _corners(lengths: tuple[float, ...]) -> np.ndarray:
     )
     corners = np.array([0, a, diagonal * np.exp(1j * first), d * np.exp(1j * (first + second))])
     return np.column_stack([corners.real, corners.imag])
-
-
-def _undistorted(xy: np.ndarray, lens: Lens | None) -> np.ndarray:
-    """Where a pinhole camera would show raster positions [..., 2]; NaN where the lens shows nothing."""
-    if lens is None:
-        return xy
-    shown = (geometry.raster_to_index(xy.reshape(-1, 2)) - lens.centre) / lens.focal
-    camera, still = (np.eye(3), np.pad(np.array(lens.distortion, float), (0, 14 - len(lens.distortion)))), np.zeros(3)
-    undistort = getattr(cv2, "undistortPointsIter", cv2.undistortPoints)  # one function since OpenCV 5
-    rays = undistort(shown[:, None], *camera, R=np.eye(3), P=np.eye(3), criteria=STEPS).reshape(-1, 2)
-    again = cv2.projectPoints(np.column_stack([rays, np.ones(len(rays))]), still, still, *camera)[0].reshape(-1, 2)
-    rays[np.linalg.norm((again - shown) * lens.focal, axis=1) > EXACT] = np.nan
-    return geometry.index_to_raster(rays * lens.focal + lens.centre).reshape(xy.shape)

@@ -54,6 +54,7 @@ def _add_keys(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--results", metavar="FOLDER", help="where results go (default: as configured)")
     parser.add_argument("--config", type=Path, metavar="FILE", help="a configuration to start from")
     parser.add_argument("--device", choices=["auto", "cpu", "cuda"], help="where networks and optimisers run")
+    parser.add_argument("--geometry", action="store_true", help="also solve cameras and depth (docs/geometry.md)")
     parser.add_argument("--start", type=int, metavar="N", help="the first frame to use, counted from 0")
     parser.add_argument("--stride", type=int, metavar="N", help="use every Nth frame")
     parser.add_argument("--max-frames", type=int, metavar="N", help="use at most N frames of each video")
@@ -201,6 +202,8 @@ def keys_of(arguments: argparse.Namespace) -> dict[str, Any]:
     base = _base(arguments.config)
     if frames := {key: value for key in FRAMES if (value := getattr(arguments, key, None)) is not None}:
         given["frames"] = base.get("frames", {}) | frames
+    if getattr(arguments, "geometry", False):
+        given["geometry"] = base.get("geometry", {}) | {"enabled": True}
     if size := getattr(arguments, "shard_size", None):
         given["shards"] = base.get("shards", {}) | {"size": size}
     return with_successors(base | given)  # here, so that the workflow does not warn again

@@ -47,6 +47,8 @@ class Needs:
         if stage in plan.methods:
             joins = stage == "features" and not getattr(wildcards, "shard", "") and plan.feature_parts(wildcards)
             return plan.methods[stage][wildcards.key].needs_device and not joins
+        if stage == "geometry":
+            return plan.config.geometry.needs_device
         if stage == "networks":
             return self.cost(stage, wildcards).seconds > 0
         if stage != "tracks":
@@ -140,15 +142,16 @@ class Needs:
             return _cost_of(plan.job(stage, wildcards), size)
         if stage == "pseudo_depth":
             return costs.pseudo_depth(size, plan.preset(video, wildcards.preset))
-        if stage == "objects":
-            return plan.config.objects.cost(size)
+        if stage in ("objects", "geometry"):
+            return getattr(plan.config, stage).cost(size)
         if stage == "propagate":
             carried = costs.propagate(size, plan.preset(video, wildcards.preset), plan.videos.source_size(video))
             return Cost(*map(max, carried, plan.config.objects.cost(size))) if plan.config.paint.segments else carried
         points = count_points(plan.videos, video)
         if stage == "tracks":
             tracks: Any = costs.tracks_in_windows if plan.window_jobs(video, wildcards.preset) else costs.tracks
-            return tracks(size, plan.preset(video, wildcards.preset), points)
+            cost = tracks(size, plan.preset(video, wildcards.preset), points)
+            return plan.config.geometry.with_settling(cost, size, points)
         if stage == "overlay":
             return costs.overlay(size, plan.config.overlay.max_side, points)
         per_point = {"queries": 60.0, "export": size.frames * costs.IN_EXPORT + 300.0, "measure": size.frames * 180.0}

@@ -23,7 +23,7 @@ from everypoint.report.experiment_tables import FILES
 from everypoint.video.discover import Entry
 
 STAGES = (
-    *("shots", "frames", "scan", "extract", "objects", "queries", *OF_PRESETS),
+    *("shots", "frames", "scan", "extract", "objects", "geometry", "queries", *OF_PRESETS),
     *("networks", "window", "pseudo_depth", "propagate", "overlay", "export", "measure", "evaluate", "report"),
 )
 LOGS = {  # of the stages with more than one rule or job, by key
@@ -44,7 +44,7 @@ class Plan(Rules):
     def made(self, video: str) -> list[Result]:
         """Every file of one video or shot that the report shows."""
         path = functools.partial(self.videos.path, video)
-        files = [path("frames", file="video.json"), *self.objects(video).values()]
+        files = [path("frames", file="video.json"), *self.objects(video).values(), *self.geometry(video).values()]
         for name in self.runs_of(video):
             files += [path("tracks", name, file=file) for file in ("tracks.npz", "tracks.csv")]
             if self.config.overlay.enabled:
@@ -88,6 +88,7 @@ class Plan(Rules):
         logs += [f"export.{name}.{kind}" for kind in self.config.exports]
         weights = [(section or "tracks", name) for section, name in preset.weights_used()]
         weights += [("objects", self.config.objects.weights)] * any(map(self.objects, self.videos.entries))
+        weights += list(self.config.geometry.weights_used()) if self.config.geometry.enabled else []
         return {"description": preset.description, "weights": weights, "matches": matches, "logs": logs}
 
     def tables(self) -> list[str]:

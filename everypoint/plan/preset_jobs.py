@@ -6,7 +6,6 @@ The key of an intermediate result is a name and a hash of all that it depends on
 from __future__ import annotations
 
 import json
-import os
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -19,6 +18,7 @@ from everypoint.config.features import ResNet
 from everypoint.config.inference import inference_options
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.video.discover import Entry
+from everypoint.video.user_files import user_file
 
 RESULT = {"sparse": "matches.npz", "optimize": "model.pt", "features": "features.npy", "depth": "depth.npy"}
 
@@ -60,18 +60,7 @@ class Job:
 
     def user_file(self, video: str, entry: Entry | None) -> Path | None:
         """Where the user's file is for a video. ``{video}`` in its name stands for the video's."""
-        if self.file:
-            return Path(os.path.expanduser(self.file.replace("{video}", video)))
-        if self.file is None or entry is None or entry.kind == "tapvid":  # the job explains what is missing
-            return None
-        folder = None
-        if entry.kind == "images":  # the folder that contains ``color``, or the images themselves
-            nested = entry.path.is_file() or (entry.path.name == "color" and not (entry.path / "raw_depth").is_dir())
-            folder = entry.path.parent if nested else entry.path
-        if self.stage == "depth":
-            return folder
-        source = folder or entry.path
-        return source.with_name(f"{source.stem if source.is_file() else source.name}.tracks.npz")
+        return None if self.file is None else user_file(self.file, video, entry, depth=self.stage == "depth")
 
     def user_paths(self, video: str, entry: Entry | None) -> list[Path]:
         """The user's files and folders on whose content the result depends."""

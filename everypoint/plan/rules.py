@@ -14,6 +14,7 @@ from typing import Any, cast
 from everypoint.artifacts.folder import fingerprint_of
 from everypoint.artifacts.result import Result
 from everypoint.config.base import Method
+from everypoint.config.depth import DepthFiles
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.user import Config
 from everypoint.config.variants import Run
@@ -108,6 +109,11 @@ class Rules:
         entry, listing = self.videos.entry(video), self.videos.path(video, "objects", file="objects.json")
         return {"objects": listing} if entry.objects or entry.drawn_objects else {}
 
+    def geometry(self, video: str) -> dict[str, Result]:
+        """The input with the cameras of a video; empty unless they are asked for."""
+        cameras = self.videos.path(video, "geometry", file="geometry.npz")
+        return {"geometry": cameras} if self.config.geometry.enabled else {}
+
     def fitted_objects(self, wildcards: Any) -> dict[str, Result]:
         """The same for a fit that can use them. They are no part of its origin, so new marks fit no model again."""
         return self.objects(wildcards.video) if self.job("optimize", wildcards).of.long_tracks else {}
@@ -174,6 +180,18 @@ class Rules:
         """A digest of the marks and drawn masks of objects beside a video."""
         entry = self.videos.entry(wildcards.video)
         return self.videos.content(*filter(None, (entry.objects, entry.drawn_objects)))
+
+    def lens(self, wildcards: Any) -> dict[str, Any] | None:
+        """The lens of the configuration. That of the file beside the video replaces it in the job."""
+        return self.measure_options(wildcards)["lens"]
+
+    def geometry_content(self, wildcards: Any) -> str:
+        """A digest of the user's files that the geometry of a video depends on: its measures and its depth."""
+        (name, entry), depth = self._source(wildcards), self.config.geometry.depth
+        paths = [entry.measure] if entry.measure else []
+        if isinstance(depth, DepthFiles):
+            paths += Job("depth", "", depth, {}, {}, {}, depth.folder or "").user_paths(name, entry)
+        return self.videos.content(*paths) if paths else ""
 
     def sampling_options(self, wildcards: Any) -> dict[str, Any]:
         """Which queries the ground truth gives, if there is one; parameters of rules queries and evaluate."""

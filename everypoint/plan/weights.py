@@ -70,6 +70,8 @@ def _parts(plan: Plan, stage: str, key: str) -> Iterator[Options]:
         yield plan.methods[stage][key]
     elif stage == "objects" or (stage == "propagate" and plan.config.paint.mask_method == "sam2"):
         yield plan.config.objects
+    elif stage == "geometry":
+        yield plan.config.geometry
     elif stage == "sparse":
         job = plan.jobs[stage][key]
         if job.source != "mutual":  # which reads stored features

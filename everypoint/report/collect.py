@@ -51,7 +51,8 @@ def _video(folder: Path, made: Sequence[Result], presets: Mapping[str, Any], sou
     logs, damaged = folder / "logs", list[str]()
     frames = source or (path if (path := folder / "frames" / "frames.npy").is_file() else None)
     objects = folder / "objects" / "masks" / "video.mp4" if any(of.stage == "objects" for of in made) else None
-    shared = (*SHARED, "objects") if objects else SHARED
+    geometry = next((Path(of) for of in made if of.stage == "geometry"), None)
+    shared = (*SHARED, *["objects"] * bool(objects), *["geometry"] * bool(geometry))
     if failure := _failure(logs, shared):  # all other files are those of an earlier run
         return VideoReport(folder.name, warnings=notes_of(folder), failure=failure, frames=frames)
     results = {
@@ -64,7 +65,7 @@ def _video(folder: Path, made: Sequence[Result], presets: Mapping[str, Any], sou
         logger.warning("%s: %s", folder.name, warning)
     jobs = dict.fromkeys([*shared, *(log for parts in presets.values() for log in parts["logs"])])
     stages, warnings = summed(_times(logs, jobs)), damaged + notes_of(folder)
-    return VideoReport(folder.name, meta, results, stages, warnings, frames=frames, objects=objects)
+    return VideoReport(folder.name, meta, results, stages, warnings, frames=frames, objects=objects, geometry=geometry)
 
 
 def _preset(logs: Path, jobs: Iterable[str], made: Sequence[Result], warnings: list[str]) -> PresetReport:

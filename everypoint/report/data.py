@@ -101,6 +101,7 @@ class VideoReport:
     failure: Failure | None = None
     frames: Path | Entry | None = None
     objects: Path | None = None  # the video with their masks
+    geometry: Path | None = None  # geometry.npz
 
     def scores(self, preset: str, mode: str) -> Mapping[str, Any]:
         """The scores of a preset in a query mode; empty if it was not measured."""

@@ -98,9 +98,9 @@ def page_context(
     slots = {preset: colours[preset] for preset in presets}
     players = plan_players([_first_runs(video, groups) for video in videos], options.max_video_mb)
     style, *scripts = (
-        Markup((TEMPLATES / name).read_text("utf-8")) for name in ("report.css", "player.js", "report.js")
+        Markup((TEMPLATES / name).read_text("utf-8")) for name in ("report.css", "player.js", "scene.js", "report.js")
     )
-    script = Markup("").join(scripts)  # one module, in which report.js uses the functions of player.js
+    script = Markup("").join(scripts)  # one module, in which report.js uses the functions of the others
     return {
         "title": options.title,
         "csp": policy(style, script),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import functools
 import json
 import logging
 import math
@@ -24,6 +25,7 @@ from everypoint.errors import ArtifactError
 from everypoint.measure.units import shown_size
 from everypoint.report.colours import choose_points, depth_colours, track_colours
 from everypoint.report.data import VideoReport
+from everypoint.report.scene import DepthPictures, Scene, scene_of
 from everypoint.video.lazy import LazyFrames
 from everypoint.video.paths import natural_key
 from everypoint.video.pixels import resize_frame
@@ -74,11 +76,17 @@ class Player:
     step: int
     depths: Mapping[str, np.ndarray] = field(default_factory=dict)  # uint8 [T, h, w], by preset
     layers: Mapping[str, Sequence[Path]] = field(default_factory=dict)  # RGBA images of all frames, by caption
+    scene: Scene | None = None
 
     @property
     def panels(self) -> int:
         """How many pictures play side by side."""
-        return len(self.tracks) + bool(self.depths) + len(self.layers)
+        return len(self.tracks) + bool(self.depths) + len(self.layers) + bool(self.true_depth)
+
+    @functools.cached_property
+    def true_depth(self) -> DepthPictures | None:
+        """The pictures of the geometry's depth; false if none of it is known."""
+        return self.scene and DepthPictures(self.scene.geometry)
 
     @property
     def last(self) -> int:
@@ -95,6 +103,8 @@ class Player:
             for name, files in self.layers.items():
                 below = np.full_like(frame, BACKDROP) if name == "cut-out" else frame
                 layers[name].append(_text(_jpeg(_over(files[k * self.step], below), first)))
+        if pictures := self.true_depth:
+            layers["depth"] = [_text(_jpeg(pictures[t], first)) for t in range(0, len(self.frames), self.step)]
         value = {
             "fps": as_played(first).fps / self.step,
             "images": images,
@@ -122,9 +132,11 @@ def plan_players(videos: Sequence[VideoReport], most: float) -> dict[str, Player
             continue
         pictures = _read(video, "depth", lambda path: load_npy(path, mmap=True))
         depths = {preset: found for preset, found in pictures if len(found) == len(frames)}
-        layers = dict(_layers(video, len(frames)))
+        layers, scene = dict(_layers(video, len(frames))), scene_of(video.geometry)
+        if scene:  # its model's pseudo-depth only separates motions, and beside true depth it would mislead
+            depths, room = {}, room - scene.megabytes
         middle = [
-            *[next(iter(_stepped(frames, 1, len(frames) // 2)))] * (1 + len(layers)),
+            *[next(iter(_stepped(frames, 1, len(frames) // 2)))] * (1 + len(layers) + bool(scene)),
             *(depth_colours(of[len(frames) // 2]) for of in depths.values()),
         ]
         megabytes = (
@@ -132,7 +144,7 @@ def plan_players(videos: Sequence[VideoReport], most: float) -> dict[str, Player
         )
         step = math.ceil(megabytes / most)
         room -= megabytes / step
-        players[video.name] = Player(frames, tracks, step, depths, layers)
+        players[video.name] = Player(frames, tracks, step, depths, layers, scene)
     return players
 
 

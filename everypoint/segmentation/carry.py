@@ -6,11 +6,10 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from everypoint.flow.warps import Warp, resized, steps
+from everypoint.flow.warps import CHANGE, Warp, resized, steps, trust_in
 from everypoint.segmentation.views import View
 
 CELLS = 320**2  # of the grid on which flows are computed
-CYCLE, CHANGE = 2.0, 20.0  # the cycle error in cells, and the colour change in levels, that halve the trust
 
 
 class Stretch:
@@ -67,11 +66,6 @@ def grid_of(view: View) -> tuple[int, int]:
     """The size (h, w) at which the flows of a crop are computed."""
     scale = min(2.0, (CELLS / (view.width * view.height)) ** 0.5)
     return round(scale * view.height), round(scale * view.width)
-
-
-def trust_in(errors: np.ndarray) -> np.ndarray:
-    """The reliability [h, w], 0 to 1, of flows with these cycle and colour errors [h, w, 2]."""
-    return 1e-4 + 1 / (1 + (errors[..., 0] / CYCLE) ** 2) / (1 + (errors[..., 1] / CHANGE) ** 2)
 
 
 def _pulled(carried: np.ndarray, warp: Warp, errors: np.ndarray) -> np.ndarray:

@@ -13,8 +13,8 @@ from typing import NamedTuple
 import cv2
 import numpy as np
 
-from everypoint.flow.warps import along_edges, resized, steps
-from everypoint.segmentation.carry import grid_of, trust_in
+from everypoint.flow.warps import along_edges, resized, steps, trust_in
+from everypoint.segmentation.carry import grid_of
 from everypoint.segmentation.views import View, logits_of
 
 MAX_LOGIT = 3.0  # more certain logits count no more, or the background would outvote thin parts

@@ -41,9 +41,11 @@ def run(
     model: str | None = None,
     original: Entry | None = None,
     objects: str | None = None,
+    geometry: str | None = None,
 ) -> None:
     """Write ``tracks.npz`` (``output``) and ``tracks.csv`` (``table``) of one video and preset."""
     from everypoint.clip.clip import Clip
+    from everypoint.reconstruction.result import load_geometry
 
     chosen = parse_preset(options)
     prepare(device, threads, network=chosen.needs_device or (chosen.uses_torch and device != "cpu"))
@@ -55,7 +57,7 @@ def run(
     if video.cuts and not clip.ends_at_cuts:
         logger.warning("%s has a cut at frame %s; tracks cross it", video.name, ", ".join(map(str, video.cuts)))
     request = Request(*load_queries(queries), load_roles(queries), load_refill(queries))
-    result = clip.answer(request, objects_in(objects, video))
+    result = clip.answer(request, objects_in(objects, video), load_geometry(geometry) if geometry else None)
     save_tracks_csv(table, result)
     save_tracks(output, result)
     shutil.rmtree(unfinished, ignore_errors=True)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import cv2
@@ -23,7 +23,12 @@ def window(frames: Any, chosen: range) -> Any:
     """``frames[chosen]`` of uint8 [T, H, W, 3]. Frames that are decoded on demand stay so."""
     if isinstance(frames, np.ndarray):
         return frames[chosen.start : chosen.stop]
-    return _View(len(chosen), frames.shape[1:3], lambda t: frames[chosen[t]])
+    return picked(frames, chosen)
+
+
+def picked(frames: Any, numbers: Sequence[int]) -> Any:
+    """``frames[numbers]`` of uint8 [T, H, W, 3], without a copy."""
+    return _View(len(numbers), frames.shape[1:3], lambda t: frames[numbers[t]])
 
 
 def enlarged(frames: Any, size: tuple[int, int]) -> Any:

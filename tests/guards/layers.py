@@ -26,6 +26,7 @@ LAYERS = (  # from the lowest to the highest; packages in the same layer do not 
     ("redetection",),
     ("windows",),
     ("evaluate", "measure", "tracking"),
+    ("reconstruction",),
     ("exports", "report"),
     ("jobs",),
     ("segmentation", "trained"),

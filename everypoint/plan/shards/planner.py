@@ -151,6 +151,7 @@ def _check_options(config: Config, runs: Mapping[str, Run], source: str) -> None
     own_frames: Iterable[Mapping[str, Any]] = (own.frames for own in config.per_video.values())
     refused = {
         "dataset": config.dataset,
+        "geometry": config.geometry.enabled,
         "frames.on_cut: split": "split" in (config.frames.on_cut, *(frames.get("on_cut") for frames in own_frames)),
         "seeds": config.seeds and any(isinstance(run.preset, ModelPreset) for run in runs.values()),
         "start_from": any(run.start for run in runs.values()),

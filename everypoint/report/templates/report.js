@@ -1,4 +1,4 @@
-// The tables, players and sections of report.html, in one module with player.js.
+// The tables, players and sections of report.html, in one module with player.js and scene.js.
 
 const all = (selector, root = document) => [...root.querySelectorAll(selector)];
 
@@ -167,6 +167,7 @@ const start = () => {
     if (started.has(player) || player.closest("details:not([open])") || !player.querySelector("canvas")) continue;
     started.add(player);
     play(player);
+    all(".scene", player).forEach(showScene);
   }
 };
 start();

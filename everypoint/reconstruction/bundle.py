@@ -1,0 +1,254 @@
+"""Robust bundle adjustment of a video's cameras, by Levenberg-Marquardt with the points eliminated.
+
+No track is longer than ``MAX_TRACK_FRAMES``, so the system of the cameras is banded. A whole shot is therefore adjusted
+at once, with one scale, in a time that grows linearly with its frames.
+"""
+
+from __future__ import annotations
+
+import copy
+from enum import Enum
+
+import numpy as np
+from scipy.linalg import LinAlgError, solveh_banded
+from scipy.spatial.transform import Rotation
+
+from everypoint.reconstruction import bundle_loops
+from everypoint.reconstruction.bundle_loops import CENTRE_X, FOCAL, NEAREST_Z, Problem
+from everypoint.reconstruction.corners import MAX_TRACK_FRAMES, CornerTracks
+
+MIN_NOISE_PX = 0.03
+FLOOR_PX, CEILING_PX = 0.05, 1.0  # of the misfits by which solutions are compared
+MAX_MISFIT_PX = 1000.0
+NOISE_QUANTILE = 0.3  # of the tracks' misfits; at least so many tracks are assumed to be at rest
+PROVEN_FRAMES = 8  # a shorter track counts less, since its depth can explain much of a motion of its own
+WIDE_CAUCHY_PX = 100.0  # a scale at which the loss is nearly quadratic
+DAMPINGS = 1e-8, 1e-6, 1e-5, 1e-4, 1e-2, 1.0  # tried in turn until a step lowers the loss
+LOCATING_DAMPING = 1e-4
+MAX_FOCAL_STEP = 0.2  # of its logarithm
+# In units of the noise:
+OUTLIER = 3.0  # the misfit at which a track counts a quarter
+CAUCHY = 3.0  # the scale of the loss of one residual
+DEPTH_PRIOR = 1.0  # the residual that it costs to double a point's inverse depth
+CENTRE_PRIOR = 1.0  # the residual that it costs to move the principal point by one px
+ACCELERATION_PRIOR = 2.0  # the residual that it costs to accelerate by one px of parallax per frame squared
+FULL_RISE = 200.0  # of one track's squared residuals in a step, beyond which they count less
+
+
+class Freedom(Enum):
+    """What a camera may do. The values are its parameters, as in :mod:`bundle_loops`."""
+
+    NONE = ()
+    TURN = (0, 1, 2)
+    TURN_AND_ZOOM = (0, 1, 2, 6)
+    MOVE = (0, 1, 2, 3, 4, 5)
+
+
+class Bundle:
+    """Cameras and points that explain tracks, whose positions are px from the middle of the frame.
+
+    Attributes:
+        rotations, translations: [T, 3, 3] and [T, 3], from the world to each camera.
+        focals: [T], px.
+        centre: [2], the principal point.
+        points: homogeneous [N, 4]. They lie at infinity unless the camera may move.
+        trust: [N] in 0..1, how well a point at rest explains each track.
+        noise_px: the misfit of a good track.
+        usual_inverse_depths: [T], of the points in each frame.
+    """
+
+    def __init__(self, tracks: CornerTracks, freedom: Freedom, focal_px: float) -> None:
+        self.tracks, self.freedom, self._first_focal_px = tracks, freedom, focal_px
+        self.rotations, self.translations = np.tile(np.eye(3), (tracks.frames, 1, 1)), np.zeros((tracks.frames, 3))
+        self.focals, self.centre = np.full(tracks.frames, float(focal_px)), np.zeros(2)
+        self.points, self.trust = np.zeros((len(tracks), 4)), np.full(len(tracks), 0.1)
+        self.noise_px, self.depth_prior = 0.5, DEPTH_PRIOR
+        self.usual_inverse_depths = np.ones(tracks.frames)
+        self._priors, self._weights = np.ones(len(tracks)), np.ones(len(tracks.xy))
+
+    def copy(self) -> Bundle:
+        """An independent copy, with the same tracks."""
+        return copy.deepcopy(self, {id(self.tracks): self.tracks})
+
+    @property
+    def positions(self) -> np.ndarray:
+        """Where the cameras are in the world, [T, 3]."""
+        return -np.vecmat(self.translations, self.rotations)
+
+    def inverse_depths(self, rows: np.ndarray, t: np.ndarray | int) -> np.ndarray:
+        """The inverse depths of points [n] in frame t, or in one frame [n] each."""
+        points = self.points[rows]
+        depths = np.vecdot(points[:, :3], self.rotations[t, 2]) + points[:, 3] * self.translations[t, 2]
+        return points[:, 3] / np.maximum(depths, NEAREST_Z)
+
+    def place(self, rows: np.ndarray, inverse_depth: np.ndarray | float) -> None:
+        """Put the points of tracks [n] on their first rays. They keep this inverse depth until there is parallax."""
+        self._priors[rows] = inverse_depth
+        inverse_depths = self._priors[rows] * (self.freedom is Freedom.MOVE)
+        self._put_on(rows, np.column_stack([self.tracks.xy[self.tracks.offsets[rows]], inverse_depths]))
+
+    def misfits(self, rows: np.ndarray, stop: int) -> tuple[np.ndarray, np.ndarray]:
+        """The RMS residual of tracks [n] before the frame ``stop`` in px, and their number of frames there."""
+        _, squares, counts = _losses(self._problem(rows, 0, stop))
+        redundancy = np.maximum(counts - self._point_directions / 2, 0.5)
+        return np.fmin(np.sqrt(squares / redundancy), MAX_MISFIT_PX), counts
+
+    def all_misfits(self) -> np.ndarray:
+        """The misfits [N] of all tracks, with a floor, so that their ratios and logarithms are meaningful."""
+        return np.hypot(self.misfits(np.arange(len(self.tracks)), self.tracks.frames)[0], FLOOR_PX)
+
+    def cost(self) -> float:
+        """The measure by which solutions are compared: the mean log squared misfit. An outlier adds a constant."""
+        return float(np.average(2 * np.log(np.minimum(self.all_misfits(), CEILING_PX)), weights=self.tracks.lengths))
+
+    def reweight(self, rows: np.ndarray, stop: int) -> None:
+        """Estimate the noise and the trust in tracks [n] from their misfits before the frame ``stop``."""
+        misfits, counts = self.misfits(rows, stop)
+        usual = np.quantile(misfits, NOISE_QUANTILE, weights=counts - 1, method="inverted_cdf")
+        self.noise_px = max(float(usual), MIN_NOISE_PX)
+        proven = np.minimum(counts / PROVEN_FRAMES, 1)
+        self.trust[rows] = (proven / (1 + (misfits / (OUTLIER * self.noise_px)) ** 2)) ** 2
+
+    def triangulate(self, rows: np.ndarray, stop: int) -> None:
+        """Improve the points of tracks [n] alone. The first step is not robust, so it moves points that are far off."""
+        problem = self._problem(rows, 0, stop)
+        for cauchy_px in (WIDE_CAUCHY_PX, CAUCHY * self.noise_px):
+            _losses(problem, cauchy_px)
+            bundle_loops.triangulate(problem, self._point_directions, 1)
+
+    def locate(self, rows: np.ndarray, t: int, cauchy_px: float) -> None:
+        """Take one step of the pose of frame t alone, by tracks [n] that come from the frame before."""
+        problem = self._problem(rows, t - 1, t + 1)
+        _losses(problem, cauchy_px)
+        band, border = self._system(problem, t, 0)
+        self._move_poses(t, -_solved(band, border[:-1, 1], LOCATING_DAMPING))
+
+    def adjust(self, rows: np.ndarray, start: int, stop: int, intrinsic: int | None = None) -> float:
+        """Take one step of the poses start <= t < stop, of points [n], and of an ``intrinsic`` parameter if given.
+
+        Returns the share by which the loss has fallen.
+        """
+        problem = self._problem(rows, 0, stop)._replace(intrinsic=intrinsic or FOCAL)
+        losses = _losses(problem, CAUCHY * self.noise_px)[0]
+        loss, limits = self._total(rows, losses, start, stop), losses + FULL_RISE * self.noise_px**2
+        band, border = self._system(problem, start, self._point_directions)
+        frames, rays = slice(start if intrinsic is None else 0, stop), self._rays(rows)
+        changing = [(of, frames) for of in (self.rotations, self.translations, self.focals)]
+        saved = [(of, part, of[part].copy()) for of, part in [*changing, (self.points, rows), (self.centre, ...)]]
+        for damping in DAMPINGS:
+            self._step(start, band, border, damping, intrinsic)
+            self._put_on(rows, rays)
+            bundle_loops.triangulate(problem, self._point_directions, 2)
+            if (after := self._total(rows, _softened(_losses(problem)[0], limits), start, stop)) < loss:
+                return 1 - after / loss
+            for array, part, values in saved:
+                array[part] = values
+        return 0.0
+
+    def focal_deviation(self) -> float:
+        """The standard deviation that the log focal length would have if all residuals were independent."""
+        problem = self._problem(np.arange(len(self.tracks)), 0, self.tracks.frames)
+        band, border = self._system(problem, 1, self._point_directions)
+        information = border[-1, 0] - border[:-1, 0] @ _solved(band, border[:-1, 0], DAMPINGS[0])
+        return float(self.noise_px / np.sqrt(max(information, 1e-12)))
+
+    def _rays(self, rows: np.ndarray) -> np.ndarray:
+        """The position in px and the inverse depth [n, 3] of points in their first frames."""
+        first, points = self.tracks.first[rows], self.points[rows]
+        seen = np.matvec(self.rotations[first], points[:, :3]) + points[:, 3:] * self.translations[first]
+        depths = np.maximum(seen[:, 2:], NEAREST_Z)
+        return np.hstack([seen[:, :2] * self.focals[first, None] / depths + self.centre, points[:, 3:] / depths])
+
+    def _put_on(self, rows: np.ndarray, rays: np.ndarray) -> None:
+        """The inverse of :meth:`_rays`. It lets points move with the cameras of their first frames."""
+        first, w = self.tracks.first[rows], rays[:, 2:]
+        seen = np.column_stack([(rays[:, :2] - self.centre) / self.focals[first, None], np.ones(len(rows))])
+        self.points[rows] = np.hstack([np.vecmat(seen - w * self.translations[first], self.rotations[first]), w])
+
+    @property
+    def _point_directions(self) -> int:
+        return 3 if self.freedom is Freedom.MOVE else 2
+
+    @property
+    def _centre_pull(self) -> float:
+        return (CENTRE_PRIOR * self.noise_px) ** 2
+
+    def _accelerations(self, start: int, stop: int) -> tuple[np.ndarray, np.ndarray]:
+        """The camera's accelerations [n, 3] that depend on the poses start <= t < stop, and their weights [n].
+
+        Their prior carries the path and its scale through frames with few good tracks.
+        """
+        frames = slice(max(start - 2, 0), stop)
+        positions = -np.vecmat(self.translations[frames], self.rotations[frames])
+        parallax_px = (self._first_focal_px * self.usual_inverse_depths[frames])[:-2]
+        return np.diff(positions, 2, axis=0), (ACCELERATION_PRIOR * self.noise_px * parallax_px) ** 2
+
+    def _total(self, rows: np.ndarray, losses: np.ndarray, start: int, stop: int) -> float:
+        """The sum of the ``losses`` [n] of tracks by their trust, and of the cameras' priors."""
+        accelerations, weights = self._accelerations(start, stop)
+        priors = weights @ np.vecdot(accelerations, accelerations) + self._centre_pull * self.centre @ self.centre
+        return float(self.trust[rows] @ losses + priors)
+
+    def _problem(self, rows: np.ndarray, start: int, stop: int) -> Problem:
+        tracks = self.tracks.first, self.tracks.offsets, self.tracks.xy
+        cameras = self.rotations, self.translations, self.focals, self.centre
+        prior_px = self.depth_prior * self.noise_px if self.freedom is Freedom.MOVE else 0.0
+        return Problem(rows, start, stop, *tracks, *cameras, self.points, self._priors, prior_px, self._weights)
+
+    def _system(self, problem: Problem, first_free: int, directions: int) -> tuple[np.ndarray, np.ndarray]:
+        """The band and the border of :func:`bundle_loops.reduced_system`, with the cameras' priors."""
+        pose, frames = np.array(self.freedom.value, np.int64), problem.stop - first_free
+        band = np.zeros((frames * len(pose), min(frames, MAX_TRACK_FRAMES) * len(pose)))
+        border = np.zeros((len(band) + 1, 2))
+        bundle_loops.reduced_system(problem, self.trust, first_free, pose, directions, band, border)
+        if self.freedom is Freedom.MOVE:
+            accelerations, weights = self._accelerations(first_free, problem.stop)
+            fixed, pulls = min(first_free, 2), weights[:, None] * accelerations
+            bundle_loops.add_accelerations(self.rotations[first_free - fixed :], pulls, weights, fixed, band, border)
+        if problem.intrinsic != FOCAL:
+            border[-1] += self._centre_pull * np.array([1, self.centre[problem.intrinsic - CENTRE_X]])
+        return band, border
+
+    def _step(self, start: int, band: np.ndarray, border: np.ndarray, damping: float, intrinsic: int | None) -> None:
+        """Solve the damped system, and apply its solution to the cameras."""
+        per_intrinsic, poses = -_solved(band, border[:-1], damping).T
+        information = border[-1, 0] * (1 + damping) + border[:-1, 0] @ per_intrinsic
+        change = 0.0 if intrinsic is None else -(border[-1, 1] + border[:-1, 0] @ poses) / max(information, 1e-9)
+        if intrinsic == FOCAL:
+            change = np.clip(change, -MAX_FOCAL_STEP, MAX_FOCAL_STEP)
+            self.focals *= np.exp(change)
+        elif intrinsic is not None:
+            self.centre[intrinsic - CENTRE_X] += change
+        self._move_poses(start, poses + change * per_intrinsic)
+
+    def _move_poses(self, start: int, change: np.ndarray) -> None:
+        change = change.reshape(-1, len(self.freedom.value))
+        frames, turns = slice(start, start + len(change)), Rotation.from_rotvec(change[:, :3]).as_matrix()
+        self.rotations[frames] = turns @ self.rotations[frames]
+        if self.freedom is Freedom.MOVE:
+            self.translations[frames] = np.matvec(turns, self.translations[frames]) + change[:, 3:]
+        elif self.freedom is Freedom.TURN_AND_ZOOM:
+            self.focals[frames] *= np.exp(change[:, 3].clip(-MAX_FOCAL_STEP, MAX_FOCAL_STEP))
+
+
+def _losses(problem: Problem, cauchy_px: float = 0.0) -> np.ndarray:
+    """The three arrays [3, n] of :func:`bundle_loops.losses`."""
+    found = np.empty((3, len(problem.rows)))
+    bundle_loops.losses(problem, cauchy_px, *found)
+    return found
+
+
+def _softened(losses: np.ndarray, limits: np.ndarray) -> np.ndarray:
+    """Losses that grow only logarithmically beyond their limits, so that one stray point cannot veto a step."""
+    excess = np.nan_to_num(losses / limits, nan=1e12)
+    return np.where(excess > 1, limits * (1 + np.log(excess.clip(1, 1e12))), losses)
+
+
+def _solved(band: np.ndarray, right: np.ndarray, damping: float) -> np.ndarray:
+    """The solution of the damped system; zeros if rounding has made it indefinite."""
+    damped = band.copy()
+    damped[:, 0] = band[:, 0] * (1 + damping) + 1e-9
+    try:
+        return np.nan_to_num(solveh_banded(damped.T, right, overwrite_ab=True, lower=True, check_finite=False))
+    except LinAlgError:
+        return np.zeros_like(right)

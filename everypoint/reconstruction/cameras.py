@@ -1,0 +1,148 @@
+"""From a video's frames to the cameras and the points of all its shots."""
+
+from __future__ import annotations
+
+import itertools
+import logging
+from collections.abc import Iterator
+from dataclasses import replace
+
+import cv2
+import numpy as np
+
+from everypoint import __version__
+from everypoint.artifacts.long_tracks import Labels
+from everypoint.artifacts.video import VideoMeta
+from everypoint.config.depth import PARALLAX_SIDE
+from everypoint.flow.warps import resized
+from everypoint.geometry import index_to_raster, resize_nearest, scale_raster, small_size
+from everypoint.host.progress import Progress, counted
+from everypoint.reconstruction.bundle import Bundle
+from everypoint.reconstruction.camera import Camera
+from everypoint.reconstruction.corners import MIN_TRACK_FRAMES, CornerTracks, track_corners
+from everypoint.reconstruction.result import Geometry, Shot
+from everypoint.reconstruction.verdict import FEW_POINTS, Solution, solve_shot
+
+TRACKED_SIDE = 854  # px of the frames in which corners are tracked, at most
+MIN_CONNECTING_TRACKS = 10  # from one frame to the next; with fewer, a shot is solved in two parts
+MAX_SPLITS = 3  # how often a range and its parts may be split again
+BORDER_PX = 4  # around marked objects and black bars, in which no corner is tracked
+AT_REST = 0.1  # the trust from which a track is at rest
+MIN_PARALLAX = 10.0  # of a point that gets a position, in units of the noise
+
+logger = logging.getLogger(__name__)
+
+
+def solve_cameras(
+    frames: np.ndarray, meta: VideoMeta, camera: Camera, labels: Labels | None, *, calibrated: bool
+) -> Geometry:
+    """The geometry of frames uint8 [T, H, W, 3], still without depth. No corner is tracked on the objects ``labels``.
+
+    ``camera`` is a first guess, unless it is ``calibrated``.
+    """
+    size = small_size(meta.size, TRACKED_SIDE)
+    tracks = _corners(frames, meta, size, labels, camera)
+    cells = meta.frames, *small_size(meta.size, PARALLAX_SIDE)
+    geometry = Geometry(
+        shots=(),
+        camera_to_world=np.full((meta.frames, 4, 4), np.nan),
+        depth=np.full(cells, np.nan, np.float16),
+        moving=np.zeros(cells, bool),
+        tracks=tracks,
+        at_rest=np.zeros(len(tracks), bool),
+        points=np.full((len(tracks), 3), np.nan),
+        colours=_colours(frames, meta, tracks),
+        frame_size=meta.original_size,
+        meta={"everypoint": __version__, "fps": meta.fps / meta.stride, **meta.for_tracks},
+    )
+    focal_px, shots = camera.focal[0] * size[1] / meta.original_width, []
+    with Progress(meta.frames, "cameras", unit="frames", logger=logger) as progress:
+        for start, stop, solution in _solutions(tracks, camera, focal_px, calibrated=calibrated):
+            shots.append(Shot(start, stop, solution.verdict, camera, solution.focal_known, reason=solution.reason))
+            if solution.bundle:
+                shots[-1] = _stored(geometry, shots[-1], solution.bundle, focal_px)
+            progress.advance(stop - start)
+    return replace(geometry, shots=tuple(shots))
+
+
+def _corners(
+    frames: np.ndarray, meta: VideoMeta, size: tuple[int, int], labels: Labels | None, camera: Camera
+) -> CornerTracks:
+    """Corners in raster pixels of the original frames, tracked at ``size``, as far as the lens can be undone."""
+    times = counted(range(meta.frames), "corners", "frames", logger)
+    grey = (resized(cv2.cvtColor(np.asarray(frames[t]), cv2.COLOR_RGB2GRAY), size) for t in times)
+    tracks = track_corners(grey, _free_areas(meta, size, labels), meta.cuts)
+    xy = scale_raster(index_to_raster(tracks.xy), size, meta.original_size)
+    outside = np.bincount(tracks.ids, np.isnan(camera.rays(xy)[:, 0]), len(tracks))[tracks.ids] > 0
+    return CornerTracks.of(tracks.ids[~outside], tracks.times[~outside], xy[~outside], meta.frames)
+
+
+def _free_areas(meta: VideoMeta, size: tuple[int, int], labels: Labels | None) -> Iterator[np.ndarray]:
+    """Per frame a mask uint8 of ``size`` that is 0 on black bars and marked objects."""
+    picture, box = np.zeros(size, np.uint8), meta.picture or [0, 0, meta.original_width, meta.original_height]
+    (left, top), (right, bottom) = scale_raster(np.reshape(box, (2, 2)), meta.original_size, size).round().astype(int)
+    picture[top:bottom, left:right] = 1
+    for t in range(meta.frames):
+        free = picture * (resize_nearest(labels(range(t, t + 1))[0], size) == 0) if labels else picture
+        yield cv2.erode(free, np.ones((2 * BORDER_PX + 1,) * 2, np.uint8))
+
+
+def _colours(frames: np.ndarray, meta: VideoMeta, tracks: CornerTracks) -> np.ndarray:
+    """The colour uint8 [N, 3] of each track in its first frame."""
+    colours = np.zeros((len(tracks), 3), np.uint8)
+    x, y = scale_raster(tracks.xy[tracks.offsets[:-1]], meta.original_size, meta.size).astype(int).T
+    for t, begin, count in zip(*np.unique(tracks.first, return_index=True, return_counts=True), strict=True):
+        rows = slice(begin, begin + count)
+        colours[rows] = frames[int(t)][y[rows], x[rows]]
+    return colours
+
+
+def _solutions(
+    tracks: CornerTracks, camera: Camera, focal_px: float, *, calibrated: bool
+) -> Iterator[tuple[int, int, Solution]]:
+    """The start, stop and solution of each range of frames, in order. Unsolved ranges in a row are one."""
+
+    def solved(start: int, stop: int, splits: int) -> Iterator[tuple[int, int, Solution]]:
+        own = tracks.part(start, stop)
+        arriving = np.bincount(np.delete(own.times, own.offsets[:-1]), minlength=own.frames)
+        breaks = np.flatnonzero(arriving[1:] < MIN_CONNECTING_TRACKS) + 1  # as at a cut, or behind a covered lens
+        solution = Solution("unsolved", reason=FEW_POINTS)
+        if own.frames >= MIN_TRACK_FRAMES and not len(breaks):
+            solution = solve_shot(
+                replace(own, xy=camera.rays(own.xy)[:, :2] * focal_px), focal_px, calibrated=calibrated
+            )
+        edges = sorted({0, *breaks.tolist(), *(t + side for t in solution.weak_frames for side in (0, 1)), own.frames})
+        if len(edges) == 2 or not splits:
+            yield start, stop, solution
+            return
+        for first, end in itertools.pairwise(edges):
+            yield from solved(start + first, start + end, splits - 1)
+
+    for unsolved, group in itertools.groupby(solved(0, tracks.frames, MAX_SPLITS), lambda of: of[2].reason):
+        if unsolved:
+            ranges = list(group)
+            yield ranges[0][0], *ranges[-1][1:]
+        else:
+            yield from group
+
+
+def _stored(geometry: Geometry, shot: Shot, bundle: Bundle, focal_px: float) -> Shot:
+    """Write the poses and points of a solved shot into ``geometry``, and return the shot with its camera.
+
+    ``focal_px`` is the focal length of ``shot.camera`` in the units of the bundle.
+    """
+    rows, poses = geometry.tracks.of_part(shot.start, shot.stop), geometry.camera_to_world[shot.frames]
+    at_rest, inverse_depths = bundle.trust > AT_REST, bundle.inverse_depths(np.arange(len(rows)), bundle.tracks.first)
+    ends = bundle.positions[[bundle.tracks.first, bundle.tracks.first + bundle.tracks.lengths // 2]]
+    parallax_px = bundle.focals[0] * np.linalg.norm(ends[1] - ends[0], axis=1) * inverse_depths
+    placed = at_rest & (2 * parallax_px > MIN_PARALLAX * bundle.noise_px)
+    scale = np.median(inverse_depths[placed]) if placed.any() else 1.0
+    poses[:] = np.eye(4)
+    poses[:, :3, :3], poses[:, :3, 3] = bundle.rotations.mT, scale * bundle.positions
+    geometry.at_rest[rows] = at_rest
+    geometry.points[rows[placed]] = scale * bundle.points[placed, :3] / bundle.points[placed, 3:]
+    pixel = np.array(shot.camera.focal) / focal_px  # of the bundle, in those of the original frames
+    (fx, fy), (cx, cy) = (pixel * bundle.focals[0]).tolist(), (shot.camera.centre + pixel * bundle.centre).tolist()
+    return shot._replace(
+        camera=Camera((fx, fy), (cx, cy), shot.camera.lens), error_px=bundle.noise_px * pixel[0].item()
+    )

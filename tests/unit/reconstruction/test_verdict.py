@@ -1,0 +1,79 @@
+"""Verdicts, paths and focal lengths from tracks with known cameras."""
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+
+from everypoint.reconstruction.corners import CornerTracks
+from everypoint.reconstruction.verdict import solve_shot
+from tests.unit.reconstruction.room import path, path_error, random_tracks
+
+FRAMES = 14
+
+
+@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 6))])
+def test_a_moving_camera_is_found_among_things_that_move(seed):
+    poses = path(FRAMES)
+    verdict, bundle, focal_known, *_ = solve_shot(random_tracks(poses, movers=40, seed=seed), 600.0, calibrated=False)
+    assert (verdict, focal_known) == ("moves", True)
+    assert bundle.focals[0] == pytest.approx(400, rel=0.02)
+    assert path_error(bundle.positions, poses[:, :3, 3]) < 0.02
+    assert np.mean(bundle.trust < 0.1) == pytest.approx(1 / 3, abs=0.08)  # a few move as a point at rest could
+
+
+@pytest.mark.parametrize("noise", [0.02, 0.3])
+def test_a_still_camera_has_no_focal_length(noise):
+    tracks = random_tracks(path(FRAMES, turns=0, moves=0), movers=40, noise=noise)
+    solution = solve_shot(tracks, 600.0, calibrated=False)
+    assert (solution.verdict, solution.focal_known) == ("still", False)
+
+
+def test_a_turning_camera_gets_its_rotations_and_no_path():
+    poses = path(FRAMES, moves=0)
+    verdict, bundle, *_ = solve_shot(random_tracks(poses, movers=20), 600.0, calibrated=False)
+    assert verdict == "turns"
+    assert not bundle.positions.any()
+    np.testing.assert_allclose(bundle.rotations.mT, poses[:, :3, :3], atol=0.003)
+
+
+def test_a_rigid_thing_that_passes_a_still_camera_does_not_move_the_camera():
+    still = path(FRAMES, turns=0, moves=0)
+    background, car = random_tracks(still), random_tracks(path(FRAMES, turns=0), points=50, seed=1)
+    parts = [background.ids, car.ids + 1000], [background.times, car.times], [background.xy, car.xy]
+    assert solve_shot(CornerTracks.of(*map(np.concatenate, parts), FRAMES), 600.0, calibrated=False).verdict == "still"
+
+
+def test_a_zoom_is_no_path():
+    tracks = random_tracks(path(FRAMES, turns=0.2, moves=0), focals=np.linspace(400, 480, FRAMES))
+    solution = solve_shot(tracks, 600.0, calibrated=False)
+    assert (solution.verdict, solution.bundle) == ("unsolved", None)
+    assert "zooms" in solution.reason
+
+
+def test_a_frame_full_of_motion_is_not_solved():
+    solution = solve_shot(random_tracks(path(FRAMES), movers=120, noise=1.5), 600.0, calibrated=False)
+    assert (solution.verdict, solution.bundle) == ("unsolved", None)
+
+
+def test_a_camera_that_never_turns_does_not_show_its_focal_length():
+    tracks = random_tracks(path(FRAMES, turns=0))
+    unknown, given = (solve_shot(tracks, 600.0, calibrated=calibrated) for calibrated in (False, True))
+    assert [(of.verdict, of.focal_known) for of in (unknown, given)] == [("moves", False), ("moves", True)]
+    assert given.bundle.focals[0] == 600
+
+
+@pytest.mark.slow
+def test_the_principal_point_is_refined():
+    tracks = random_tracks(path(30), points=300)
+    bundle = solve_shot(replace(tracks, xy=np.add(tracks.xy, (9, -6))), 600.0, calibrated=False).bundle
+    assert all(0.5 < share < 1.1 for share in bundle.centre / (9, -6))  # its prior holds it back
+
+
+def test_parts_and_reversals_keep_every_observation():
+    tracks = random_tracks(path(FRAMES))
+    part, rows = tracks.part(4, 9), tracks.of_part(4, 9)
+    np.testing.assert_array_equal(part.at(np.arange(len(part)), 4), tracks.at(rows, 8))
+    assert {*map(tuple, np.column_stack([FRAMES - 1 - tracks.times, tracks.xy]))} == {
+        *map(tuple, np.column_stack([tracks.backwards().times, tracks.backwards().xy]))
+    }
