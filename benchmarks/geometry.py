@@ -39,6 +39,8 @@ DATA = SHARED / "data" / "geometry"
 CLIPS = "room", "sitting", "kitti", "halfsphere", "walking", "standing", "bandage"
 ZOEDEPTH = {"kind": "zoedepth", "weights": "zoedepth-nyu-kitti"}
 SIFT_FEATURES = 2000
+COLMAP_OVERLAP = 4  # each frame is matched with those 1, 2, 4 and 8 frames later
+COLMAP_VIDEO = {"ba_global_frames_ratio": 1.4, "ba_global_points_ratio": 1.4, "mapper": {"init_min_tri_angle": 8.0}}
 JPEG_QUALITY = 70  # of the frames that are compressed again
 
 Table = Iterator[list[str]]  # the header, and then the rows
@@ -78,7 +80,7 @@ def scored(geometry: Geometry, truth: dict[str, np.ndarray]) -> list[str]:
 
 
 def colmap_positions(images: Path) -> np.ndarray:
-    """The positions [T, 3] in COLMAP's largest model: one camera, sequential matching, the incremental mapper."""
+    """The positions [T, 3] in COLMAP's largest model: one camera, sequential matching, its options for video."""
     import pycolmap
 
     pycolmap.logging.minloglevel = 2
@@ -90,8 +92,8 @@ def colmap_positions(images: Path) -> np.ndarray:
         )
         reader = {"camera_model": "SIMPLE_PINHOLE"}
         pycolmap.extract_features(database, images, [], pycolmap.CameraMode.SINGLE, reader, features)
-        pycolmap.match_sequential(database, {"num_threads": 1})
-        models = pycolmap.incremental_mapping(database, images, folder, {"num_threads": 1}).values()
+        pycolmap.match_sequential(database, {"num_threads": 1}, {"overlap": COLMAP_OVERLAP})
+        models = pycolmap.incremental_mapping(database, images, folder, {"num_threads": 1} | COLMAP_VIDEO).values()
     positions = np.full((len(names), 3), np.nan)
     for model in sorted(models, key=lambda model: model.num_reg_images())[-1:]:
         for image in map(model.image, model.reg_image_ids()):

@@ -7,6 +7,7 @@ and temporary ones while a motion model is fitted.
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -25,7 +26,7 @@ from everypoint.config.legacy import successor
 from everypoint.config.reconstruction import GeometryOptions
 from everypoint.config.segmentation import Segmentation
 from everypoint.config.trackers import ModelPreset
-from everypoint.errors import ConfigError
+from everypoint.errors import ConfigError, InputError
 from everypoint.host import system
 from everypoint.numerics.modes import default_modes
 from everypoint.reconstruction import result as stored_geometry
@@ -133,7 +134,10 @@ def load_geometry(path: str | os.PathLike[str]) -> Geometry:
     """Read the geometry in a video's folder of results, or in a folder that :meth:`Geometry.save` has written."""
     stored, folder = stored_geometry.load_geometry(path), Path(os.path.abspath(path))
     results = next(filter(is_results, (folder, *folder.parents[:2])), None)
-    return Geometry(**vars(stored), frames=results and open_results(results).originals())
+    frames = None
+    with contextlib.suppress(InputError):  # the source of a long video may have been moved
+        frames = results and open_results(results).originals()
+    return Geometry(**vars(stored), frames=frames)
 
 
 @default_modes()

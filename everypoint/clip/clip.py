@@ -400,12 +400,13 @@ class Clip:
         drafter = ClipTracker(TrackInputs(self.frames), self.meta, load_preset(DRAFT, source="follow"), DRAFT)
         draft = drafter.track(request.queries, request.ids, request.corrections)
         yield self._finished(draft, request, objects, np.zeros(len(self.frames), bool))
-        if self.grows and len(request.queries):
+        geometry = geometry_for(self.footage, None, objects)  # which needs whole tracks
+        if self.grows and len(request.queries) and geometry is None:
             growing = self._tracker_with(objects).grow(request.queries, request.corrections)
             for found, final in self.grown(draft, growing, request.corrections):
                 yield self._finished(found, request, objects, final)
         else:
-            yield replace(self.answer(request, objects), final=np.ones(len(self.frames), bool))
+            yield replace(self.answer(request, objects, geometry), final=np.ones(len(self.frames), bool))
 
     def grown(
         self, draft: stored_tracks.Tracks, growing: GrowingPoints, corrections: Corrections

@@ -19,7 +19,7 @@ class GeometryOptions(Options):
     enabled: Runtime[bool] = Field(False, description="Run the stage geometry; `--geometry` does the same.")
     focal: Annotated[FiniteFloat, Field(gt=0)] | None = Field(
         None,
-        description="The focal length in pixels of the original frames. null: that of `measure.lens`, or estimated.",
+        description="The focal length in pixels of the original frames. null: estimated. `measure.lens` overrides it.",
     )
     depth: Depth | None = Field(
         None,
@@ -46,7 +46,7 @@ class GeometryOptions(Options):
         positions = size.frames * points
         more = {
             "single": 0.01 * size.frames + 25e-6 * positions,
-            "megabytes": 100 + 60e-6 * positions,
+            "megabytes": 100 + 300e-6 * positions,
             "disk": 12 * positions,
         }
         return tracking._replace(**{name: getattr(tracking, name) + value for name, value in more.items()})

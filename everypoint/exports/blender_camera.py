@@ -63,11 +63,9 @@ def camera_script(geometry: Geometry, shot: Shot, first: int) -> str:
     (fx, fy), (cx, cy), lens = shot.camera
     if lens and any(lens.distortion):
         logger.warning("Blender's camera has no distortion, so it fits the undistorted video")
-    (height, width), (poses, points), (rate, numbers) = (
-        geometry.frame_size,
-        in_blender_axes(geometry, shot),
-        _timing(geometry),
-    )
+    height, width = geometry.frame_size
+    poses, points = in_blender_axes(geometry, shot)
+    rate, numbers = _timing(geometry)
     keys = zip((first + numbers[shot.frames]).round(3).tolist(), poses.round(8).tolist(), strict=True)
     return _SCRIPT.format(
         poses="".join(f"    {key},\n" for key in keys),

@@ -42,7 +42,7 @@ def write_cameras(
     """
     if kind not in CAMERAS:
         raise InputError(f"there is no format {kind!r} for cameras", cure=nearest(kind, CAMERAS))
-    shot = _chosen(geometry, frame, ("still", "turns", "moves") if kind == BLENDER_CAMERA else ("moves",))
+    shot = _shot_to_export(geometry, frame, ("still", "turns", "moves") if kind == BLENDER_CAMERA else ("moves",))
     if not shot.focal_known:
         logger.warning(
             "the focal length could not be determined, so that of the export only fits the video; set geometry.focal"
@@ -56,7 +56,7 @@ def write_cameras(
     return f"{shot.stop - shot.start} cameras and {len(geometry.points_of(shot))} points"
 
 
-def _chosen(geometry: Geometry, frame: int | None, verdicts: tuple[str, ...]) -> Shot:
+def _shot_to_export(geometry: Geometry, frame: int | None, verdicts: tuple[str, ...]) -> Shot:
     shots = [shot for shot in geometry.shots if frame is None or shot.start <= frame < shot.stop]
     if not shots:
         raise InputError(f"there is no frame {frame}", f"the geometry has {len(geometry.depth)} frames")
@@ -92,9 +92,11 @@ def _write_image(frames: np.ndarray, t: int, path: Path) -> None:
 
 
 def _write_mask(geometry: Geometry, t: int, path: Path) -> None:
-    """Both programs ignore the pixels that are black in a mask."""
+    """Both programs ignore the pixels that are black in a mask: what moves, and black bars."""
     moving = cv2.dilate(np.array(geometry.moving[t], np.uint8), np.ones((3, 3), np.uint8))
     mask = resize_nearest(np.where(moving, 0, 255).astype(np.uint8), geometry.frame_size)
+    left, top, right, bottom = map(round, geometry.meta.get("picture", (0, 0, *geometry.frame_size[::-1])))
+    mask[:top] = mask[bottom:] = mask[:, :left] = mask[:, right:] = 0
     atomic.write_bytes(path, cv2.imencode(".png", mask)[1].tobytes())
 
 

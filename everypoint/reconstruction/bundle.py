@@ -82,7 +82,7 @@ class Bundle:
         return points[:, 3] / np.maximum(depths, NEAREST_Z)
 
     def place(self, rows: np.ndarray, inverse_depth: np.ndarray | float) -> None:
-        """Put the points of tracks [n] on their first rays. They keep this inverse depth until there is parallax."""
+        """Put the points of tracks [n] on their first rays: at this inverse depth, or at infinity without motion."""
         self._priors[rows] = inverse_depth
         inverse_depths = self._priors[rows] * (self.freedom is Freedom.MOVE)
         self._put_on(rows, np.column_stack([self.tracks.xy[self.tracks.offsets[rows]], inverse_depths]))
@@ -113,13 +113,13 @@ class Bundle:
         """Improve the points of tracks [n] alone. The first step is not robust, so it moves points that are far off."""
         problem = self._problem(rows, 0, stop)
         for cauchy_px in (WIDE_CAUCHY_PX, CAUCHY * self.noise_px):
-            _losses(problem, cauchy_px)
+            _losses(problem, cauchy_px)  # sets the weights
             bundle_loops.triangulate(problem, self._point_directions, 1)
 
     def locate(self, rows: np.ndarray, t: int, cauchy_px: float) -> None:
         """Take one step of the pose of frame t alone, by tracks [n] that come from the frame before."""
         problem = self._problem(rows, t - 1, t + 1)
-        _losses(problem, cauchy_px)
+        _losses(problem, cauchy_px)  # sets the weights
         band, border = self._system(problem, t, 0)
         self._move_poses(t, -_solved(band, border[:-1, 1], LOCATING_DAMPING))
 

@@ -9,8 +9,8 @@ import numpy as np
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.measure import Lens
 from everypoint.errors import InputError
-from everypoint.geometry import index_to_raster
-from everypoint.measure.lens import distorted, undistorted
+from everypoint.geometry import index_to_raster, length
+from everypoint.measure.lens import distorted, undistorted, widest_ray
 
 MIN_Z = 1e-3  # a point that is not so far in front of a camera, relative to its ray, has no pixel
 
@@ -48,6 +48,9 @@ class Camera(NamedTuple):
         return np.insert((undistorted(xy.astype(np.float64), self.lens) - self.centre) / self.focal, 2, 1.0, axis=-1)
 
     def pixels(self, points: np.ndarray) -> np.ndarray:
-        """The raster positions [..., 2] of points [..., 3] in the camera's coordinates; NaN behind it."""
+        """The raster positions [..., 2] of points [..., 3] in the camera's coordinates; NaN where it cannot see."""
         z = points[..., 2:]
-        return distorted(points[..., :2] / np.where(z > MIN_Z, z, np.nan) * self.focal + self.centre, self.lens)
+        rays = points[..., :2] / np.where(z > MIN_Z, z, np.nan)
+        if self.lens:
+            rays[length(rays) > widest_ray(self.lens)] = np.nan
+        return distorted(rays * self.focal + self.centre, self.lens)

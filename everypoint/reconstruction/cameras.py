@@ -41,9 +41,24 @@ def solve_cameras(
     ``camera`` is a first guess, unless it is ``calibrated``.
     """
     size = small_size(meta.size, TRACKED_SIDE)
-    tracks = _corners(frames, meta, size, labels, camera)
+    tracks, focal_px = _corners(frames, meta, size, labels, camera), camera.focal[0] * size[1] / meta.original_width
+    solutions = []
+    with Progress(meta.frames, "cameras", unit="frames", logger=logger) as progress:
+        for start, stop, solution in _solutions(tracks, camera, focal_px, calibrated=calibrated):
+            known = calibrated or solution.focal_known
+            solutions.append(
+                (Shot(start, stop, solution.verdict, camera, known, reason=solution.reason), solution.bundle)
+            )
+            progress.advance(stop - start)
+    geometry = _unknown(frames, meta, tracks.cut_at([shot.start for shot, _ in solutions]))
+    shots = tuple(_stored(geometry, shot, bundle, focal_px) if bundle else shot for shot, bundle in solutions)
+    return replace(geometry, shots=shots)
+
+
+def _unknown(frames: np.ndarray, meta: VideoMeta, tracks: CornerTracks) -> Geometry:
+    """The geometry of a video of which only the tracks are known."""
     cells = meta.frames, *small_size(meta.size, PARALLAX_SIDE)
-    geometry = Geometry(
+    return Geometry(
         shots=(),
         camera_to_world=np.full((meta.frames, 4, 4), np.nan),
         depth=np.full(cells, np.nan, np.float16),
@@ -55,14 +70,6 @@ def solve_cameras(
         frame_size=meta.original_size,
         meta={"everypoint": __version__, "fps": meta.fps / meta.stride, **meta.for_tracks},
     )
-    focal_px, shots = camera.focal[0] * size[1] / meta.original_width, []
-    with Progress(meta.frames, "cameras", unit="frames", logger=logger) as progress:
-        for start, stop, solution in _solutions(tracks, camera, focal_px, calibrated=calibrated):
-            shots.append(Shot(start, stop, solution.verdict, camera, solution.focal_known, reason=solution.reason))
-            if solution.bundle:
-                shots[-1] = _stored(geometry, shots[-1], solution.bundle, focal_px)
-            progress.advance(stop - start)
-    return replace(geometry, shots=tuple(shots))
 
 
 def _corners(
@@ -74,7 +81,7 @@ def _corners(
     tracks = track_corners(grey, _free_areas(meta, size, labels), meta.cuts)
     xy = scale_raster(index_to_raster(tracks.xy), size, meta.original_size)
     outside = np.bincount(tracks.ids, np.isnan(camera.rays(xy)[:, 0]), len(tracks))[tracks.ids] > 0
-    return CornerTracks.of(tracks.ids[~outside], tracks.times[~outside], xy[~outside], meta.frames)
+    return CornerTracks.from_observations(tracks.ids[~outside], tracks.times[~outside], xy[~outside], meta.frames)
 
 
 def _free_areas(meta: VideoMeta, size: tuple[int, int], labels: Labels | None) -> Iterator[np.ndarray]:

@@ -40,7 +40,7 @@ class CornerTracks:
     frames: int
 
     @classmethod
-    def of(cls, ids: np.ndarray, times: np.ndarray, xy: np.ndarray, frames: int) -> CornerTracks:
+    def from_observations(cls, ids: np.ndarray, times: np.ndarray, xy: np.ndarray, frames: int) -> CornerTracks:
         """Tracks from observations [M] in any order. Those that are too short are left out."""
         _, ids, counts = np.unique(ids, return_inverse=True, return_counts=True)
         first = np.full(len(counts), frames)
@@ -102,9 +102,15 @@ class CornerTracks:
         """The frame after the last one of each of the tracks [n]."""
         return self.first[rows] + self.offsets[rows + 1] - self.offsets[rows]
 
+    def cut_at(self, starts: list[int]) -> CornerTracks:
+        """The same observations in tracks that cross none of these frames. Each :meth:`part` keeps its order."""
+        times = self.times
+        ids = self.ids * (len(starts) + 1) + np.searchsorted(starts, times, side="right")
+        return self.from_observations(ids, times, self.xy, self.frames)
+
     def backwards(self) -> CornerTracks:
         """The tracks of the video played backwards."""
-        return self.of(self.ids, self.frames - 1 - self.times, self.xy, self.frames)
+        return self.from_observations(self.ids, self.frames - 1 - self.times, self.xy, self.frames)
 
 
 def track_corners(frames: Iterable[np.ndarray], free: Iterable[np.ndarray], cuts: Container[int] = ()) -> CornerTracks:
@@ -130,7 +136,7 @@ def track_corners(frames: Iterable[np.ndarray], free: Iterable[np.ndarray], cuts
         before = frame
     times = np.repeat(np.arange(len(seen)), [len(ids) for ids, _ in seen])
     ids, xy = (np.concatenate(of) for of in zip(*seen, strict=True))
-    return CornerTracks.of(ids, times, xy, len(seen))
+    return CornerTracks.from_observations(ids, times, xy, len(seen))
 
 
 def _most(frame: np.ndarray) -> int:

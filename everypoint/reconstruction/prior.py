@@ -79,10 +79,11 @@ class PriorMaps:
     def align(self, geometry: Geometry, shot: Shot) -> Shot:
         """Replace a shot's depth in ``geometry``, and return the shot. A metric prior also gives it its scale."""
         offsets, offset = [], None
-        for t, log_depth in self._log_depths(geometry, shot):
+        for t, log_depth, gain in self._log_depths(geometry, shot):
             differences, weights = _differences(geometry, t, log_depth)
             if np.mean(weights > 0) >= MIN_KNOWN_SHARE:
-                offsets.append(offset := np.quantile(differences, 0.5, weights=weights, method="inverted_cdf"))
+                offset = np.quantile(differences, 0.5, weights=weights, method="inverted_cdf")
+                offsets.append(offset + gain)  # from the prior as it was read
             if self.exact:
                 geometry.depth[t] = np.exp(log_depth)
                 continue
@@ -97,34 +98,46 @@ class PriorMaps:
         geometry.depth[shot.frames] *= 1 if self.exact else scale
         return shot._replace(unit="metre")
 
-    def _log_depths(self, geometry: Geometry, shot: Shot) -> Iterator[tuple[int, np.ndarray]]:
-        """Each frame of a shot with the logarithm of its depth. Each key frame is scaled to continue the one before."""
+    def _log_depths(self, geometry: Geometry, shot: Shot) -> Iterator[tuple[int, np.ndarray, float]]:
+        """Each frame of a shot, the logarithm of its depth, and the logarithm of the factor that has been applied.
+
+        A network's scale flickers. So with a solved camera, each key frame is scaled to continue the one before.
+        """
         first = int(np.searchsorted(self.keys, shot.start, side="right")) - 1
-        last, before = int(np.searchsorted(self.keys, shot.stop - 1)), self._log_map(first)
+        last, before, gain = int(np.searchsorted(self.keys, shot.stop - 1)), self._log_map(first), 0.0
         if self.keys[first] == shot.start:
-            yield shot.start, before
+            yield shot.start, before, gain
         for k in range(first + 1, last + 1):
-            times, after = range(self.keys[k - 1], self.keys[k] + 1), self._log_map(k)
-            maps = [after] if self.exact else self._carried(times, before, after, ~geometry.moving[times[-1]])
-            yield from ((t, of) for t, of in zip(times[1:], maps, strict=True) if shot.start <= t < shot.stop)
-            before = maps[-1]
+            times, after, gain_before = range(self.keys[k - 1], self.keys[k] + 1), self._log_map(k), gain
+            warps = [] if self.exact else self._warps(times)
+            forwards = _chained(before, [forth for forth, _ in warps])
+            if warps and shot.verdict != "unsolved":
+                change = (forwards[-1][..., 0] - after)[~geometry.moving[times[-1]]]
+                gain = float(np.nanmedian(change)) if np.isfinite(change).any() else gain
+            before = after + gain
+            maps = [*_between(forwards, _chained(before, [back for _, back in warps[::-1]])[::-1]), before]
+            for t, log_depth, applied in zip(
+                times[1:], maps, np.linspace(gain_before, gain, len(times))[1:], strict=True
+            ):
+                if shot.start <= t < shot.stop:
+                    yield t, log_depth, applied
 
     def _log_map(self, k: int) -> np.ndarray:
         depth = self.maps[k].astype(np.float32)
         return np.log(np.where(np.isfinite(depth) & (depth > 0), depth, np.nan))
 
-    def _carried(self, times: range, before: np.ndarray, after: np.ndarray, resting: np.ndarray) -> list[np.ndarray]:
-        """The log depth of ``times[1:]``, blended from both ends by distance and by the flows' reliability."""
-        images = [resized(np.asarray(self.frames[t]), before.shape) for t in times]
-        warps = [steps(later, earlier) for earlier, later in itertools.pairwise(images)]
-        forwards = _chained(before, [forth for forth, _ in warps])
-        change = (forwards[-1][..., 0] - after)[resting]
-        after = after + (np.nanmedian(change) if np.isfinite(change).any() else 0)
-        backwards, blended = _chained(after, [back for _, back in warps[::-1]])[::-1], []
-        for k in range(1, len(warps)):
-            first, second = (len(warps) - k) * trust_in(forwards[k][..., 1:]), k * trust_in(backwards[k][..., 1:])
-            blended.append((first * forwards[k][..., 0] + second * backwards[k][..., 0]) / (first + second))
-        return [*blended, after]
+    def _warps(self, times: range) -> list[list[tuple[Warp, np.ndarray]]]:
+        """For each step from one of these frames to the next: the warp forwards and backwards, with their errors."""
+        images = [resized(np.asarray(self.frames[t]), self.maps.shape[1:]) for t in times]
+        return [steps(later, earlier) for earlier, later in itertools.pairwise(images)]
+
+
+def _between(forwards: list[np.ndarray], backwards: list[np.ndarray]) -> Iterator[np.ndarray]:
+    """The maps between two key frames, blended from both results of :func:`_chained` by distance and reliability."""
+    gap = len(forwards) - 1
+    for k in range(1, gap):
+        first, second = (gap - k) * trust_in(forwards[k][..., 1:]), k * trust_in(backwards[k][..., 1:])
+        yield (first * forwards[k][..., 0] + second * backwards[k][..., 0]) / (first + second)
 
 
 def _chained(values: np.ndarray, warps: list[tuple[Warp, np.ndarray]]) -> list[np.ndarray]:

@@ -54,7 +54,7 @@ def solve_shot(tracks: CornerTracks, focal_px: float, *, calibrated: bool) -> So
     solution = _simplest(still, turning, refined(zooming, intrinsics), starts)
     if solution.bundle and solution.focal_known and not calibrated:
         refined(solution.bundle, [FOCAL, CENTRE_X, CENTRE_Y])
-    return solution._replace(focal_known=solution.focal_known or (calibrated and solution.bundle is not None))
+    return solution._replace(focal_known=solution.focal_known or calibrated)
 
 
 def _best_starts(turning: Bundle, focals_px: list[float], intrinsics: list[int]) -> list[Bundle]:
@@ -69,14 +69,14 @@ def _best_starts(turning: Bundle, focals_px: list[float], intrinsics: list[int])
 
 def _simplest(still: Bundle, turning: Bundle, zooming: Bundle, starts: list[Bundle]) -> Solution:
     moving = starts[0]
-    if _ratio(still, moving) < CLEARLY_WORSE and _ratio(still, zooming) < CLEARLY_WORSE:
+    if _misfit_ratio(still, moving) < CLEARLY_WORSE and _misfit_ratio(still, zooming) < CLEARLY_WORSE:
         return Solution("still", still)
     if min(moving.noise_px, zooming.noise_px) > MAX_NOISE_PX:
         return Solution("unsolved", reason="too little of the picture is a rigid scene")
-    if _ratio(turning, zooming) > CLEARLY_WORSE > _ratio(zooming, moving):
+    if _misfit_ratio(turning, zooming) > CLEARLY_WORSE > _misfit_ratio(zooming, moving):
         return Solution("unsolved", reason="the camera zooms, or moves straight towards a flat scene")
     parallax_px = np.sqrt(max(turning.noise_px**2 - moving.noise_px**2, 0))
-    only_turns = _ratio(turning, moving) < CLEARLY_WORSE and parallax_px < MAX_PARALLAX_PX
+    only_turns = _misfit_ratio(turning, moving) < CLEARLY_WORSE and parallax_px < MAX_PARALLAX_PX
     if weak := _weak_frames(turning if only_turns else moving):
         return Solution("unsolved", reason=FEW_POINTS, weak_frames=weak)
     if only_turns:
@@ -99,7 +99,7 @@ def _is_focal_known(bundle: Bundle, others: list[Bundle]) -> bool:
     return agree and bundle.focal_deviation() < MAX_FOCAL_DEVIATION
 
 
-def _ratio(simple: Bundle, general: Bundle) -> float:
+def _misfit_ratio(simple: Bundle, general: Bundle) -> float:
     """How many times larger the misfits of the simple model are, as a median over the tracks that the other trusts.
 
     A moving object that the general model can explain, such as a car, thus counts only if it has most of the tracks.

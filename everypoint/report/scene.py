@@ -14,7 +14,8 @@ from everypoint.errors import ArtifactError
 from everypoint.reconstruction.result import Geometry, Shot, load_geometry
 from everypoint.report.colours import depth_colours
 
-MOST_POINTS, MOST_POSES = 4000, 400  # of the cloud in the page
+CLOUD_FRAMES, POINTS_PER_FRAME = 6, 2000
+MOST_POSES = 400
 MOST_VERDICTS = 20
 SAMPLED_FRAMES = 16  # that set the colours of a shot
 UNKNOWN = 128  # the grey of unknown depth
@@ -36,7 +37,7 @@ class Scene:
     """The geometry of one video in the page."""
 
     geometry: Geometry
-    megabytes = 0.25  # of :meth:`data`, at most
+    megabytes = 0.5  # of :meth:`data`, at most
 
     @property
     def verdicts(self) -> list[str]:
@@ -51,16 +52,26 @@ class Scene:
         moving = (shot for shot in self.geometry.shots if shot.verdict == "moves")
         return max(moving, key=lambda shot: shot.stop - shot.start, default=None)
 
-    def data(self, shot: Shot) -> Markup:
-        """The points and the cameras of a shot as JSON, which contains only numbers."""
-        geometry = self.geometry
-        rows = geometry.points_of(shot)
-        rows, step = rows[:: -(-len(rows) // MOST_POINTS) or 1], -(-(shot.stop - shot.start) // MOST_POSES)
+    def data(self, shot: Shot, frames: np.ndarray) -> Markup:
+        """A shot's cameras and a cloud from the depth of some ``frames`` as JSON, which contains only numbers."""
+        geometry, step = self.geometry, -(-(shot.stop - shot.start) // MOST_POSES)
+        times = np.linspace(shot.start, shot.stop - 1, CLOUD_FRAMES).round().astype(int).tolist()
+        points, colours = map(np.concatenate, zip(*(self._cloud(shot, t, frames[t]) for t in times), strict=True))
         height, width = geometry.frame_size
         corners = shot.camera._replace(lens=None).rays(np.array([[0, 0], [width, 0], [width, height], [0, height]]))
-        arrays = {"points": geometry.points[rows], "poses": geometry.camera_to_world[shot.frames][::step, :3]}
-        arrays |= {"colours": geometry.colours[rows], "corners": corners}
-        return Markup(json.dumps({name: values.round(4).tolist() for name, values in arrays.items()}))
+        arrays = {"points": points, "poses": geometry.camera_to_world[shot.frames][::step, :3]}
+        arrays |= {"colours": colours, "corners": corners}
+        return Markup(json.dumps({name: values.round(3).tolist() for name, values in arrays.items()}))
+
+    def _cloud(self, shot: Shot, t: int, frame: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        """The world positions [n, 3] and colours [n, 3] of some pixels of frame t that are at rest."""
+        geometry, shares = self.geometry, np.random.default_rng(t).random((POINTS_PER_FRAME, 2))
+        xy, pose = shares * geometry.frame_size[::-1], geometry.camera_to_world[t]
+        cells = t, *geometry.cells_at(xy)
+        points = (shot.camera.rays(xy) * geometry.depth[cells][:, None]) @ pose[:3, :3].T + pose[:3, 3]
+        kept = np.isfinite(points).all(1) & ~geometry.moving[cells]
+        x, y = (shares[kept] * frame.shape[1::-1]).astype(int).T
+        return points[kept], frame[y, x]
 
 
 class DepthPictures:

@@ -14,7 +14,7 @@ const showScene = (root) => {
   // Far points must not shrink the picture, so it spans the path and the nearer points.
   const cloud = points.length ? points : path;
   const ends = (axis, share, choose) => choose(quantile(cloud.map((point) => point[axis]), share), ...path.map((point) => point[axis]));
-  const [low, high] = [[0, 1, 2].map((axis) => ends(axis, 0.1, Math.min)), [0, 1, 2].map((axis) => ends(axis, 0.9, Math.max))];
+  const [low, high] = [[0, 1, 2].map((axis) => ends(axis, 0.15, Math.min)), [0, 1, 2].map((axis) => ends(axis, 0.7, Math.max))];
   const [middle, size] = [low.map((value, axis) => (value + high[axis]) / 2), distance(low, high) || 1];
   const view = { yaw: -0.4, pitch: 0.5, zoom: 1 };
 
@@ -22,7 +22,7 @@ const showScene = (root) => {
     const [x, y, z] = point.map((value, axis) => (value - middle[axis]) / size);
     const [across, along] = [x * Math.cos(view.yaw) + z * Math.sin(view.yaw), z * Math.cos(view.yaw) - x * Math.sin(view.yaw)];
     const [down, away] = [y * Math.cos(view.pitch) - along * Math.sin(view.pitch), along * Math.cos(view.pitch) + y * Math.sin(view.pitch)];
-    const scale = 1.1 * view.zoom * canvas.height;
+    const scale = 0.8 * view.zoom * canvas.height;
     return [canvas.width / 2 + scale * across, canvas.height / 2 + scale * down, away];
   };
   const draw = () => {

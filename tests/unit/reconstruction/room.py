@@ -49,7 +49,9 @@ def random_tracks(poses, *, points=120, movers=0, noise=0.1, focals=None, seed=0
     ids, times = np.indices((points, frames))
     begins = np.where(np.arange(points) % 3, 0, random.integers(0, frames - 3, points))
     kept = times >= begins[:, None]
-    return CornerTracks.of(ids[kept], times[kept], (xy + random.normal(0, noise, xy.shape))[kept], frames)
+    return CornerTracks.from_observations(
+        ids[kept], times[kept], (xy + random.normal(0, noise, xy.shape))[kept], frames
+    )
 
 
 @functools.cache

@@ -10,6 +10,7 @@ from everypoint.errors import ArtifactError, ConfigError, InputError
 from everypoint.motion.inputs.depth.prior import compute_depth, load_depth
 from everypoint.reconstruction.at_rest import with_geometry
 from everypoint.reconstruction.camera import Camera
+from everypoint.reconstruction.verdict import Solution, solve_shot
 from tests.unit.reconstruction.conftest import CARD, FRAMES
 from tests.unit.reconstruction.room import FOCAL, depth_error, path, path_error, projected, render, traced
 
@@ -125,6 +126,36 @@ def test_a_network_sees_key_frames_is_corrected_by_parallax_and_covers_what_move
     assert depth_error(geometry.depth, video.depth) < 0.03
     ratios = geometry.depth / video.depth
     assert np.median(ratios[video.card]) == pytest.approx(np.median(ratios), rel=0.15)
+
+
+@pytest.mark.slow
+def test_a_metric_network_gives_metres_to_a_camera_that_moves_forward(monkeypatch):
+    poses = path(FRAMES)
+    poses[:, 2, 3] = np.linspace(0, 1.2, FRAMES)
+    video = render(poses)
+    monkeypatch.setattr(TiltedDepth, "maps", lambda *_: video.depth[[0, 4, 9, 13]])
+    monkeypatch.setattr(TiltedDepth, "describe", lambda _: {"unit": "metre"})
+    monkeypatch.setattr(ZoeDepth, "open", lambda *_: TiltedDepth(video))
+    geometry = everypoint.reconstruct(video.frames, depth={"kind": "zoedepth"}, depth_every=5, device="cpu")
+    assert geometry.shots[0].unit == "metre"
+    assert geometry.camera_to_world[-1, 2, 3] == pytest.approx(1.2, rel=0.06)
+
+
+def test_shots_share_no_track_and_keep_a_given_focal_length(monkeypatch):
+    def weak_in_the_middle(tracks, *arguments, **options):
+        weak = Solution("unsolved", reason="weak", weak_frames=(4,))
+        return weak if tracks.frames == 9 else solve_shot(tracks, *arguments, **options)
+
+    monkeypatch.setattr("everypoint.reconstruction.cameras.solve_shot", weak_in_the_middle)
+    geometry = everypoint.reconstruct(render(path(9, turns=0, moves=0)).frames, focal=FOCAL)
+    assert [shot[:3] for shot in geometry.shots] == [(0, 4, "still"), (4, 5, "unsolved"), (5, 9, "still")]
+    assert not len(geometry.tracks.seen_in_both(3, 5))
+    assert (geometry.intrinsics[:, 0, 0] == FOCAL).all()
+
+
+def test_a_wide_lens_does_not_fold_points_back_into_the_picture():
+    camera = Camera((500, 500), (320.5, 180.5), Lens(focal=(500, 500), centre=(320, 180), distortion=(-0.2, 0, 0, 0)))
+    np.testing.assert_allclose(camera.pixels(np.array([[0.5, 0, 1], [2.2, 0, 1]])), [[558, 180.5], [np.nan, np.nan]])
 
 
 def test_a_network_gives_a_still_camera_one_scale(monkeypatch):

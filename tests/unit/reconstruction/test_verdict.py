@@ -41,7 +41,10 @@ def test_a_rigid_thing_that_passes_a_still_camera_does_not_move_the_camera():
     still = path(FRAMES, turns=0, moves=0)
     background, car = random_tracks(still), random_tracks(path(FRAMES, turns=0), points=50, seed=1)
     parts = [background.ids, car.ids + 1000], [background.times, car.times], [background.xy, car.xy]
-    assert solve_shot(CornerTracks.of(*map(np.concatenate, parts), FRAMES), 600.0, calibrated=False).verdict == "still"
+    assert (
+        solve_shot(CornerTracks.from_observations(*map(np.concatenate, parts), FRAMES), 600.0, calibrated=False).verdict
+        == "still"
+    )
 
 
 def test_a_zoom_is_no_path():
