@@ -241,7 +241,8 @@ class RayField(_InBox):
 
     def step_cost(self, size: Size) -> StepCost:
         samples, wide = self.sampler.pairs * self.sampler.points * self.field.samples, (self.nvp.hidden / 256) ** 2
-        return StepCost((18e-6 + 22e-6 * wide) * samples, 100 + 0.03 * samples * (0.25 + 0.75 * wide))
+        per_sample = max(18e-6, 183e-6 * self.nvp.layers * wide)  # the couplings take nearly all of the time
+        return StepCost(per_sample * samples, 100 + 0.03 * samples * (0.25 + 0.75 * wide))
 
     def disk(self, size: Size) -> float:
         return 10.2e6

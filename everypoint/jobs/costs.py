@@ -54,7 +54,7 @@ GPU_SPEED = {  # cores of the reference machine that one GPU replaces; not measu
 }
 # The same by kind of model, such that the published schedules take their authors' times: 8.5 hours for OmniMotion on an
 # A100, and under one hour for CaDeX++ on an RTX 2080 Ti. The slack covers OmniMotion's 13 hours on an RTX 4090.
-PUBLISHED_SPEED, PUBLISHED_SLACK = {"field": 8.5, "cadex": 7.0}, 1.55
+PUBLISHED_SPEED, PUBLISHED_SLACK = {"field": 117.0, "cadex": 7.0}, 1.55
 GPU_PAYS = 600.0  # core seconds from which a job of a fast preset waits for a GPU
 TRAINED, TRAINED_MB = 60.0, 2500  # core seconds per frame of a megapixel, and memory of a trained tracker
 MOST_SHARDS = 1024

@@ -43,6 +43,14 @@ def test_what_is_asked_for_holds_what_was_measured(cost, seconds, megabytes):
     assert estimate.megabytes < 2.5 * megabytes
 
 
+@pytest.mark.parametrize(("name", "measured"), [("omnimotion", 547e-6), ("omnimotion-lite", 345e-6)])
+def test_a_step_of_the_full_size_networks_costs_what_was_measured(name, measured):
+    """Seconds per sample of a ray, on one idle thread of the Xeon, with 4 pairs of 32 points and 8 samples."""
+    model = load_preset(name).model
+    samples = model.sampler.pairs * model.sampler.points * model.field.samples
+    assert model.step_cost(DAVIS).seconds / samples == pytest.approx(measured, rel=0.25)
+
+
 @pytest.mark.parametrize("name", preset_names())
 def test_more_frames_cost_more_in_every_stage(name, tmp_path, monkeypatch):
     preset = load_preset(name)

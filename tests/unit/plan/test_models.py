@@ -151,7 +151,7 @@ def test_jobs_are_sized_by_the_points_that_they_track(lengths):
 
 def test_hours_without_a_gpu_are_announced():
     (sentence,) = advice(needs_of("quick", "omnimotion", "omnimotion-fast"))
-    assert sentence.startswith("omnimotion needs a GPU: on a CPU its optimisation takes about 146 hours for 2 videos")
+    assert sentence.startswith("omnimotion needs a GPU: on a CPU its optimisation takes about 1999 hours for 2 videos")
     assert "omnimotion-fast takes minutes" in sentence
     assert not list(advice(needs_of("omnimotion", device="cuda")))
 
