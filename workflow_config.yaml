@@ -73,7 +73,7 @@ objects:
 geometry:
   # Run the stage geometry; `--geometry` does the same.
   enabled: false
-  # The focal length in pixels of the original frames. null: that of `measure.lens`, or estimated.
+  # The focal length in pixels of the original frames. null: estimated. `measure.lens` overrides it.
   focal: null
   # A depth network or your own depth, such as {kind: zoedepth}. null: depth from parallax alone.
   depth: null

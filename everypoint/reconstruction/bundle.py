@@ -133,8 +133,9 @@ class Bundle:
         loss, limits = self._total(rows, losses, start, stop), losses + FULL_RISE * self.noise_px**2
         band, border = self._system(problem, start, self._point_directions)
         frames, rays = slice(start if intrinsic is None else 0, stop), self._rays(rows)
-        changing = [(of, frames) for of in (self.rotations, self.translations, self.focals)]
-        saved = [(of, part, of[part].copy()) for of, part in [*changing, (self.points, rows), (self.centre, ...)]]
+        changing: list[tuple[np.ndarray, slice | np.ndarray]] = [(self.points, rows), (self.centre, slice(None))]
+        changing += [(array, frames) for array in (self.rotations, self.translations, self.focals)]
+        saved = [(array, part, array[part].copy()) for array, part in changing]
         for damping in DAMPINGS:
             self._step(start, band, border, damping, intrinsic)
             self._put_on(rows, rays)

@@ -66,8 +66,9 @@ def refined(bundle: Bundle, intrinsics: Sequence[int] = ()) -> Bundle:
     bundle.depth_prior = FINAL_DEPTH_PRIOR
     bundle.triangulate(rows, frames)
     bundle.reweight(rows, frames)
+    in_turn: Sequence[int | None] = intrinsics or (None,)
     for _ in range(MAX_STEPS if bundle.freedom.value else 0):
-        gain = sum(bundle.adjust(rows, 1, frames, intrinsic) for intrinsic in intrinsics or [None])
+        gain = sum(bundle.adjust(rows, 1, frames, intrinsic) for intrinsic in in_turn)
         bundle.reweight(rows, frames)
         if gain < CONVERGED:
             break

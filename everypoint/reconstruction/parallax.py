@@ -177,7 +177,8 @@ def _flow(image: np.ndarray, other: np.ndarray) -> np.ndarray:
 
 def _pulled(image: np.ndarray, places: np.ndarray) -> np.ndarray:
     """An image [h, w, ...] sampled bilinearly at positions [2, h, w]."""
-    return cv2.remap(image, *np.ascontiguousarray(places), cv2.INTER_LINEAR, None, cv2.BORDER_REPLICATE)
+    x, y = np.ascontiguousarray(places)
+    return cv2.remap(image, x, y, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
 
 
 def _inside(places: np.ndarray) -> np.ndarray:

@@ -153,4 +153,4 @@ def _plain(shot: Shot) -> dict[str, Any]:
 def _shot_of(plain: dict[str, Any]) -> Shot:
     camera = plain["camera"]
     lens = camera["lens"] and Lens.model_validate(camera["lens"])
-    return Shot(**plain | {"camera": Camera(tuple(camera["focal"]), tuple(camera["centre"]), lens)})
+    return Shot(**plain)._replace(camera=Camera(tuple(camera["focal"]), tuple(camera["centre"]), lens))

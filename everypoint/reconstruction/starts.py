@@ -80,9 +80,10 @@ def _two_view_depths(tracks: CornerTracks, partner: int, focal_px: float) -> np.
     if essential is None:
         return depths
     *_, inliers, points = cv2.recoverPose(essential[:3], a, b, camera, distanceThresh=1e6, mask=inliers)
-    if (inliers := inliers.ravel() > 0).any():
-        found = points[3, inliers] / points[2, inliers]
-        depths[rows[inliers]] = (found / np.median(found)).clip(*DEPTH_RANGE)
+    if len(kept := np.flatnonzero(inliers)):
+        *_, z, weight = np.asarray(points, float)[:, kept]
+        found = weight / z
+        depths[rows[kept]] = (found / np.median(found)).clip(*DEPTH_RANGE)
     return depths
 
 
