@@ -201,7 +201,7 @@ def test_a_published_preset_warns_before_it_starts(monkeypatch, caplog):
     monkeypatch.setattr(in_process, "_whole", lambda *_: sys.exit())
     with caplog.at_level(logging.WARNING), pytest.raises(KeyboardInterrupt):
         everypoint.fit(FRAMES, "omnimotion", "cpu")
-    assert "omnimotion needs a GPU: on a CPU its optimisation takes about 73 hours. omnimotion-fast" in caplog.text
+    assert "omnimotion needs a GPU: on a CPU its optimisation takes about 1000 hours. omnimotion-fast" in caplog.text
 
 
 @pytest.mark.parametrize("release", ["b5fb520", "0d68d41"])
