@@ -143,8 +143,8 @@ class WalkPreset(FlowPreset):
     )
     focus: Added[bool] = Field(
         False,
-        description="Track only the region around the points if that is small, and in long videos skip the windows in "
-        "which template alignment alone is certain. Needs `flow.kind: dis`, and `features` or `points`.",
+        description="Track only the region in which the frames change if that is small, and in long videos skip the "
+        "windows in which template alignment alone is certain. Needs `flow.kind: dis`, and `features` or `points`.",
     )
     walk: WalkOptions = WalkOptions()
     readout: ReadoutOptions = ReadoutOptions()

@@ -105,11 +105,20 @@ def stored_key_frames(tracks: LongTracks) -> KeyFrames | None:
 
 
 class LiveKeyFrames(KeyFrames):
-    """Key frames of ``images`` uint8 [T, H, W, 3], at even steps and at both ends."""
+    """Key frames of ``images`` uint8 [T, H, W, 3], at even steps and at both ends.
 
-    def __init__(self, images: np.ndarray, options: SemanticOptions, device: torch.device | str) -> None:
+    ``without_weights`` is called when key frames are needed and the default weights are not available.
+    """
+
+    def __init__(
+        self,
+        images: np.ndarray,
+        options: SemanticOptions,
+        device: torch.device | str,
+        without_weights: Callable[[], None] = lambda: None,
+    ) -> None:
         super().__init__(np.unique([*range(0, len(images), options.every), len(images) - 1]), {})
-        self.lacks_weights = False
+        self._without_weights = without_weights
         self._images = images
         self._options = options
         self._device = device
@@ -119,7 +128,7 @@ class LiveKeyFrames(KeyFrames):
         from everypoint.numerics.reproducible import AT_ONCE, side_by_side  # torch is needed for networks only
 
         if (network := open_network(self._options.weights, str(self._device))) is None:
-            self.lacks_weights = True
+            self._without_weights()
             return False
         missing = sorted(set(keys) - self.known.keys())
         if not missing:

@@ -2,18 +2,75 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import functools
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING
 
 import numpy as np
 
+from everypoint.alignment.appearance import FeatureVolume
+from everypoint.config.features import FeatureMethod
+from everypoint.config.walk import PointOptions
 from everypoint.geometry import length
 from everypoint.redetection.by_surroundings import SEARCH_EVERY_FRAMES, Redetector
 from everypoint.redetection.by_template import WIDE_SPACING_PX, recognised
 from everypoint.track_arrays import batches
 
+if TYPE_CHECKING:
+    import torch
+
+    from everypoint.features.base import FeatureBackend
+
 QUERY_FRAMES_AT_ONCE = 32  # that are encoded together
 MAX_QUERY_FRAMES = 128  # with the most queries; those of others are not compared, since each frame takes a second
 DRIFT_PX = 1.0  # between a track and its query's template; below that, the track may be the more exact
+CACHED_FRAMES = 16  # whose features are kept from one window to the next
+
+
+class SeamSearch:
+    """:func:`redetect_at_seam` for one video, with the features that it needs.
+
+    Args:
+        images: uint8 [T, H, W, 3].
+        features: in which points are compared. None: only templates are tried, unless there are ``points``.
+        device: where the networks run.
+        points: the network that compares and matches points instead of ``features``, or None.
+        open_backend: returns the network of ``features``, if the caller shares its own.
+    """
+
+    def __init__(
+        self,
+        images: np.ndarray,
+        features: FeatureMethod | None,
+        device: torch.device | str,
+        points: PointOptions | None = None,
+        open_backend: Callable[[FeatureMethod], FeatureBackend] | None = None,
+    ) -> None:
+        self._images, self._device, self._points, self._compares = images, device, points, bool(features or points)
+        backend = open_backend or functools.cache(lambda method: method.open(device))
+        self._map = functools.lru_cache(CACHED_FRAMES)(lambda t: backend(features).features(images[[t]]))  # type: ignore[arg-type]
+
+    def __call__(self, window: range, queries: np.ndarray, tracked: np.ndarray) -> np.ndarray:
+        """See :func:`redetect_at_seam`."""
+        open_redetector = functools.partial(self._redetector, window) if self._compares else None
+        return redetect_at_seam(open_redetector, self._images, window, queries, tracked)
+
+    def _redetector(self, window: range, numbers: list[int]) -> Redetector:
+        """Features are whitened by the window alone, since the other frames depend on which points are tracked."""
+        from everypoint.features.compact import whitened  # torch is needed for networks only
+
+        if (points := self._points) is not None:
+            from everypoint.flow.raft.frames import EncodedFrames
+
+            encoded = EncodedFrames(self._images[numbers], points.weights, self._device, points.resolution)
+            return Redetector.by_network(encoded, points)
+        maps, sample = (np.concatenate([self._map(t) for t in of]) for of in (numbers, searched_frames(window)))
+        return Redetector.by_correlation(FeatureVolume(whitened(maps, sample), self._images.shape[1:3]))
+
+
+def searched_frames(window: range) -> Sequence[int]:
+    """The frames of a window in which lost points are searched. Even a short shot has one."""
+    return window[SEARCH_EVERY_FRAMES // 2 :: SEARCH_EVERY_FRAMES] or [window[len(window) // 2]]
 
 
 def redetect_at_seam(
@@ -47,8 +104,7 @@ def redetect_at_seam(
     asked[rows[known]] = False
     rough = np.isin(np.arange(len(own)), rows[(xy != tracked[rows, 1:]).any(1)])  # placed by their surroundings
     entries = np.unique(tracked[asked & np.isfinite(tracked[:, 0]), 0]).astype(int)  # frames in which points come in
-    spread = window[SEARCH_EVERY_FRAMES // 2 :: SEARCH_EVERY_FRAMES] or [window[len(window) // 2]]  # of a short shot
-    searched, frames = np.array([*entries, *spread]), np.unique(own[asked])
+    searched, frames = np.array([*entries, *searched_frames(window)]), np.unique(own[asked])
     for some in (frames[of] for of in batches(len(frames), QUERY_FRAMES_AT_ONCE)):
         rows = np.flatnonzero(asked & np.isin(own, some))
         finder = open_redetector([*some.tolist(), *searched.tolist()])

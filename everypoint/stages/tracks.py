@@ -17,7 +17,7 @@ from everypoint.config.trackers import parse_preset
 from everypoint.jobs.device import prepare
 from everypoint.video.discover import Entry
 
-VERSION = 21
+VERSION = 22
 
 logger = logging.getLogger(__name__)
 

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     import torch
 
     from everypoint.config.trackers import Preset
+    from everypoint.features.key_frames import KeyFrames
     from everypoint.flow.live import LiveFlows
     from everypoint.flow.raft.frames import EncodedFrames
     from everypoint.flow.raft.maps import FeatureMaps
@@ -41,6 +42,7 @@ class TrackInputs:
     original_size: tuple[int, int] | None = None  # (H, W)
     labels: Labels | None = None  # of objects
     cuts: tuple[int, ...] = ()  # the frames with which shots begin
+    key_frames: KeyFrames | None = None  # of the semantic search; a motion model has its own
 
     def of_frames(self, frames: np.ndarray, first: int) -> TrackInputs:
         """The inputs with successive ``frames`` from the number ``first`` on, whose originals are counted from 0."""

@@ -20,18 +20,19 @@ from everypoint.artifacts.stored_dense import Dense
 from everypoint.artifacts.stored_tracks import Tracks, describe
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.cost import OVERLAP_FRAMES, WINDOW_FRAMES
+from everypoint.config.draft import DraftOptions
 from everypoint.config.semantic import MIN_SIDE_PX
-from everypoint.config.trackers import Preset
+from everypoint.config.trackers import FlowPreset, Preset, WalkPreset
 from everypoint.errors import InputError, TrainingError
 from everypoint.geometry import queries_to_index, scale_index, tracks_to_original
 from everypoint.redetection.semantic.search import without_search
 from everypoint.track_arrays import Follow, TracksWithError, cut
-from everypoint.tracking.base import TrackInputs
+from everypoint.tracking.base import TrackInputs, open_tracker
 from everypoint.tracking.corrections import correct, pin, with_queries
 from everypoint.tracking.dense import dense_tracks, followed
 from everypoint.tracking.growing import GrowingPoints
-from everypoint.tracking.preparation import Preparation
-from everypoint.video.views import window
+from everypoint.tracking.preparation import FlowPreparation, Preparation
+from everypoint.video.views import enlarged, window
 from everypoint.windows.checkpoint import Checkpoint
 from everypoint.windows.ranges import Windows, windows_of
 from everypoint.windows.tracker import WindowedTracker
@@ -84,7 +85,9 @@ class ClipTracker:
 
     @functools.cached_property
     def preparation(self) -> Preparation:
-        """Opens the trackers. Until its first use, ``preset`` may be replaced."""
+        """Opens the trackers of ``quick`` and ``best``. Until its first use, ``preset`` may be replaced."""
+        if not isinstance(self.preset, WalkPreset):
+            raise InputError(f"the preset {self.name} prepares no flows and features", cure="use quick")
         return Preparation(self._inputs, self._size, self.preset, self.device)
 
     @property
@@ -116,7 +119,8 @@ class ClipTracker:
 
         ``everypoint.host.progress.listeners`` are told how far it is.
         """
-        self.preparation.at_once = self.preparation.in_advance = True
+        if isinstance(self.preset, WalkPreset):
+            self.preparation.at_once = self.preparation.in_advance = True
         _ = self._follow
         if self.grows:
             self._windowed.prepare()
@@ -134,9 +138,11 @@ class ClipTracker:
         """
         corrections = corrections or NO_CORRECTIONS
         asked, corrected = self._to_index(queries, corrections)
-        found = self._follow(asked)
         if len(corrections.column):
-            found = correct(found, asked, corrected, self._follow, self.preparation.images, self._within)
+            excerpts = hasattr(self._inputs.model, "long_tracks")  # a model's tracks depend on the frames that it sees
+            found = correct(asked, corrected, self._follow, self._images, self._within, fixed_ranges=excerpts)
+        else:
+            found = self._follow(asked)
         positions, visible, confidence, error = found = self.in_original(TracksWithError.of(found))
         pin(found, with_queries(queries, corrections), range(len(self.frames)))
         if not np.isfinite(positions).all():
@@ -156,7 +162,8 @@ class ClipTracker:
     @without_search()
     def within(self, queries: np.ndarray, frames: range) -> TracksWithError:
         """The tracks of queries [N, 3] in some frames around them. Both are index points of the working frames."""
-        self.preparation.at_once, asked = True, queries.astype(np.float32)
+        self._expect_many_points()
+        asked = queries.astype(np.float32)
         asked[:, 1:] = scale_index(asked[:, 1:], self.meta.size, self._size)
         if self._within and len(frames) < len(self.frames):
             found = TracksWithError.of(self._within(asked, frames))
@@ -167,19 +174,19 @@ class ClipTracker:
     @property
     def _within(self) -> Callable[[np.ndarray, range], TracksWithError] | None:
         """What tracks through some frames in less time than through all, if the preset can."""
-        windows = self.preparation.streams or (self.grows and len(self._windowed.windows) > 1)
+        windows = isinstance(self.preset, DraftOptions) or (self.grows and len(self._windowed.windows) > 1)
         return self._follow_within if windows else getattr(self._follow, "within", None)
 
     def grow(self, queries: np.ndarray, corrections: Corrections = NO_CORRECTIONS) -> GrowingPoints:
         """The same tracks, window by window, for presets that compute cheap flows."""
         if not self.grows:
             raise InputError(f"the preset {self.name} cannot track in temporal windows", cure="use quick")
-        return GrowingPoints(self._windowed, self.preparation.images, *self._to_index(queries, corrections))
+        return GrowingPoints(self._windowed, self._images, *self._to_index(queries, corrections))
 
     @property
     def grows(self) -> bool:
         """Whether the preset can track window by window: it follows points along several flows, computed on the way."""
-        return self.preparation.grows
+        return isinstance(self.preset, WalkPreset) and self.preset.live_flow is not None
 
     @property
     def ends_at_cuts(self) -> bool:
@@ -223,11 +230,21 @@ class ClipTracker:
 
     def _to_index(self, queries: np.ndarray, corrections: Corrections) -> tuple[np.ndarray, Corrections]:
         """Both in index coordinates of the working frame. Many queries make the tracker prepare all at once."""
-        self.preparation.at_once |= len(queries) > FEW
+        if len(queries) > FEW:
+            self._expect_many_points()
         sizes = self.meta.original_size, self._size
         return queries_to_index(queries, *sizes), corrections._replace(
             places=queries_to_index(corrections.places, *sizes)
         )
+
+    def _expect_many_points(self) -> None:
+        if isinstance(self.preset, WalkPreset):
+            self.preparation.at_once = True
+
+    @functools.cached_property
+    def _images(self) -> np.ndarray:
+        """The frames at the size at which points are tracked."""
+        return enlarged(self._inputs.frames, self._size)
 
     @property
     def made(self) -> dict[str, Any]:
@@ -240,7 +257,7 @@ class ClipTracker:
         """Whether DINOv2 was wanted, but had no weights here or took no part in the model's fit."""
         if not self.preset.semantic_search or min(self.meta.size) < MIN_SIDE_PX:
             return False
-        return self.preparation.lacks_weights if self._inputs.model is None else self._fitted_without_search
+        return self.preparation.lacks_weights if isinstance(self.preset, WalkPreset) else self._fitted_without_search
 
     @functools.cached_property
     def _fitted_without_search(self) -> bool:
@@ -251,7 +268,17 @@ class ClipTracker:
     @functools.cached_property
     def _follow(self) -> Follow:
         """The tracker of the whole video."""
-        return self._windowed if self.grows else self.preparation.open(self.preparation.images, 0)
+        return self._windowed if self.grows else self._open(self._images, 0)
+
+    def _open(self, frames: np.ndarray, first: int) -> Follow:
+        """The tracker of the successive ``frames`` that begin with the number ``first``."""
+        if isinstance(self.preset, WalkPreset):
+            return self.preparation.open(frames, first)
+        if isinstance(self.preset, FlowPreset):
+            return FlowPreparation(self._inputs, self._size, self.preset, self.device).open(frames, first)
+        reads_on_demand = isinstance(self.preset, DraftOptions) or hasattr(self._inputs.model, "windows")
+        inputs = self._inputs.of_frames(frames if reads_on_demand else frames[:], first)
+        return open_tracker(self.preset, inputs, self.device)
 
     def _follow_within(self, queries: np.ndarray, frames: range) -> TracksWithError:
         """The tracks of queries in some frames around them, which takes less time than all."""
@@ -259,7 +286,7 @@ class ClipTracker:
             return TracksWithError.of(self._follow(queries))
         if self.grows:
             return self._windowed.within(queries, frames)
-        follow = self.preparation.open(window(self.preparation.images, frames), frames.start)
+        follow = self._open(window(self._images, frames), frames.start)
         return TracksWithError.of(follow(queries - np.float32([frames.start, 0, 0])))
 
     @functools.cached_property

@@ -78,34 +78,36 @@ def pin(found: TracksWithError, given: Corrections, frames: range) -> None:
 
 
 def correct(
-    found: TrackArrays | TracksWithError,
     queries: np.ndarray,
     corrections: Corrections,
     follow: Follow,
     images: np.ndarray,
     within: Callable[[np.ndarray, range], TrackArrays | TracksWithError] | None = None,
+    *,
+    fixed_ranges: bool = False,
 ) -> TracksWithError:
-    """Put the tracks of queries [N, 3] right.
+    """The tracks [T, N] of queries [N, 3] through their corrections.
 
     Args:
-        found: the tracks [T, N] of the queries alone.
         queries: (t, x, y) in index coordinates of the working frame.
         corrections: of these queries, in the same coordinates.
-        follow: tracks further queries.
+        follow: tracks queries through all frames. It is called once, since each call may prepare a long video again.
         images: uint8 [T, H, W, 3].
         within: the same as ``follow`` in some frames, for trackers that then take less time.
+        fixed_ranges: give ``within`` frames that depend on a place's own span alone, because its tracks depend on them.
     """
-    found, given = TracksWithError.of(found), Places(queries, corrections, len(images))
+    given = Places(queries, corrections, len(images))
     places, spans = given.places, given.spans
-    paths = {n: cut(found, range(*spans[n]), [n]) for n in given.corrected}
-    others = len(queries) + np.flatnonzero(np.diff(spans[len(queries) :]))
-    for rows in _windows(others, spans) if within else filter(len, [others]):
-        first = int(spans[rows, 0].min()) if within else 0
-        again = TracksWithError.of(
-            within(places[rows], range(first, spans[rows, 1].max())) if within else follow(places[rows])
-        )
-        paths |= {row: cut(again, range(*(spans[row] - first)), [k]) for k, row in enumerate(rows.tolist())}
-    return joined(found, given, paths, images)
+    lengths, is_query = spans[:, 1] - spans[:, 0], np.arange(len(places)) < len(queries)
+    whole = is_query | (lengths == len(images) if within else lengths > 0)
+    found, corrected = TracksWithError.of(follow(places[whole])), np.concatenate([*given.corrected.values()])
+    column = np.cumsum(whole) - 1
+    paths = {row: cut(found, range(*spans[row]), [column[row]]) for row in corrected[whole[corrected]].tolist()}
+    for rows, around in _windows(np.flatnonzero(~whole & (lengths > 0)), spans):
+        frames = range(len(images))[around] if fixed_ranges else range(spans[rows, 0].min(), spans[rows, 1].max())
+        again = TracksWithError.of(within(places[rows], frames))  # type: ignore[misc]
+        paths |= {row: cut(again, range(*(spans[row] - frames.start)), [k]) for k, row in enumerate(rows.tolist())}
+    return joined(found.columns(slice(len(queries))), given, paths, images)
 
 
 def spans_of(times: np.ndarray, frames: int) -> np.ndarray:
@@ -122,13 +124,15 @@ def spans_of(times: np.ndarray, frames: int) -> np.ndarray:
     return spans
 
 
-def _windows(rows: np.ndarray, spans: np.ndarray) -> list[np.ndarray]:
-    """Groups of places whose spans are about equally long and near each other."""
+def _windows(rows: np.ndarray, spans: np.ndarray) -> Iterator[tuple[np.ndarray, slice]]:
+    """Groups of places whose spans are about equally long and near each other, with frames that contain such spans."""
     length = np.maximum(spans[rows, 1] - spans[rows, 0], SHORT // WINDOW)
     size = 2 ** np.ceil(np.log2(length)).astype(int)
-    keys = np.column_stack([size, spans[rows, 0] // ((WINDOW - 1) * size)])
-    _, groups, sizes = np.unique(keys, axis=0, return_inverse=True, return_counts=True)
-    return np.split(rows[np.argsort(groups.ravel(), kind="stable")], sizes.cumsum())[:-1]
+    first = spans[rows, 0] - spans[rows, 0] % ((WINDOW - 1) * size)
+    keys, groups, sizes = np.unique(np.column_stack([size, first]), axis=0, return_inverse=True, return_counts=True)
+    members = np.split(rows[np.argsort(groups.ravel(), kind="stable")], sizes.cumsum())[:-1]
+    for own, (longest, start) in zip(members, keys.tolist(), strict=True):
+        yield own, slice(start, start + WINDOW * longest)
 
 
 def joined(

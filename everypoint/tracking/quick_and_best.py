@@ -13,30 +13,26 @@ from everypoint.alignment.appearance import FeatureVolume
 from everypoint.alignment.full_resolution import at_full_resolution, in_batches
 from everypoint.alignment.templates import align_templates, placed
 from everypoint.alignment.texture import surfaces_of
-from everypoint.chaining.evidence import Evidence
-from everypoint.chaining.intervals import walk_tracks
-from everypoint.chaining.learned_tracks import rate_learned_tracks
 from everypoint.confidence.flow_predictors import predictors_of, visible_above
 from everypoint.confidence.history import with_history
 from everypoint.confidence.regression import rated, weights_of
-from everypoint.config.trackers import AllTrackerPreset, ModelPreset, WalkPreset
-from everypoint.config.walk import CompanionOptions
+from everypoint.config.trackers import AllTrackerPreset, WalkPreset
 from everypoint.geometry import inside_index
-from everypoint.host.progress import Progress
+from everypoint.host import progress
 from everypoint.redetection.by_features import redetect_by_features
 from everypoint.redetection.by_surroundings import BySurroundings, Redetector
 from everypoint.redetection.loop import redetect
-from everypoint.redetection.matcher import FeatureMatcher, Matcher
+from everypoint.redetection.semantic.search import SemanticSearch
 from everypoint.track_arrays import Follow, TrackArrays, TracksWithError
 from everypoint.tracking import base
 from everypoint.tracking.base import TrackInputs, needed
-from everypoint.tracking.refinement.steps import refine_tracks
-from everypoint.tracking.refinement.support_points import Block, Later, starts
+from everypoint.tracking.flow_chains import FlowChains
 from everypoint.video.originals import started
-from everypoint.windows.ranges import windows_around
 
 if TYPE_CHECKING:
     import torch
+
+BEFORE_SEARCH = 0.4  # share of a call's time, after which lost points are searched with DINOv2
 
 
 def open_tracker(preset: WalkPreset, inputs: TrackInputs, device: torch.device | str) -> Follow:
@@ -47,14 +43,11 @@ def open_tracker(preset: WalkPreset, inputs: TrackInputs, device: torch.device |
 def redetector_of(preset: WalkPreset, inputs: TrackInputs) -> Redetector | None:
     """What finds lost points again: the network of ``preset.points``, else the correlation of ``preset.features``."""
     if preset.points is not None:
-        from everypoint.flow.raft.points import PointMatcher  # torch is needed for networks only
-
-        encoded = needed(inputs.encoded, "encoded frames")
-        return Redetector(FeatureVolume(encoded.maps, encoded.size), PointMatcher(encoded, preset.points))
+        return Redetector.by_network(needed(inputs.encoded, "encoded frames"), preset.points)
     if preset.features is None:
         return None
     looks = FeatureVolume(needed(inputs.features, "features"), (inputs.frames.shape[1], inputs.frames.shape[2]))
-    return Redetector(looks, FeatureMatcher(looks))
+    return Redetector.by_correlation(looks)
 
 
 class FlowTracker:
@@ -67,25 +60,35 @@ class FlowTracker:
         self._walk, self._inputs = FlowChains(preset, inputs, self._redetector and self._redetector.matcher), inputs
         if preset.alltracker is not None:
             self._trained = base.open_tracker(AllTrackerPreset(**preset.alltracker.model_dump()), inputs, device)
+        keys = inputs.key_frames
+        self._semantic = SemanticSearch(inputs.frames, keys, inputs.cuts, inputs.labels) if keys else None
 
     def track(self, queries: np.ndarray) -> TrackArrays | TracksWithError:
-        """Follow queries [N, 3] (t, x, y index)."""
+        """Follow queries [N, 3] (t, x, y index). Each step treats every point as if it were the only one."""
         walk, redetector, images = self._walk, self._redetector, self._inputs.frames
         aligns = self._preset.patches and redetector is not None and len(queries) > 0
-        source = self._inputs.originals if aligns else None
-        with contextlib.nullcontext() if source is None else started(source, len(images)) as originals:
+        source, share = self._inputs.originals if aligns else None, BEFORE_SEARCH if self._semantic else 1.0
+        decoding = contextlib.nullcontext() if source is None else started(source, len(images))
+        found: TrackArrays | TracksWithError
+        with decoding as originals, progress.within(0.0, share):
             direct = self._trained and TrackArrays(*self._trained(queries)[:3])
             found = walk.track(queries, direct=direct)  # flow chaining, then `refine_tracks`
-            if redetector is not None:
+            if redetector is not None:  # the search in whole frames
                 found = redetect(BySurroundings(found, queries, redetector), walk.track)
             if redetector is not None and self._preset.looks is not None:  # feature matching
                 plain, looks = surfaces_of(images, queries).plain, needed(walk.evidence.features, "features")
                 found = redetect_by_features(found, queries, looks, redetector.matcher, walk.track, plain)
-            finish = functools.partial(self._finished, replace(self._inputs, originals=originals))
-            return in_batches(finish, found, queries) if aligns else found
+            if aligns:  # templates, confidence and visibility
+                finish = functools.partial(self._finished, replace(self._inputs, originals=originals))
+                found = in_batches(finish, found, queries)
+        if self._semantic is not None:  # the search with DINOv2
+            with progress.within(share, 1.0):
+                found = self._semantic.redetect(found, queries)
+                progress.tell(1, 1)
+        return found
 
     def _finished(self, inputs: TrackInputs, found: TrackArrays, queries: np.ndarray) -> TracksWithError:
-        """The last steps, for as many points as share one decoding of the original frames."""
+        """Templates, confidence, visibility and full resolution, for the points that share one decoding."""
         images, evidence, preset = inputs.frames, self._walk.evidence, self._preset
         weights = weights_of("joined" if preset.looks else "resnet" if preset.features else "raft")
         surfaces = surfaces_of(images, queries)
@@ -96,44 +99,3 @@ class FlowTracker:
         tracks = rated(found.tracks, queries, predictors, weights, inside, visible_above(predictors))
         tracks = with_history(tracks, queries, evidence.features, weights)
         return at_full_resolution(tracks, queries, fits.warp[..., :2], inputs)
-
-
-class FlowChains:
-    """Chains the flows of one video and refines the tracks, with support points and a ``matcher`` if there are any."""
-
-    def __init__(self, preset: WalkPreset | ModelPreset, inputs: TrackInputs, matcher: Matcher | None = None) -> None:
-        self._frames, self._readout, self._matcher = len(inputs.frames), preset.readout, matcher
-        given = inputs.features, inputs.frames, inputs.rival
-        self.evidence = Evidence(needed(inputs.flows, "flows"), preset.walk, *given)
-        self.support: Later | None = None
-        if preset.readout.companions.every:
-            plain = Evidence(self.evidence.store, preset.walk.model_copy(update={"boundary_radius": 0.0}), *given)
-            self.support = Later(lambda: track_support_points(plain, len(inputs.frames), preset.readout.companions))
-            if inputs.at_once:
-                iter(self.support)
-
-    def track(
-        self, queries: np.ndarray, proposed: TrackArrays | None = None, direct: TrackArrays | None = None
-    ) -> TrackArrays:
-        """Follow queries [N, 3] (t, x, y index), given their tracks by a model or by a trained tracker, if any."""
-        learned = None if direct is None else rate_learned_tracks(direct, self.evidence)
-        found = walk_tracks(self.evidence, queries, self._frames, learned)
-        given = self.evidence, queries, self._readout, self.support, self._matcher, learned
-        return refine_tracks(found, proposed, *given)
-
-
-def track_support_points(evidence: Evidence, frames: int, options: CompanionOptions) -> list[Block]:
-    """The support points of a video of so many frames. Each is tracked in one window, so their cost is linear."""
-    queries, windows, found = starts(evidence.store, frames, options), windows_around(frames, options.span), []
-    with Progress(len(queries), "support points", unit="points") as progress:
-        for number, followed in enumerate(windows):
-            if len(own := queries[windows.at(queries[:, 0]) == number]):
-                part = evidence.between(followed.start, followed.stop)
-                moved = own - np.array([followed.start, 0, 0], np.float32)
-                walked, appearance = walk_tracks(part, moved, len(followed)), part.appearance(moved)
-                alike = np.zeros(walked.visible.shape, np.float32)
-                for t, rows in enumerate(map(np.flatnonzero, walked.visible)):
-                    alike[t, rows] = appearance.similarity(rows, walked.tracks[t, rows], t)
-                found.append(Block(followed.start, walked._replace(confidence=alike)))
-            progress.advance(len(own))
-    return found

@@ -27,6 +27,7 @@ from everypoint.windows.checkpoint import Checkpoint
 from everypoint.windows.ranges import Windows
 
 OPENING_POINTS = 3000  # per megapixel, that take as long to follow as the tracker takes to open
+MOST_OPENING = 0.75  # share of the time; even a single point may need support points and DINOv2 afterwards
 MAX_FADED_PX = 8.0  # up to which two windows mean the same point; a larger step corrects a mismatch
 
 logger = logging.getLogger(__name__)
@@ -53,7 +54,7 @@ def in_blocks(follow: Follow) -> Follow:
 def open_and_follow(open_tracker: Callable[[], Follow], queries: np.ndarray, size: tuple[int, int]) -> TracksWithError:
     """Open a tracker of frames of ``size`` (H, W), follow queries, and tell how far both are together."""
     opening = OPENING_POINTS * size[0] * size[1] / 1e6
-    opened = opening / (opening + len(queries))
+    opened = MOST_OPENING * opening / (opening + len(queries))
     with within(0.0, opened):
         follow = open_tracker()
     with within(opened, 1.0):

@@ -79,7 +79,7 @@ def test_no_files_import_each_other_in_a_circle():
 
 
 def test_models_import_no_step_of_a_tracker():
-    whole = {"base", "preparation", "quick_and_best"}  # how trackers are opened, and one that refines a model's tracks
+    whole = {"base", "flow_chains"}  # what every tracker reads, and what refines the tracks of planes
     names = [name for path in modules("everypoint/motion/") for name in imported_names(tree_of(path)).values()]
     assert {name.split(".")[2] for name in names if name.startswith("everypoint.tracking.")} <= whole
 

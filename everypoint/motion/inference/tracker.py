@@ -5,7 +5,7 @@ from __future__ import annotations
 import numpy as np
 import torch
 
-from everypoint.config.trackers import ModelPreset, WalkPreset
+from everypoint.config.trackers import ModelPreset
 from everypoint.errors import ArtifactError
 from everypoint.features.key_frames import stored_key_frames
 from everypoint.motion.files import load_model
@@ -18,11 +18,11 @@ from everypoint.motion.inputs.long_tracks.layers import with_objects
 from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel
 from everypoint.numerics.reproducible import products_in
+from everypoint.redetection.at_seam import SeamSearch
 from everypoint.redetection.semantic.search import SemanticSearch
 from everypoint.track_arrays import Follow, TrackArrays, TracksWithError, cut
 from everypoint.tracking.base import TrackInputs, needed
-from everypoint.tracking.preparation import Preparation
-from everypoint.tracking.quick_and_best import FlowChains
+from everypoint.tracking.flow_chains import FlowChains
 from everypoint.video.views import window
 from everypoint.windows.tracker import WindowedTracker
 
@@ -48,8 +48,7 @@ def _in_windows(model: WindowedModel, preset: ModelPreset, inputs: TrackInputs, 
         single = model.window([of.start for of in model.windows].index(first))
         return OneModel(single, preset, inputs.of_frames(frames[:] if preset.refine else frames, first))
 
-    features = WalkPreset(features=preset.features)
-    search = Preparation(inputs, model.frame_size, features, device).search() if preset.windows.align else None
+    search = SeamSearch(inputs.frames, preset.features, device) if preset.windows.align else None
     return WindowedTracker(inputs.frames, model.windows, open_window, search, undo_drift=True)
 
 

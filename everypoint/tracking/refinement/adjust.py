@@ -150,17 +150,20 @@ def _difference(i: np.ndarray, j: np.ndarray, frames: int) -> csr_array:
 
 
 def _conjugate_gradients(difference: csr_array, weight: np.ndarray, free: np.ndarray, target: np.ndarray) -> np.ndarray:
-    """Steps [T, N, 2] of all tracks at once: (D' W D + STAY) step = target on the free frames."""
+    """Steps [T, N, 2] of all tracks at once: (D' W D + STAY) step = target on the free frames.
+
+    Each track stops when it has converged, so that it does not depend on the others.
+    """
     diagonal = _apply(abs(difference).T, weight) + STAY  # [T, N, 1]
     step, residual = np.zeros_like(target), free * target
     scaled = residual / diagonal
     direction, energy = scaled, (residual * scaled).sum(0)  # energy [N, 2]
     enough = ENOUGH**2 * energy
     for _ in range(MOST_ITERATIONS):
-        if (energy <= enough).all():
+        if not (unsolved := energy > enough).any():
             break
         image = free * (_apply(difference.T, weight * _apply(difference, direction)) + STAY * direction)
-        along = energy / np.maximum((direction * image).sum(0), 1e-30)
+        along = unsolved * energy / np.maximum((direction * image).sum(0), 1e-30)
         step = step + along * direction
         residual = residual - along * image
         scaled = residual / diagonal

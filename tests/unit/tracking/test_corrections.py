@@ -50,7 +50,7 @@ def test_one_correction_repairs_the_frames_around_it():
     queries, truth, _ = example()
     found = slipping(queries)
     before = np.linalg.norm(found.tracks - truth, axis=-1)
-    corrected = correct(found, queries, shown(queries, truth, FRAMES - 2), slipping, images())
+    corrected = correct(queries, shown(queries, truth, FRAMES - 2), slipping, images())
     error = np.linalg.norm(corrected.tracks - truth, axis=-1)
     assert len(queries) > 5
     assert (before[-1] > 20).all()
@@ -62,7 +62,7 @@ def test_tracks_without_corrections_stay():
     queries, truth, _ = example()
     found = slipping(queries)
     one = Corrections(*(of[3:4] for of in shown(queries, truth, 9)))
-    corrected = correct(found, queries, one, slipping, images())
+    corrected = correct(queries, one, slipping, images())
     others = np.arange(len(queries)) != 3
     assert all(np.array_equal(a[:, others], b[:, others]) for a, b in zip(found, corrected[:3], strict=True))
     assert not np.array_equal(found.tracks[:, 3], corrected.tracks[:, 3])
@@ -78,7 +78,7 @@ def test_a_point_stays_hidden_until_it_is_found_again(visible, expected):
         np.full((6, 1, 2), 4, np.float32), np.array(visible, bool)[:, None], np.ones((6, 1), np.float32)
     )
     hidden = Corrections(np.array([0]), np.float32([[3, np.nan, np.nan]]), np.array([False]))
-    corrected = correct(found, queries, hidden, slipping, np.zeros((6, 9, 9, 3), np.uint8))
+    corrected = correct(queries, hidden, lambda _: found, np.zeros((6, 9, 9, 3), np.uint8))
     assert corrected.visible[:, 0].astype(int).tolist() == expected
     assert np.array_equal(corrected.tracks, found.tracks)
     assert corrected.confidence[:4, 0].tolist() == [1, 1, 1, 0]
@@ -99,7 +99,7 @@ def test_a_mark_holds_until_the_next_one(places, mark, expected):
     given = np.float32([[t, 4, 4] for t in places])
     others = np.concatenate([given[1:], np.float32([[*mark, mark[1]]])])
     corrections = Corrections(np.zeros(len(others), int), others, np.arange(len(others)) < len(others) - 1)
-    corrected = correct(standing(given[:1]), given[:1], corrections, standing, np.zeros((8, 9, 9, 3), np.uint8))
+    corrected = correct(given[:1], corrections, standing, np.zeros((8, 9, 9, 3), np.uint8))
     assert corrected.visible[:, 0].astype(int).tolist() == expected
 
 
@@ -107,11 +107,11 @@ def two_places(t: int, sure: tuple[float, float]) -> list[float]:
     """x of a point that was tracked at x = 10 from frame 0 and at x = 60 from frame t, with these confidences."""
 
     def still(queries: np.ndarray) -> TrackArrays:
-        confidence = np.full((FRAMES, 1), sure[int(queries[0, 0] == t)], np.float32)
+        confidence = np.tile(np.float32(sure)[(queries[:, 0] == t).astype(int)], (FRAMES, 1))
         return TrackArrays(np.tile(queries[:, 1:], (FRAMES, 1, 1)), confidence > 0, confidence)
 
     query, given = np.float32([[0, 10, 10]]), Corrections(np.array([0]), np.float32([[t, 60, 10]]), np.array([True]))
-    return correct(still(query), query, given, still, np.zeros_like(images())).tracks[:, 0, 0].tolist()
+    return correct(query, given, still, np.zeros_like(images())).tracks[:, 0, 0].tolist()
 
 
 def test_between_two_places_the_surer_track_counts_more_than_the_nearer():
@@ -143,7 +143,7 @@ def labelled(frames: int, times, hidden=()):
         return walking(queries, some)
 
     blank = np.zeros((frames, 9, 9, 3), np.uint8)
-    return correct(walking(places[:1], range(frames)), places[:1], corrections, None, blank, within), sum(work)
+    return correct(places[:1], corrections, lambda some: walking(some, range(frames)), blank, within), sum(work)
 
 
 def test_many_labels_give_the_frames_between_for_work_that_grows_with_the_frames_alone():
@@ -163,3 +163,32 @@ def test_labels_in_all_frames_are_not_tracked():
 def test_among_many_labels_a_point_is_hidden_until_the_next_one():
     found, _ = labelled(100, range(5, 100, 10), hidden=[2, 41, 97])
     assert np.flatnonzero(~found.visible[:, 0]).tolist() == [0, 1, 2, 41, 42, 43, 44, 97, 98, 99]
+
+
+def test_queries_and_a_few_corrections_are_tracked_in_one_call():
+    """Each call prepares all windows of a long video again."""
+    calls, places = [], np.float32([[t, t, 4] for t in (0, 100, 200)])
+
+    def follow(queries, frames=range(300)):
+        calls.append(len(queries))
+        return walking(queries, frames)
+
+    corrections = Corrections(np.zeros(2, int), places[1:], np.ones(2, bool))
+    correct(places[:1], corrections, follow, np.zeros((300, 9, 9, 3), np.uint8), follow)
+    assert calls == [3]
+
+
+def test_with_fixed_ranges_the_labels_of_another_point_change_nothing():
+    def follow(queries, frames=range(600)):  # like a model's, these tracks depend on the frames that are asked for
+        found = walking(queries, frames)
+        return found._replace(tracks=found.tracks + np.float32([0, len(frames) / 1000]))
+
+    def tracked(*labelled_times):
+        given = np.float32([[n, t, t, 4] for n, times in enumerate(labelled_times) for t in times])
+        first = np.unique(given[:, 0], return_index=True)[1]
+        others = np.delete(given, first, 0)
+        corrections = Corrections(others[:, 0].astype(int), others[:, 1:], np.ones(len(others), bool))
+        blank = np.zeros((600, 9, 9, 3), np.uint8)
+        return correct(given[first, 1:], corrections, follow, blank, follow, fixed_ranges=True).tracks[:, 0]
+
+    np.testing.assert_array_equal(tracked(range(0, 100, 10)), tracked(range(0, 100, 10), range(5, 600, 25)))

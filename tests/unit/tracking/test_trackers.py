@@ -22,7 +22,7 @@ from everypoint.motion.planes.model import PlanesModel
 from everypoint.scenes.render import render
 from everypoint.tracking.base import TrackInputs, track
 from everypoint.tracking.chain import chain_tracks
-from everypoint.tracking.quick_and_best import track_support_points
+from everypoint.tracking.flow_chains import track_support_points
 from everypoint.tracking.refinement.steps import refine_tracks
 from everypoint.tracking.refinement.support_points import Later, starts
 from tests.fakes import cotracker_weights, install_cotracker
