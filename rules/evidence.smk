@@ -130,6 +130,7 @@ use rule torch_stage as networks with:
     resources:
         **needs.of("networks"),
     params:
+        job=lambda wildcards: plan.job("long_tracks", wildcards),
         options=plan.of("long_tracks").options,
         file=plan.of("long_tracks").file,
         content=plan.of("long_tracks").content,

@@ -40,6 +40,7 @@ use rule torch_stage as optimize with:
         **needs.of("optimize"),
     params:
         annotated=plan.entry,
+        job=lambda wildcards: plan.job("optimize", wildcards),
         options=plan.of("optimize").options,
         seed=plan.run_seed,
         version=VERSIONS["optimize"],

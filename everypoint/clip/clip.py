@@ -38,7 +38,7 @@ from everypoint.live import LiveTracks, Rank, fields_of, rated_of
 from everypoint.numerics.modes import default_modes
 from everypoint.results import Dense, Geometry, Tracks
 from everypoint.track_arrays import TracksWithError
-from everypoint.tracking.base import TrackInputs
+from everypoint.track_inputs import TrackInputs
 from everypoint.tracking.clip import ClipTracker, tracked_windows
 from everypoint.tracking.corrections import with_queries
 from everypoint.tracking.growing import GrowingPoints

@@ -13,7 +13,8 @@ from everypoint.geometry import cell_centres
 from everypoint.motion.inference.readout import depth_map
 from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel, model_at
-from everypoint.tracking.base import TrackInputs, track
+from everypoint.track_inputs import TrackInputs
+from everypoint.tracking.base import track
 from everypoint.tracking.clip import ClipTracker
 from everypoint.tracking.dense import CELL
 

@@ -182,7 +182,6 @@ class ModelPreset(Preset):
     """A motion model per video, fitted to long tracks or to a table of matches, alone or refined by the flows."""
 
     tracker: Literal["model"] = "model"
-    implementation: ClassVar[str] = "everypoint.motion.inference.tracker"
 
     faster: Runtime[str] = Field("", description="The preset that a run suggests if this one would take hours.")
     source: Runtime[Literal["cotracker"] | None] = Field(
@@ -219,6 +218,12 @@ class ModelPreset(Preset):
     )
     walk: WalkOptions = WalkOptions()
     readout: ReadoutOptions = ReadoutOptions()
+
+    @property
+    def implementation(self) -> str:  # type: ignore[override]
+        """Without long tracks, stored flows refine the model's tracks."""
+        by_flows = self.refine and not self.long_tracks
+        return "everypoint.tracking.model_with_flows" if by_flows else "everypoint.motion.inference.tracker"
 
     @property
     def stored_flows(self) -> dict[str, FlowMethod]:

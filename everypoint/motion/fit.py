@@ -33,7 +33,7 @@ CHECKPOINTS = "0.1.0"  # the release that last changed what a checkpoint holds; 
 
 
 def optimize(
-    matches_path: Path,
+    data_path: Path,
     frames_folder: Path,
     preset: ModelPreset,
     out_folder: Path,
@@ -47,19 +47,19 @@ def optimize(
 ) -> None:
     """Write ``model.pt``, ``train.jsonl`` and ``events/`` into ``out_folder``, resuming a killed run if there is one.
 
-    ``matches_path`` is the file of long tracks if the preset has some, and ``name`` is the preset's. ``labels``
-    [T, h, w] of objects order the first depth of such a preset. ``start`` is a finished model to train further.
+    ``data_path`` is the file of the preset's long tracks or matches, and ``name`` is the preset's. ``labels``
+    [T, h, w] of objects order the first depth of long tracks. ``start`` is a finished model to train further.
     The snapshots of ``optimize.score_every`` are scored against ``annotations``.
 
     Raises :class:`InputError` if the video has too few matches, :class:`TrainingError` if the loss diverges.
     """
     meta = load_meta(frames_folder)
-    matches = _tracks(matches_path, meta) if preset.long_tracks else _matches(matches_path, meta.name)
-    if labels is not None and isinstance(matches, LongTracks):
-        matches = with_objects(matches, labels)
+    data = _tracks(data_path, meta) if preset.long_tracks else _matches(data_path, meta.name)
+    if labels is not None and isinstance(data, LongTracks):
+        data = with_objects(data, labels)
     fingerprint = fingerprint_of(
         {
-            "matches": sha256_of(matches_path),
+            "matches": sha256_of(data_path),  # another key would discard the checkpoints of unfinished fits
             "video": [meta.source_hash, meta.start, meta.stride, meta.frames, meta.size],
             "depth": sha256_of(depth_path) if depth_path else None,
             "model": preset.model.depends(),
@@ -75,7 +75,7 @@ def optimize(
     images = load_frames(frames_folder)
     checkpoints = Checkpoints(out_folder / "checkpoints", fingerprint)
     with products_in(preset.optimize.matmul, device):
-        trainer = prepare(matches, preset, device, seed, images, load_depth(depth_path) if depth_path else None)
+        trainer = prepare(data, preset, device, seed, images, load_depth(depth_path) if depth_path else None)
         if start:
             _start_from(start, trainer, meta)
         every = preset.optimize.score_every
@@ -130,7 +130,7 @@ def _tracks(path: Path, video: VideoMeta) -> LongTracks:
 
 
 def prepare(
-    matches: Matches | LongTracks,
+    data: Matches | LongTracks,
     preset: ModelPreset,
     device: torch.device | str,
     seed: int,
@@ -138,5 +138,5 @@ def prepare(
     depth: Prior | None = None,
 ) -> Trainer:
     """Model, sampler and optimiser of one video, ready for step 0; the arguments are those of :class:`Setup`."""
-    module = preset.model.track_training if isinstance(matches, LongTracks) else preset.model.match_training
-    return importlib.import_module(module).trainer_for(matches, Setup(preset, device, seed, images, depth))
+    module = preset.model.track_training if isinstance(data, LongTracks) else preset.model.match_training
+    return importlib.import_module(module).trainer_for(data, Setup(preset, device, seed, images, depth))

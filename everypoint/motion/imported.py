@@ -24,7 +24,7 @@ from everypoint.motion.model import VideoModel
 from everypoint.motion.omnimotion.published import PublishedPixels, PublishedRays
 from everypoint.numerics.reproducible import full_precision
 from everypoint.track_arrays import Follow, TrackArrays
-from everypoint.tracking.base import TrackInputs
+from everypoint.track_inputs import TrackInputs
 
 FORMAT = 1
 PARTS = ("deform_mlp", "feature_mlp", "color_mlp", "depth_mem", "depths", "num_imgs")

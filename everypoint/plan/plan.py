@@ -121,7 +121,6 @@ class Plan(Rules):
         ``options`` are those of each stage that never affect a result, by key or preset.
         """
         options = {stage: {key: job.runtime for key, job in jobs.items()} for stage, jobs in self.jobs.items()}
-        options["networks"] = options["long_tracks"]
         return runtime_of(self.config) | {"options": options}
 
 

@@ -5,7 +5,6 @@ The key of an intermediate result is a name and a hash of all that it depends on
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -15,7 +14,6 @@ from everypoint.artifacts.folder import fingerprint_of
 from everypoint.config.base import Method
 from everypoint.config.depth import DepthFiles
 from everypoint.config.features import ResNet
-from everypoint.config.inference import inference_options
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.video.discover import Entry
 from everypoint.video.user_files import user_file
@@ -29,9 +27,9 @@ class Job:
 
     stage: str
     key: str  # from the model on, the preset's name
-    of: Any  # the method of flow, features or depth; else the preset
+    of: Any  # the method of flow, features or depth; else the preset, which long_tracks and optimize read whole
     options: dict[str, Any]  # what the result depends on, besides its inputs and the user's file
-    runtime: dict[str, Any]  # options that never affect it
+    runtime: dict[str, Any]  # options that never affect it, for the stages that read ``options``
     inputs: Mapping[str, Job | list[Job]]  # by the stage's argument
     file: str | None = None  # the name of a user's file or folder that it reads; empty: the one beside the video
     absorbed: Job | None = None  # a job whose work this one does itself; for keys and origins it counts as an input
@@ -143,14 +141,10 @@ def _long_tracks(preset: ModelPreset) -> Job:
     }
     options |= {name: of for name, of in preset.depends().items() if name == "semantic"}  # absent at its default
     key = key_of(preset.flow.kind if preset.flow else next(iter(sources)), method_key(preset.features), options)
-    runtime: dict[str, Any] = {"sparse": {name: source.runtime() for name, source in preset.track_sources.items()}}
     flow, features = _method("flow", preset.stored_flows.get("flow")), _method("features", preset.feature_maps)
-    if isinstance(
-        preset.features, ResNet
-    ):  # the job needs its deeper stages too, so stored features would save nothing
-        runtime["resnet"] = preset.features.weights  # the key covers them
-        return Job("long_tracks", key, preset, options, runtime, _given(flow=flow), _track_file(preset), features)
-    return Job("long_tracks", key, preset, options, runtime, _given(flow=flow, features=features), _track_file(preset))
+    if isinstance(preset.features, ResNet):  # the job needs its deeper stages too, so stored features save nothing
+        return Job("long_tracks", key, preset, options, {}, _given(flow=flow), _track_file(preset), features)
+    return Job("long_tracks", key, preset, options, {}, _given(flow=flow, features=features), _track_file(preset))
 
 
 def optimize_job(name: str, preset: ModelPreset) -> Job:
@@ -159,5 +153,4 @@ def optimize_job(name: str, preset: ModelPreset) -> Job:
     options |= {"long_tracks": {"losses": preset.long_tracks.losses.depends()}} if preset.long_tracks else {}
     data = _long_tracks(preset) if preset.long_tracks else _matches(preset)
     inputs = _given(**{data.stage: data}, depth=_method("depth", preset.depth_prior))
-    runtime = preset.runtime() | {"inference": json.dumps(inference_options(preset))}  # only stored in the file
-    return Job("optimize", name, preset, options, runtime, inputs)
+    return Job("optimize", name, preset, options, {}, inputs)

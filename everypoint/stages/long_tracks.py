@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from everypoint.artifacts.flows import FlowStore
 from everypoint.artifacts.long_tracks import save_long_tracks
 from everypoint.artifacts.notes import write_source_notes
 from everypoint.artifacts.video import load_frames, load_meta
-from everypoint.config.features import ResNet
 from everypoint.config.long_tracks import MOST_FRAMES, too_long
 from everypoint.config.trackers import ModelPreset
 from everypoint.errors import InputError
 from everypoint.jobs.device import prepare
+from everypoint.stages.sequence import Job
 
 if TYPE_CHECKING:
     from everypoint.motion.inputs.sources.base import SparseVideo
@@ -25,7 +25,7 @@ VERSION = 4
 def run(
     *,
     frames: str,
-    options: Mapping[str, Any],
+    job: Job,
     seed: int,
     output: str,
     device: str,
@@ -38,12 +38,11 @@ def run(
 ) -> None:
     """Write ``long_tracks.npz``.
 
-    ``options`` are the sections ``long_tracks``, ``flow``, ``sparse`` and ``semantic`` of a preset. ``flow`` lists the
-    shards of stored flows, and ``file`` is the user's file of tracks. A ``refusal`` is why the video is too long.
-    ``options["resnet"]`` names the weights of the features if they are ResNet's, which are computed here.
-    ``networks`` is the folder of the stage networks, if that has run.
+    ``job`` holds the preset. ``flow`` lists the shards of stored flows, and ``file`` is the user's file of tracks.
+    A ``refusal`` is why the video is too long. ``networks`` is the folder of the stage networks, if that has run.
     """
-    video, preset = video_and_preset(frames, options, file, refusal)
+    preset: ModelPreset = job.of
+    video = open_video(frames, preset, file, refusal)
     place = prepare("cpu" if networks else device, threads)
 
     from everypoint.features.stored import load_features
@@ -58,14 +57,9 @@ def run(
     save_long_tracks(output, tracks)
 
 
-def video_and_preset(
-    frames: str, options: Mapping[str, Any], file: Path | None, refusal: str = ""
-) -> tuple[SparseVideo, ModelPreset]:
-    """What the arguments of :func:`run` stand for. Raises :class:`InputError` for a video that is too long."""
-    sections = dict(options)
-    if weights := sections.pop("resnet", None):
-        sections["features"] = ResNet(weights=weights)
-    folder, preset = Path(frames).parent, ModelPreset.model_validate(sections | {"refine": False})
+def open_video(frames: str, preset: ModelPreset, file: Path | None, refusal: str = "") -> SparseVideo:
+    """The stored frames with the user's file of tracks. Raises :class:`InputError` for a video that is too long."""
+    folder = Path(frames).parent
     meta = load_meta(folder)
     if refusal := refusal or preset.refusal(meta.frames):
         raise too_long(meta.name, refusal)
@@ -75,4 +69,4 @@ def video_and_preset(
 
     from everypoint.motion.inputs.sources.base import SparseVideo
 
-    return SparseVideo(load_frames(folder), meta, place=file), preset
+    return SparseVideo(load_frames(folder), meta, place=file)

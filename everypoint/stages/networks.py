@@ -2,19 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
 
 from everypoint.jobs.device import prepare
 from everypoint.stages.long_tracks import VERSION as VERSION
-from everypoint.stages.long_tracks import video_and_preset
+from everypoint.stages.long_tracks import open_video
+from everypoint.stages.sequence import Job
 
 
 def run(
     *,
     frames: str,
-    options: Mapping[str, Any],
+    job: Job,
     seed: int,
     output: str,
     device: str,
@@ -22,9 +21,9 @@ def run(
     file: Path | None = None,
 ) -> None:
     """Write the outputs of ResNet, DINOv2, RAFT and trained trackers into the folder ``output``."""
-    video, preset = video_and_preset(frames, options, file)
+    video = open_video(frames, job.of, file)
     place = prepare(device, threads)
 
     from everypoint.motion.inputs.long_tracks.networks import Networks
 
-    Networks(video, preset, seed, place).write_all(Path(output), threads)
+    Networks(video, job.of, seed, place).write_all(Path(output), threads)

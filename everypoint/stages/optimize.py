@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -12,9 +12,9 @@ from everypoint.artifacts.long_tracks import Labels
 from everypoint.artifacts.video import VideoMeta, load_meta
 from everypoint.artifacts.window_models import save_windows
 from everypoint.clip.objects import objects_in
-from everypoint.config.checking import deep_merge
-from everypoint.config.trackers import parse_preset
+from everypoint.config.trackers import ModelPreset
 from everypoint.jobs.device import prepare
+from everypoint.stages.sequence import Job
 from everypoint.video.discover import Entry
 
 VERSION = 3
@@ -22,7 +22,7 @@ VERSION = 3
 
 def run(
     *,
-    options: Mapping[str, Any],
+    job: Job,
     seed: int,
     output: str,
     device: str,
@@ -40,14 +40,16 @@ def run(
 ) -> None:
     """Write ``model.pt``, ``train.jsonl`` and TensorBoard events into the folder of ``output``.
 
-    A try that was killed goes on from its last checkpoint. It learns from ``long_tracks`` or ``matches``. ``depth`` is
-    the prior that a model starts from. With ``windows``, the folders of the stage window, their models are joined.
+    ``job`` holds the preset. A try that was killed goes on from its last checkpoint.
+    It learns from ``long_tracks`` or ``matches``. ``depth`` is the prior that a model starts from.
+    With ``windows``, the folders of the stage window, their models are joined.
     Objects come from the stage's listing ``objects``, or as ``labels``. ``start`` is a model to train further.
     ``annotated`` is the source, whose annotations score the snapshots of ``optimize.score_every``.
     """
+    chosen: ModelPreset = job.of
     if windows:
         models = [model for folder in windows for model in sorted(Path(folder).glob("*.pt"))]
-        join(models, load_meta(Path(meta).parent), options["features"], Path(output))
+        join(models, load_meta(Path(meta).parent), chosen.features and chosen.features.depends(), Path(output))
         return
 
     from everypoint.motion.fit import optimize
@@ -55,9 +57,6 @@ def run(
 
     place = prepare(device, threads=1)  # torch adds up gradients in an order that depends on the number of threads
     prior = Path(depth) if depth else None
-    training = dict(options)
-    inference = json.loads(training.pop("inference", "{}"))
-    chosen = parse_preset(deep_merge(training, inference))
     video = load_meta(Path(frames).parent)
     labels = labels or labels_in(objects, video)
     known = labels(range(video.frames)) if labels and chosen.long_tracks else None

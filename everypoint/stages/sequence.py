@@ -81,7 +81,8 @@ class Stages:
             )
             values = self._common | {name: self.made(given) for name, given in job.inputs.items()}
             values |= {"output": str(output), "statistics": str(described), "options": job.options, "start": start}
+            values |= {"job": job, "file": file, "folder": file, "preset": job.key}
             values |= {"entry": self._entry} if job.stage == "depth" else {}  # other stages would read frames from it
             place.mkdir(parents=True, exist_ok=True)
-            run(**arguments_from(values | {"file": file, "folder": file, "preset": job.key}, run, job.runtime))
+            run(**arguments_from(values, run, job.runtime))
         return [str(output)] if job.stage == "flow" else str(output)

@@ -1,59 +1,20 @@
-"""What every tracker reads and returns, and how a preset's tracker is called."""
+"""How a preset's tracker is opened and called."""
 
 from __future__ import annotations
 
 import importlib
-from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING
 
 import numpy as np
 
-from everypoint.artifacts.flows import FlowStore
-from everypoint.artifacts.long_tracks import Labels, labels_from
-from everypoint.errors import ArtifactError
 from everypoint.track_arrays import Follow, TrackArrays, TracksWithError
+from everypoint.track_inputs import TrackInputs as TrackInputs
+from everypoint.track_inputs import needed as needed
 
 if TYPE_CHECKING:
     import torch
 
     from everypoint.config.trackers import Preset
-    from everypoint.features.key_frames import KeyFrames
-    from everypoint.flow.live import LiveFlows
-    from everypoint.flow.raft.frames import EncodedFrames
-    from everypoint.flow.raft.maps import FeatureMaps
-    from everypoint.video.originals import Originals
-
-Value = TypeVar("Value")
-
-
-@dataclass(frozen=True)
-class TrackInputs:
-    """What the stages before have made of one video; None where the preset does not need it."""
-
-    frames: np.ndarray  # uint8 [T, H, W, 3]
-    flows: FlowStore | LiveFlows | None = None
-    rival: FlowStore | None = None  # flows of a second network
-    features: np.ndarray | FeatureMaps | None = None  # float16 [T, h, w, C]
-    encoded: EncodedFrames | None = None  # for presets that match points
-    model: Any = None  # the path of a file, or a motion model that is loaded
-    at_once: bool = True  # whether what only some points need is computed when the tracker opens
-    originals: Originals | None = None  # reads the frames at the video's own size, if they were shrunk
-    threads: int = 1
-    original_size: tuple[int, int] | None = None  # (H, W)
-    labels: Labels | None = None  # of objects
-    cuts: tuple[int, ...] = ()  # the frames with which shots begin
-    key_frames: KeyFrames | None = None  # of the semantic search; a motion model has its own
-
-    def of_frames(self, frames: np.ndarray, first: int) -> TrackInputs:
-        """The inputs with successive ``frames`` from the number ``first`` on, whose originals are counted from 0."""
-        read = self.originals
-        return replace(
-            self,
-            frames=frames,
-            labels=labels_from(self.labels, first),
-            cuts=tuple(cut - first for cut in self.cuts),
-            originals=read and (lambda at: read([first + t for t in at])),
-        )
 
 
 def open_tracker(preset: Preset, inputs: TrackInputs, device: torch.device | str = "cpu") -> Follow:
@@ -70,10 +31,3 @@ def track(
 ) -> TrackArrays | TracksWithError:
     """Track queries once; see :func:`open_tracker`."""
     return open_tracker(preset, inputs, device)(queries)
-
-
-def needed(value: Value | None, name: str) -> Value:
-    """``value``, or an :class:`ArtifactError` that names what is missing."""
-    if value is None:
-        raise ArtifactError(f"an input of this preset is missing, {name}", cure="run the workflow again")
-    return value

@@ -10,7 +10,7 @@ from everypoint.chaining.cycle import Flows, step
 from everypoint.config.trackers import ChainPreset
 from everypoint.geometry import inside_index
 from everypoint.track_arrays import Follow, TrackArrays, empty_tracks
-from everypoint.tracking.base import TrackInputs, needed
+from everypoint.track_inputs import TrackInputs, needed
 
 
 def open_tracker(preset: ChainPreset, inputs: TrackInputs, device: object = "cpu") -> Follow:

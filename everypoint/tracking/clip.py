@@ -27,7 +27,8 @@ from everypoint.errors import InputError, TrainingError
 from everypoint.geometry import queries_to_index, scale_index, tracks_to_original
 from everypoint.redetection.semantic.search import without_search
 from everypoint.track_arrays import Follow, TracksWithError, cut
-from everypoint.tracking.base import TrackInputs, open_tracker
+from everypoint.track_inputs import TrackInputs
+from everypoint.tracking.base import open_tracker
 from everypoint.tracking.corrections import correct, pin, with_queries
 from everypoint.tracking.dense import dense_tracks, followed
 from everypoint.tracking.growing import GrowingPoints

@@ -12,7 +12,7 @@ from everypoint.config.walk import CompanionOptions
 from everypoint.host.progress import Progress
 from everypoint.redetection.matcher import Matcher
 from everypoint.track_arrays import TrackArrays
-from everypoint.tracking.base import TrackInputs, needed
+from everypoint.track_inputs import TrackInputs, needed
 from everypoint.tracking.refinement.steps import refine_tracks
 from everypoint.tracking.refinement.support_points import Block, Later, starts
 from everypoint.windows.ranges import windows_around

@@ -24,8 +24,8 @@ from everypoint.artifacts.long_tracks import Labels
 from everypoint.config.draft import DraftOptions
 from everypoint.geometry import index_to_raster, raster_to_index
 from everypoint.track_arrays import Follow, TracksWithError
+from everypoint.track_inputs import TrackInputs
 from everypoint.tracking import draft
-from everypoint.tracking.base import TrackInputs
 from everypoint.windows.tracker import open_and_follow
 
 CERTAIN = 0.9  # confidence of template alignment

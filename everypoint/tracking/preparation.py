@@ -20,7 +20,8 @@ from everypoint.flow.pairs import plan_pairs
 from everypoint.host import progress
 from everypoint.redetection.at_seam import SeamSearch
 from everypoint.track_arrays import Follow
-from everypoint.tracking.base import TrackInputs, open_tracker
+from everypoint.track_inputs import TrackInputs
+from everypoint.tracking.base import open_tracker
 from everypoint.tracking.focus import Focused
 from everypoint.video.cuts import find_cuts
 from everypoint.video.views import enlarged

@@ -24,8 +24,8 @@ from everypoint.redetection.by_surroundings import BySurroundings, Redetector
 from everypoint.redetection.loop import redetect
 from everypoint.redetection.semantic.search import SemanticSearch
 from everypoint.track_arrays import Follow, TrackArrays, TracksWithError
+from everypoint.track_inputs import TrackInputs, needed
 from everypoint.tracking import base
-from everypoint.tracking.base import TrackInputs, needed
 from everypoint.tracking.flow_chains import FlowChains
 from everypoint.video.originals import started
 

@@ -12,7 +12,6 @@ from functools import cache
 import pytest
 
 from tests.guards import Finding, entry_points, layers, texts, writes
-from tests.guards.names import imported_names
 from tests.shared import ROOT
 
 # Files that may write without everypoint.artifacts: (file, finding) -> reason.
@@ -76,12 +75,6 @@ def test_packages_import_only_from_lower_layers():
 
 def test_no_files_import_each_other_in_a_circle():
     assert layers.circle({name: tree_of(name) for name in modules("everypoint/")}) == []
-
-
-def test_models_import_no_step_of_a_tracker():
-    whole = {"base", "flow_chains"}  # what every tracker reads, and what refines the tracks of planes
-    names = [name for path in modules("everypoint/motion/") for name in imported_names(tree_of(path)).values()]
-    assert {name.split(".")[2] for name in names if name.startswith("everypoint.tracking.")} <= whole
 
 
 def test_files_are_written_through_artifacts():
@@ -171,8 +164,8 @@ def test_reading_and_atomic_writes_are_accepted(snippet):
     ("path", "snippet", "refused"),
     [
         ("everypoint/tracking/chain.py", "from everypoint.stages import flow", True),
-        ("everypoint/tracking/chain.py", "import everypoint.evaluate.tapvid", True),  # in the same layer
-        ("everypoint/tracking/chain.py", "def f():\n    from everypoint import report", True),
+        ("everypoint/measure/plane.py", "import everypoint.evaluate.tapvid", True),  # in the same layer
+        ("everypoint/motion/fit.py", "def f():\n    from everypoint import tracking", True),
         ("everypoint/geometry.py", "from everypoint.config.options import Options", True),
         ("everypoint/artifacts/video.py", "from everypoint.video import decode", True),
         ("everypoint/artifacts/stored_tracks.py", "def f():\n    from everypoint.measure import plane", True),

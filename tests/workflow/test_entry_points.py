@@ -181,9 +181,7 @@ def test_an_entry_point_gives_the_arrays_of_the_workflow(entries, job, entry):
 
 FEW_PATCHES = {"semantic": {"cells": 100}}
 REFINED = {
-    # Without focus, because the region around a call's points depends on all of them, and is too small for DINOv2.
-    "quick": FEW_PATCHES
-    | {"focus": False, "flow": {"quality": "ultrafast"}, "readout": {"companions": {"points": 200}}},
+    "quick": FEW_PATCHES | {"flow": {"quality": "ultrafast"}, "readout": {"companions": {"points": 200}}},
     MODEL: small(MODEL, 10, features={"kind": "resnet"}, **FEW_PATCHES),
 }
 WALKER, LIMBS = walker(8, pan=3), [(0, *FOOT), (0, *HEAD)]

@@ -3,6 +3,6 @@
 the model alone, by its own visibility   readout.model_tracks             omnimotion, cadex and their variants
 with fitted confidence                   confidence.ConfidenceEstimator   omnimotion-fast, cadex-fast
 with long tracks, templates and search   fusion.RefinedModelTracker       motion-model
-with stored flows                        tracking.flow_chains.FlowChains  planes
+with stored flows                        tracking.model_with_flows        planes
 as the release that fitted the model     legacy.Refinement                files without ``calibrated``
 """

@@ -23,7 +23,7 @@ from everypoint.motion.inference.confidence import ConfidenceEstimator
 from everypoint.redetection.by_mutual_match import ByMutualMatch
 from everypoint.redetection.loop import redetect
 from everypoint.track_arrays import TracksWithError, batches, concatenate_tracks
-from everypoint.tracking.base import TrackInputs
+from everypoint.track_inputs import TrackInputs
 
 SMOOTH_FRAMES = 7  # over which predictors are averaged, so that a track does not flicker between its sources
 

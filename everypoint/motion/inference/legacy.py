@@ -19,7 +19,7 @@ from everypoint.motion.inference.readout import depths_around, map_points
 from everypoint.motion.inputs.long_tracks.consensus import consensus
 from everypoint.motion.model import VideoModel
 from everypoint.track_arrays import TrackArrays, TracksWithError
-from everypoint.tracking.base import TrackInputs
+from everypoint.track_inputs import TrackInputs
 
 NEIGHBOURS = 16  # long tracks that vote; they are corrected already, so few suffice
 MIN_EVIDENCE = 0.6  # of the consensus, from which a point is visible

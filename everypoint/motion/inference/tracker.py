@@ -1,4 +1,4 @@
-"""The tracker ``model``: tracks read out of a motion model, alone or refined."""
+"""The tracker ``model``: queries a motion model. :meth:`OneModel.__call__` lists the steps."""
 
 from __future__ import annotations
 
@@ -20,9 +20,8 @@ from everypoint.motion.windows import WindowedModel
 from everypoint.numerics.reproducible import products_in
 from everypoint.redetection.at_seam import SeamSearch
 from everypoint.redetection.semantic.search import SemanticSearch
-from everypoint.track_arrays import Follow, TrackArrays, TracksWithError, cut
-from everypoint.tracking.base import TrackInputs, needed
-from everypoint.tracking.flow_chains import FlowChains
+from everypoint.track_arrays import Follow, TrackArrays, TracksWithError
+from everypoint.track_inputs import TrackInputs, needed
 from everypoint.video.views import window
 from everypoint.windows.tracker import WindowedTracker
 
@@ -60,7 +59,7 @@ class OneModel:
     ) -> None:
         self._model, self._preset, self._inputs, self._median, tracks = model, preset, inputs, median, model.long_tracks
         self._calibrated: ConfidenceEstimator | RefinedModelTracker | None = None
-        self._refine: FlowChains | Refinement | None = None
+        self._refine: Refinement | None = None
         self._search: SemanticSearch | None = None
         if tracks is not None and model.calibrated:
             tracks = with_objects(tracks, inputs.labels(range(model.frames))) if inputs.labels else tracks
@@ -69,8 +68,8 @@ class OneModel:
             self._median = alone.median
             if preset.refine and preset.semantic and (keys := stored_key_frames(tracks)):
                 self._search = SemanticSearch(inputs.frames, keys, alone.cuts, inputs.labels)
-        elif preset.refine:
-            self._refine = FlowChains(preset, inputs) if tracks is None else Refinement(model, tracks, inputs)
+        elif tracks is not None and preset.refine:
+            self._refine = Refinement(model, tracks, inputs)
 
     def __call__(self, queries: np.ndarray) -> TrackArrays | TracksWithError:
         with products_in(self._preset.optimize.matmul, next(self._model.parameters()).device):
@@ -82,8 +81,6 @@ class OneModel:
 
     def within(self, queries: np.ndarray, frames: range) -> TrackArrays | TracksWithError:
         """The tracks of queries [N, 3] in some frames around them, which takes less time than all."""
-        if isinstance(self._refine, FlowChains):  # whose stored flows are those of the whole video
-            return cut(TracksWithError.of(self(queries)), frames, np.arange(len(queries)))
         inputs = self._inputs.of_frames(window(self._inputs.frames, frames), frames.start)
         excerpt = OneModel(Excerpt(self._model, frames), self._preset, inputs, self._median)
         return excerpt(queries - np.array([frames.start, 0, 0], np.float32))

@@ -15,7 +15,7 @@ from everypoint.tracking.draft.points import Align, Points
 
 if TYPE_CHECKING:
     from everypoint.config.draft import DraftOptions
-    from everypoint.tracking.base import TrackInputs
+    from everypoint.track_inputs import TrackInputs
 
 POINTS_AT_ONCE = 1024  # of open_tracker: each takes about 150 kB
 FEW = 16  # points that plain numpy aligns quickly enough

@@ -7,7 +7,7 @@ import torch
 
 from everypoint.config.trackers import CotrackerPreset
 from everypoint.track_arrays import Follow, TrackArrays
-from everypoint.tracking.base import TrackInputs
+from everypoint.track_inputs import TrackInputs
 from everypoint.trained.cotracker.runner import CotrackerRunner
 from everypoint.trained.point_tracks import judged
 

@@ -17,7 +17,7 @@ from everypoint.geometry import inside_index
 from everypoint.networks.reuse import reused
 from everypoint.numerics.reproducible import full_precision
 from everypoint.track_arrays import Follow, TrackArrays, empty_tracks
-from everypoint.tracking.base import TrackInputs
+from everypoint.track_inputs import TrackInputs
 from everypoint.trained.pips.driver import Features, Plan, follow, resize_points
 from everypoint.trained.pips.network import PipsInference, load_network
 

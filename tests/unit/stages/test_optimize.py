@@ -8,6 +8,7 @@ import torch
 from everypoint.artifacts.folder import sha256_of
 from everypoint.artifacts.matches import save_matches
 from everypoint.motion.training import camera
+from everypoint.plan.preset_jobs import optimize_job
 from everypoint.stages import optimize
 from tests.unit.motion.training.made import camera_matches
 from tests.unit.motion.training.test_run import small_preset, video
@@ -26,7 +27,7 @@ def test_the_model_does_not_depend_on_the_number_of_threads(tmp_path, monkeypatc
     matches = camera_matches(frames=6, gaps=(1, 2), square=(2.0, 0.0))
     save_matches(tmp_path / "matches.npz", matches)
     frames = video(tmp_path / "frames", 6, matches.size)
-    preset = small_preset(steps=6, sampler={"batch": 4096}).model_dump(mode="json")
+    preset = small_preset(steps=6, sampler={"batch": 4096})
     models = []
     for threads in (1, 2):
         output = tmp_path / str(threads) / "model.pt"
@@ -34,7 +35,7 @@ def test_the_model_does_not_depend_on_the_number_of_threads(tmp_path, monkeypatc
         optimize.run(
             matches=str(tmp_path / "matches.npz"),
             frames=str(frames / "frames.npy"),
-            options=preset,
+            job=optimize_job("small", preset),
             seed=0,
             output=str(output),
             device="cpu",

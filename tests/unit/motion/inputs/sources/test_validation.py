@@ -10,8 +10,10 @@ import pytest
 from everypoint.artifacts import events
 from everypoint.artifacts.notes import notes_of, write_source_notes
 from everypoint.artifacts.video import write_video
+from everypoint.config.trackers import ModelPreset
 from everypoint.errors import InputError
 from everypoint.motion.inputs.sources.cotracker import CotrackerSource
+from everypoint.plan.preset_jobs import optimize_job
 from everypoint.stages import long_tracks, networks, sparse
 from everypoint.trained.point_tracks import PointTracks
 from tests.unit.flow.test_agreement import moving_texture
@@ -34,16 +36,17 @@ def run(tmp_path, monkeypatch):
         group = PointTracks(xy.astype(np.float32), scores, scores), scores.astype(np.uint8)
         monkeypatch.setattr(CotrackerSource, "_groups", lambda *_: [group])
         monkeypatch.setattr(CotrackerSource, "describe", lambda _: {})
-        options = {"flow": None, "sparse": {"cotracker": {}}, "long_tracks": {}, "semantic": None}
         if stage == "sparse":
             output, options = tmp_path / "sparse/key/matches.npz", {"source": {"cotracker": {}}, "per_pair": 200}
             sparse.run(**common, options=options, output=str(output), statistics=str(output.with_name("sparse.json")))
         else:
+            preset = ModelPreset(flow=None, sparse={"cotracker": {}}, long_tracks={}, semantic=None)
+            job = optimize_job("model", preset).training_data
             stored = str(tmp_path / "networks") if stage == "networks" else None
             if stored:
-                networks.run(**common, options=options, output=stored)
+                networks.run(**common, job=job, output=stored)
             output = tmp_path / "long_tracks/key/long_tracks.npz"
-            long_tracks.run(**common, options=options, output=str(output), networks=stored)
+            long_tracks.run(**common, job=job, output=str(output), networks=stored)
         return notes_of(tmp_path)
 
     return run
