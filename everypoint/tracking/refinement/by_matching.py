@@ -4,6 +4,8 @@ Flows carry a point from frame to frame. Where they fail, at thin, fast or brief
 match compares two frames directly, however far apart they are: outwards from its query, through the frames in which a
 point is hidden, it is matched from the query's frame and from a later one that shows it. Where the match looks like the
 point, that is visible. Most hidden points are covered, so a match is tried only where something near looks alike.
+
+Support points predict a position only roughly. So a position that they have restored is matched too, starting there.
 """
 
 from __future__ import annotations
@@ -24,9 +26,15 @@ AGREE_PX = 8.0  # between two matches of a point that mean the same place
 SLOWER = 0.9  # a hidden point is expected to keep this share of its motion from frame to frame
 
 
-def redetect_by_matching(found: TrackArrays, queries: np.ndarray, matcher: Matcher, evidence: Evidence) -> TrackArrays:
-    """Tracks [T, N] of queries [N, 3] (t, x, y index) with what single matches find where the flows expect them."""
-    search = _Search(queries, matcher, evidence, evidence.appearance(queries).as_tracked(found))
+def redetect_by_matching(
+    found: TrackArrays, queries: np.ndarray, matcher: Matcher, evidence: Evidence, predicted: np.ndarray | None = None
+) -> TrackArrays:
+    """Search the occluded positions of the tracks [T, N] of queries [N, 3] (t, x, y index) near their expected places.
+
+    ``predicted``, bool [T, N], marks visible positions that a match replaces if it is more similar to the point.
+    """
+    searched = ~found.visible if predicted is None else ~found.visible | predicted
+    search = _Search(queries, matcher, evidence, evidence.appearance(queries).as_tracked(found), searched)
     return search.outwards(search.outwards(found, 1), -1)
 
 
@@ -37,6 +45,7 @@ class _Search(NamedTuple):
     matcher: Matcher
     evidence: Evidence
     appearance: Appearance
+    searched: np.ndarray  # bool [T, N]
 
     def outwards(self, found: TrackArrays, direction: int) -> TrackArrays:
         """The tracks [T, N], searched from their queries on in one direction of time."""
@@ -46,11 +55,14 @@ class _Search(NamedTuple):
         motion = np.zeros((len(own), 2), np.float32)  # px per frame
         for t in range(len(tracks))[::direction][1:]:
             before, passed = t - direction, np.flatnonzero((t - own) * direction > 0)
-            rows = passed[~visible[t, passed]]
+            rows = passed[self.searched[t, passed]]
             if len(rows):
                 expected = self._expected(tracks[before, rows], visible[before, rows], motion[rows], (before, t))
-                tracks[t, rows] = expected
-                rows, there = self._found(t, rows, expected, last, tracks)
+                tracks[t, rows] = np.where(visible[t, rows, None], tracks[t, rows], expected)
+                rows, there = self._found(t, rows, tracks[t, rows], last, tracks)
+                new, old = (self.appearance.similarity(rows, xy, t) for xy in (there, tracks[t, rows]))
+                better = ~visible[t, rows] | (new > old)
+                rows, there = rows[better], there[better]
                 tracks[t, rows], visible[t, rows], confidence[t, rows] = there, True, 0.5
             seen = visible[t, passed]
             steady = seen & visible[before, passed]

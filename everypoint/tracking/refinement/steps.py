@@ -53,7 +53,8 @@ def refine_tracks(
     if matcher is None:
         found = around.recovery(found)
     else:
-        found = redetect_by_matching(found, queries, matcher, evidence)  # matches of single points
+        predicted = (found.visible & ~walked.visible) | (found.tracks != walked.tracks).any(-1)
+        found = redetect_by_matching(found, queries, matcher, evidence, predicted)  # matches of single points
     if proposal is not None:
         found = _hiding(found, covered(found, proposal))  # the depth order of a model
     found = adjust(found, evidence, queries, options, direct, matcher)

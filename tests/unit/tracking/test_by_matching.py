@@ -45,6 +45,21 @@ def test_lost_points_are_found_again(world):
     assert np.linalg.norm(found.tracks - truth.tracks, axis=-1)[both].max() < 1.0
 
 
+def test_a_match_replaces_a_predicted_position_that_is_less_similar(world):
+    queries, truth, evidence = world
+    predicted = truth.visible & (np.arange(len(truth.visible))[:, None] != queries[:, 0])
+    rough = truth._replace(tracks=truth.tracks + np.float32(6) * predicted[..., None])
+    matcher = TrueMatches(truth.tracks, truth.visible)
+    rows = np.indices(predicted.shape)[:, predicted][::-1]
+    on_another_surface = evidence.appearance(queries).similarity(rows[0], rough.tracks[predicted], rows[1]) < 0.5
+    assert on_another_surface.sum() > 10
+    off = np.linalg.norm(
+        redetect_by_matching(rough, queries, matcher, evidence, predicted).tracks - truth.tracks, axis=-1
+    )
+    assert np.mean(off[predicted][on_another_surface] < 1.0) > 0.9
+    assert np.array_equal(rescued(world, rough, matcher).tracks, rough.tracks)
+
+
 def test_without_matches_tracks_stay_as_they_are(world):
     _, truth, _ = world
     found = rescued(world, truth, TrueMatches(truth.tracks, truth.visible, reach=0.0))
