@@ -7,11 +7,12 @@ from typing import ClassVar, Literal
 
 from pydantic import Field, PositiveInt
 
-from everypoint.config.base import Method, Weights, choice
+from everypoint.config.base import Added, Method, Weights, choice
 from everypoint.config.cost import NOTES, TORCH_MB, Cost, Size
 
 _PATCH = re.compile(r"vit(?P<kind>[sb])(?P<patch>\d+)")
 _SECONDS = {"dino-vits16": 6.0, "dino-vits8": 50.0, "dinov2-vits14": 4.0, "dinov2-vits14-reg": 4.0}  # per megapixel
+_MIN_SHRUNK_PIXELS = 640 * 360  # smaller frames take little time, and need all their cells
 
 
 class FeatureMethod(Method):
@@ -49,12 +50,23 @@ class ResNet(FeatureMethod):
     implementation: ClassVar[str] = "everypoint.features.resnet"
 
     weights: Weights = Field("resnet18", description="An asset's name or the path of a weight file.")
+    scale: Added[float] = Field(
+        1.0,
+        ge=0.5,
+        le=1,
+        description="Frames are shrunk by this factor for the network, but not below the area of 640x360 pixels.",
+    )
 
     def map_size(self, size: Size) -> tuple[int, int, int]:
-        return max(1, round(size.height / 8)), max(1, round(size.width / 8)), 128
+        scale = self._scale_for(size)
+        return max(1, round(scale * size.height / 8)), max(1, round(scale * size.width / 8)), 128
 
     def cost(self, size: Size) -> Cost:
-        return Cost(0.3 * size.frames * size.megapixels, TORCH_MB + 300 * size.megapixels, disk=self.disk(size))
+        megapixels = self._scale_for(size) ** 2 * size.megapixels
+        return Cost(0.3 * size.frames * megapixels, TORCH_MB + 300 * megapixels, disk=self.disk(size))
+
+    def _scale_for(self, size: Size) -> float:
+        return min(1.0, max(self.scale, (_MIN_SHRUNK_PIXELS / max(size.pixels, 1)) ** 0.5))
 
 
 class Vit(FeatureMethod):

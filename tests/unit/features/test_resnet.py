@@ -6,6 +6,7 @@ import timm
 import torch
 import torch.nn.functional as F
 
+from everypoint.config.cost import Size
 from everypoint.config.features import ResNet
 from everypoint.errors import AssetError
 from everypoint.features.resnet import LAYER2, ThreeStages, _image
@@ -63,3 +64,9 @@ def test_three_stages_in_bytes_contain_the_features_of_two(tmp_path, monkeypatch
     assert shares == [0.5, 1]
     np.testing.assert_allclose(found, ThreeStages(options).features(frames), atol=0.57 / 255)  # rounded, in float16
     np.testing.assert_allclose(found[..., LAYER2], options.open("cpu").features(frames), atol=0.57 / 255)
+
+
+def test_only_large_frames_are_shrunk():
+    sizes = (480, 854), (1080, 1920), (400, 700), (256, 256)
+    cells = [ResNet(scale=0.75).map_size(Size(1, *size))[:2] for size in sizes]
+    assert cells == [(45, 80), (101, 180), (45, 79), (32, 32)]
