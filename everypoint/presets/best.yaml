@@ -3,5 +3,6 @@ tracker: walk
 flow: {kind: dis, composed: 4}
 points: {flows: true}
 looks: {kind: vit, model: dinov2-vits14}
+semantic: {}
 walk: {cycle_threshold: 4.0, boundary_radius: 4.0, slip_fall: 0.3, refuse_leaps: true}
 readout: {companions: {every: 8}}
