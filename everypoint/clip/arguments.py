@@ -44,7 +44,7 @@ def asked_points(
     refill: bool | int = False,
     objects: Objects | None = None,
 ) -> Request:
-    """The points that the arguments of ``Clip.track`` mean."""
+    """Validate the arguments of ``Clip.track`` and convert them to a :class:`Request`."""
     meta = footage.meta
     if points is None:
         options = _grid_options(grid, query_frame, refill)
@@ -83,7 +83,7 @@ def _masks(footage: Footage, mask: Any) -> Masks:
 
 
 def asked_objects(meta: VideoMeta, entry: Entry | None, marks: Marks, masks: Any) -> list[Marked]:
-    """The objects that the arguments of ``Clip.segment`` mean."""
+    """Validate the arguments of ``Clip.segment`` and convert them to one entry per object."""
     from everypoint.marks.mark import Mark
     from everypoint.marks.reading import read_marks
 

@@ -62,8 +62,8 @@ DRAFT = "draft"  # the preset that answers at once
 logger = logging.getLogger(__name__)
 
 
-def _of_tracker(name: str) -> Any:
-    """A member of :class:`ClipTracker` that a clip offers as its own."""
+def _delegated(name: str) -> Any:
+    """A property that delegates to the member ``name`` of the clip's :class:`ClipTracker`."""
     return property(lambda clip: getattr(clip.tracker, name), lambda clip, value: setattr(clip.tracker, name, value))
 
 
@@ -81,20 +81,20 @@ class Clip:
         name: of the preset.
     """
 
-    frames: np.ndarray = _of_tracker("frames")
-    meta: VideoMeta = _of_tracker("meta")
-    preset: Preset = _of_tracker("preset")
-    name: str = _of_tracker("name")
-    device: Any = _of_tracker("device")
-    threads: int = _of_tracker("threads")
-    preparation: Preparation = _of_tracker("preparation")
-    ends_at_cuts: bool = _of_tracker("ends_at_cuts")
-    grows: bool = _of_tracker("grows")
-    grow: Callable[..., GrowingPoints] = _of_tracker("grow")
-    within: Callable[..., TracksWithError] = _of_tracker("within")
-    in_original: Callable[..., TracksWithError] = _of_tracker("in_original")
-    to_original: Callable[..., np.ndarray] = _of_tracker("to_original")
-    with_labels: Callable[..., ClipTracker] = _of_tracker("with_labels")
+    frames: np.ndarray = _delegated("frames")
+    meta: VideoMeta = _delegated("meta")
+    preset: Preset = _delegated("preset")
+    name: str = _delegated("name")
+    device: Any = _delegated("device")
+    threads: int = _delegated("threads")
+    preparation: Preparation = _delegated("preparation")
+    ends_at_cuts: bool = _delegated("ends_at_cuts")
+    grows: bool = _delegated("grows")
+    grow: Callable[..., GrowingPoints] = _delegated("grow")
+    within: Callable[..., TracksWithError] = _delegated("within")
+    in_original: Callable[..., TracksWithError] = _delegated("in_original")
+    to_original: Callable[..., np.ndarray] = _delegated("to_original")
+    with_labels: Callable[..., ClipTracker] = _delegated("with_labels")
 
     def __init__(
         self,
@@ -157,7 +157,7 @@ class Clip:
             unfinished=unfinished,
             keep=_windows_that_fit(frames, preset) if reuse else 0,
         )
-        self._knowing: tuple[Objects, ClipTracker] | None = None
+        self._object_tracker: tuple[Objects, ClipTracker] | None = None
 
     @classmethod
     def of(
@@ -199,7 +199,7 @@ class Clip:
 
     @functools.cached_property
     def unrefined(self) -> Clip:
-        """The clip in which the model alone answers, without a look at the frames."""
+        """The same clip without refinement, so that the model alone gives the tracks."""
         preset = cast(ModelPreset, self.preset)
         alone = {"refine": False, "windows": preset.windows.model_copy(update={"align": False})}
         return Clip.of(self.footage, self.name, preset.model_copy(update=alone), model=self.model)
@@ -259,7 +259,7 @@ class Clip:
     def answer(
         self, request: Request, objects: Objects | None = None, geometry: StoredGeometry | None = None
     ) -> Tracks:
-        """The tracks of points that have been checked: tracked, refilled, with depth, and held by their objects."""
+        """Track a validated request, refill its grid, add a model's depth, and constrain tracks to their objects."""
         tracker = self._tracker_with(objects)
         found = tracker.track(request.queries, request.ids, request.corrections)
         if request.refill:
@@ -273,16 +273,17 @@ class Clip:
         return self._finished(found, request, objects)
 
     def _tracker_with(self, objects: Objects | None) -> ClipTracker:
-        """The tracker that knows these objects. It is kept for further calls with them."""
+        """The tracker that uses the masks of these objects. The most recent one is cached."""
         if objects is None:
             return self.tracker
-        if self._knowing is None or self._knowing[0] is not objects:
-            self._knowing = objects, self.tracker.with_labels(objects.coarse)
-        return self._knowing[1]
+        if self._object_tracker is None or self._object_tracker[0] is not objects:
+            self._object_tracker = objects, self.tracker.with_labels(objects.coarse)
+        return self._object_tracker[1]
 
     def _finished(
         self, found: stored_tracks.Tracks, request: Request, objects: Objects | None, final: np.ndarray | None = None
     ) -> Tracks:
+        """Convert a tracker's result to the public :class:`Tracks`. Both ``answer`` and ``follow`` end here."""
         tracks = replace(Tracks(**vars(found)), frames=self.frames, final=final).with_roles(request.roles)
         return tracks if objects is None else objects.hold(tracks)
 
@@ -361,7 +362,7 @@ class Clip:
 
     @default_modes()
     def carry(self, given: Annotations, options: PaintOptions, objects: Objects | None = None) -> Propagated:
-        """Propagate images that have been read and checked."""
+        """Propagate images that have been read and validated."""
         from everypoint.propagate.result import Propagated, propagate
 
         if given.layers:
@@ -411,9 +412,9 @@ class Clip:
     def grown(
         self, draft: stored_tracks.Tracks, growing: GrowingPoints, corrections: Corrections
     ) -> Iterator[tuple[stored_tracks.Tracks, np.ndarray]]:
-        """Tracks after every part that has grown, and in which frames [T] all of them are final.
+        """Yield the tracks after each temporal window, with the frames, bool [T], in which all are final.
 
-        Where nothing has grown yet, they are those of ``draft``.
+        Frames that have not been tracked yet keep the tracks of ``draft``.
         """
         look, frames = int(draft.queries[0, 0]), range(len(self.frames))
         live = LiveTracks(draft.visible.shape, with_queries(draft.queries, corrections))
@@ -443,7 +444,7 @@ class Clip:
 
 
 def _windows_that_fit(frames: np.ndarray, preset: Preset) -> int:
-    """How many windows of a long video can be held in memory, so that further calls there take seconds."""
+    """How many temporal windows of a long video can be cached in the free memory."""
     windows = tracked_windows(len(frames))
     one = costs.tracks(Size(max(map(len, windows)), *frames.shape[1:3]), preset, costs.POINTS_AT_ONCE)
     return min(len(windows), int(free_memory() / (1e6 * one.megabytes)))

@@ -1,4 +1,4 @@
-"""What a model alone answers for every pixel of a frame: tracks, and depth."""
+"""Dense inference: the tracks and depth of every pixel of a frame, from a model without refinement."""
 
 from __future__ import annotations
 

@@ -16,7 +16,7 @@ from everypoint.video.discover import Entry
 
 @dataclass(frozen=True, eq=False)
 class Footage:
-    """A video before any preset has looked at it.
+    """A decoded video, independent of any preset.
 
     Attributes:
         frames: uint8 [T, H, W, 3] RGB at working size. Those of a long video are decoded on demand.
@@ -40,11 +40,11 @@ class Footage:
         return self.source if isinstance(self.source, Entry) else None
 
     def with_options(self, **sections: Any) -> Footage:
-        """The same with other values, which have been checked, for these keys of the configuration."""
+        """A copy with these keys of the configuration replaced. The values must be validated already."""
         return replace(self, config=self.config.model_copy(update=sections))
 
     def on(self, device: str) -> Footage:
-        """The same on a device; ``auto`` keeps the one in force."""
+        """A copy for another device; ``auto`` keeps the configured one."""
         return self if device == "auto" else self.with_options(device=device)
 
     def originals(self) -> Any:
@@ -59,5 +59,5 @@ class Footage:
         return LazyFrames(self.source, replace(meta, height=meta.original_height, width=meta.original_width))
 
     def original_frames(self) -> Iterator[np.ndarray]:
-        """The same frames one by one."""
+        """Iterate over the frames of :meth:`originals`."""
         return map(np.ascontiguousarray, self.originals())

@@ -53,7 +53,7 @@ def marked_objects(
 
 
 def objects_in(listing: str | None, meta: VideoMeta) -> Objects | None:
-    """The result of the stage objects, for a job that may have ``objects.json`` among its inputs."""
+    """Load the objects that ``objects.json`` lists; None if the job has no such input."""
     if not listing:
         return None
     from everypoint.segmentation.stored import load_objects
@@ -74,7 +74,7 @@ def masks_of_run(footage: Footage) -> list[Path]:
 
 
 def segmented(footage: Footage, marked: Sequence[Marked], folder: Path | None = None) -> Objects:
-    """The masks of objects. Those of the run and in ``folder`` are not computed again, and new ones are kept there."""
+    """Segment the marked objects. ``folder`` caches their masks, and those of the run are reused too."""
     from everypoint.segmentation.segment import segment
 
     found = segment(network_for(footage), footage.frames, footage.meta, marked, folder, masks_of_run(footage))
@@ -82,7 +82,7 @@ def segmented(footage: Footage, marked: Sequence[Marked], folder: Path | None = 
 
 
 def with_source(objects: Objects, footage: Footage) -> Objects:
-    """The same objects with their video, which mattes and files need."""
+    """Attach the video to objects, which need it for mattes and exports."""
     return replace(objects, source=footage.entry or footage.originals())
 
 
@@ -115,7 +115,7 @@ def segmented_masks(
 
 
 def checked_objects(objects: Objects | None, footage: Footage) -> Objects | None:
-    """Objects, unless they were segmented in another video or in other frames of it."""
+    """Return the objects; raises :class:`InputError` if they belong to another video or to other frames."""
     used = operator.attrgetter("frames", "start", "stride", "original_size")
     if objects is not None and (used(objects.meta) != used(footage.meta) or not _same_pictures(objects, footage)):
         cure = "segment the same video, with the same start, stride and max_frames"

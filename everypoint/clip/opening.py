@@ -36,7 +36,7 @@ logger = logging.getLogger(__name__)
 
 
 def options_in_force(video: Video | None) -> Config:
-    """Those of the run for a video's folder of results, else the defaults. A GPU is used only where there is one."""
+    """The run's configuration for a folder of results, else the defaults. The device falls back to the CPU."""
     if not is_results(video):
         return Config.model_validate({})
     folder = Path(os.path.abspath(cast(str, video)))
@@ -55,7 +55,7 @@ def preset_in_force(video: Video, name: str, changes: Mapping[str, Any] | None, 
 
 
 def open_footage(video: Video | Entry, fps: float, frames: Mapping[str, Any], caller: str, preset: Preset) -> Footage:
-    """Read a file, a folder of images, a video's results or an array, in the way that suits a preset.
+    """Read a file, a folder of images, a video's results or an array, in memory or lazily, as the preset needs.
 
     ``frames`` has options of that section, ``fps`` is the rate of an array, and messages name the ``caller``.
     """
@@ -83,7 +83,7 @@ def open_footage(video: Video | Entry, fps: float, frames: Mapping[str, Any], ca
 
 
 def _read(entry: Entry, options: FramesOptions, preset: Preset) -> tuple[Any, VideoMeta]:
-    """A long video stays in its file, unless the preset needs all frames at once."""
+    """Decode a video. A long one is decoded lazily, unless the preset needs all frames in memory."""
     from everypoint.jobs.costs import reads_windows
     from everypoint.video.decode import read_frames
     from everypoint.video.lazy import open_video
@@ -107,7 +107,7 @@ def checked_frames(video: Any) -> np.ndarray:
 
 
 def open_results(folder: Path) -> Footage:
-    """A video as the run has seen it. Only a long one needs its source."""
+    """Open the frames that a run has stored. A long video is decoded from its source instead."""
     entry = source_of(folder.name, sources_in(folder.parent))
     meta = load_meta(folder / "frames")
     if stored_with_meta(folder / "frames"):
@@ -118,7 +118,7 @@ def open_results(folder: Path) -> Footage:
 
 
 def of_results(folder: Path, frames: Any, meta: VideoMeta, entry: Entry | None) -> Footage:
-    """The same with frames that are open already."""
+    """Build the footage of a folder of results from frames that are already open."""
     config = options_in_force(folder)
     return Footage(frames, _completed(meta, frames, entry), entry, was_resized(config, meta.name), config, folder)
 
@@ -149,7 +149,7 @@ def frames_for(meta: str, frames: str | None, entry: Entry | None) -> np.ndarray
 
 
 def _completed(meta: VideoMeta, frames: Any, entry: Entry | None) -> VideoMeta:
-    """A description with what an earlier release has left out. Its file stays, for the sake of the video's models."""
+    """Fill in the metadata that older files lack. The file is not rewritten, which would invalidate its models."""
     if meta.assumed_rate is not None:
         return meta
     from everypoint.video.bars import picture_of
@@ -168,5 +168,5 @@ def frames_options(meta: VideoMeta, *, resized: bool = False) -> dict[str, Any]:
 
 
 def changed(frames: Mapping[str, Any]) -> dict[str, Any]:
-    """Those options of frames that differ from the defaults."""
+    """The frame options that differ from the defaults."""
     return {key: value for key, value in frames.items() if value != getattr(DEFAULTS, key, ...)}
