@@ -66,7 +66,7 @@ class Redetector(NamedTuple):
         size, own, xy = self.features.size, queries[:, 0].astype(int), queries[:, 1:]
         appearance = Appearance(self.features, queries)
         best, found = np.full(len(queries), MIN_COSINE), np.full((len(queries), 3), np.nan, np.float32)
-        for t in np.flatnonzero(asked.any(1)):
+        for t in np.flatnonzero(asked.any(1)).tolist():
             for i in np.unique(own[asked[t]]):
                 rows = np.flatnonzero(asked[t] & (own == i))
                 there = self._with_surroundings(i, t, xy[rows])
