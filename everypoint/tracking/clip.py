@@ -22,7 +22,7 @@ from everypoint.artifacts.video import VideoMeta
 from everypoint.config.cost import OVERLAP_FRAMES, WINDOW_FRAMES
 from everypoint.config.draft import DraftOptions
 from everypoint.config.semantic import MIN_SIDE_PX
-from everypoint.config.trackers import FlowPreset, Preset, WalkPreset
+from everypoint.config.trackers import FlowPreset, ModelPreset, Preset, WalkPreset
 from everypoint.errors import InputError, TrainingError
 from everypoint.geometry import queries_to_index, scale_index, tracks_to_original
 from everypoint.redetection.semantic.search import without_search
@@ -140,7 +140,7 @@ class ClipTracker:
         corrections = corrections or NO_CORRECTIONS
         asked, corrected = self._to_index(queries, corrections)
         if len(corrections.column):
-            excerpts = hasattr(self._inputs.model, "long_tracks")  # a model's tracks depend on the frames that it sees
+            excerpts = isinstance(self.preset, ModelPreset)  # a model's tracks depend on the frames that it sees
             found = correct(asked, corrected, self._follow, self._images, self._within, fixed_ranges=excerpts)
         else:
             found = self._follow(asked)

@@ -234,11 +234,15 @@ def blended(paths: TracksWithError, chosen: np.ndarray, away: np.ndarray) -> Tra
 
 
 def _prices(paths: TracksWithError, places: np.ndarray) -> np.ndarray:
-    """The price of each path in every frame, float64 [T, K], but for its appearance and its distance in time."""
+    """The cost of each path in every frame, float64 [T, K], without the terms for appearance and distance in time.
+
+    A path pays for low confidence, for missing a place that the user gave, and for each frame beyond a far miss.
+    """
     own = places[:, 0].astype(int)
     price = DOUBT * (1 - paths.confidence.astype(np.float64))
     for t, place in zip(own, places, strict=True):
         off = np.linalg.norm(paths.tracks[t] - place[1:], axis=-1)
         price[t] += WRONG * (off > AGREE)
-        price += ASTRAY * ((off > FAR) & ((np.arange(len(price))[:, None] - t) * (t - own) > 0))
+        beyond_place = (np.arange(len(price))[:, None] - t) * (t - own) > 0  # seen from each path's own frame
+        price += ASTRAY * ((off > FAR) & beyond_place)
     return price

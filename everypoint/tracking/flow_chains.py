@@ -27,10 +27,11 @@ class FlowChains:
         self.evidence = Evidence(needed(inputs.flows, "flows"), preset.walk, *given)
         self.support: Later | None = None
         if preset.readout.companions.every:
-            plain = Evidence(self.evidence.store, preset.walk.model_copy(update={"boundary_radius": 0.0}), *given)
-            self.support = Later(lambda: track_support_points(plain, len(inputs.frames), preset.readout.companions))
+            without_boundary_check = preset.walk.model_copy(update={"boundary_radius": 0.0})
+            cheaper = Evidence(self.evidence.store, without_boundary_check, *given)
+            self.support = Later(lambda: track_support_points(cheaper, len(inputs.frames), preset.readout.companions))
             if inputs.at_once:
-                iter(self.support)
+                self.support.compute_now()
 
     def track(
         self, queries: np.ndarray, proposed: TrackArrays | None = None, direct: TrackArrays | None = None

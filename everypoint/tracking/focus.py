@@ -71,8 +71,8 @@ class Changes(NamedTuple):
     region: Region  # the bounding box of all that changes clearly; empty if nothing does
     faint: np.ndarray  # bool [h, w], the cells near a change that is above the noise, and large for their contrast
 
-    def faint_at(self, xy: np.ndarray, sides: np.ndarray) -> np.ndarray:
-        """Whether index points [N, 2] of a frame with the ``sides`` (W, H) are on such cells, bool [N]."""
+    def near_faint_change(self, xy: np.ndarray, sides: np.ndarray) -> np.ndarray:
+        """Whether index points [N, 2] of a frame with the ``sides`` (W, H) lie on a cell of ``faint``, bool [N]."""
         cells = np.array(self.faint.shape[::-1])
         x, y = (index_to_raster(xy) * cells / sides).astype(int).clip(0, cells - 1).T
         return self.faint[y, x]
@@ -130,7 +130,7 @@ class Focused:
         if left.any() and (changes := self._changes) is not None:
             inside = left & changes.region.grown(MARGIN_PX / 2, self._sides).contains(queries[:, 1:])
             outside = left & ~inside
-            resting = outside & ~changes.faint_at(queries[:, 1:], self._sides)
+            resting = outside & ~changes.near_faint_change(queries[:, 1:], self._sides)
             found.visible[:, resting], found.confidence[:, resting] = True, CERTAIN
             found.error[:, resting], left[resting] = RESTING_ERROR_PX, False
             if not self._skip:

@@ -67,7 +67,10 @@ class GrowingPoints:
         return 0 if self._given.corrected and self._joined != self._common(within) else None
 
     def windows_left(self, within: range) -> int:
-        """How many windows must still be tracked."""
+        """An estimate of how many windows must still be prepared, for the progress bar.
+
+        Groups that all span the whole video share their windows. Otherwise each group counts for itself.
+        """
         left = [len(set(self._needed(group, within)).difference(group.done)) for group in self._groups]
         return sum(left) if any(len(of.reach) < len(self._images) for of in self._groups) else max(left, default=0)
 

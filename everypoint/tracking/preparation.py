@@ -51,12 +51,13 @@ class FlowPreparation:
         self._stored, self._preset, self._device = inputs, preset, device
         self.images = enlarged(inputs.frames, size)
         self.kept_flows: KeptFlows | None = None  # where flows are kept for the next time
+        self.cut_threshold: float | None = None  # by which each window finds its cuts, if the video's are unknown
         self._opened: weakref.WeakKeyDictionary[LiveFlows, int] = weakref.WeakKeyDictionary()  # first frames of windows
         self._flows, self._ready = 0.55, 0.91  # of the time until points are followed
 
     def open(self, frames: np.ndarray, first: int) -> Follow:
         """The tracker of the successive ``frames`` of ``images`` that begin with the number ``first``."""
-        return in_blocks(self._open_whole(self._inputs_of(frames, first), first))
+        return self._open_uncropped(self._inputs_of(frames, first), first)
 
     @functools.cached_property
     def whole(self) -> TrackInputs:
@@ -65,13 +66,19 @@ class FlowPreparation:
 
     @functools.cached_property
     def _all(self) -> TrackInputs:
-        return self._stored.of_frames(self.images[:], 0)
+        return self._with_cuts(self._stored.of_frames(self.images[:], 0))
 
     def _inputs_of(self, frames: np.ndarray, first: int) -> TrackInputs:
-        return self._stored.of_frames(frames, first) if len(frames) < len(self.images) else self._all
+        return self._with_cuts(self._stored.of_frames(frames, first)) if len(frames) < len(self.images) else self._all
 
-    def _open_whole(self, inputs: TrackInputs, first: int) -> Follow:
-        """The tracker of whole frames, as opposed to a region."""
+    def _with_cuts(self, inputs: TrackInputs) -> TrackInputs:
+        """The inputs of uncropped frames, with their cuts if these have yet to be found."""
+        if self.cut_threshold is None:
+            return inputs
+        return replace(inputs, cuts=tuple(find_cuts(inputs.frames, self.cut_threshold)))
+
+    def _open_uncropped(self, inputs: TrackInputs, first: int) -> Follow:
+        """Prepare all frames or a temporal window without cropping them to a region, and open their tracker."""
         prepared = self._prepared(inputs, first) if len(inputs.frames) < len(self.images) else self.whole
         with progress.within(self._ready, 1.0):
             return open_tracker(self._preset, prepared, self._device)
@@ -120,7 +127,6 @@ class Preparation(FlowPreparation):
     ) -> None:
         super().__init__(inputs, size, preset, device)
         self.focuses = bool(preset.live_flow and preset.focus and (preset.features or preset.points))  # regions
-        self.cut_threshold: float | None = None  # by which each window finds its cuts, if the video's are unknown
         self.lacks_weights = False  # whether lost points could not be searched with DINOv2
         self.in_advance = False  # whether a window is prepared when it opens, and not when a point needs it
         self.at_once = False  # whether what only some points need is computed before the first of them is followed
@@ -130,10 +136,10 @@ class Preparation(FlowPreparation):
 
     def open(self, frames: np.ndarray, first: int) -> Follow:
         if not self.focuses:
-            return super().open(frames, first)
+            return in_blocks(super().open(frames, first))
         inputs = self._inputs_of(frames, first)
-        whole = functools.partial(self._open_whole, inputs, first)
-        focused = Focused(inputs, self._open_region, whole, skip=len(frames) < len(self.images))
+        uncropped = functools.partial(self._open_uncropped, inputs, first)
+        focused = Focused(inputs, self._open_region, uncropped, skip=len(frames) < len(self.images))
         if self.in_advance:
             focused.prepare()
         return focused
@@ -151,7 +157,7 @@ class Preparation(FlowPreparation):
 
     def _prepared(self, inputs: TrackInputs, first: int | None = None) -> TrackInputs:
         """The inputs with flows, features and key frames."""
-        inputs = replace(inputs, frames=inputs.frames[:], at_once=self.at_once and first is not None)
+        inputs = replace(inputs, frames=inputs.frames[:], at_once=self.at_once)
         inputs = super()._prepared(self._encoded(inputs), first)
         with progress.within(self._flows, self._ready):
             features = self._features(inputs)
@@ -175,7 +181,10 @@ class Preparation(FlowPreparation):
         return ComposedRaft(inputs.encoded, points.iterations)
 
     def _features(self, inputs: TrackInputs) -> np.ndarray | None:
-        """Those of ``features``, else of ``points``, joined with those of ``looks``."""
+        """The appearance features of ``preset.features``, or else of RAFT's encoder, joined with ``preset.looks``.
+
+        Returns None if there are none, or if RAFT's are the only ones and are encoded on demand.
+        """
         own, looks = inputs.features, self._preset.looks
         with progress.within(0.0, 0.3 if looks else 1.0):
             if self._preset.features is not None:
@@ -201,8 +210,7 @@ class Preparation(FlowPreparation):
         if (options := self._preset.semantic_search) is None or min(self._stored.frames.shape[1:3]) < MIN_SIDE_PX:
             return inputs
         keys = LiveKeyFrames(inputs.frames, options, self._device, self._note_missing_weights)
-        cuts = inputs.cuts if self.cut_threshold is None else tuple(find_cuts(inputs.frames, self.cut_threshold))
-        return replace(inputs, key_frames=keys, cuts=cuts)
+        return replace(inputs, key_frames=keys)
 
     def _note_missing_weights(self) -> None:
         self.lacks_weights = True

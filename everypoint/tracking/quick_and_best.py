@@ -79,7 +79,7 @@ class FlowTracker:
                 plain, looks = surfaces_of(images, queries).plain, needed(walk.evidence.features, "features")
                 found = redetect_by_features(found, queries, looks, redetector.matcher, walk.track, plain)
             if aligns:  # templates, confidence and visibility
-                finish = functools.partial(self._finished, replace(self._inputs, originals=originals))
+                finish = functools.partial(self._align_and_rate, replace(self._inputs, originals=originals))
                 found = in_batches(finish, found, queries)
         if self._semantic is not None:  # the search with DINOv2
             with progress.within(share, 1.0):
@@ -87,14 +87,14 @@ class FlowTracker:
                 progress.tell(1, 1)
         return found
 
-    def _finished(self, inputs: TrackInputs, found: TrackArrays, queries: np.ndarray) -> TracksWithError:
-        """Templates, confidence, visibility and full resolution, for the points that share one decoding."""
+    def _align_and_rate(self, inputs: TrackInputs, found: TrackArrays, queries: np.ndarray) -> TracksWithError:
+        """Align one batch with its templates, rate its confidence and visibility, and refine it at full resolution."""
         images, evidence, preset = inputs.frames, self._walk.evidence, self._preset
         weights = weights_of("joined" if preset.looks else "resnet" if preset.features else "raft")
         surfaces = surfaces_of(images, queries)
         fits = align_templates(images, queries, found.tracks, inputs.threads)
-        found, won = placed(fits, found, images, evidence.appearance(queries), surfaces)
-        predictors = predictors_of(found, queries, images, evidence, fits, won, surfaces.line)
+        found, by_template = placed(fits, found, images, evidence.appearance(queries), surfaces)
+        predictors = predictors_of(found, queries, images, evidence, fits, by_template, surfaces.line)
         inside = inside_index(found.tracks, *evidence.size)
         tracks = rated(found.tracks, queries, predictors, weights, inside, visible_above(predictors))
         tracks = with_history(tracks, queries, evidence.features, weights)

@@ -42,6 +42,10 @@ class Later(Iterable[Block]):
     def __iter__(self) -> Iterator[Block]:
         return iter(self._blocks())
 
+    def compute_now(self) -> None:
+        """Make the blocks before anything reads them."""
+        self._blocks()
+
 
 def starts(store: Flows, frames: int, options: CompanionOptions) -> np.ndarray:
     """Queries float32 [M, 3] (t, x, y index) of support points: half spread evenly, half on things that move."""

@@ -5,7 +5,9 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
+import everypoint
 from everypoint.artifacts.flows import FlowShardWriter, FlowStore
+from everypoint.artifacts.points import Corrections
 from everypoint.chaining.cycle import step
 from everypoint.errors import ArtifactError
 from everypoint.tracking.chain import Chain, chain_tracks
@@ -199,3 +201,15 @@ def test_some_frames_of_a_track_are_those_of_the_whole_one():
     chain, queries = Chain(Growing(), 10, 3.0), np.float32([[5, 20, 20]])
     for part, whole in zip(chain.within(queries, range(3, 8)), chain(queries), strict=True):
         assert np.array_equal(part, whole[3:8])
+
+
+def test_many_corrections_of_a_clip_are_tracked_only_near_their_frames(monkeypatch):
+    lengths, within = [], Chain.within
+    monkeypatch.setattr("everypoint.tracking.corrections.SHORT", 16)
+    monkeypatch.setattr(Chain, "within", lambda *given: lengths.append(len(given[2])) or within(*given))
+    frames = np.random.default_rng(0).integers(0, 255, (1, 32, 32, 3), np.uint8).repeat(60, 0)
+    places = np.float32([[t, 16, 16] for t in range(2, 60, 2)])
+    corrections = Corrections(np.zeros(len(places), int), places, np.ones(len(places), bool))
+    everypoint.open_clip(frames, "chain", on_cut="ignore").track([(0, 16, 16)], corrections=corrections)
+    assert lengths
+    assert max(lengths) < len(frames)
