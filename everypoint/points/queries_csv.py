@@ -85,7 +85,10 @@ def queries_file(entry: Entry) -> Path:
 
 
 def file_beside(entry: Entry, ending: str) -> Path:
-    """The path ``NAME.ENDING`` beside a video; raises :class:`InputError` for entries of a data set."""
+    """The path ``NAME.ENDING`` beside a video; raises :class:`InputError` for entries of a data set.
+
+    Images in ``NAME/color``, which is OmniMotion's layout, are the video ``NAME``.
+    """
     if entry.kind == "tapvid":
         raise InputError(f"{entry.name} cannot have a file of queries", "it is an entry of a TAP-Vid file")
     video = entry.path.absolute()

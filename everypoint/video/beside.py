@@ -21,6 +21,7 @@ from everypoint.video.paths import IMAGE_SUFFIXES, bytes_of, is_broken, names_in
 TABLES = (".csv", ".tsv", ".txt")
 WORKBOOKS = (".xlsx", ".xls", ".ods", ".numbers")  # found, so that their reader can tell how to save them
 SLEAP = ".slp"
+FOLDERS = (".mask", ".paint", ".propagate", ".objects")  # beside a video
 LAYERS = "layers.json"  # in a folder NAME.paint
 NO_VIDEO = (
     "no video has their name; what belongs to clip.mp4 is called clip.queries.csv, clip.annotations.npz, clip.mask.png"
@@ -50,7 +51,7 @@ class Beside:
         for name in sorted(names_in(folder) if names is None else names):
             self._names[_plain(name)].append(name)
             stem, suffix = os.path.splitext(name)
-            if suffix.lower() not in (".npz", ".json", SLEAP, *TABLES, *WORKBOOKS, *IMAGE_SUFFIXES):
+            if suffix.lower() not in (".npz", ".json", SLEAP, *TABLES, *WORKBOOKS, *IMAGE_SUFFIXES, *FOLDERS):
                 self._videos |= {stem, name}
         self._starts = Counter(plain.partition(".")[0] for plain, same in self._names.items() for _ in same)
         self.used: set[str] = set()  # names that belong to some video

@@ -78,3 +78,11 @@ def test_in_a_folder_files_without_a_video_are_left_out_with_the_reason(tmp_path
     assert "is called clip.queries.csv" in meant
     assert meant.endswith(": clip_queries.csv, lost.mask.png")
     assert other == "skipped, because they are neither videos nor folders of images: notes.txt"
+
+
+def test_a_folder_of_masks_in_another_case_is_not_taken_for_another_video(tmp_path):
+    (tmp_path / "Clip.mask").mkdir()
+    for name in ("clip.mp4", "Clip.queries.csv", "Clip.mask/0.png"):
+        (tmp_path / name).touch()
+    found = Beside(tmp_path).of("clip", "clip.mp4")
+    assert found == {"queries": tmp_path / "Clip.queries.csv", "mask": tmp_path / "Clip.mask"}
