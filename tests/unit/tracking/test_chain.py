@@ -204,12 +204,16 @@ def test_some_frames_of_a_track_are_those_of_the_whole_one():
 
 
 def test_many_corrections_of_a_clip_are_tracked_only_near_their_frames(monkeypatch):
-    lengths, within = [], Chain.within
+    positions, within = [], Chain.within
     monkeypatch.setattr("everypoint.tracking.corrections.SHORT", 16)
-    monkeypatch.setattr(Chain, "within", lambda *given: lengths.append(len(given[2])) or within(*given))
+
+    def counted(chain, queries, frames):
+        positions.append(len(queries) * len(frames))
+        return within(chain, queries, frames)
+
+    monkeypatch.setattr(Chain, "within", counted)
     frames = np.random.default_rng(0).integers(0, 255, (1, 32, 32, 3), np.uint8).repeat(60, 0)
     places = np.float32([[t, 16, 16] for t in range(2, 60, 2)])
     corrections = Corrections(np.zeros(len(places), int), places, np.ones(len(places), bool))
     everypoint.open_clip(frames, "chain", on_cut="ignore").track([(0, 16, 16)], corrections=corrections)
-    assert lengths
-    assert max(lengths) < len(frames)
+    assert 0 < sum(positions) < 2 * len(frames) * len(places) / 3
