@@ -37,7 +37,8 @@ def test_reading_backwards_jumps_once_per_chunk():
     assert len(source.jumps) < 2 * len(back) / CHUNK
 
 
-def test_a_pause_holds_back_distant_frames_but_not_those_beside_the_look():
+def test_a_pause_holds_back_distant_frames_but_not_those_beside_the_look(monkeypatch):
+    monkeypatch.setattr("everypoint.video.frame_cache.JUMP", 0)  # else a fast source is decoded through frame 1000
     source = Counted()
     source.key = lambda t: t
     with (
