@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 QUERY_FRAMES_AT_ONCE = 32  # that are encoded together
 MAX_QUERY_FRAMES = 128  # with the most queries; those of others are not compared, since each frame takes a second
 DRIFT_PX = 1.0  # between a track and its query's template; below that, the track may be the more exact
+MIN_CELLS_PER_CHANNEL = 8  # of the sample that whitens features; fewer leave their covariance nearly singular
 CACHED_FRAMES = 16  # whose features are kept from one window to the next
 
 
@@ -65,6 +66,8 @@ class SeamSearch:
             encoded = EncodedFrames(self._images[numbers], points.weights, self._device, points.resolution)
             return Redetector.by_network(encoded, points)
         maps, sample = (np.concatenate([self._map(t) for t in of]) for of in (numbers, searched_frames(window)))
+        if sample[..., 0].size < MIN_CELLS_PER_CHANNEL * sample.shape[-1]:  # small frames, which cost little
+            sample = np.concatenate([self._map(t) for t in window])
         return Redetector.by_correlation(FeatureVolume(whitened(maps, sample), self._images.shape[1:3]))
 
 
