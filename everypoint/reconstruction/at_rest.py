@@ -16,6 +16,7 @@ import numpy as np
 from everypoint.artifacts.stored_tracks import Tracks
 from everypoint.geometry import length, raster_to_index, scale_raster
 from everypoint.reconstruction.result import Geometry, Shot
+from everypoint.track_arrays import rows_of
 
 POINTS_AT_ONCE = 8192  # OpenCV samples fewer than 32,767 rows per call
 NEAR_FRAMES = 8  # around the query, in which a track has hardly drifted
@@ -53,10 +54,10 @@ def with_geometry(tracks: Tracks, geometry: Geometry, frames: np.ndarray, free: 
     found = replace(tracks, **{name: getattr(tracks, name).copy() for name in ("xy", "visible", "confidence", "error")})
     xyz, at_rest = np.full((*tracks.visible.shape, 3), np.nan, np.float32), np.zeros(len(free), bool)
     for shot in geometry.shots:
-        columns = np.flatnonzero(free & (tracks.queries[:, 0] >= shot.start) & (tracks.queries[:, 0] < shot.stop))
-        for begin in range(0, len(columns) if shot.verdict != "unsolved" else 0, POINTS_AT_ONCE):
-            some = columns[begin : begin + POINTS_AT_ONCE]
-            at_rest[some], xyz[shot.frames, some, 2] = ShotPoints(found, some, geometry, shot, frames).settle()
+        if shot.verdict != "unsolved":
+            in_shot = (tracks.queries[:, 0] >= shot.start) & (tracks.queries[:, 0] < shot.stop)
+            for some in rows_of(free & in_shot, POINTS_AT_ONCE):
+                at_rest[some], xyz[shot.frames, some, 2] = ShotPoints(found, some, geometry, shot, frames).settle()
         _lift(xyz[shot.frames], found, geometry, shot)
     return replace(found, xyz=xyz, at_rest=at_rest)
 

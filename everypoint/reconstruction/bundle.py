@@ -18,6 +18,7 @@ from everypoint.reconstruction.bundle_loops import CENTRE_X, FOCAL, NEAREST_Z, P
 from everypoint.reconstruction.corners import MAX_TRACK_FRAMES, CornerTracks
 
 MIN_NOISE_PX = 0.03
+MIN_INVERSE_DEPTH = 1e-3  # of the mean over the points of a frame
 FLOOR_PX, CEILING_PX = 0.05, 1.0  # of the misfits by which solutions are compared
 MAX_MISFIT_PX = 1000.0
 NOISE_QUANTILE = 0.3  # of the tracks' misfits; at least so many tracks are assumed to be at rest
@@ -80,6 +81,10 @@ class Bundle:
         points = self.points[rows]
         depths = np.vecdot(points[:, :3], self.rotations[t, 2]) + points[:, 3] * self.translations[t, 2]
         return points[:, 3] / np.maximum(depths, NEAREST_Z)
+
+    def mean_inverse_depth(self, rows: np.ndarray, t: int) -> float:
+        """The mean of :meth:`inverse_depths` in frame t, weighted by trust. It is never 0."""
+        return max(float(np.average(self.inverse_depths(rows, t), weights=self.trust[rows])), MIN_INVERSE_DEPTH)
 
     def place(self, rows: np.ndarray, inverse_depth: np.ndarray | float) -> None:
         """Put the points of tracks [n] on their first rays: at this inverse depth, or at infinity without motion."""

@@ -17,7 +17,6 @@ FIRST_STEPS = 3  # of the adjustment after each of the first frames; later ones 
 MAX_STEPS = 15
 CONVERGED = 1e-3  # the share by which a step lowers the loss
 FINAL_DEPTH_PRIOR = 0.3  # see bundle.DEPTH_PRIOR
-MIN_INVERSE_DEPTH = 1e-3  # of a new point
 
 
 class Poses(NamedTuple):
@@ -54,8 +53,7 @@ def grown(
         for _ in range(0 if t < given else FIRST_STEPS if t < WINDOW_FRAMES else 1):
             bundle.adjust(old, max(1, t + 1 - WINDOW_FRAMES), t + 1)
             bundle.reweight(old, t + 1)
-        usual = np.average(bundle.inverse_depths(old, t), weights=bundle.trust[old]) if freedom is Freedom.MOVE else 1
-        bundle.usual_inverse_depths[t] = max(usual, MIN_INVERSE_DEPTH)
+        bundle.usual_inverse_depths[t] = bundle.mean_inverse_depth(old, t) if freedom is Freedom.MOVE else 1
         bundle.place(new, bundle.usual_inverse_depths[t])
     return bundle
 

@@ -90,7 +90,6 @@ def _two_view_depths(tracks: CornerTracks, partner: int, focal_px: float) -> np.
 def _reversed(bundle: Bundle) -> Poses:
     """The poses in the opposite order, with the last camera as the world, and at the scale of its depth."""
     last = bundle.tracks.frames - 1
-    rows = bundle.tracks.seen_in(last, last + 1)
-    scale = max(np.average(bundle.inverse_depths(rows, last), weights=bundle.trust[rows]), 1e-3)
+    scale = bundle.mean_inverse_depth(bundle.tracks.seen_in(last, last + 1), last)
     rotations = bundle.rotations[::-1] @ bundle.rotations[-1].T
     return Poses(rotations, scale * (bundle.translations[::-1] - rotations @ bundle.translations[-1]))
