@@ -14,7 +14,7 @@ import functools
 import math
 import shlex
 import sys
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from logging import Logger
 from typing import Any
 
@@ -31,7 +31,14 @@ def patch_slurm_plugin(plug_in: Any = None) -> None:
     if query is None or hasattr(query, "__wrapped__"):
         return
     executor, submit = plug_in.Executor, plug_in.Executor._submit_array_jobs
+    check_active_jobs = executor.check_active_jobs
     longest = (plug_in.get_min_job_age() or USUAL_AGE) / 3
+    known: set[str] = set()
+
+    def check_known_jobs(self: Any, active_jobs: list[Any]) -> AsyncIterator[Any]:
+        # squeue lists the pending tasks of an array in one row, so these become known only when they have their own.
+        known.update(job.external_jobid for job in active_jobs if "_" not in job.external_jobid)
+        return check_active_jobs(self, active_jobs)
 
     async def sleep(self: Any) -> None:
         await asyncio.sleep(min(self.next_seconds_between_status_checks, longest))
@@ -44,8 +51,9 @@ def patch_slurm_plugin(plug_in: Any = None) -> None:
         for some in alike.values():
             submit(self, some) if len(some) > 1 else self._submit_job(some[0])
 
-    plug_in.query_job_status, plug_in.get_min_job_age = keeping(query), lambda: math.inf
+    plug_in.query_job_status, plug_in.get_min_job_age = keeping(query, known), lambda: math.inf
     executor.sleep, executor._submit_array_jobs = sleep, submit_alike
+    executor.check_active_jobs = check_known_jobs
     plug_in.set_gres_string = gpu_arguments
 
 
@@ -59,22 +67,24 @@ def gpu_arguments(job: Any) -> str:
     return "".join(f" {shlex.quote(argument)}" for argument in arguments)
 
 
-def keeping(query: Query) -> Query:
-    """``query`` that never says that it failed, but tells the log.
+def keeping(query: Query, known: set[str] | None = None) -> Query:
+    """Wrap the status query so that a failed one logs a warning and leaves all jobs active.
 
     Jobs that ``squeue`` has forgotten, as while the driver was paused, are UNKNOWN: Snakemake judges them by their
-    files.
+    files. ``known`` holds the numbers of submitted jobs, and gains those that ``squeue`` lists.
     """
-    seen: dict[str, str] = {}
+    known = set() if known is None else known
 
     @functools.wraps(query)
     async def asked(command: str, logger: Logger) -> Answer:
-        states, seconds = await query(command, logger)
+        is_squeue = command.startswith("squeue")
+        states, seconds = await query(f"{command} --all" if is_squeue else command, logger)  # hidden partitions too
         if states is None:
             logger.warning("SLURM does not answer (%s): its jobs will be checked again later", command.split()[0])
             return {}, 0.0
-        if command.startswith("squeue"):
-            seen.update(dict.fromkeys(states, "UNKNOWN"))
-        return seen | states, seconds
+        if not is_squeue:  # sacct forgets nothing, but may learn of a job late
+            return states, seconds
+        known.update(states)
+        return dict.fromkeys(known, "UNKNOWN") | states, seconds
 
     return asked

@@ -6,7 +6,7 @@ import asyncio
 import importlib
 import logging
 from types import ModuleType, SimpleNamespace
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import AsyncMock, MagicMock, Mock
 
 import pytest
 
@@ -53,6 +53,31 @@ def test_a_forgotten_job_has_ended_but_an_outage_ends_none():
     query = keeping(AsyncMock(side_effect=[({"1": "RUNNING", "2": "PENDING"}, 0), (None, None), ({"2": "RUNNING"}, 0)]))
     answers = [asyncio.run(query("squeue", logging.getLogger("test")))[0] for _ in range(3)]
     assert answers[1:] == [{}, {"1": "UNKNOWN", "2": "RUNNING"}]
+
+
+@pytest.mark.parametrize("command, ended", [("squeue", ["7"]), ("sacct", [])])
+def test_a_job_that_is_forgotten_before_its_first_poll_has_ended(command, ended, monkeypatch):
+    real = importlib.import_module(PLUG_IN)
+
+    async def answer(command, logger):
+        return {"8": "RUNNING", "9_[1-4]": "PENDING"}, 0.1
+
+    executor = type("Executor", (real.Executor,), {})
+    for name, value in ("query_job_status", answer), ("Executor", executor), ("get_min_job_age", lambda: 300):
+        monkeypatch.setattr(real, name, value)
+    monkeypatch.setattr(real, "set_gres_string", real.set_gres_string)
+    monkeypatch.setattr(real, "is_query_tool_available", lambda _: True)
+    patch_slurm_plugin(real)
+    driver = MagicMock(get_status_command=lambda: command, _status_query_min_seconds=0, _status_query_max_seconds=0)
+    driver.configure_mock(_status_query_calls=0, next_seconds_between_status_checks=10, run_uuid="run")
+    driver.workflow.executor_settings = Mock(init_seconds_before_status_checks=10, status_attempts=1)
+    jobs = [Mock(external_jobid=number, aux={}) for number in ("7", "8", "9_2")]
+
+    async def still_active():
+        return [job.external_jobid async for job in executor.check_active_jobs(driver, jobs)]
+
+    assert ended + asyncio.run(still_active()) == ["7", "8", "9_2"]
+    assert [call.args[0].external_jobid for call in driver.report_job_success.call_args_list] == ended
 
 
 def test_an_array_has_only_jobs_with_equal_requests():
