@@ -1,27 +1,25 @@
-# The first steps of the published trainings, with the real networks and small batches: about two hours per clip on one
-# core. The videos need annotations. RESULTS.md has the variants that have run to their end.
+# The published trainings with their real networks, but with small batches and compressed schedules. One clip takes about
+# three hours of one core, and a stopped run resumes. The videos need annotations.
 #   everypoint run videos --config benchmarks/short_trainings.yaml
 results: results-short-trainings
 frames: {max_frames: 12, resize: [256, 256]}
 overrides:
-  all: {optimize: {steps: 2000, score_every: 250}}
+  all: {optimize: {score_every: 250}}
 variants:
   raft-chained: {preset: chain, flow: {kind: raft, iterations: 20, warm_start: true, batch: 4, gaps: all}}
-  short-omnimotion: # with the affine map and the mining of the authors' code
+  short-omnimotion:
     preset: omnimotion
-    model:
-      nvp: {affine: large}
-      field: {samples: 8}
-      sampler: {pairs: 4, points: 32, mining: error-maps}
-      losses: {ramp_steps: 100000}
-    optimize: {steps: 750, log_every: 50}
+    model: {field: {samples: 8}, sampler: {pairs: 4, points: 32}}
+    optimize: {steps: 4000}
   short-lite:
     preset: omnimotion-lite
-    model: {nvp: {freeze_code: null}, field: {samples: 8}, sampler: {pairs: 4, points: 32}, losses: {ramp_steps: 100000}}
+    model: {field: {samples: 8}, sampler: {pairs: 4, points: 32}}
+    optimize: {steps: 4000}
   short-depth:
     preset: omnimotion-depth
     depth: {kind: zoedepth, weights: zoedepth-nyu-kitti}
-    model: {sampler: {pairs: 4, points: 64}, losses: {ramp_steps: 100000}}
+    model: {sampler: {pairs: 4, points: 64}}
+    optimize: {steps: 3000}
   short-cadex:
     preset: cadex
     flow: {gaps: all}
@@ -43,7 +41,7 @@ variants:
     features: {kind: resnet}
     long_tracks: {}
     model: {sampler: {pairs: 4, points: 32}}
-    optimize: {steps: 750, log_every: 50}
+    optimize: {steps: 1500}
   cadex-long-tracks:
     preset: cadex
     flow: {kind: dis, quality: lean, composed: 4}
@@ -52,3 +50,8 @@ variants:
     long_tracks: {}
     model: {sampler: {pairs: 16, points: 128}}
     optimize: {steps: 1500}
+  # The first steps of the published schedule with the authors' networks, for a comparison with their trainer.
+  first-steps:
+    preset: short-omnimotion
+    model: {nvp: {affine: large}, sampler: {mining: error-maps}, losses: {ramp_steps: 100000}}
+    optimize: {steps: 750, log_every: 50}

@@ -41,9 +41,7 @@ def reconstructed(footage: Footage, objects: Objects | None, lens: Lens | None =
 def lens_in_force(footage: Footage) -> Lens | None:
     """The lens of ``NAME.measure.yaml`` beside the video, or else that of the configuration."""
     config, name = footage.config, footage.meta.name
-    options = config.measure.model_dump()
-    for own in (parent_of(name), name):
-        options |= config.per_video[own].measure if own in config.per_video else {}
+    options = config.measure.model_dump() | config.changes_of("measure", name, parent_of(name))
     beside = read_measure(footage.entry.measure if footage.entry else None)
     return checked(MeasureOptions, options | beside, "measure").lens
 

@@ -125,11 +125,7 @@ def of_results(folder: Path, frames: Any, meta: VideoMeta, entry: Entry | None) 
 
 def was_resized(config: Config, name: str) -> bool:
     """Whether a configuration gives a video or shot an exact size."""
-    resize = config.frames.resize
-    for own in (parent_of(name), name):
-        if own in config.per_video:
-            resize = config.per_video[own].frames.get("resize", resize)
-    return resize is not None
+    return config.changes_of("frames", name, parent_of(name)).get("resize", config.frames.resize) is not None
 
 
 def of_job(meta: str, frames: str | None, entry: Entry | None, *, resized: bool = False, **options: Any) -> Footage:

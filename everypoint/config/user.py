@@ -103,6 +103,11 @@ class Config(Options):
         own = (self.per_video[key].seed for key in (name, parent) if key in self.per_video)
         return next((seed for seed in own if seed is not None), self.seed)
 
+    def changes_of(self, section: str, name: str, parent: str) -> dict[str, Any]:
+        """The keys of a section that ``per_video`` changes for a video. A shot's keys override its ``parent``'s."""
+        own = (getattr(self.per_video[key], section) for key in (parent, name) if key in self.per_video)
+        return {key: value for changes in own for key, value in changes.items()}
+
     @property
     def is_experiment(self) -> bool:
         """Whether the report compares the methods in a table with spreads and paired differences."""

@@ -16,7 +16,7 @@ from everypoint.config.depth import DepthFiles
 from everypoint.config.features import ResNet
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.video.discover import Entry
-from everypoint.video.user_files import user_file
+from everypoint.video.user_files import user_file, user_paths
 
 RESULT = {"sparse": "matches.npz", "optimize": "model.pt", "features": "features.npy", "depth": "depth.npy"}
 
@@ -62,8 +62,7 @@ class Job:
 
     def user_paths(self, video: str, entry: Entry | None) -> list[Path]:
         """The user's files and folders on whose content the result depends."""
-        file = self.user_file(video, entry)
-        return [] if file is None else [file, file / "raw_depth/depth"] if self.stage == "depth" else [file]
+        return [] if self.file is None else user_paths(self.file, video, entry, depth=self.stage == "depth")
 
 
 def jobs_of(name: str, preset: Preset) -> list[Job]:

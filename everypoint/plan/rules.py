@@ -26,6 +26,7 @@ from everypoint.plan.videos import Videos
 from everypoint.points.formats.deeplabcut import surroundings
 from everypoint.points.units import names_a_length
 from everypoint.video.discover import Entry
+from everypoint.video.user_files import user_paths
 
 OF_PRESETS = ("flow", "depth", "sparse", "matches", "long_tracks", "optimize", "features", "tracks")
 
@@ -120,7 +121,7 @@ class Rules:
 
     def stores_frames(self, video: str) -> bool:
         """Whether the run writes ``frames.npy`` of a video."""
-        streams = (reads_windows(preset) or self.window_jobs(video, name) for name, preset in self.presets.items())
+        streams = (reads_windows(self.presets[name]) or self.window_jobs(video, name) for name in self.runs_of(video))
         return not self.videos.is_streamed(video) or not all(streams)
 
     def inputs(self, result: Result) -> list[Result]:
@@ -190,7 +191,7 @@ class Rules:
         (name, entry), depth = self._source(wildcards), self.config.geometry.depth
         paths = [entry.measure] if entry.measure else []
         if isinstance(depth, DepthFiles):
-            paths += Job("depth", "", depth, {}, {}, {}, depth.folder or "").user_paths(name, entry)
+            paths += user_paths(depth.folder or "", name, entry, depth=True)
         return self.videos.content(*paths) if paths else ""
 
     def sampling_options(self, wildcards: Any) -> dict[str, Any]:

@@ -100,8 +100,7 @@ class Videos:
         return next(filter(None, own), None)
 
     def _section(self, section: str, name: str) -> Any:
-        own = [self.config.per_video.get(key, NO_OPTIONS) for key in (self.parent(name)[0], name)]
-        changes = getattr(own[0], section) | getattr(own[1], section)
+        changes = self.config.changes_of(section, name, self.parent(name)[0])
         return part(self.config, section, changes, f"per_video.{name}")
 
     def is_annotated(self, name: str) -> bool:

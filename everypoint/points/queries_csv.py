@@ -90,7 +90,7 @@ def file_beside(entry: Entry, ending: str) -> Path:
     Images in ``NAME/color``, which is OmniMotion's layout, are the video ``NAME``.
     """
     if entry.kind == "tapvid":
-        raise InputError(f"{entry.name} cannot have a file of queries", "it is an entry of a TAP-Vid file")
+        raise InputError(f"{entry.name} cannot have a file {ending} beside it", "it is an entry of a TAP-Vid file")
     video = entry.path.absolute()
     video = video.parent if entry.kind == "images" and video.name == "color" else video
     return video.with_name((video.name if entry.kind == "images" else video.stem) + f".{ending}")
@@ -222,8 +222,7 @@ def _written(cells: list[str], table: Table, t: int, place: Place, sign: str) ->
 
 def measure_file(entry: Entry) -> Path:
     """Where the ``NAME.measure.yaml`` of a video is, or would be found."""
-    usual = file_beside(entry, "measure.yaml")
-    return entry.measure or usual
+    return entry.measure or file_beside(entry, "measure.yaml")
 
 
 def arrays_of(points: Sequence[Sequence[Place]]) -> tuple[np.ndarray, Corrections]:

@@ -26,3 +26,11 @@ def user_file(name: str, video: str, entry: Entry | None, *, depth: bool) -> Pat
         return folder
     source = folder or entry.path
     return source.with_name(f"{source.stem if source.is_file() else source.name}.tracks.npz")
+
+
+def user_paths(name: str, video: str, entry: Entry | None, *, depth: bool) -> list[Path]:
+    """The files and folders whose content a result depends on, if it reads that :func:`user_file`."""
+    file = user_file(name, video, entry, depth=depth)
+    if file is None:
+        return []
+    return [file, file / "raw_depth/depth"] if depth else [file]

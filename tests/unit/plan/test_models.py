@@ -84,6 +84,12 @@ def test_a_long_video_has_one_job_per_window_and_no_stored_frames(lengths):
     assert "window" not in stages(needs_of("planes"), "b")
 
 
+def test_frames_are_stored_only_for_the_methods_of_that_video(lengths):
+    lengths |= {"a": 601, "b": 601}
+    plan = make_plan({"methods": ["quick", "planes"], "per_video": {"b": {"methods": ["quick"]}}}, "c.yaml")
+    assert [plan.stores_frames(video) for video in "ab"] == [True, False]
+
+
 def test_the_cost_of_a_published_preset_grows_linearly(lengths):
     lengths |= {"a": 250, "b": 1800}
     needs = needs_of("omnimotion", device="cuda")
