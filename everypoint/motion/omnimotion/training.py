@@ -11,6 +11,7 @@ from torch import Tensor, nn
 from everypoint.artifacts.matches import Matches
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.geometry import inside_index
+from everypoint.motion.model import Anchor
 from everypoint.motion.omnimotion import losses
 from everypoint.motion.omnimotion import schedules as omnimotion_schedules
 from everypoint.motion.omnimotion.bijection import FrameParts
@@ -58,10 +59,6 @@ class RayTrainer(Trainer):
     def before(self, step: int) -> None:
         """Freeze the codes if this step is due."""
         freeze_codes(self.model, step, self.options.steps)
-
-    def predicted(self, batch: Batch, parts: FrameParts) -> Tensor:
-        """Predicted points [R, 2]; samples of rays are evenly spaced."""
-        return self.model.trace(batch.xy_i, batch.i, batch.j, parts).xy
 
     def note(self, given: Any, error: Tensor) -> None:
         """Update the running means of the errors."""
@@ -136,6 +133,15 @@ class FieldTrainer(RayTrainer):
     def note(self, given: Given, error: Tensor) -> None:
         """Update the running means of the errors."""
         super().note(given.batch, error)
+
+    def predicted(self, batch: Batch, parts: FrameParts) -> Tensor:
+        """The weighted sums [R, 2] of evenly spaced samples, for held-out errors and hard mining, as published.
+
+        Unlike the flow loss, this keeps samples that leave the depth range. The first one lies on the near plane, so
+        the smallest motion would drop its weight and pull the prediction towards the centre of the frame.
+        """
+        ray = self.model.ray(batch.xy_i, batch.i, parts)
+        return self.model.place(Anchor(ray.canonical, ray.weights), batch.j, parts).xy
 
     def losses(self, given: Given, plan: StepSettings) -> tuple[dict[str, Tensor], Tensor]:
         """Weighted loss terms (scalars) and the error [R] in px."""

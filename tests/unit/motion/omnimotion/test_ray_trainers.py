@@ -84,6 +84,17 @@ def test_terms_are_the_losses_at_their_weights():
     assert torch.allclose(terms["distortion"], weights["distortion"] * spread)
 
 
+def test_a_sample_that_crosses_the_near_plane_changes_no_measured_error(monkeypatch):
+    made = trainer()
+    batch = made.sampler.gather(made.sampler.held_out)
+    bijection, field = made.model.bijection, made.model.field
+    monkeypatch.setattr(bijection, "canonical", lambda local, *_: local)
+    monkeypatch.setattr(bijection, "local", lambda points, *_: points - torch.tensor([0, 0, 1e-4]))
+    monkeypatch.setattr(field, "forward", lambda points: (points, torch.ones_like(points[..., 0])))  # opaque at once
+    motion = (batch.xy_j - batch.xy_i).norm(dim=-1)  # all of which a model at rest misses
+    assert made.held_out_errors()["error"] == pytest.approx(float(motion.median()), abs=1e-3)
+
+
 def test_acceleration_carries_the_first_points_into_the_neighbouring_frames():
     made = trainer()
     batch, parts = made.sampler.draw(0), made.model.frame_parameters()
