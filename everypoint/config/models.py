@@ -242,7 +242,10 @@ class RayField(_InBox):
     def step_cost(self, size: Size) -> StepCost:
         samples, wide = self.sampler.pairs * self.sampler.points * self.field.samples, (self.nvp.hidden / 256) ** 2
         per_sample = max(18e-6, 183e-6 * self.nvp.layers * wide)  # the couplings take nearly all of the time
-        return StepCost(per_sample * samples, 100 + 0.03 * samples * (0.25 + 0.75 * wide))
+        passes = 2.5 if self.losses.acceleration else 2  # there and back, and a quarter of the rays into two more frames
+        couplings = passes * self.nvp.blocks * (self.nvp.layers + 1) * self.nvp.hidden
+        activations = couplings + 4 * (self.field.layers + 1) * self.field.hidden  # floats kept for the backward pass
+        return StepCost(per_sample * samples, 100 + 4.4e-6 * activations * samples)
 
     def disk(self, size: Size) -> float:
         return 10.2e6

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import numpy as np
 import pytest
+import torch
 
+from benchmarks.problem import problem
 from everypoint.config.cost import START_TORCH, Cost, Size
 from everypoint.config.flow import Raft
 from everypoint.config.presets import load_preset, preset_names
 from everypoint.config.trackers import ModelPreset
 from everypoint.jobs import costs
+from everypoint.motion.fit import prepare
 
 DAVIS, SCENE = Size(32, 480, 854), Size(24, 256, 256)
 REDUCED = {"nvp": {"hidden": 64}, "field": {"samples": 16}, "sampler": {"points": 64}}
@@ -49,6 +53,25 @@ def test_a_step_of_the_full_size_networks_costs_what_was_measured(name, measured
     model = load_preset(name).model
     samples = model.sampler.pairs * model.sampler.points * model.field.samples
     assert model.step_cost(DAVIS).seconds / samples == pytest.approx(measured, rel=0.25)
+
+
+@pytest.mark.parametrize("name", ["omnimotion", "omnimotion-lite"])
+def test_the_memory_of_a_step_is_what_autograd_keeps(name):
+    def kept_and_estimated(points):
+        preset = load_preset(name, {name: {"model": {"sampler": {"pairs": 1, "points": points}}}})
+        images, matches = problem(4, (32, 40), per_pair=40)
+        trainer, storages = prepare(matches, preset, "cpu", 0, images), {}
+
+        def keep(tensor):
+            storages[tensor.untyped_storage().data_ptr()] = tensor.untyped_storage().nbytes()
+            return tensor
+
+        with torch.autograd.graph.saved_tensors_hooks(keep, lambda tensor: tensor):
+            _terms = trainer.losses(trainer.draw(5), trainer.plan(5))  # keeps the graph, so no address is used twice
+        return np.array([sum(storages.values()) / 1e6, preset.model.step_cost(DAVIS).megabytes])
+
+    kept, estimated = kept_and_estimated(16) - kept_and_estimated(8)
+    assert kept < estimated < 1.3 * kept
 
 
 @pytest.mark.parametrize("name", preset_names())
