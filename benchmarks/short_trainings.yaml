@@ -20,6 +20,10 @@ variants:
     depth: {kind: zoedepth, weights: zoedepth-nyu-kitti}
     model: {sampler: {pairs: 4, points: 64}}
     optimize: {steps: 3000}
+  depth-full-batch: # continues short-depth with the published batch
+    start_from: short-depth
+    model: {sampler: {pairs: 8, points: 150}}
+    optimize: {steps: 500, learning_rate: 5.0e-5, code_learning_rate: 5.0e-4}
   short-cadex:
     preset: cadex
     flow: {gaps: all}
@@ -41,7 +45,7 @@ variants:
     features: {kind: resnet}
     long_tracks: {}
     model: {sampler: {pairs: 4, points: 32}}
-    optimize: {steps: 1500}
+    optimize: {steps: 1000}
   cadex-long-tracks:
     preset: cadex
     flow: {kind: dis, quality: lean, composed: 4}
@@ -54,4 +58,4 @@ variants:
   first-steps:
     preset: short-omnimotion
     model: {nvp: {affine: large}, sampler: {mining: error-maps}, losses: {ramp_steps: 100000}}
-    optimize: {steps: 750, log_every: 50}
+    optimize: {steps: 500, log_every: 50}

@@ -1,6 +1,6 @@
-"""Processor time for 32 frames of 480p and a grid, on one core: this checkout beside another one.
+"""Processor time for 32 frames of 480p and a grid, on one core, optionally beside another checkout.
 
-    python benchmarks/waiting.py OTHER_CHECKOUT [--methods python quick ...]
+    python benchmarks/waiting.py [OTHER_CHECKOUT] [--methods python quick ...]
 
 "python" is `quick` from Python, with its imports. The others are whole workflows, with overlays and the report, and
 "demo" has its own videos. Both checkouts start each method at the same time. A small run before compiles their loops.
@@ -54,15 +54,16 @@ def warm_up(checkout: Path) -> None:
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("other", type=Path)
+    parser.add_argument("other", type=Path, nargs="?")
     parser.add_argument("--methods", nargs="+", default=METHODS, choices=METHODS)
     given, pair = parser.parse_args(), alone(raft_pair)
-    both, rows = (given.other.resolve(), ROOT), []
+    checkouts, rows = [ROOT, given.other.resolve()] if given.other else [ROOT], []
     with ThreadPoolExecutor(2) as pool:
-        list(pool.map(warm_up, both))
+        list(pool.map(warm_up, checkouts))
         for name in given.methods:
-            (other, *_), (own, *sizes) = pool.map(cost, both, [name] * 2)
-            times = f"{other:.1f}", f"{own:.1f}", f"{own / other:.0%}", f"{own / pair:.1f}"
-            rows.append([name, *times, *(f"{size:.0f}" for size in sizes)])
-    header = ["", "other, s", "this, s", "share", f"RAFT pairs of {pair:.1f} s", "memory MB", "disk MB"]
+            (own, memory, disk), *others = pool.map(cost, checkouts, [name] * len(checkouts))
+            compared = [f"{seconds:.1f} ({own / seconds:.0%})" for seconds, *_ in others]
+            rows.append([name, f"{own:.1f}", f"{own / pair:.1f}", f"{memory:.0f}", f"{disk:.0f}", *compared])
+    header = ["", "seconds", f"RAFT pairs of {pair:.1f} s", "memory MB", "disk MB"]
+    header += ["other checkout, seconds (this one's share)"] if given.other else []
     print(provenance(), markdown(header, rows), sep="\n\n")
