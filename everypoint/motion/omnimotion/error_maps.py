@@ -21,11 +21,13 @@ class ErrorMaps:
     """One blurred map per frame, from the errors [R] in px of matches between neighbouring frames of a size (H, W)."""
 
     def __init__(self, measured: Batch, error: Tensor, frames: int, size: tuple[int, int]) -> None:
+        """A cell gets the mean error of the 3 x 3 cells around it, or that of all matches if those have none."""
         self._cell_px = max(1, round((frames * size[0] * size[1] / (CELLS_PER_MATCH * len(error))) ** 0.5))
         self._shape = -(-size[0] // self._cell_px), -(-size[1] // self._cell_px)
-        sums = error.new_zeros(2, frames * self._shape[0] * self._shape[1])
-        sums.index_add_(1, self._cells(measured.xy_i, measured.i), torch.stack([error, torch.ones_like(error)]))
-        total, count = F.avg_pool2d(F.pad(sums.view(2, frames, *self._shape), [1] * 4), 3, 1).flatten(1)
+        cells = self._cells(measured.xy_i, measured.i)
+        sums_and_counts = error.new_zeros(2, frames * self._shape[0] * self._shape[1])
+        sums_and_counts.index_add_(1, cells, torch.stack([error, torch.ones_like(error)]))
+        total, count = F.avg_pool2d(F.pad(sums_and_counts.view(2, frames, *self._shape), [1] * 4), 3, 1).flatten(1)
         self._maps = torch.where(count > 0, total / count, error.mean())
 
     def at(self, xy: Tensor, frame: Tensor) -> Tensor:

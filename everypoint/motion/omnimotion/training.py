@@ -135,10 +135,11 @@ class FieldTrainer(RayTrainer):
         super().note(given.batch, error)
 
     def predicted(self, batch: Batch, parts: FrameParts) -> Tensor:
-        """The weighted sums [R, 2] of evenly spaced samples, for held-out errors and hard mining, as published.
+        """Points [R, 2] in the frames j, composited from evenly spaced samples, for held-out errors and hard mining.
 
-        Unlike the flow loss, this keeps samples that leave the depth range. The first one lies on the near plane, so
-        the smallest motion would drop its weight and pull the prediction towards the centre of the frame.
+        As in the published code, samples that leave the depth range keep their weight here, although the flow loss
+        masks them. A ray's nearest sample lies on the near plane, so that mask would drop it at the slightest motion
+        and pull the prediction towards the centre of the frame.
         """
         ray = self.model.ray(batch.xy_i, batch.i, parts)
         return self.model.place(Anchor(ray.canonical, ray.weights), batch.j, parts).xy

@@ -48,7 +48,7 @@ class Fitting(Loop):
         self._good = state.get("good", {})
         if not done:
             remove_snapshots(self.folder)
-        if self.trainer.trains_on and not done:  # the first steps may ruin a finished model
+        if self.trainer.warm_started and not done:  # the loaded model is the first good state that can be restored
             self.rows.append({"step": 0, "phase_start": 1, "seconds": 0.0, **self.trainer.held_out_errors()})
             self._watch(self.rows[-1])
         self._board = self.board("", done) if self.options.tensorboard else None
@@ -82,10 +82,10 @@ class Fitting(Loop):
     def _is_stuck(self) -> bool:
         """Whether the held-out error no longer falls."""
         patience = self.options.early_stop
-        if patience is None or len(self.rows) <= patience:
+        if patience is None:
             return False
-        errors = [row["error"] for row in self.rows]
-        return not min(errors[-patience:]) < min(errors[:-patience])
+        errors = [row["error"] for row in self.rows if not math.isnan(row["error"])]  # NaN: nothing is held out
+        return len(errors) > patience and not min(errors[-patience:]) < min(errors[:-patience])
 
     def _watch(self, row: dict[str, Any]) -> None:
         """Keep a copy of a good state, and log a collapse when it happens."""
@@ -97,7 +97,7 @@ class Fitting(Loop):
             self._good = {name: values.clone() for name, values in self.trainer.learned().items()}
 
     def _snapshot(self, step: int) -> dict[str, float]:
-        """The values of a snapshot if one is due, or if this is the last step. Its time is no training time."""
+        """The values of a snapshot if one is due, or after ``optimize.steps``. Its time is no training time."""
         previous_step = self.rows[-1]["step"] if self.rows else 0
         if not self._snapshots or not (self._snapshots.is_due(previous_step, step) or step == self.options.steps):
             return {}

@@ -45,7 +45,7 @@ class Trainer:
 
     held_out_matches = 8192  # matches that measure the held-out error; up to twice as many
     at_once = 16_384  # matches per pass without gradients
-    trains_on = False  # whether it has started from a finished model
+    warm_started = False  # whether it has started from a finished model
     fall = 20_000, 0.5  # published steps after which the learning rates fall, and by which factor
 
     def __init__(
@@ -179,7 +179,7 @@ class Trainer:
     def start_from(self, finished: nn.Module) -> None:
         """Take the weights of a finished model of the same shape, before step 0."""
         self.model.load_state_dict(finished.state_dict())
-        self.trains_on = True
+        self.warm_started = True
 
     def learned(self) -> dict[str, Tensor]:
         """What :meth:`restore` needs to bring back the present model; the tensors themselves, not copies."""
@@ -189,6 +189,7 @@ class Trainer:
         """Bring back the model as it was after ``done`` steps, so that it can be saved."""
         for name, values in self.learned().items():
             values.copy_(learned[name])
+        self.model.load_state_dict(self.model.state_dict())  # updates the flags that modules derive from their buffers
 
     def tensors(self) -> Iterator[Tensor]:
         """All floats that the next step depends on."""

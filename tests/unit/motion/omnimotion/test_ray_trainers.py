@@ -242,6 +242,20 @@ def test_a_loss_that_is_not_a_number_stops_within_a_log_interval(tmp_path, kind)
         trained(made, tmp_path)
 
 
+def test_it_does_not_stop_early_without_held_out_matches(tmp_path, monkeypatch):
+    made = trainer(steps=4, log_every=1, early_stop=1)
+    monkeypatch.setattr(made, "held_out_errors", lambda: {"error": float("nan")})
+    assert len(trained(made, tmp_path)) == 4
+
+
+def test_a_restored_state_from_before_the_freeze_has_its_codes():
+    made = trainer(nvp={"freeze_code": 0.5})
+    early, codes = {name: values.clone() for name, values in made.learned().items()}, made.model.bijection.codes()
+    made.before(STEPS - 1)
+    made.restore(early, 0)
+    assert torch.equal(made.model.bijection.codes(), codes)
+
+
 @pytest.mark.slow
 def test_it_stops_early_when_the_held_out_error_stands(tmp_path):
     made = trainer(steps=60, log_every=2, early_stop=3, **dict.fromkeys(FAST, 1e-30) | {"decay": "steps"})
