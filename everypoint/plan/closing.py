@@ -29,11 +29,14 @@ class ClosingSummary(logging.Handler):
         self._started = 0.0
 
     def listen(self) -> None:
-        """Call this before planning, which warns of files that it skips. ``everypoint run`` has its own summary."""
+        """Start to collect warnings, and print the summary at exit. Call this before planning, which already warns.
+
+        It does nothing under ``everypoint run``, which asks for events and prints its own summary.
+        """
         logger = logging.getLogger("everypoint")
         if events.wanted() or self in logger.handlers:
             return
-        if not logger.hasHandlers() and logging.lastResort:  # which is only used as long as there is no other handler
+        if not logger.hasHandlers() and logging.lastResort:  # our handler would disable Python's fallback to stderr
             logger.addHandler(logging.lastResort)
         logger.addHandler(self)
         self._started = time.time()

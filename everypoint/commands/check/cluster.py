@@ -106,6 +106,9 @@ def check_cluster(
                         "failed", "submission", f"no such partition is up; {nearest(name, offered)}", "", name
                     )
                     continue
+                if offered[name] and name in profile.partitions and "max_gpu" not in profile.partitions[name]:
+                    text = f"no job gets its GPUs until you give it a max_gpu in {profile.partitions_file}"
+                    yield Finding("warning", "partitions", text, "", name)
                 gpu = bool(profile.partitions.get(name, {}).get("max_gpu", offered[name]))
                 atomic.write_json(path := Path(folder, f"{number}.json"), {**request, "gpu": gpu})
                 yield _submit(name, path, _options(profile, account, gpu), jobs)
@@ -125,7 +128,7 @@ def _slurm(*command: str) -> subprocess.CompletedProcess[str]:
 
 def _partitions() -> dict[str, bool]:
     """The partitions that are up, and whether each has GPUs."""
-    listed = _slurm("sinfo", "--noheader", "--format=%R|%a|%G")
+    listed = _slurm("sinfo", "--all", "--noheader", "--format=%R|%a|%G")
     rows = [line.split("|") for line in listed.stdout.splitlines() if line.count("|") == 2]
     found: dict[str, bool] = {}
     for name, state, resources in rows:  # one row per kind of node
@@ -169,7 +172,7 @@ def _collect(jobs: list[Job], wait_seconds: float, latency_seconds: float) -> It
     """
     deadline = time.monotonic() + wait_seconds
     while jobs:
-        listed, now = _slurm("squeue", "--me", "--noheader", "--format=%i|%T|%r"), time.monotonic()
+        listed, now = _slurm("squeue", "--all", "--me", "--noheader", "--format=%i|%T|%r"), time.monotonic()
         rows = [line.split("|") for line in listed.stdout.splitlines() if line.count("|") == 2]
         queue = {number: (state, reason) for number, state, reason in rows}
         for job in list(jobs):

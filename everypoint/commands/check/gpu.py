@@ -87,7 +87,9 @@ def _compared(found: Mapping[str, np.ndarray], expected: Mapping[str, np.ndarray
     worst = max(errors, key=errors.__getitem__)
     if errors[worst] <= TOLERANCE:
         return Finding("ok", "", f"within {errors[worst]:.0e} of the CPU{more}")
-    how = f"differ from the CPU's by {100 * errors[worst]:.0f} %" if np.isfinite(errors[worst]) else "are not finite"
+    how = f"differ from the CPU's by {100 * errors[worst]:.0f} %"
+    if not np.isfinite(errors[worst]):
+        how = "are not finite" if found[worst].shape == expected[worst].shape else "have another shape than the CPU's"
     cure = "try another GPU; if that fails too, set device to cpu and report this"
     return Finding("failed", "", f"wrong numbers: the GPU's {worst} {how}; {cure}", str(errors))
 

@@ -100,6 +100,8 @@ def _sam2(scene: TinyScene, device: torch.device) -> Job:
 
 
 def _tracker(preset: str, scene: TinyScene, device: torch.device) -> Job:
+    """Track the queries over four frames. Returns displacements, since positions would hide a relative error."""
+
     def motion() -> np.ndarray:
         clip = open_clip(scene.frames[:4], preset, str(device), reuse=False, on_cut="ignore")
         return clip.track(scene.queries).xy - scene.queries[:, 1:]

@@ -17,7 +17,7 @@ from everypoint.scenes.render import render
 from everypoint.scenes.truth import flow, ground_truth
 
 
-def problem(frames: int, size: tuple[int, int], per_pair: int = 512) -> tuple[np.ndarray, Matches]:
+def frames_and_matches(frames: int, size: tuple[int, int], per_pair: int = 512) -> tuple[np.ndarray, Matches]:
     """A rendered scene uint8 [T, H, W, 3] and exact matches of all its pairs, hidden points included."""
     scene, random = scene_preset("parallax", size, frames), np.random.default_rng(0)
     parts = []
@@ -59,18 +59,18 @@ class TinyScene:
         self.queries = np.array([(0, x, y) for y in places for x in places], np.float32)  # (t, x, y index)
 
     @functools.cached_property
-    def _problem(self) -> tuple[np.ndarray, Matches]:
-        return problem(self.meta.frames, self.meta.size)
+    def _frames_and_matches(self) -> tuple[np.ndarray, Matches]:
+        return frames_and_matches(self.meta.frames, self.meta.size)
 
     @property
     def frames(self) -> np.ndarray:
         """The video, uint8 [T, H, W, 3]."""
-        return self._problem[0]
+        return self._frames_and_matches[0]
 
     @functools.cached_property
     def matches(self) -> Matches:
         """Exact matches of all pairs, of which some are marked as long-range matches."""
-        return with_long_range(self._problem[1], gap=self.meta.frames // 2)
+        return with_long_range(self._frames_and_matches[1], gap=self.meta.frames // 2)
 
     @functools.cached_property
     def long_tracks(self) -> LongTracks:

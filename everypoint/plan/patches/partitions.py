@@ -34,7 +34,7 @@ class Partitions:
         from snakemake_executor_plugin_slurm.utils import parse_time_to_minutes
 
         try:
-            command = ["sinfo", "--noheader", "--format=%P %l"]
+            command = ["sinfo", "--all", "--noheader", "--format=%P %l"]
             table = subprocess.run(command, capture_output=True, text=True, timeout=SINFO_SECONDS, check=True).stdout
         except (OSError, subprocess.SubprocessError):
             return {}
@@ -61,8 +61,8 @@ class Partitions:
 
     def longest_minutes(self, resources: Mapping[str, Any]) -> float:
         """The longest time that a job with these other resources can request; infinite if no limit is known."""
-        if name := resources.get("slurm_partition"):
-            return self.time_limits.get(str(name), math.inf)
+        if names := resources.get("slurm_partition"):  # SLURM takes a list, and starts the job in one that fits
+            return max(self.time_limits.get(name, math.inf) for name in str(names).split(","))
         job = SimpleNamespace(resources={**resources, "runtime": 0}, threads=resources.get("_cores", 1))
         fitting = [
             partition.limits.max_runtime for partition in self.listed if partition.score_job_fit(job) is not None

@@ -66,19 +66,21 @@ def keep_log(log: Path, attempt: int) -> None:
         atomic.write_bytes(log.with_suffix(f".try{attempt}.log"), log.read_bytes())
 
 
-def _record_cause(jobs: dict[Path, Any], message: str) -> None:
+def _record_cause(jobs_by_log: dict[Path, Any], message: str) -> None:
     """Record why the executor has given up a job or a group, unless the job's own record explains it better."""
-    noted = [log for log in jobs if record_path(log).exists()]
+    logs_with_record = [log for log in jobs_by_log if record_path(log).exists()]
+    was_submitted = "sbatch" not in message and "submission failed" not in message
     ended = SLURM_STATE.search(message)
     if ended and ended["state"] in CAUSES:
         sentence = CAUSES[ended["state"]].format(**ended.groupdict())
-    elif noted and "sbatch" not in message:  # the record of a job that was never submitted is from an earlier run
+    elif logs_with_record and was_submitted:  # it has run, so its record is not that of an earlier run
         return
     elif ended:
         sentence = f"SLURM job {ended['number']} ended as {ended['state']}; see its log in .snakemake/slurm_logs."
     else:
         refusals = re.findall(r"sbatch: error: (.+?)'?\.?$", message, re.MULTILINE)
         sentence = f"sbatch refused it: {'; '.join(refusals)}." if refusals else " ".join(message.split())[:300]
-    log = (noted or list(jobs))[0]
+    log = (logs_with_record or list(jobs_by_log))[0]  # in a group: the job that has failed, or else the first
+    record = {"rule": rule_of(jobs_by_log[log]), "sentence": sentence, "log": str(log)}
     with contextlib.suppress(ResourceError):
-        atomic.write_json(record_path(log), {"rule": rule_of(jobs[log]), "sentence": sentence, "log": str(log)})
+        atomic.write_json(record_path(log), record)

@@ -3,6 +3,7 @@
 * After five questions without an answer, as while the controller restarts, it forgets all jobs and waits for ever.
 * It pauses for up to 180 s. SLURM forgets a job ``MinJobAge`` after its end, and the plug-in waits for it for ever.
 * With a short ``MinJobAge`` it changes to ``sacct``, which knows nothing where accounting is off.
+* It does not know sacct's state ``CANCELLED by USER``, and waits for such a job for ever.
 * All tasks of an array get the resources of the first.
 * It refuses types of GPUs with a hyphen, such as ``a100-80gb``.
 """
@@ -20,6 +21,8 @@ from typing import Any
 
 PLUG_IN = "snakemake_executor_plugin_slurm"
 USUAL_AGE = 300  # s, the default of MinJobAge in slurm.conf
+OTHER_CLUSTER = ("cluster", "clusters", "slurm_cluster")  # resources that send a job there
+EVERY_JOB = "--all --array"  # squeue then lists hidden partitions too, and each task of an array in its own row
 Answer = tuple[dict[str, str] | None, float | None]  # state of jobs by number, seconds; None without an answer
 Query = Callable[[str, Logger], Awaitable[Answer]]
 
@@ -36,8 +39,9 @@ def patch_slurm_plugin(plug_in: Any = None) -> None:
     known: set[str] = set()
 
     def check_known_jobs(self: Any, active_jobs: list[Any]) -> AsyncIterator[Any]:
-        # squeue lists the pending tasks of an array in one row, so these become known only when they have their own.
-        known.update(job.external_jobid for job in active_jobs if "_" not in job.external_jobid)
+        for active in active_jobs:
+            if not any(map(active.job.resources.get, OTHER_CLUSTER)):  # squeue lists the local cluster alone
+                known.add(active.external_jobid)
         return check_active_jobs(self, active_jobs)
 
     async def sleep(self: Any) -> None:
@@ -78,12 +82,12 @@ def keeping(query: Query, known: set[str] | None = None) -> Query:
     @functools.wraps(query)
     async def asked(command: str, logger: Logger) -> Answer:
         is_squeue = command.startswith("squeue")
-        states, seconds = await query(f"{command} --all" if is_squeue else command, logger)  # hidden partitions too
+        states, seconds = await query(f"{command} {EVERY_JOB}" if is_squeue else command, logger)
         if states is None:
             logger.warning("SLURM does not answer (%s): its jobs will be checked again later", command.split()[0])
             return {}, 0.0
         if not is_squeue:  # sacct forgets nothing, but may learn of a job late
-            return states, seconds
+            return {number: state.partition(" ")[0] for number, state in states.items()}, seconds
         known.update(states)
         return dict.fromkeys(known, "UNKNOWN") | states, seconds
 

@@ -67,6 +67,11 @@ def test_an_unedited_profile_means_every_partition_that_is_up(slurm, capsys):
     assert code == 1
 
 
+def test_a_partition_with_gpus_that_no_job_would_get(slurm, capsys):
+    Path("profiles/slurm/partitions.yaml").write_text("partitions: {big: {max_runtime: 1d}}")
+    assert "big: partitions no job gets its GPUs until you give it a max_gpu" in check(capsys)[1]
+
+
 def test_a_refused_account(slurm, capsys):
     slurm.refusal = "sbatch: error: Batch job submission failed: Invalid account or account/partition combination"
     code, output = check(capsys)

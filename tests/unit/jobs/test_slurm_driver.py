@@ -60,7 +60,7 @@ def test_a_job_that_is_forgotten_before_its_first_poll_has_ended(command, ended,
     real = importlib.import_module(PLUG_IN)
 
     async def answer(command, logger):
-        return {"8": "RUNNING", "9_[1-4]": "PENDING"}, 0.1
+        return {"8": "RUNNING"}, 0.1
 
     executor = type("Executor", (real.Executor,), {})
     for name, value in ("query_job_status", answer), ("Executor", executor), ("get_min_job_age", lambda: 300):
@@ -71,13 +71,19 @@ def test_a_job_that_is_forgotten_before_its_first_poll_has_ended(command, ended,
     driver = MagicMock(get_status_command=lambda: command, _status_query_min_seconds=0, _status_query_max_seconds=0)
     driver.configure_mock(_status_query_calls=0, next_seconds_between_status_checks=10, run_uuid="run")
     driver.workflow.executor_settings = Mock(init_seconds_before_status_checks=10, status_attempts=1)
-    jobs = [Mock(external_jobid=number, aux={}) for number in ("7", "8", "9_2")]
+    resources = {"7": {}, "8": {}, "9": {"clusters": "other"}}
+    jobs = [Mock(external_jobid=number, aux={}, job=Mock(resources=own)) for number, own in resources.items()]
 
     async def still_active():
         return [job.external_jobid async for job in executor.check_active_jobs(driver, jobs)]
 
-    assert ended + asyncio.run(still_active()) == ["7", "8", "9_2"]
+    assert ended + asyncio.run(still_active()) == ["7", "8", "9"]
     assert [call.args[0].external_jobid for call in driver.report_job_success.call_args_list] == ended
+
+
+def test_a_job_that_somebody_has_cancelled_has_a_state_that_the_plug_in_knows():
+    query = keeping(AsyncMock(return_value=({"1": "CANCELLED by 1234"}, 0)))
+    assert asyncio.run(query("sacct", logging.getLogger("test")))[0] == {"1": "CANCELLED"}
 
 
 def test_an_array_has_only_jobs_with_equal_requests():

@@ -127,7 +127,9 @@ def test_only_jobs_that_need_a_gpu_request_the_one_in_a_list_of_resources(gpus, 
     assert gpu_arguments(job) == argument
 
 
-@pytest.mark.parametrize(("name", "minutes"), [("debug", 30), ("gpu", 1440), ("endless", 9000), ("unknown", 9000)])
+@pytest.mark.parametrize(
+    ("name", "minutes"), [("debug", 30), ("debug,gpu", 1440), ("gpu", 1440), ("endless", 9000), ("unknown", 9000)]
+)
 def test_a_named_partition_has_its_own_limit(partitions, name, minutes):
     assert fitted({NEEDED_GPUS: 0, "runtime": 9000, "slurm_partition": name}, partitions)["runtime"] == minutes
 

@@ -77,6 +77,7 @@ def test_every_try_keeps_its_log(snakemake):
         ("SLURM-job '7' failed, SLURM status is: 'OUT_OF_MEMORY'. ", "job 7 because it exceeded its memory"),
         ("SLURM-job '7' failed, SLURM status is: 'FAILED'. ", "its own cause"),
         ("SLURM sbatch failed. The error message was 'sbatch: error: Invalid account'.\n", "it: Invalid account."),
+        ("Job submission failed with exception: The given account x appears to be invalid.", "account x"),
     ],
 )
 def test_after_the_last_try_the_record_has_the_best_known_cause(snakemake, message, cause):
