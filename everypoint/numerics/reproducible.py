@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import platform
+import sys
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import ContextVar
@@ -160,6 +161,21 @@ def threads(count: int) -> Iterator[None]:
         yield
     finally:
         torch.set_num_threads(before)
+
+
+@contextlib.contextmanager
+def subnormals_flushed() -> Iterator[None]:
+    """Treat subnormal floats as zero on this thread within the block.
+
+    Intel's processors compute with them in microcode. Once a field is opaque, the gradients behind its surfaces are
+    that small, and a training step takes more than four times as long.
+    """
+    before = sys.float_info.min / 2 == 0  # torch cannot be asked for the setting
+    torch.set_flush_denormal(True)
+    try:
+        yield
+    finally:
+        torch.set_flush_denormal(before)
 
 
 def one_thread(x: Tensor) -> contextlib.AbstractContextManager[None]:

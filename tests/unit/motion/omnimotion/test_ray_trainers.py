@@ -242,6 +242,16 @@ def test_a_loss_that_is_not_a_number_stops_within_a_log_interval(tmp_path, kind)
         trained(made, tmp_path)
 
 
+def test_subnormal_floats_are_zero_in_the_steps_alone(tmp_path, monkeypatch):
+    if not torch.set_flush_denormal(False):
+        pytest.skip("this processor cannot flush subnormal floats")
+    made, smallest, seen = trainer(steps=2), torch.tensor(torch.finfo(torch.float32).tiny), []
+    monkeypatch.setattr(made, "before", lambda _: seen.append(float(smallest / 2)))
+    trained(made, tmp_path)
+    assert seen == [0, 0]
+    assert smallest / 2 > 0
+
+
 def test_it_does_not_stop_early_without_held_out_matches(tmp_path, monkeypatch):
     made = trainer(steps=4, log_every=1, early_stop=1)
     monkeypatch.setattr(made, "held_out_errors", lambda: {"error": float("nan")})
