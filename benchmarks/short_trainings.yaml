@@ -1,5 +1,5 @@
-# The published trainings with their real networks, but with small batches and compressed schedules. One clip takes about
-# three hours of one core, and a stopped run resumes. The videos need annotations.
+# The published trainings with their real networks, but with small batches and compressed schedules. One clip takes
+# about three hours of one core, and a stopped run resumes. The videos need annotations.
 #   everypoint run videos --config benchmarks/short_trainings.yaml
 results: results-short-trainings
 frames: {max_frames: 12, resize: [256, 256]}
@@ -39,6 +39,7 @@ variants:
   # The depth losses of CaDeX++ are in metres. These weights suit a median depth of 16 m.
   cadex-weak-depth: {preset: short-cadex, model: {losses: {depth: 6, depth_prior: 0.06, depth_slope: 0.06}}}
   nomatch-weak-depth: {preset: short-nomatch, model: {losses: {depth: 6, depth_prior: 0.6}}}
+  cadex-weak-no-long-range: {preset: cadex-weak-depth, model: {losses: {long_range: 0}}}
   omnimotion-long-tracks:
     preset: omnimotion
     flow: {kind: dis, quality: lean, composed: 4}
