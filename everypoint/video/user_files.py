@@ -7,6 +7,8 @@ from pathlib import Path
 
 from everypoint.video.discover import Entry
 
+OWN_DEPTH = "raw_depth/depth"  # in a video's folder, where OmniTrackFast writes it
+
 
 def user_file(name: str, video: str, entry: Entry | None, *, depth: bool) -> Path | None:
     """The file or folder ``name``, in which ``{video}`` stands for the video's name.
@@ -33,4 +35,4 @@ def user_paths(name: str, video: str, entry: Entry | None, *, depth: bool) -> li
     file = user_file(name, video, entry, depth=depth)
     if file is None:
         return []
-    return [file, file / "raw_depth/depth"] if depth else [file]
+    return [file, file / OWN_DEPTH] if depth else [file]

@@ -87,7 +87,7 @@ class Fitting(Loop):
         if patience is None:
             return False
         errors = [row["error"] for row in self.rows if not math.isnan(row["error"])]  # NaN: nothing is held out
-        return len(errors) > patience and not min(errors[-patience:]) < min(errors[:-patience])
+        return len(errors) > patience and min(errors[-patience:]) >= min(errors[:-patience])
 
     def _watch(self, row: dict[str, Any]) -> None:
         """Keep a copy of a good state, and log a collapse when it happens."""

@@ -30,11 +30,12 @@ from everypoint.video.image_kinds import DEPTH_WORD
 from everypoint.video.masks import has_shape
 from everypoint.video.paths import image_files, shown
 from everypoint.video.pixels import size_text
+from everypoint.video.user_files import OWN_DEPTH
 
 if TYPE_CHECKING:
     import torch
 
-OWN = Path("raw_depth") / "depth"  # where OmniTrackFast writes it
+OWN = Path(OWN_DEPTH)
 SAMPLES = 5  # maps that tell the scale of all
 SAME_SHAPE = 0.05  # relative difference of aspect ratios; networks round the sides of their input to 14 to 32 pixels
 

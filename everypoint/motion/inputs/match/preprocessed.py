@@ -35,10 +35,11 @@ from everypoint.motion.inputs.match.reservoir import count_weights, draw, rows_p
 from everypoint.motion.inputs.match.rows import PairRows, grouped, join_tables, long_range_rows, table_of
 from everypoint.video.images import read_image
 from everypoint.video.paths import bytes_of, image_files, natural_key, shown
+from everypoint.video.user_files import OWN_DEPTH
 
 logger = logging.getLogger(__name__)
 
-DEPTH = "raw_depth/depth"
+DEPTH = OWN_DEPTH
 AGAIN = "copy or compute it again"
 
 
