@@ -38,8 +38,6 @@ class _Row(NamedTuple):
 
 def marks_file(entry: Entry) -> Path:
     """The file or folder that has a video's marks now, or else the table in which they would be saved."""
-    if entry.kind == "tapvid":
-        raise InputError(f"{entry.name} cannot have a file of marks", "it is an entry of a TAP-Vid file")
     if entry.objects is None:
         return file_beside(entry, "objects.csv")
     table = _table_beside(entry.objects)

@@ -24,6 +24,7 @@ from everypoint.track_arrays import TracksWithError
 from tests.unit.features.test_resnet import random_resnet
 from tests.unit.flow.scenes import shifted_texture
 from tests.unit.motion.inputs.long_tracks.made import small
+from tests.unit.tracking import walker
 
 FRAMES, SIZE, LOST = 16, (140, 256), 4
 RED, DARKER = (250, 0, 0), (235, 0, 0)
@@ -234,3 +235,14 @@ def test_a_video_that_was_not_scanned_has_the_same_cuts_in_its_search(searches, 
     clip.preparation.cut_threshold = FramesOptions().cut_threshold
     clip.track(QUERY)
     assert [list(search.cuts) for search in searches] == [[5], [5]]
+
+
+@pytest.mark.slow
+def test_cuts_are_found_in_whole_frames_although_only_a_region_is_searched(searches, tmp_path, monkeypatch):
+    scanned = []
+    monkeypatch.setattr("everypoint.tracking.preparation.find_cuts", lambda frames, _: scanned.append(frames) or [])
+    clip = everypoint.open_clip(walker.walker(4, pan=0), options={"features": {"weights": random_resnet(tmp_path)[1]}})
+    clip.preparation.cut_threshold = FramesOptions().cut_threshold
+    clip.track([(0, *walker.FOOT)])
+    assert [frames.shape[1:3] for frames in scanned] == [walker.SIZE]
+    assert searches[0].images.shape[2] < walker.SIZE[1]

@@ -56,9 +56,10 @@ def test_quick(searched, tmp_path, monkeypatch, pan, window):
     assert searched
 
 
-def test_motion_model(searched, tmp_path):
+@pytest.mark.parametrize("windows", [{}, {"frames": 8}], ids=["whole", "windows"])
+def test_motion_model(searched, tmp_path, windows):
     frames = walker(FRAMES, 3)
-    options = small("motion-model", 20) | {"features": {"weights": random_resnet(tmp_path)[1]}}
+    options = small("motion-model", 20, windows=windows) | {"features": {"weights": random_resnet(tmp_path)[1]}}
     everypoint.fit(frames, "motion-model", options=options, on_cut="ignore").save(tmp_path / "model.pt")
     searched.clear()
     assert_independent(lambda: everypoint.load_model(tmp_path / "model.pt", frames))
