@@ -10,6 +10,7 @@ from everypoint.errors import AssetError
 
 DEFAULT_WEIGHTS = "dinov2-vits14"
 MIN_SIDE_PX = 140  # of frames that are searched: ten of the network's patches
+KEPT_WINDOWS = 24  # of a long video, whose key frames stay in memory: 9 MB each by default
 BYTES_PER_CELL = 385
 SECONDS_PER_CELL = 0.8e-3  # of one core
 

@@ -33,6 +33,7 @@ from everypoint.config.features import ResNet
 from everypoint.config.flow import Dis, count_pairs
 from everypoint.config.long_tracks import JOINED_ABOVE
 from everypoint.config.matches import CotrackerMatches, CotrackerOptions, MatchSource, SparseOptions
+from everypoint.config.semantic import KEPT_WINDOWS
 from everypoint.config.trackers import DraftPreset, ModelPreset, Preset, WalkPreset
 from everypoint.windows.ranges import windows_of
 
@@ -279,7 +280,8 @@ def tracks(size: Size, preset: Preset, points: int) -> Cost:
     height, width = preset.tracked_size((size.height, size.width))
     cost = _tracking(size._replace(height=height, width=width), preset, points)
     if isinstance(preset, WalkPreset) and (search := preset.semantic_search):
-        held = search.megabytes(size._replace(frames=min(size.frames, 2 * WINDOW_FRAMES)))
+        frames = min(2 * size.frames, KEPT_WINDOWS * WINDOW_FRAMES)  # a frame lies in two windows at most
+        held = search.megabytes(size._replace(frames=frames))
         cost = cost._replace(seconds=cost.seconds + search.seconds(size), megabytes=cost.megabytes + held)
     return cost._replace(disk=points * (size.frames * (IN_TABLE + IN_CSV) + 44) + NOTES)
 

@@ -12,9 +12,9 @@ import numpy as np
 
 from everypoint.artifacts import atomic
 from everypoint.config.features import FeatureMethod
-from everypoint.config.semantic import MIN_SIDE_PX
+from everypoint.config.semantic import KEPT_WINDOWS, MIN_SIDE_PX
 from everypoint.config.trackers import FlowPreset, WalkPreset
-from everypoint.features.key_frames import LiveKeyFrames
+from everypoint.features.key_frames import KeyFrame, LiveKeyFrames
 from everypoint.flow.live import LiveFlows
 from everypoint.flow.pairs import plan_pairs
 from everypoint.host import progress
@@ -83,12 +83,12 @@ class FlowPreparation:
         with progress.within(self._ready, 1.0):
             return open_tracker(self._preset, prepared, self._device)
 
-    def _prepared(self, inputs: TrackInputs, first: int | None = None) -> TrackInputs:
-        """The inputs with their flows. Whole frames from ``first`` on share and keep them."""
+    def _prepared(self, inputs: TrackInputs, first: int, *, cropped: bool = False) -> TrackInputs:
+        """The inputs of the frames from ``first`` on, with their flows. Only uncropped frames share and keep them."""
         inputs = replace(inputs, frames=inputs.frames[:])
         if (live := self._live_flows(inputs)) is not None:
             with progress.within(0.0, self._flows):
-                if first is None:
+                if cropped:
                     live.prepare(inputs.threads)
                 else:
                     self._complete(live, first, inputs.threads)
@@ -131,6 +131,8 @@ class Preparation(FlowPreparation):
         self.in_advance = False  # whether a window is prepared when it opens, and not when a point needs it
         self.at_once = False  # whether what only some points need is computed before the first of them is followed
         self._backend: Callable[[FeatureMethod], FeatureBackend] = functools.cache(lambda method: method.open(device))
+        # The key frames of the latest windows, by their first frame and their shape, which tells a region apart.
+        self._key_frames_of = functools.lru_cache(KEPT_WINDOWS)(lambda first, shape: dict[int, KeyFrame]())
         if preset.points is not None and preset.points.flows:
             self._flows, self._ready = 0.07, 0.19
 
@@ -139,7 +141,8 @@ class Preparation(FlowPreparation):
             return in_blocks(super().open(frames, first))
         inputs = self._inputs_of(frames, first)
         uncropped = functools.partial(self._open_uncropped, inputs, first)
-        focused = Focused(inputs, self._open_region, uncropped, skip=len(frames) < len(self.images))
+        region = functools.partial(self._open_region, first)
+        focused = Focused(inputs, region, uncropped, skip=len(frames) < len(self.images))
         if self.in_advance:
             focused.prepare()
         return focused
@@ -148,21 +151,22 @@ class Preparation(FlowPreparation):
         """Compares the points of a long video with their queries, where they enter a temporal window."""
         return SeamSearch(self.images, self._preset.features, self._device, self._preset.points, self._backend)
 
-    def _open_region(self, inputs: TrackInputs, share: float) -> Follow:
+    def _open_region(self, first: int, inputs: TrackInputs, share: float) -> Follow:
         """The tracker of a region that is this share of the frame. Its support points lie as densely as ever."""
         readout, options = self._preset.readout, self._preset.readout.companions
         fewer = {"points": max(1, round(options.points * share)), "radius": options.radius / share**0.5}
         readout = readout.model_copy(update={"companions": options.model_copy(update=fewer)})
-        return open_tracker(self._preset.model_copy(update={"readout": readout}), self._prepared(inputs), self._device)
+        prepared = self._prepared(inputs, first, cropped=True)
+        return open_tracker(self._preset.model_copy(update={"readout": readout}), prepared, self._device)
 
-    def _prepared(self, inputs: TrackInputs, first: int | None = None) -> TrackInputs:
+    def _prepared(self, inputs: TrackInputs, first: int, *, cropped: bool = False) -> TrackInputs:
         """The inputs with flows, features and key frames."""
         inputs = replace(inputs, frames=inputs.frames[:], at_once=self.at_once)
-        inputs = super()._prepared(self._encoded(inputs), first)
+        inputs = super()._prepared(self._encoded(inputs), first, cropped=cropped)
         with progress.within(self._flows, self._ready):
             features = self._features(inputs)
         atomic.release(inputs.frames)  # what follows reads few of them
-        return self._with_key_frames(replace(inputs, features=features))
+        return self._with_key_frames(replace(inputs, features=features), first)
 
     def _encoded(self, inputs: TrackInputs) -> TrackInputs:
         """The inputs with the frames as the network of ``points`` sees them, if there is one."""
@@ -205,11 +209,15 @@ class Preparation(FlowPreparation):
         with progress.Progress(len(frames), "features", unit="frames") as bar:
             return self._backend(method).features(frames, bar.advance)
 
-    def _with_key_frames(self, inputs: TrackInputs) -> TrackInputs:
-        """The inputs with all that the semantic search needs. Key frames are encoded when a lost point needs them."""
+    def _with_key_frames(self, inputs: TrackInputs, first: int) -> TrackInputs:
+        """The inputs with all that the semantic search needs. Key frames are encoded when a lost point needs them.
+
+        They outlast their window, since points that are tracked backwards, such as corrections, open it again.
+        """
         if (options := self._preset.semantic_search) is None or min(self._stored.frames.shape[1:3]) < MIN_SIDE_PX:
             return inputs
         keys = LiveKeyFrames(inputs.frames, options, self._device, self._note_missing_weights)
+        keys.known = self._key_frames_of(first, inputs.frames.shape)
         return replace(inputs, key_frames=keys)
 
     def _note_missing_weights(self) -> None:

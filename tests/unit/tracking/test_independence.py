@@ -1,5 +1,7 @@
 """A track depends on the video, the options and its own query and corrections, and not on the other points."""
 
+from unittest import mock
+
 import numpy as np
 import pytest
 
@@ -64,3 +66,19 @@ def test_motion_model(searched, tmp_path, windows):
     searched.clear()
     assert_independent(lambda: everypoint.load_model(tmp_path / "model.pt", frames))
     assert searched
+
+
+def test_a_window_that_is_opened_again_encodes_no_key_frame_again(tmp_path, monkeypatch):
+    """Corrections are tracked backwards through all windows, and DINOv2 takes most of a window's time."""
+    network = mock.Mock(side_effect=colour_network)
+    monkeypatch.setattr(key_frames, "open_network", lambda *_: network)
+    monkeypatch.setattr("everypoint.tracking.clip.WINDOW_FRAMES", 6)
+    monkeypatch.setattr("everypoint.tracking.clip.OVERLAP_FRAMES", 2)
+    options = CHEAP | {"features": {"weights": random_resnet(tmp_path)[1]}}
+    clip = everypoint.open_clip(walker(14, pan=0), options=options, on_cut="ignore", reuse=False)
+    queries = np.column_stack([np.arange(14), np.random.default_rng(0).normal(FOOT, 10, (14, 2))])
+    first = clip.track(queries)
+    assert network.called
+    network.reset_mock()
+    np.testing.assert_array_equal(clip.track(queries).xy, first.xy)
+    assert not network.called
