@@ -1,6 +1,6 @@
 """What each search and refinement step adds to ``quick``: the scores when it alone is left out, and its time.
 
-    python benchmarks/ablation.py                                   # all held-out clips; about 25 minutes on one core
+    python benchmarks/ablation.py                                   # all held-out clips; about 45 minutes on one core
     python benchmarks/ablation.py --aj dog goat --badja dog --ends  # other clips, and no column of ends
 
 Each clip stays open, so its flows, features, support points and key frames are computed once, with all steps.
@@ -23,7 +23,7 @@ import cases
 import numpy as np
 import whole_clips
 from long_clips import NEAR
-from runs import markdown, provenance
+from runs import add_overrides, markdown, options_of, provenance, read_overrides
 from tracking import NAMES
 
 import everypoint
@@ -39,6 +39,9 @@ NO_ALTERNATIVES = Alternatives(np.zeros(0, int), np.zeros((0, 2), np.float32), n
 QUICK, REFINEMENT = "everypoint.tracking.quick_and_best", "everypoint.tracking.refinement.steps"
 
 Measure = Callable[[], list[float]]  # tracks an open clip, and returns the scores from 0 to 1 that a column averages
+
+
+OPTIONS: dict[str, Any] = {}  # of quick, from the command line
 
 
 def unchanged(found: TrackArrays, *_: Any) -> TrackArrays:
@@ -72,7 +75,7 @@ INPUTS = {
 
 def open_clip(video: Any) -> everypoint.Clip:
     """A video with ``quick``."""
-    return everypoint.open_clip(video, "quick", "cpu", on_cut="ignore")
+    return everypoint.open_clip(video, "quick", "cpu", options=OPTIONS, on_cut="ignore")
 
 
 def average_jaccard(name: str) -> Measure:
@@ -166,7 +169,9 @@ def main() -> None:
     for option, (_, _, default, others) in columns.items():
         parser.add_argument(f"--{option}", nargs="*", default=default, choices=(*default, *others), metavar="CLIP")
     parser.add_argument("--no-time", action="store_true", help="skip the grid")
+    add_overrides(parser)
     given = vars(parser.parse_args())
+    OPTIONS.update(options_of("quick", read_overrides(given["overrides"], ["quick"])))
     table = {title: column(how, given[option]) for option, (title, how, *_) in columns.items() if given[option]}
     table |= {} if given["no_time"] else {"time": time_shares()}
     rows = [["all steps", *(cells["all"] for cells in table.values())]]

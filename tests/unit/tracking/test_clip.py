@@ -133,7 +133,7 @@ def test_looks_are_joined_with_the_features_of_the_network(monkeypatch):
     preset = load_preset("quick", {"quick": {"looks": {"kind": "raft-encoder", "weights": "raft-sintel"}}})
     whole = meta(frames=3, height=480, width=640, original_height=480, original_width=640)
     clip.ClipTracker(clip.TrackInputs(frames), whole, preset, "quick").prepare()
-    assert sizes == [[(3, 60, 80, 96), (3, 60, 80, 256)]]
+    assert sizes == [[(3, 52, 69, 96), (3, 60, 80, 256)]]  # quick's ResNet sees the area of 640x360
 
 
 def test_a_preset_that_is_replaced_before_the_first_track_counts():
