@@ -24,7 +24,7 @@ from everypoint.artifacts.matches import Matches
 from everypoint.config.load import deep_merge
 from everypoint.config.presets import load_preset
 from everypoint.motion.fit import prepare
-from everypoint.numerics.reproducible import products_in, subnormals_flushed
+from everypoint.numerics.reproducible import products_in
 
 PRESETS = ("planes", "omnimotion", "omnimotion-lite", "omnimotion-depth", "cadex", "cadex-nomatch")
 PRESETS += ("motion-model", "cadex-fast", "omnimotion-fast")
@@ -41,7 +41,7 @@ def measure(
     if name == "cadex":
         matches = with_long_range(matches)
     seconds = []
-    with products_in(preset.optimize.matmul, device), subnormals_flushed():  # as in a real fit
+    with products_in(preset.optimize.matmul, device):
         data = long_tracks(matches.frames, matches.size) if preset.long_tracks else matches
         trainer = prepare(data, preset, device, 0, images)
         for step in range(start, start + WARM_UP + repeats):

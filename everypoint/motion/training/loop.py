@@ -12,7 +12,6 @@ from everypoint.motion.training.pictures import Pictures
 from everypoint.motion.training.snapshots import Snapshots, remove_snapshots
 from everypoint.motion.training.trainer import Trainer
 from everypoint.networks.training import Loop
-from everypoint.numerics.reproducible import subnormals_flushed
 
 logger = logging.getLogger(__name__)
 
@@ -65,8 +64,7 @@ class Fitting(Loop):
     def step(self, step: int) -> bool:
         if self.rows and (self._is_up(self.rows[-1]["seconds"]) or self._is_stuck()):  # rows survive a resume
             return False
-        with subnormals_flushed():
-            terms, phase = self.trainer.step(step - 1), repr(self.trainer.last_phase)
+        terms, phase = self.trainer.step(step - 1), repr(self.trainer.last_phase)
         if self._phase not in ("", phase):  # the loss is another one now, and a row does not average two
             self._sums, self._phase_start = {}, step
         self._phase = phase

@@ -13,6 +13,7 @@ from everypoint.motion.training import schedules
 from everypoint.motion.training.adam import Adam
 from everypoint.motion.training.cuda_graph import captured_step
 from everypoint.motion.training.moving import errors_by_motion
+from everypoint.numerics.reproducible import subnormals_flushed
 
 
 class StepSettings(NamedTuple):
@@ -66,6 +67,7 @@ class Trainer:
 
     # ------------------------------------------------------------------------------------------------ the step
 
+    @subnormals_flushed()
     def step(self, step: int) -> dict[str, Tensor]:
         """Run one optimiser step; returns detached scalars, still on the device: ``loss`` and its terms."""
         self.before(step)
