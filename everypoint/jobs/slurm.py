@@ -49,6 +49,12 @@ def describe() -> str:
     )
 
 
+def node_in(log: str) -> str | None:
+    """The node that :func:`describe` has named in the text of a log."""
+    found = re.search(r"SLURM job \d+ on (\S+), GPUs", log)
+    return found[1] if found else None
+
+
 @contextlib.contextmanager
 def back_into_the_queue(*, submitted: bool = False) -> Iterator[None]:
     """Under SLURM let SIGTERM end the body with ``EXIT_TRY_AGAIN``, and a preempted job wait for its next turn.

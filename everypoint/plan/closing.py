@@ -10,9 +10,8 @@ import sys
 import time
 from typing import Any
 
-from everypoint.artifacts import atomic, events
-from everypoint.artifacts.result import record_path
-from everypoint.errors import ArtifactError
+from everypoint.artifacts import events
+from everypoint.plan.job_logs import cpu_fall_backs, recorded_cause
 from everypoint.plan.plan import Plan
 from everypoint.plan.rule_names import rule_of
 from everypoint.plan.status import Status
@@ -25,7 +24,7 @@ class ClosingSummary(logging.Handler):
     def __init__(self) -> None:
         super().__init__(logging.WARNING)
         self._warnings: list[str] = []
-        self._run: tuple[Any, Plan, str] | None = None  # the workflow, its plan and its working directory
+        self._run: tuple[Any, Plan | None, str] | None = None  # the workflow, its plan and its working directory
         self._started = 0.0
 
     def listen(self) -> None:
@@ -42,8 +41,11 @@ class ClosingSummary(logging.Handler):
         self._started = time.time()
         atexit.register(self._print)  # so early that it runs after the exit handlers of Snakemake's plug-ins
 
-    def follow(self, workflow: Any, plan: Plan) -> None:
-        """Call this when the first job starts. Without it, as in a dry run or a job, nothing is printed."""
+    def follow(self, workflow: Any, plan: Plan | None = None) -> None:
+        """Call this when the first job starts. Without it, as in a dry run or a job, nothing is printed.
+
+        Without a plan, as for shards, which have their own summary, only the warnings are printed.
+        """
         self._run = workflow, plan, os.getcwd()
 
     def emit(self, record: logging.LogRecord) -> None:
@@ -55,7 +57,10 @@ class ClosingSummary(logging.Handler):
             return
         workflow, plan, folder = self._run
         with contextlib.chdir(folder):  # Snakemake has left its --directory by now
-            lines = summary(status_of(workflow, plan), time.time() - self._started, self._warnings)
+            jobs = filter(workflow.dag.finished, workflow.dag.needrun_jobs(exclude_finished=False))
+            lines = [*dict.fromkeys(self._warnings), *cpu_fall_backs(str(job.log[0]) for job in jobs if job.log)]
+            if plan is not None:
+                lines = summary(status_of(workflow, plan), time.time() - self._started, lines)
         sys.stderr.write("".join(f"{line}\n" for line in lines))
 
 
@@ -69,7 +74,7 @@ def status_of(workflow: Any, plan: Plan) -> Status:
             status.jobs[log].state = "finished"
     for failed in workflow.scheduler.failed:
         logs = [str(job.log[0]) for job in (failed if failed.is_group() else [failed]) if job.log and rule_of(job)]
-        causes = {log: sentence for log in logs if (sentence := _sentence(log))}
+        causes = {log: sentence for log in logs if (sentence := recorded_cause(log))}
         for log in causes or logs:  # in a group, only the job with a record has failed
             status.jobs[log].state, status.jobs[log].sentence = "failed", causes.get(log, "")
     return status
@@ -79,13 +84,6 @@ def _describe(log: str, job: Any) -> dict[str, Any]:
     shard = job.wildcards.get("shard", "").replace("of", " of ")
     stage = " ".join(filter(None, (rule_of(job).removesuffix("_part"), job.wildcards.get("preset", ""), shard)))
     return {"log": log, "video": job.wildcards.get("video"), "stage": stage, "seconds": 0.0}
-
-
-def _sentence(log: str) -> str:
-    try:
-        return str(atomic.read_json(record_path(log))["sentence"])
-    except (ArtifactError, KeyError):
-        return ""
 
 
 closing_summary = ClosingSummary()  # one per process, although a workflow that imports ours may read it several times

@@ -11,8 +11,8 @@ from everypoint.config.cost import SNAKEMAKES_MB, START, Cost, Size
 from everypoint.config.features import ResNet
 from everypoint.config.trackers import ModelPreset
 from everypoint.jobs import costs, devices
+from everypoint.jobs.gpu_requests import NEEDED_GPUS
 from everypoint.jobs.shards import shard_of
-from everypoint.plan.patches.requests import NEEDED_GPUS
 from everypoint.plan.plan import Plan
 from everypoint.plan.points import count_points
 from everypoint.plan.preset_jobs import Job
@@ -36,7 +36,7 @@ class Needs:
     def on_gpu(self, stage: str, wildcards: Any) -> bool:
         """Whether a job of a stage computes on a GPU if it gets one. It never affects the results."""
         plan = self.plan
-        if plan.config.device == "cpu" or stage not in costs.GPU_SPEED:
+        if plan.config.device == "cpu" or stage not in (*costs.GPU_SPEED, "propagate"):
             return False
         if plan.config.device == "auto" and self._here() and not devices.likely():
             return False
@@ -51,7 +51,7 @@ class Needs:
             return plan.config.geometry.needs_device
         if stage == "networks":
             return self.cost(stage, wildcards).seconds > 0
-        if stage != "tracks":
+        if stage != "tracks" and (stage != "propagate" or plan.config.paint.segments):
             return True
         preset = plan.presets[wildcards.preset]
         chosen = plan.config.device == "cuda" and self._here() and devices.likely()
@@ -69,6 +69,8 @@ class Needs:
             fast = isinstance(self.plan.methods[stage][wildcards.key], ResNet)
         elif stage == "networks":
             fast = not self._here() and not self.plan.job("long_tracks", wildcards).of.long_tracks_need_device
+        elif stage == "propagate":
+            fast = not self._here()
         elif stage in ("window", "tracks", "pseudo_depth"):
             preset = self.plan.preset(wildcards.video, wildcards.preset)
             fast = isinstance(preset, ModelPreset) and preset.long_tracks is not None
@@ -81,7 +83,7 @@ class Needs:
     def _cores(self, stage: str, wildcards: Any, threads: int) -> float:
         if not self.on_gpu(stage, wildcards):
             return max(1, threads)
-        return self._published_speed(stage, wildcards) or costs.GPU_SPEED[stage]
+        return self._published_speed(stage, wildcards) or costs.GPU_SPEED.get(stage, max(1, threads))
 
     def _published_speed(self, stage: str, wildcards: Any) -> float | None:
         """The cores that a GPU replaces in a training whose authors report its time."""
@@ -103,8 +105,8 @@ class Needs:
         def gpus(wildcards: Any) -> int:
             return int(self.on_gpu(stage, wildcards))
 
-        gpu = {"gpu": gpus} if stage in (*costs.GPU_SPEED, "long_tracks") else {}
-        return gpu | {  # Snakemake inspects these for every job, which is slow for partial functions
+        return {  # Snakemake inspects these for every job, which is slow for partial functions
+            "gpu": gpus,
             NEEDED_GPUS: gpus,
             "mem_mb": lambda wildcards, attempt=1: self.megabytes(stage, wildcards, attempt),
             "runtime": lambda wildcards, attempt=1, threads=1: self.minutes(stage, wildcards, attempt, threads),

@@ -12,6 +12,7 @@ from everypoint.plan.needs import Needs
 from everypoint.plan.weights import every_stage, packages_of
 
 BEFORE, AFTER = ("frames", "long_tracks"), ("tracks", "overlay", "pseudo_depth")  # the fit, which is in no group
+SIZES = ("mem", "mem_mb", "mem_mib", "disk", "disk_mb", "runtime", "cpus_per_task")  # these may differ within a group
 
 
 def is_for_a_cluster(workflow: Any) -> bool:
@@ -52,12 +53,12 @@ class Placement:
 
     @functools.cached_property
     def _may_group(self) -> bool:
-        """Not after a checkpoint, where Snakemake submits groups twice, nor if a rule has its own partition."""
+        """Not after a checkpoint, where Snakemake submits groups twice, nor if a rule has its own site settings."""
         videos = self._plan.videos
         if not is_for_a_cluster(self._workflow) or any(map(videos.is_split, videos.entries)):
             return False
         own = self._workflow.resource_settings.overwrite_resources
-        return not any("slurm_partition" in own.get(rule, ()) for rule in (*BEFORE, *AFTER))
+        return not any(name not in SIZES for rule in (*BEFORE, *AFTER) for name in own.get(rule, ()))
 
     @functools.cached_property
     def _components(self) -> dict[str, int]:

@@ -21,9 +21,9 @@ from everypoint.artifacts import atomic
 from everypoint.commands.check.findings import Finding
 from everypoint.config.load import read_yaml
 from everypoint.errors import EverypointError, ResourceError, nearest, some
+from everypoint.jobs.gpu_requests import gpu_arguments
 from everypoint.plan.files import workflow_folder
 from everypoint.plan.patches.requests import NEEDED_GPUS, fitted
-from everypoint.plan.patches.slurm import gpu_arguments
 
 PROFILE = Path("profiles/slurm")
 JOB_MINUTES, MIN_JOB_MINUTES = 30, 10  # the second lets SLURM shorten the job to a partition's limit

@@ -9,16 +9,15 @@ from __future__ import annotations
 import functools
 import math
 import os
-import subprocess
 import sys
 from collections.abc import Mapping
 from types import SimpleNamespace
 from typing import Any
 
+from everypoint.plan.cluster.clients import run_client
 from everypoint.plan.patches.invocation import slurm_settings
 from everypoint.plan.patches.slurm import PLUG_IN
 
-SINFO_SECONDS = 30
 DEFAULT = "*"  # sinfo appends it to the name of the default partition
 
 
@@ -33,11 +32,7 @@ class Partitions:
         """Minutes by name, and under ``DEFAULT`` those of the default partition. Empty where SLURM does not answer."""
         from snakemake_executor_plugin_slurm.utils import parse_time_to_minutes
 
-        try:
-            command = ["sinfo", "--all", "--noheader", "--format=%P %l"]
-            table = subprocess.run(command, capture_output=True, text=True, timeout=SINFO_SECONDS, check=True).stdout
-        except (OSError, subprocess.SubprocessError):
-            return {}
+        table = run_client("sinfo", "--all", "--noheader", "--format=%P %l").stdout
         limits: dict[str, float] = {}
         for name, _, time in (line.partition(" ") for line in table.splitlines()):
             if time[:1].isdigit():  # else "infinite"
@@ -58,6 +53,12 @@ class Partitions:
                 real = self.time_limits.get(partition.name, math.inf)
                 partition.limits.max_runtime = min(partition.limits.max_runtime, real)
         return partitions
+
+    def chosen(self, resources: Mapping[str, Any]) -> str:
+        """The partition to which the plug-in sends a job; empty for the default one."""
+        job = SimpleNamespace(resources=resources, threads=resources.get("_cores", 1))
+        scores = {one.name: score for one in self.listed if (score := one.score_job_fit(job)) is not None}
+        return str(resources.get("slurm_partition") or max(scores, key=scores.__getitem__, default=""))
 
     def longest_minutes(self, resources: Mapping[str, Any]) -> float:
         """The longest time that a job with these other resources can request; infinite if no limit is known."""

@@ -1,27 +1,37 @@
-"""Fits the resources of each job to the cluster, in Snakemake's ``Rule.expand_resources``.
+"""Fits the resources of each job and each group to the cluster, where Snakemake computes them.
 
-A profile can set ``gres`` and ``gpu_model`` only per rule, but whether we need a GPU differs from job to job. So here
-they only tell how to request one. And no job requests more time than its partitions allow.
+A profile can name GPUs only per rule, but whether we need one differs from job to job. So the profile only tells how
+to request one. Where memory comes with cores, a job requests enough cores. And no job requests more time than its
+partitions allow.
 """
 
 from __future__ import annotations
 
 import functools
-import re
-from collections.abc import Mapping
+import inspect
+import math
+from collections.abc import Mapping, Sequence
 from typing import Any
 
+from everypoint.jobs.gpu_requests import NEEDED_GPUS, in_site_form, requested_gpus
 from everypoint.plan.patches.partitions import Partitions, partitions_of_run
+from everypoint.plan.patches.slurm import patch_slurm_plugin
 
-NEEDED_GPUS = "needed_gpus"  # a resource that marks our rules, and keeps their need even if a profile replaces `gpu`
-GPU_GRES = re.compile(r"(?P<kind>gpu(?::(?!\d+$)[^:,]+)?)(?::(?P<count>\d+))?")
+# Settings of a whole submission. Snakemake adds up every number of a group's jobs, even that of an account.
+NOT_ADDITIVE = (
+    *("mem_mb_per_cpu", "cpus_per_gpu", "nodes", "tasks", "tasks_per_node", "tasks_per_gpu"),
+    *("slurm_account", "slurm_partition", "qos", "constraint", "gpu_model"),
+)
 
 
 def fit_requests() -> None:
-    """Let the rules that have the resource ``NEEDED_GPUS`` request what :func:`fitted` returns."""
+    """Let the rules with the resource ``NEEDED_GPUS`` request what :func:`fitted` returns, and correct the plug-ins."""
+    from snakemake.resources import GroupResources
     from snakemake.rules import Rule
 
-    expand, partitions = getattr(Rule.expand_resources, "__wrapped__", Rule.expand_resources), partitions_of_run()
+    patch_slurm_plugin()
+    partitions = partitions_of_run()
+    expand, merge = inspect.unwrap(Rule.expand_resources), inspect.unwrap(GroupResources.basic_layered)
 
     @functools.wraps(expand)
     def expand_resources(rule: Any, *arguments: Any, **options: Any) -> Any:
@@ -30,37 +40,51 @@ def fit_requests() -> None:
             return resources
         return type(resources)(fromdict=fitted(dict(resources.items()), partitions))
 
+    @functools.wraps(merge)
+    def merge_resources(toposorted_jobs: list[list[Any]], **options: Any) -> Mapping[str, Any]:
+        merged = merge(toposorted_jobs, **options)
+        members = [job.resources for level in toposorted_jobs for job in level]
+        return fitted_group(merged, members, partitions) if NEEDED_GPUS in merged else merged
+
     Rule.expand_resources = expand_resources  # type: ignore[method-assign,assignment]
+    GroupResources.basic_layered = merge_resources  # type: ignore[method-assign,assignment]
 
 
 def fitted(resources: Mapping[str, Any], partitions: Partitions | None) -> dict[str, Any]:
-    """A job's resources with its GPUs in the form that the site wants, and a time within the partition's limit.
-
-    A training that gets less time than it needs saves its state and requeues itself. Other jobs lose some reserve.
-    """
-    request = _with_gpus(dict(resources))
-    if partitions is not None and isinstance(request.get("runtime"), int):
-        request["runtime"] = int(min(request["runtime"], partitions.longest_minutes(request)))
-    return request
+    """A job's resources with its GPUs and memory in the site's form, and a time within the partition's limit."""
+    request = in_site_form(resources)
+    if "slurm_qos" in request:  # a name that the plug-in would silently ignore
+        request.setdefault("qos", request.pop("slurm_qos"))
+    return _within_time_limit(_with_site_memory(request), partitions)
 
 
-def _with_gpus(request: dict[str, Any]) -> dict[str, Any]:
-    """Rewrite the request for GPUs in the site's form. A job without GPUs loses ``gpu_model`` and the GPU in ``gres``.
+def fitted_group(
+    merged: Mapping[str, Any], members: Sequence[Mapping[str, Any]], partitions: Partitions | None
+) -> dict[str, Any]:
+    """The resources of a group, from Snakemake's sum and from those of its jobs."""
+    request = dict(merged)
+    for name in NOT_ADDITIVE:
+        if isinstance(request.get(name), int):
+            request[name] = max(member.get(name) or 0 for member in members)
+    return _within_time_limit(_with_site_memory(request), partitions)
 
-    The result uses ``gres`` if the profile does, or if the job has several nodes. Otherwise it uses ``gpu``.
-    """
-    needed, count, model = request.pop(NEEDED_GPUS), request.get("gpu", 0), request.pop("gpu_model", None)
-    entries = [entry for entry in str(request.pop("gres", "")).split(",") if entry]
-    gpu_gres = next(filter(None, map(GPU_GRES.fullmatch, entries)), None)
-    gres = [entry for entry in entries if not GPU_GRES.fullmatch(entry)]  # such as a local disk
-    if gpu_gres:
-        count = count or needed  # profiles of earlier releases set `gpu: 0` beside `gres`
-    if count and gpu_gres:
-        gres.append(f"{gpu_gres['kind']}:{max(count, int(gpu_gres['count'] or 1))}")
-        request["gpu"] = 0
-    elif count and request.get("nodes", 1) != 1:  # sbatch counts --gpus for the whole job, and --gres per node
-        gres.append(f"gpu:{model}:{count}" if model else f"gpu:{count}")
-        request["gpu"] = 0
-    elif count and model:
-        request["gpu_model"] = model
-    return request | {"gres": ",".join(gres)} if gres else request
+
+def _with_site_memory(request: dict[str, Any]) -> dict[str, Any]:
+    """Add the cores that bring a job its memory, if the profile counts memory per core."""
+    if "--mem-per-gpu" in request.get("slurm_extra", ""):  # sbatch accepts only one kind of request for memory
+        return {name: value for name, value in request.items() if name not in ("mem_mb", "mem_mb_per_cpu")}
+    per_core, megabytes = request.get("mem_mb_per_cpu"), request.get("mem_mb")
+    if not (isinstance(per_core, int) and per_core > 0 and isinstance(megabytes, int)):
+        return request
+    with_gpus = request.get("cpus_per_gpu", 0) * requested_gpus(request)[0]
+    cores = request.get("cpus_per_task") or with_gpus or request.get("_cores", 1)
+    if cores < 0:  # the plug-in's sign for a site that refuses requests for cores
+        return request
+    return request | {"cpus_per_task": max(cores, math.ceil(megabytes / per_core))}
+
+
+def _within_time_limit(request: dict[str, Any], partitions: Partitions | None) -> dict[str, Any]:
+    """Limit ``runtime``. A training that needs more saves its state and requeues itself; others lose some reserve."""
+    if partitions is None or not isinstance(request.get("runtime"), int):
+        return request
+    return request | {"runtime": int(min(request["runtime"], partitions.longest_minutes(request)))}

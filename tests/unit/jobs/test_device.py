@@ -89,6 +89,33 @@ def test_a_slurm_job_does_not_hold_a_gpu_that_it_cannot_use(gpu, monkeypatch, me
     assert device.prepare("auto").type == "cpu"
 
 
+def test_a_full_gpu_is_a_fault_of_its_node_on_a_cluster(gpu, monkeypatch):
+    gpu("CUDA error: out of memory")
+    monkeypatch.setenv("SLURM_JOB_ID", "1")
+    monkeypatch.setenv(devices.VISIBLE, "0")
+    with pytest.raises(ResourceError) as raised:
+        device.prepare("auto")
+    assert device.is_fault_of_node(str(raised.value))
+
+
+@pytest.mark.parametrize(("build", "machine"), [("12.8", "x86_64"), ("13.0", "aarch64")])
+def test_the_build_for_cuda_12_is_not_recommended_where_it_cannot_help(gpu, monkeypatch, build, machine):
+    gpu()
+    monkeypatch.setattr(torch.version, "cuda", build)
+    monkeypatch.setattr(platform, "machine", lambda: machine)
+    assert "TORCH_CUDA" not in device.gpu_fault().cure
+
+
+def test_a_job_that_gets_no_gpu_despite_its_request_warns(gpu, monkeypatch, caplog):
+    gpu()
+    monkeypatch.setenv(devices.STAND_INS, "")
+    monkeypatch.setenv(device.EXPECTED, "")
+    device.prepare(device.device_of_job("auto", {"gpu": 1}, submitted=False))
+    assert not caplog.messages
+    device.prepare(device.device_of_job("auto", {"gpu": 0, "gres": "shard:1"}, submitted=True))
+    assert f"sees none, {device.ON_THE_CPU}" in caplog.text
+
+
 def test_the_terminal_shows_the_warning_of_all_jobs_once(tmp_path, monkeypatch, capfd):
     monkeypatch.chdir(tmp_path)
     jobs = (

@@ -2,24 +2,27 @@
 
 from __future__ import annotations
 
+import inspect
 import itertools
-import shlex
 import subprocess
 from types import SimpleNamespace
 
 import pytest
 from snakemake.iocontainers import Wildcards
+from snakemake.resources import GroupResources
+from snakemake.resources import Resources as Limits
 from snakemake_executor_plugin_slurm.partitions import get_best_partition
 from snakemake_executor_plugin_slurm.utils import set_gres_string
 
 from everypoint.config.cost import CUDA_MB, SNAKEMAKES_MB
 from everypoint.config.presets import preset_names
-from everypoint.jobs import job as job_process
+from everypoint.jobs.device import device_of_job
+from everypoint.jobs.gpu_requests import gpu_arguments
 from everypoint.plan.make import make_plan
 from everypoint.plan.needs import Needs
 from everypoint.plan.patches.partitions import Partitions
-from everypoint.plan.patches.requests import NEEDED_GPUS, fitted
-from everypoint.plan.patches.slurm import gpu_arguments
+from everypoint.plan.patches.requests import NEEDED_GPUS, fitted, fitted_group
+from everypoint.plan.patches.slurm import patch_slurm_plugin
 from everypoint.plan.preset_jobs import jobs_of
 from tests.fakes.datasets import tapvid_davis
 
@@ -31,9 +34,19 @@ SITES = {  # what a profile sets, and the argument of sbatch that a job with a G
     "gres": ({"gres": "gpu:a100-80gb:1"}, "--gres=gpu:a100-80gb:1"),
     "gres of any model": ({"gres": "gpu:1"}, "--gres=gpu:1"),
     "gres in an earlier profile": ({"gres": "gpu:h200:1", "gpu": 0}, "--gres=gpu:h200:1"),
+    "gres and a model": ({"gres": "gpu:1", "gpu_model": 3090}, "--gres=gpu:3090:1"),
+    "gres as TRES": ({"gres": "gres/gpu:1"}, "--gres=gpu:1"),
+    "MIG": ({"gres": "gpu:1g.10gb"}, "--gres=gpu:1g.10gb:1"),
+    "shards": ({"gres": "shard:a100:12"}, "--gres=shard:a100:12"),
+    "MPS": ({"gres": "mps:50"}, "--gres=mps:50"),
+    "GPU memory": ({"gres": "gpumem:20g"}, "--gres=gpumem:20g --gpus=1"),
+    "per node": ({"slurm_extra": "--gpus-per-node=A40:1"}, "--gpus-per-node=A40:1"),
+    "per task": ({"slurm_extra": "--gpus-per-task 1 --gpu-bind=closest"}, "--gpus-per-task 1 --gpu-bind=closest"),
+    "short option": ({"slurm_extra": "-G1"}, "-G1"),
+    "memory per core": ({"mem_mb_per_cpu": 1500}, "--gpus=1"),
 }
 WITHOUT_GPU = {"chain", "draft", "quick"}  # as docs/slurm.md promises
-CPU_RULES = {"frames", "overlay", "long_tracks", "propagate"}
+CPU_RULES = {"frames", "overlay", "long_tracks"}
 
 
 class Resources(dict):
@@ -46,6 +59,7 @@ def as_job(resources: dict) -> SimpleNamespace:
 
 @pytest.fixture
 def partitions(tmp_path, monkeypatch):
+    patch_slurm_plugin()
     monkeypatch.setattr(subprocess, "run", lambda *_, **__: SimpleNamespace(stdout=SINFO))
     (tmp_path / "partitions.yaml").write_text("partitions: {cpu: {max_gpu: 0}, gpu: {max_gpu: 8}}")
     return Partitions(tmp_path / "partitions.yaml")
@@ -87,14 +101,15 @@ def test_every_request_holds(device, dataset, partitions, tmp_path):
         with_gpu |= {(preset, rule)} if uses_gpu else set()
         for site, (profile, argument) in SITES.items():
             request, case = fitted(own | profile, partitions), (preset, rule, attempt, site)
-            assert shlex.split(gpu_arguments(as_job(request))) == [argument] * uses_gpu, case
+            arguments = f"{gpu_arguments(as_job(request))} {request.get('slurm_extra', '')}"
+            assert arguments.split() == argument.split() * uses_gpu, case
             partition = get_best_partition(partitions.listed, as_job(request), quiet)
-            assert partition == ("gpu" if uses_gpu else "cpu"), case
+            assert partition == partitions.chosen(request) == ("gpu" if uses_gpu else "cpu"), case
             assert request["runtime"] == min(own["runtime"], LIMITS[partition]), case
             assert request["mem_mb"] > needs.cost(rule, wildcards).megabytes + SNAKEMAKES_MB + CUDA_MB * uses_gpu, case
-            if "gpu" in own and device == "auto":  # the stage computes on a GPU exactly if the job has one
-                script = SimpleNamespace(rule=rule, resources=SimpleNamespace(**request))
-                assert job_process._has_gpu(script, device) == uses_gpu, case
+            assert device_of_job(device, request, submitted=False) == (device if uses_gpu else "cpu"), case
+            if per_core := profile.get("mem_mb_per_cpu"):
+                assert 0 <= request["cpus_per_task"] * per_core - own["mem_mb"] < per_core, case
     assert not any(preset in WITHOUT_GPU or rule in CPU_RULES for preset, rule in with_gpu)
     wanted = {("omnimotion", "flow"), ("omnimotion", "optimize"), ("motion-model", "optimize"), ("best", "tracks")}
     assert not with_gpu if device == "cpu" else wanted <= with_gpu
@@ -115,10 +130,35 @@ def test_a_training_gets_its_gpus_on_every_node(profile, nodes, argument):
     assert gpu_arguments(job) == set_gres_string(job) == f" {argument}"
 
 
-def test_what_a_user_sets_for_one_rule_stays():
-    assert fitted({NEEDED_GPUS: 0, "gpu": 1}, None) == {"gpu": 1}
-    assert fitted({NEEDED_GPUS: 1, "gpu": 0}, None) == {"gpu": 0}
-    assert fitted({NEEDED_GPUS: 0, "gres": "scratch:10G"}, None) == {"gres": "scratch:10G"}
+@pytest.mark.parametrize(
+    ("needed", "own", "argument"),
+    [
+        (0, {"gpu": 1}, " --gpus=1"),
+        (1, {"gpu": 0}, ""),
+        (1, {"gpu": "a100:2"}, " --gpus=a100:2"),
+        (0, {"gres": "scratch:10G"}, " --gres=scratch:10G"),
+    ],
+)
+def test_what_a_user_sets_for_one_rule_stays(needed, own, argument):
+    assert gpu_arguments(as_job(fitted({NEEDED_GPUS: needed} | own, None))) == argument
+
+
+def test_memory_per_gpu_replaces_the_memory_of_gpu_jobs_only():
+    site = {"mem_mb": 900, "slurm_extra": "--mem-per-gpu=40G --nice"}
+    cpu, gpu = (fitted(site | {"gpu": count, NEEDED_GPUS: count}, None) for count in (0, 1))
+    assert (cpu["mem_mb"], cpu["slurm_extra"]) == (900, "--nice")
+    assert (gpu.get("mem_mb"), gpu["slurm_extra"]) == (None, site["slurm_extra"])
+
+
+def test_a_group_adds_up_its_needs_but_not_the_settings_of_the_site(partitions):
+    site = {"mem_mb_per_cpu": 3000, "slurm_account": 4711, "nodes": 1, "tasks": 1}
+    sizes = [{"_cores": 4, "mem_mb": 2000}, {"_cores": 1, "mem_mb": 7532}, {"_cores": 1, "mem_mb": 500}]
+    members = [fitted(site | size | {NEEDED_GPUS: 0, "runtime": 2000}, partitions) for size in sizes]
+    jobs = [SimpleNamespace(resources=member, pipe_group=None) for member in members]
+    merged = inspect.unwrap(GroupResources.basic_layered)([jobs[:2], jobs[2:]], Limits(), run_local=False)
+    assert merged["slurm_account"] == 2 * 4711
+    expected = site | {"cpus_per_task": 4 + 3, "runtime": LIMITS["cpu"]}
+    assert expected.items() <= fitted_group(merged, members, partitions).items()
 
 
 @pytest.mark.parametrize(("gpus", "argument"), [(0, " --gres=lscratch:50"), (1, " --gres=lscratch:50,gpu:1")])
