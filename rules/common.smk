@@ -1,10 +1,11 @@
-# What several rules share.
+# What several rules share. A rule's inputs and parameters come from the declaration at the end of its stage's module,
+# everypoint/stages/RULE.py. Its docstring names the rules whose results it reads.
 
 import re
 
 from everypoint.plan.partial import partial as partial_report
 from everypoint.plan.placement import Placement
-from everypoint.plan.plan import stage_versions
+from everypoint.plan.plan import stage_module
 
 
 wildcard_constraints:
@@ -14,9 +15,6 @@ wildcard_constraints:
     preset="|".join(map(re.escape, plan.presets)),
     kind=r"[a-z-]+",
 
-
-# What every job carries besides its options: raised when a stage would write something else, see everypoint/stages.
-VERSIONS = stage_versions()
 
 placement = Placement(workflow, needs)
 
@@ -32,8 +30,19 @@ def products_of(video):
     return products
 
 
+def inputs_of(stage):
+    """The input function of a stage's rule."""
+    return lambda wildcards: plan.inputs_of(stage, wildcards)
+
+
+def params_of(stage):
+    """The parameters of a stage's rule: its options, a digest of the user's files, and its version."""
+    params = plan.params(stage)
+    return params | ({"source": source_of} if "source" in params else {})
+
+
 def source_of(wildcards):
     """The parameter source. A dry run does not read a new video, for there is no result to compare it with."""
     if workflow.dryrun and plan.videos.is_new(wildcards.video):
         return []
-    return plan.source(wildcards)
+    return plan.videos.identity(wildcards.video)

@@ -3,9 +3,12 @@
 
 
 use rule torch_stage as flow with:
-    """Optical flow between pairs of frames; one shard of them per job."""
+    """Optical flow between pairs of frames; one shard of them per job.
+
+    Reads frames.
+    """
     input:
-        **plan.frames("{video}"),
+        unpack(inputs_of("flow")),
     output:
         directory("<results>/{video}/flow/{key}/{shard}"),
     pathvars:
@@ -14,14 +17,16 @@ use rule torch_stage as flow with:
     resources:
         **needs.of("flow"),
     params:
-        options=plan.of("flow").options,
-        version=VERSIONS["flow"],
+        **params_of("flow"),
 
 
 use rule torch_stage as features_part with:
-    """Appearance features of a part of a long video, see jobs.minutes. The rule features joins the parts."""
+    """Appearance features of a part of a long video, see jobs.minutes. The rule features joins the parts.
+
+    Reads frames.
+    """
     input:
-        **plan.frames("{video}"),
+        unpack(inputs_of("features")),
     output:
         features=temp("<results>/{video}/features/{key}/{shard}/features.npy"),
         meta=temp("<results>/{video}/features/{key}/{shard}/features.json"),
@@ -31,15 +36,16 @@ use rule torch_stage as features_part with:
     resources:
         **needs.of("features"),
     params:
-        options=plan.of("features").options,
-        version=VERSIONS["features"],
+        **params_of("features"),
 
 
 use rule torch_stage as features with:
-    """Appearance features of every frame."""
+    """Appearance features of every frame.
+
+    Reads frames; of a long video, also its parts.
+    """
     input:
-        unpack(plan.of("features").inputs),
-        **plan.frames("{video}"),
+        unpack(inputs_of("features")),
     output:
         features="<results>/{video}/features/{key}/features.npy",
         meta="<results>/{video}/features/{key}/features.json",
@@ -49,14 +55,16 @@ use rule torch_stage as features with:
     resources:
         **needs.of("features"),
     params:
-        options=plan.of("features").options,
-        version=VERSIONS["features"],
+        **params_of("features"),
 
 
 use rule torch_stage as depth with:
-    """A depth prior of every frame, from a network or from the user's files."""
+    """A depth prior of every frame, from a network or from the user's files.
+
+    Reads frames.
+    """
     input:
-        **plan.frames("{video}"),
+        unpack(inputs_of("depth")),
     output:
         depth="<results>/{video}/depth/{key}/depth.npy",
         mask="<results>/{video}/depth/{key}/depth.mask.npy",
@@ -67,18 +75,16 @@ use rule torch_stage as depth with:
     resources:
         **needs.of("depth"),
     params:
-        options=plan.of("depth").options,
-        folder=plan.of("depth").file,
-        entry=plan.entry,
-        content=plan.of("depth").content,
-        version=VERSIONS["depth"],
+        **params_of("depth"),
 
 
 use rule torch_stage as sparse with:
-    """Matches of one source besides the flows, such as CoTracker or a file of tracks."""
+    """Matches of one source besides the flows, such as CoTracker or a file of tracks.
+
+    Reads frames; features and depth, if the source uses them.
+    """
     input:
-        unpack(plan.of("sparse").inputs),
-        **plan.frames("{video}"),
+        unpack(inputs_of("sparse")),
     output:
         matches="<results>/{video}/sparse/{key}/matches.npz",
         statistics="<results>/{video}/sparse/{key}/sparse.json",
@@ -90,18 +96,16 @@ use rule torch_stage as sparse with:
     resources:
         **needs.of("sparse"),
     params:
-        options=plan.of("sparse").options,
-        file=plan.of("sparse").file,
-        content=plan.of("sparse").content,
-        seed=plan.video_seed,
-        version=VERSIONS["sparse"],
+        **params_of("sparse"),
 
 
 use rule torch_stage as matches with:
-    """The table of filtered matches from which the published models learn."""
+    """The table of filtered matches from which the published models learn.
+
+    Reads frames; flow, features, depth and sparse, as the preset chooses.
+    """
     input:
-        unpack(plan.of("matches").inputs),
-        **plan.frames("{video}"),
+        unpack(inputs_of("matches")),
     output:
         matches="<results>/{video}/matches/{key}/matches.npz",
         statistics="<results>/{video}/matches/{key}/filter.json",
@@ -111,15 +115,16 @@ use rule torch_stage as matches with:
     resources:
         **needs.of("matches"),
     params:
-        options=plan.of("matches").options,
-        seed=plan.video_seed,
-        version=VERSIONS["matches"],
+        **params_of("matches"),
 
 
 use rule torch_stage as networks with:
-    """The part of the long tracks that keeps a GPU busy. Where no GPU pays, the rule long_tracks does it."""
+    """The part of the long tracks that keeps a GPU busy. Where no GPU pays, the rule long_tracks does it.
+
+    Reads frames.
+    """
     input:
-        **plan.frames("{video}"),
+        unpack(inputs_of("networks")),
     output:
         temp(directory("<results>/{video}/networks/{key}")),
     pathvars:
@@ -130,20 +135,17 @@ use rule torch_stage as networks with:
     resources:
         **needs.of("networks"),
     params:
-        job=lambda wildcards: plan.job("long_tracks", wildcards),
-        options=plan.of("long_tracks").options,
-        file=plan.of("long_tracks").file,
-        content=plan.of("long_tracks").content,
-        seed=plan.video_seed,
-        version=VERSIONS["networks"],
+        **params_of("networks"),
 
 
 use rule torch_stage as long_tracks with:
-    """Thousands of long tracks, from which the fast models learn."""
+    """Thousands of long tracks, from which the fast models learn.
+
+    Reads frames; flow and features, if they are stored; networks, if that is a job of its own.
+    """
     input:
-        unpack(plan.of("long_tracks").inputs),
+        unpack(inputs_of("long_tracks")),
         unpack(needs.networks),
-        **plan.frames("{video}"),
     output:
         "<results>/{video}/long_tracks/{key}/long_tracks.npz",
     pathvars:
@@ -156,10 +158,4 @@ use rule torch_stage as long_tracks with:
     resources:
         **needs.of("long_tracks"),
     params:
-        job=lambda wildcards: plan.job("long_tracks", wildcards),
-        options=plan.of("long_tracks").options,
-        file=plan.of("long_tracks").file,
-        content=plan.of("long_tracks").content,
-        refusal=plan.refusal,
-        seed=plan.video_seed,
-        version=VERSIONS["long_tracks"],
+        **params_of("long_tracks"),

@@ -15,18 +15,18 @@ checkpoint shots:
     resources:
         **needs.of("shots"),
     params:
-        entry=plan.entry,
-        source=source_of,
-        options=plan.frames_options,
-        version=VERSIONS["shots"],
+        **params_of("shots"),
     script:
         "../scripts/stage.py"
 
 
 use rule stage as frames with:
-    """Decode a video into its working frames."""
+    """Decode a video into its working frames.
+
+    Reads shots, if the video is split.
+    """
     input:
-        unpack(plan.shots_file),
+        unpack(inputs_of("frames")),
     output:
         frames="<results>/{video}/frames/frames.npy",
         meta="<results>/{video}/frames/video.json",
@@ -37,11 +37,7 @@ use rule stage as frames with:
     resources:
         **needs.of("frames"),
     params:
-        entry=plan.entry,
-        source=source_of,
-        shot=plan.shot,
-        options=plan.frames_options,
-        version=VERSIONS["frames"],
+        **params_of("frames"),
 
 
 # A long video is read in windows, so its two files have a rule each, and frames.npy is made only if a stage needs it.
@@ -68,9 +64,12 @@ ruleorder: scan > extract > frames
 
 
 use rule torch_stage as objects with:
-    """Segment the objects that are marked beside a video."""
+    """Segment the objects that are marked beside a video.
+
+    Reads frames.
+    """
     input:
-        unpack(lambda wildcards: plan.windows(wildcards.video)),
+        unpack(inputs_of("objects")),
     output:
         "<results>/{video}/objects/objects.json",
     pathvars:
@@ -79,18 +78,16 @@ use rule torch_stage as objects with:
     resources:
         **needs.of("objects"),
     params:
-        entry=plan.entry,
-        shot=plan.shot,
-        beside=plan.objects_content,
-        options=plan.config.objects.depends(),
-        version=VERSIONS["objects"],
+        **params_of("objects"),
 
 
 use rule torch_stage as geometry with:
-    """Solve the cameras and the depth of every shot."""
+    """Solve the cameras and the depth of every shot.
+
+    Reads frames; objects, if some are marked.
+    """
     input:
-        unpack(lambda wildcards: plan.windows(wildcards.video)),
-        unpack(lambda wildcards: plan.objects(wildcards.video)),
+        unpack(inputs_of("geometry")),
     output:
         cameras="<results>/{video}/geometry/geometry.npz",
         depth="<results>/{video}/geometry/depth.npy",
@@ -101,17 +98,16 @@ use rule torch_stage as geometry with:
     resources:
         **needs.of("geometry"),
     params:
-        entry=plan.entry,
-        options=plan.config.geometry.depends(),
-        lens=plan.lens,
-        content=plan.geometry_content,
-        version=VERSIONS["geometry"],
+        **params_of("geometry"),
 
 
 use rule stage as queries with:
-    """The points to track: a grid, the user's points, or those of the ground truth."""
+    """The points to track: a grid, the user's points, or those of the ground truth.
+
+    Reads frames; objects, if the grid lies on them.
+    """
     input:
-        unpack(plan.queries_inputs),
+        unpack(inputs_of("queries")),
     output:
         queries="<results>/{video}/queries/queries.npz",
         annotations="<results>/{video}/queries/annotations.npz",
@@ -120,10 +116,4 @@ use rule stage as queries with:
         job="queries",
     localrule: True
     params:
-        entry=plan.entry,
-        source=source_of,
-        shot=plan.shot,
-        beside=plan.beside,
-        options=plan.query_options,
-        evaluate=plan.sampling_options,
-        version=VERSIONS["queries"],
+        **params_of("queries"),

@@ -2,10 +2,12 @@
 
 
 use rule stage as overlay with:
-    """Two videos with the tracks drawn on the frames."""
+    """Two videos with the tracks drawn on the frames.
+
+    Reads frames and tracks.
+    """
     input:
-        unpack(lambda wildcards: plan.windows(wildcards.video)),
-        tracks="<results>/{video}/tracks/{preset}/tracks.npz",
+        unpack(inputs_of("overlay")),
     output:
         overlay=report(
             "<results>/{video}/overlay/{preset}/overlay.mp4",
@@ -26,46 +28,48 @@ use rule stage as overlay with:
     resources:
         **needs.of("overlay"),
     params:
-        entry=plan.entry,
-        options=plan.overlay_options,
-        version=VERSIONS["overlay"],
+        **params_of("overlay"),
 
 
 use rule stage as export with:
-    """The tracks in the format of another program."""
+    """The tracks in the format of another program.
+
+    Reads tracks.
+    """
     input:
-        tracks="<results>/{video}/tracks/{preset}/tracks.npz",
+        unpack(inputs_of("export")),
     output:
         directory("<results>/{video}/export/{preset}/{kind}"),
     pathvars:
         job="export.{preset}.{kind}",
     localrule: True
     params:
-        version=VERSIONS["export"],
+        **params_of("export"),
 
 
 use rule stage as measure with:
-    """Distances, speeds and angles along the tracks."""
+    """Distances, speeds and angles along the tracks.
+
+    Reads tracks.
+    """
     input:
-        tracks="<results>/{video}/tracks/{preset}/tracks.npz",
+        unpack(inputs_of("measure")),
     output:
         "<results>/{video}/measure/{preset}/measures.csv",
     pathvars:
         job="measure.{preset}",
     localrule: True
     params:
-        version=VERSIONS["measure"],
-        entry=plan.entry,
-        options=plan.measure_options,
-        beside=plan.measure_content,
+        **params_of("measure"),
 
 
 use rule stage as evaluate with:
-    """TAP-Vid's metrics against the ground truth."""
+    """TAP-Vid's metrics against the ground truth.
+
+    Reads tracks, the ground truth from queries, and the description of the frames.
+    """
     input:
-        frames="<results>/{video}/frames/video.json",
-        annotations="<results>/{video}/queries/annotations.npz",
-        tracks="<results>/{video}/tracks/{preset}/tracks.npz",
+        unpack(inputs_of("evaluate")),
     output:
         report(
             "<results>/{video}/evaluate/{preset}/metrics.json",
@@ -77,8 +81,7 @@ use rule stage as evaluate with:
         job="evaluate.{preset}",
     localrule: True
     params:
-        options=plan.sampling_options,
-        version=VERSIONS["evaluate"],
+        **params_of("evaluate"),
 
 
 rule report:
@@ -105,7 +108,7 @@ rule report:
         sources=plan.streamed_sources,
         presets=plan.report_presets(),
         options=plan.config.report.depends(),
-        version=VERSIONS["report"],
+        version=stage_module("report").VERSION,
     script:
         "../scripts/stage.py"
 

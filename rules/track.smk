@@ -2,11 +2,12 @@
 
 
 use rule torch_stage as window with:
-    """Fit the motion model of one temporal window of a long video, or of several short shots."""
+    """Fit the motion model of one temporal window of a long video, or of several short shots.
+
+    Reads frames; objects, if some are marked; optimize of another preset, with start_from.
+    """
     input:
-        unpack(lambda wildcards: plan.windows(wildcards.video)),
-        unpack(plan.fitted_objects),
-        unpack(plan.start_model),
+        unpack(inputs_of("window")),
     output:
         temp(directory("<results>/{video}/window/{preset}/{shard}")),
     pathvars:
@@ -17,17 +18,17 @@ use rule torch_stage as window with:
     resources:
         **needs.of("window"),
     params:
-        entry=plan.entry,
-        job=plan.window_job,
-        options=plan.of("optimize").options,
-        seed=plan.run_seed,
-        version=VERSIONS["window"],
+        **params_of("window"),
 
 
 use rule torch_stage as optimize with:
-    """Fit the motion model of one video, or join those of its temporal windows."""
+    """Fit the motion model of one video, or join those of its temporal windows.
+
+    Reads frames, and long_tracks or matches; depth and objects, if it uses them; optimize of another preset, with
+    start_from. Of a long video, only each window.
+    """
     input:
-        unpack(plan.of("optimize").inputs),
+        unpack(inputs_of("optimize")),
     output:
         model="<results>/{video}/optimize/{preset}/model.pt",
         training="<results>/{video}/optimize/{preset}/train.jsonl",
@@ -39,20 +40,16 @@ use rule torch_stage as optimize with:
     resources:
         **needs.of("optimize"),
     params:
-        annotated=plan.entry,
-        job=lambda wildcards: plan.job("optimize", wildcards),
-        options=plan.of("optimize").options,
-        seed=plan.run_seed,
-        version=VERSIONS["optimize"],
+        **params_of("optimize"),
 
 
 use rule torch_stage as tracks with:
-    """Follow the queries through all frames with one preset."""
+    """Follow the queries through all frames with one preset.
+
+    Reads frames and queries; optimize, flow and features, as the preset chooses; objects and geometry, if made.
+    """
     input:
-        unpack(plan.of("tracks").inputs),
-        unpack(lambda wildcards: plan.objects(wildcards.video)),
-        unpack(lambda wildcards: plan.geometry(wildcards.video)),
-        queries="<results>/{video}/queries/queries.npz",
+        unpack(inputs_of("tracks")),
     output:
         tracks=report(
             "<results>/{video}/tracks/{preset}/tracks.npz",
@@ -71,17 +68,16 @@ use rule torch_stage as tracks with:
     resources:
         **needs.of("tracks"),
     params:
-        entry=plan.entry,
-        original=plan.original,
-        options=plan.of("tracks").options,
-        seed=plan.run_seed,
-        version=VERSIONS["tracks"],
+        **params_of("tracks"),
 
 
 use rule torch_stage as pseudo_depth with:
-    """Small pictures of a model's depth, for the report."""
+    """Small pictures of a model's depth, for the report.
+
+    Reads optimize.
+    """
     input:
-        model="<results>/{video}/optimize/{preset}/model.pt",
+        unpack(inputs_of("pseudo_depth")),
     output:
         "<results>/{video}/pseudo_depth/{preset}/pseudo_depth.npy",
     pathvars:
@@ -92,14 +88,16 @@ use rule torch_stage as pseudo_depth with:
     resources:
         **needs.of("pseudo_depth"),
     params:
-        version=VERSIONS["pseudo_depth"],
+        **params_of("pseudo_depth"),
 
 
 use rule torch_stage as propagate with:
-    """Carry the mask or paint beside a video through all its frames."""
+    """Carry the mask or paint beside a video through all its frames.
+
+    Reads frames; optimize, flow and features, as the preset chooses; objects, if some are marked.
+    """
     input:
-        unpack(plan.of("tracks").inputs),
-        unpack(lambda wildcards: plan.objects(wildcards.video)),
+        unpack(inputs_of("propagate")),
     output:
         directory("<results>/{video}/propagate/{preset}"),
     pathvars:
@@ -108,10 +106,4 @@ use rule torch_stage as propagate with:
     resources:
         **needs.of("propagate"),
     params:
-        entry=plan.entry,
-        original=plan.original,
-        options=plan.of("tracks").options,
-        shot=plan.shot,
-        beside=plan.propagate_content,
-        paint=plan.paint_options(),
-        version=VERSIONS["propagate"],
+        **params_of("propagate"),

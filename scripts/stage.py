@@ -3,12 +3,13 @@
 import everypoint.jobs.startup  # noqa: F401
 
 # isort: split
+import importlib
+
 from everypoint.jobs import job
-from everypoint.plan.plan import stage_module
 
 snakemake.rule = snakemake.config["runtime"]["rules"][snakemake.rule]  # an importing workflow may have renamed it
 name = snakemake.rule.removesuffix("_part")
 key = snakemake.wildcards.get("key", snakemake.wildcards.get("preset"))
 runtime = snakemake.config["runtime"]["options"].get(name, {}).get(key, {})
-stage = stage_module(name).run
+stage = importlib.import_module(f"everypoint.stages.{name}").run
 job.run(snakemake, stage, **job.arguments_of(snakemake, stage, runtime))

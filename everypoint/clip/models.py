@@ -80,7 +80,7 @@ def _video_of(model: VideoModel | WindowedModel, path: Path) -> VideoMeta:
     """Describes a saved model's video. For older files the results around them tell, or its size is assumed."""
     with contextlib.suppress(ArtifactError, IndexError):
         meta = model.video or load_meta(path.absolute().parents[2] / "frames")
-        if (meta.frames, meta.size) == (model.frames, model.frame_size):
+        if model.video or (meta.frames, meta.size) == (model.frames, model.frame_size):
             return meta
     return VideoMeta(path.stem, "", "", STILL_FPS, model.frames, *model.frame_size, *model.frame_size)
 

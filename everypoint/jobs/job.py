@@ -24,6 +24,7 @@ from everypoint.config.load import deep_merge
 from everypoint.errors import EXIT_INTERRUPTED, EXIT_TRY_AGAIN, ArtifactError, EverypointError, ResourceError
 from everypoint.host import progress
 from everypoint.jobs import devices, memory, slurm
+from everypoint.jobs.device import device_of_job
 from everypoint.numerics import first_use
 
 logger = logging.getLogger(__name__)
@@ -89,20 +90,11 @@ def arguments_of(snakemake: Any, stage: Callable[..., None], runtime: Mapping[st
     never affect a result; sections that the job does not depend on stay absent.
     """
     values = {"inputs": list(snakemake.input), "output": snakemake.output[0], "threads": snakemake.threads}
-    values["device"] = snakemake.config["runtime"]["device"]
-    if not _has_gpu(snakemake, values["device"]):
-        values["device"] = "cpu"  # else it would wait for a GPU that it has not reserved
+    run, resources = snakemake.config["runtime"], getattr(snakemake, "resources", {})
+    values["device"] = device_of_job(run["device"], resources, submitted=run.get("submitted", False))
     for named in (snakemake.wildcards, snakemake.output, snakemake.input, snakemake.params):
         values |= dict(named.items())
     return arguments_from(values, stage, runtime)
-
-
-def _has_gpu(snakemake: Any, device: str) -> bool:
-    """Whether a job may look for a GPU. Some sites request one by other resources, with ``gpu: 0``."""
-    resources = getattr(snakemake, "resources", None)
-    if getattr(resources, "gpu", None) != 0 or "gpu" in str(getattr(resources, "gres", "")):
-        return True
-    return device == "cuda" and (snakemake.rule not in ("long_tracks", "tracks") or slurm.has_gpu())
 
 
 def arguments_from(values: dict[str, Any], stage: Callable[..., None], runtime: Mapping[str, Any]) -> dict[str, Any]:

@@ -11,11 +11,10 @@ import logging
 import sys
 from typing import Any
 
-from everypoint.artifacts import atomic, events
-from everypoint.artifacts.result import record_path
+from everypoint.artifacts import events
 from everypoint.config.cost import START
-from everypoint.errors import ArtifactError
 from everypoint.plan.estimate import estimate
+from everypoint.plan.job_logs import recorded_cause
 from everypoint.plan.needs import Needs
 from everypoint.plan.placement import is_for_a_cluster
 from everypoint.plan.rule_names import rule_of
@@ -84,7 +83,8 @@ class Jobs(logging.Handler):
             case "job_finished":
                 self._tell("finished", record.job_id)
             case "job_error":
-                self._tell("failed", record.jobid, sentence=_sentence(self._logs.get(record.jobid)))
+                log = self._logs.get(record.jobid)
+                self._tell("failed", record.jobid, sentence=recorded_cause(log) if log else "")
 
     def _forecast(self) -> str:
         """What the run that a dry run stands for will take and download."""
@@ -113,11 +113,3 @@ class Jobs(logging.Handler):
         if video and self._needs.plan.videos.source_size(video) is not UNKNOWN:  # else it is probably broken
             seconds = self._needs.seconds(rule.removesuffix("_part"), wildcards, job.threads)
         return {"log": str(job.log[0]), "video": video, "stage": stage, "seconds": round(seconds, 2)}
-
-
-def _sentence(log: str | None) -> str:
-    """Why a job failed, as it has noted itself; empty when it could not."""
-    try:
-        return str(atomic.read_json(record_path(log))["sentence"]) if log else ""
-    except (ArtifactError, KeyError):
-        return ""

@@ -21,6 +21,7 @@ from everypoint.plan.advice import advice, refusals
 from everypoint.plan.needs import Needs
 from everypoint.plan.plan import Plan
 from everypoint.plan.videos import UNKNOWN
+from everypoint.stages.declaration import stage_named
 
 SHOWN = 10  # videos that are listed
 UNREADABLE_SHOWN = 100
@@ -61,17 +62,26 @@ def jobs_of(needs: Needs, video: str, outdated: Container[str] = ()) -> list[Job
     """
     plan = needs.plan
     products = plan.products(plan.videos.parts(video))
-    wanted, found = [of for of in products if not (of.key in plan.presets and plan.refused(of.video, of.key))], {}
+    wanted = [of for of in products if not (of.key in plan.presets and plan.refused(of.video, of.key))]
+    return [_job(needs, result, done=_is_done(plan, result, outdated)) for result in with_inputs(needs, wanted)]
+
+
+def with_inputs(needs: Needs, results: Iterable[Result]) -> list[Result]:
+    """One result of every job that is needed to make these."""
+    wanted, found = list(results), {}
     while wanted:
-        result = wanted.pop()
-        if result.job not in found:
-            joined = plan.videos.path(result.video, "optimize", result.key, file="model.pt")
-            kept = [result, joined] if result.stage == "window" else [result]
-            done = any(os.path.exists(of) and of not in outdated for of in kept)
-            parts = needs.networks(result).values() if result.stage == "long_tracks" else ()
-            found |= {of.job: _job(needs, of, done=done) for of in (result, *parts)}
-            wanted += plan.inputs(result)
+        if (result := wanted.pop()).job not in found:
+            found[result.job] = result
+            wanted += needs.plan.inputs(result)
+            wanted += needs.networks(result).values() if result.stage == "long_tracks" else ()
     return list(found.values())
+
+
+def _is_done(plan: Plan, result: Result, outdated: Container[str]) -> bool:
+    """Whether a result is there and stays. A temporary part is also done when the whole is."""
+    whole = stage_named(stage_named(result.stage).whole)
+    joined = [plan.videos.path(result.video, whole.name, result.key, file=whole.result)] * (whole.name != result.stage)
+    return any(os.path.exists(path) and path not in outdated for path in (result, *joined))
 
 
 def _job(needs: Needs, result: Result, *, done: bool) -> Job:

@@ -10,12 +10,14 @@ from everypoint.artifacts.result import Result
 from everypoint.config.cost import SNAKEMAKES_MB, START, Cost, Size
 from everypoint.config.features import ResNet
 from everypoint.config.trackers import ModelPreset
+from everypoint.config.user import Config
 from everypoint.jobs import costs, devices
 from everypoint.jobs.gpu_requests import NEEDED_GPUS
 from everypoint.jobs.shards import shard_of
 from everypoint.plan.plan import Plan
-from everypoint.plan.points import count_points
-from everypoint.plan.preset_jobs import Job
+from everypoint.stages.declaration import Role, Step, stage_named
+from everypoint.stages.job import Job
+from everypoint.stages.video import Video
 from everypoint.windows.ranges import windows_of
 
 FORKED_SHARE = 0.15  # of a job's start that is left with the fork server
@@ -36,26 +38,17 @@ class Needs:
     def on_gpu(self, stage: str, wildcards: Any) -> bool:
         """Whether a job of a stage computes on a GPU if it gets one. It never affects the results."""
         plan = self.plan
-        if plan.config.device == "cpu" or stage not in (*costs.GPU_SPEED, "propagate"):
+        if plan.config.device == "cpu" or stage_named(stage).gpu_speed is None:
             return False
         if plan.config.device == "auto" and self._here() and not devices.likely():
             return False
-        if stage == "optimize" and plan.window_jobs(wildcards.video, wildcards.preset):  # it only joins them
-            return False
         if plan.config.device == "auto" and not self._pays(stage, wildcards):
             return False
-        if stage in plan.methods:
-            joins = stage == "features" and not getattr(wildcards, "shard", "") and plan.feature_parts(wildcards)
-            return plan.methods[stage][wildcards.key].needs_device and not joins
-        if stage == "geometry":
-            return plan.config.geometry.needs_device
-        if stage == "networks":
-            return self.cost(stage, wildcards).seconds > 0
-        if stage != "tracks" and (stage != "propagate" or plan.config.paint.segments):
-            return True
-        preset = plan.presets[wildcards.preset]
+        if stage == "features" and not getattr(wildcards, "shard", "") and plan.feature_parts(wildcards):
+            return False  # it only joins them
+        step = plan.step(stage, wildcards)
         chosen = plan.config.device == "cuda" and self._here() and devices.likely()
-        return preset.needs_device or (preset.uses_torch and chosen)
+        return step.uses_gpu() or (chosen and stage in ("tracks", "propagate") and step.recipe.preset.uses_torch)
 
     def networks(self, wildcards: Any) -> dict[str, Result]:
         """The input of the rule long_tracks with the outputs of its networks; empty unless these get a GPU."""
@@ -80,10 +73,11 @@ class Needs:
             return True
         return not fast or self.cost(stage, wildcards).seconds > costs.GPU_PAYS
 
-    def _cores(self, stage: str, wildcards: Any, threads: int) -> float:
+    def cores(self, stage: str, wildcards: Any, threads: int) -> float:
+        """The cores that work on a job, or that its GPU replaces."""
         if not self.on_gpu(stage, wildcards):
             return max(1, threads)
-        return self._published_speed(stage, wildcards) or costs.GPU_SPEED.get(stage, max(1, threads))
+        return self._published_speed(stage, wildcards) or stage_named(stage).gpu_speed or 1.0
 
     def _published_speed(self, stage: str, wildcards: Any) -> float | None:
         """The cores that a GPU replaces in a training whose authors report its time."""
@@ -97,7 +91,7 @@ class Needs:
         cost = self.cost(stage, wildcards)
         if self._here() and sys.platform == "linux" and not self.on_gpu(stage, wildcards):
             cost = cost._replace(start=FORKED_SHARE * cost.start)
-        return cost.elapsed(self._cores(stage, wildcards, threads)) / self.plan.config.jobs.speed
+        return cost.elapsed(self.cores(stage, wildcards, threads)) / self.plan.config.jobs.speed
 
     def of(self, stage: str) -> dict[str, Ask]:
         """The resources of a rule."""
@@ -114,7 +108,7 @@ class Needs:
 
     def minutes(self, stage: str, wildcards: Any, attempt: int = 1, threads: int = 1) -> int:
         """A job's ``runtime``."""
-        cores = self._cores(stage, wildcards, threads)
+        cores = self.cores(stage, wildcards, threads)
         slack = costs.PUBLISHED_SLACK if self._published_speed(stage, wildcards) else costs.TIME_SLACK
         return costs.minutes(self.cost(stage, wildcards), cores, self.plan.config.jobs.speed, attempt, slack)
 
@@ -126,38 +120,17 @@ class Needs:
         return costs.megabytes(cost, self.plan.config.jobs.memory, attempt, on_gpu=on_gpu)
 
     def cost(self, stage: str, wildcards: Any) -> Cost:
-        """What one job of a stage costs."""
-        plan, video = self.plan, wildcards.video
-        size = plan.videos.size(video)
-        if stage in ("frames", "shots", "scan", "extract"):
-            cost = costs.frames(size, plan.videos.source_size(video))
-            return cost if plan.stores_frames(video) else cost._replace(disk=cost.disk - 3 * size.frames * size.pixels)
-        if stage in plan.methods:
-            return self._of_method(stage, wildcards, plan.methods[stage][wildcards.key].cost(size))
+        """What one job costs: that of its stage, or its share if the workflow splits that into several jobs."""
+        plan, video, step = self.plan, wildcards.video, self.plan.step(stage, wildcards)
         if stage in ("window", "optimize", "pseudo_depth") and plan.window_jobs(video, wildcards.preset):
             return self._of_windows(stage, wildcards)
-        if stage == "networks":
-            return costs.networks(size, plan.job("long_tracks", wildcards).of)
+        size = step.video.size
         if stage == "long_tracks" and self.networks(wildcards):
-            return costs.chaining(size, plan.job(stage, wildcards).of)
-        if stage in ("sparse", "matches", "long_tracks", "optimize"):
-            return _cost_of(plan.job(stage, wildcards), size)
-        if stage == "pseudo_depth":
-            return costs.pseudo_depth(size, plan.preset(video, wildcards.preset))
-        if stage in ("objects", "geometry"):
-            return getattr(plan.config, stage).cost(size)
-        if stage == "propagate":
-            carried = costs.propagate(size, plan.preset(video, wildcards.preset), plan.videos.source_size(video))
-            return Cost(*map(max, carried, plan.config.objects.cost(size))) if plan.config.paint.segments else carried
-        points = count_points(plan.videos, video)
-        if stage == "tracks":
-            tracks: Any = costs.tracks_in_windows if plan.window_jobs(video, wildcards.preset) else costs.tracks
-            cost = tracks(size, plan.preset(video, wildcards.preset), points)
-            return plan.config.geometry.with_settling(cost, size, points)
-        if stage == "overlay":
-            return costs.overlay(size, plan.config.overlay.max_side, points)
-        per_point = {"queries": 60.0, "export": size.frames * costs.IN_EXPORT + 300.0, "measure": size.frames * 180.0}
-        return costs.small(size, points * per_point.get(stage, 0.0) + costs.NOTES)
+            return costs.chaining(size, step.job.of)
+        cost = step.cost()
+        if step.stage.role is Role.DECODING and not plan.stores_frames(video):
+            return cost._replace(disk=cost.disk - 3 * size.frames * size.pixels)
+        return self._of_method(stage, wildcards, cost) if stage in plan.methods else cost
 
     def _of_windows(self, stage: str, wildcards: Any) -> Cost:
         """Of the jobs that fit, join and draw the models of temporal windows.
@@ -167,7 +140,7 @@ class Needs:
         job = self.plan.window_job(wildcards)
         size, count = costs.windows(self.plan.videos.size(wildcards.video), job.of)
         if stage == "optimize":
-            disk = count * _cost_of(job, size).disk
+            disk = count * _cost_of(self.plan.config, job, size).disk
             return Cost(disk / 50e6, costs.PLAIN_MB, START, disk=disk)
         if stage == "pseudo_depth":
             one = costs.pseudo_depth(size, job.of)
@@ -184,7 +157,7 @@ class Needs:
         """Of windows that are fitted one after another, each with all its stages."""
         jobs = {(of.stage, of.key): of for of in job.with_inputs()}.values()
         source = self.plan.videos.source_size(video)
-        parts = [part for size in sizes for one in jobs for part in _parts_of(one, size)]
+        parts = [part for size in sizes for one in jobs for part in _parts_of(self.plan.config, one, size)]
         parts += [(costs.frames(size, source._replace(frames=size.frames)), False) for size in sizes]
         return Cost(
             seconds=sum(cost.seconds for cost, gains in parts if gains),
@@ -203,18 +176,14 @@ class Needs:
         return cost
 
 
-def _cost_of(job: Job, size: Size) -> Cost:
+def _cost_of(config: Config, job: Job, size: Size) -> Cost:
     """What a job up to the model costs, with all its shards."""
-    if job.stage in ("flow", "features", "depth"):
-        return job.of.cost(size)
-    if job.stage == "sparse":
-        return costs.sparse(size, job.of.sparse, job.source)
-    return getattr(costs, job.stage)(size, job.of)
+    return Step(stage_named(job.stage), Video(config, "", None, size=size), job).cost()
 
 
-def _parts_of(job: Job, size: Size) -> list[tuple[Cost, bool]]:
+def _parts_of(config: Config, job: Job, size: Size) -> list[tuple[Cost, bool]]:
     """The costs of a job up to the model, each with whether a GPU shortens it."""
-    cost = _cost_of(job, size)
+    cost = _cost_of(config, job, size)
     if job.stage != "long_tracks":
         return [(cost, job.of.needs_device)]
     networks = costs.networks(size, job.of).seconds

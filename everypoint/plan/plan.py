@@ -9,29 +9,22 @@ import functools
 import importlib
 import os
 from collections import UserDict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
 from everypoint.artifacts.result import Result
 from everypoint.config.trackers import Preset
 from everypoint.jobs.costs import reads_windows
-from everypoint.plan.preset_jobs import jobs_of
-from everypoint.plan.rules import OF_PRESETS, Rules
+from everypoint.plan.rules import Rules
 from everypoint.report.experiment import Experiment
 from everypoint.report.experiment_tables import FILES
+from everypoint.stages.declaration import Step
+from everypoint.stages.registry import all_stages
 from everypoint.video.discover import Entry
 
-STAGES = (
-    *("shots", "frames", "scan", "extract", "objects", "geometry", "queries", *OF_PRESETS),
-    *("networks", "window", "pseudo_depth", "propagate", "overlay", "export", "measure", "evaluate", "report"),
-)
-LOGS = {  # of the stages with more than one rule or job, by key
-    "flow": ("flow.{}.*",),
-    "long_tracks": ("networks.{}", "long_tracks.{}"),
-    "optimize": ("window.{}.*", "optimize.{}", "pseudo_depth.{}"),
-    "features": ("features_part.{}.*", "features.{}"),
-}
+STAGES = (*all_stages(), "report")
+SHARDED_LOGS = {"flow": ["flow.{}.*"], "window": ["window.{}.*"], "features": ["features_part.{}.*", "features.{}"]}
 
 
 class Plan(Rules):
@@ -43,28 +36,14 @@ class Plan(Rules):
 
     def made(self, video: str) -> list[Result]:
         """Every file of one video or shot that the report shows."""
-        path = functools.partial(self.videos.path, video)
-        files = [path("frames", file="video.json"), *self.objects(video).values(), *self.geometry(video).values()]
-        for name in self.runs_of(video):
-            files += [path("tracks", name, file=file) for file in ("tracks.npz", "tracks.csv")]
-            if self.config.overlay.enabled:
-                files += [path("overlay", name, file=file) for file in ("overlay.mp4", "trails.mp4")]
-            files += [path("export", name, kind) for kind in self.config.exports]
-            if self.videos.entry(video).measure or self.videos.measure_of(video).model_dump(exclude_defaults=True):
-                files.append(path("measure", name, file="measures.csv"))
-            method = self.runs[name].method
-            paints = self.presets[name].propagates and method in (self.config.paint.methods or [method])
-            if self.videos.entry(video).propagate and paints:
-                files.append(path("propagate", name))
-            if self.videos.is_annotated(video):
-                files.append(path("evaluate", name, file="metrics.json"))
-            if name in self.jobs["optimize"]:
-                data = self.job("optimize", path("optimize", name)).training_data
-                if data.stage == "matches" and not self.window_jobs(video, name):
-                    files.append(path("matches", data.key, file="filter.json"))
-                files.append(path("optimize", name, file="train.jsonl"))
-                files += [path("pseudo_depth", name, file="pseudo_depth.npy")] if self.config.overlay.enabled else []
-        return files
+        return [file for step in self.steps(video) for file in self._targets(step)]
+
+    def _targets(self, step: Step) -> Iterator[Result]:
+        stage, path = step.stage, functools.partial(self.videos.path, step.video.name)
+        if "matches" in stage.inputs and "matches" in step.inputs():  # the report shows what their filter has kept
+            yield path("matches", step.job.training_data.key, file="filter.json")
+        for name in stage.targets(step) if stage.targets else stage.outputs.values() or [""]:
+            yield path(stage.name, step.key, file=name) if stage.outputs else path(stage.name, step.key, name)
 
     def all_made(self, wildcards: Any = None) -> Mapping[str, list[Result]]:
         """The report's files by video or shot. No plain dict, which Snakemake would record beside its inputs."""
@@ -80,16 +59,22 @@ class Plan(Rules):
         return {name: self._report_preset(name, preset) for name, preset in self.presets.items()}
 
     def _report_preset(self, name: str, preset: Preset) -> dict[str, Any]:
-        jobs = sorted(jobs_of(name, preset), key=lambda job: OF_PRESETS.index(job.stage))
-        matches = next((job.key for job in jobs if job.stage == "matches"), None)
-        logs = [] if reads_windows(preset) else ["extract"]
-        logs += [log.format(job.key) for job in jobs for log in LOGS.get(job.stage, [job.stage + ".{}"])]
-        logs += [f"{rule}.{name}" for rule in ("propagate", "overlay", "measure", "evaluate")]
-        logs += [f"export.{name}.{kind}" for kind in self.config.exports]
+        matches = next((job.key for job in self.recipes[name].jobs if job.stage == "matches"), None)
+        logs = [*([] if reads_windows(preset) else ["extract"]), *self._logs(name)]
         weights = [(section or "tracks", name) for section, name in preset.weights_used()]
-        weights += [("objects", self.config.objects.weights)] * any(map(self.objects, self.videos.entries))
+        weights += [("objects", self.config.objects.weights)] * any(map(self.has_objects, self.videos.entries))
         weights += list(self.config.geometry.weights_used()) if self.config.geometry.enabled else []
         return {"description": preset.description, "weights": weights, "matches": matches, "logs": logs}
+
+    def _logs(self, name: str) -> Iterator[str]:
+        """The names of the logs that the jobs of a preset may have, where a star stands for any shard."""
+        for stage in all_stages().values():
+            keys = [job.key for job in self.recipes[name].jobs if job.stage == stage.whole]
+            for key in [name] if stage.per == "preset" else keys:
+                if stage.name == "export":
+                    yield from (f"export.{key}.{kind}" for kind in self.config.exports)
+                else:
+                    yield from (log.format(key) for log in SHARDED_LOGS.get(stage.name, [stage.name + ".{}"]))
 
     def tables(self) -> list[str]:
         """The files with the table of an experiment; none for other runs."""

@@ -5,64 +5,16 @@ The key of an intermediate result is a name and a hash of all that it depends on
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
-from pathlib import Path
-from typing import Any, cast
+from collections.abc import Mapping
+from typing import Any
 
 from everypoint.artifacts.folder import fingerprint_of
 from everypoint.config.base import Method
 from everypoint.config.depth import DepthFiles
 from everypoint.config.features import ResNet
 from everypoint.config.trackers import ModelPreset, Preset
-from everypoint.video.discover import Entry
-from everypoint.video.user_files import user_file, user_paths
-
-RESULT = {"sparse": "matches.npz", "optimize": "model.pt", "features": "features.npy", "depth": "depth.npy"}
-
-
-@dataclass(frozen=True)
-class Job:
-    """One stage of one preset, for any video. Besides its inputs, every job reads the frames."""
-
-    stage: str
-    key: str  # from the model on, the preset's name
-    of: Any  # the method of flow, features or depth; else the preset, which long_tracks and optimize read whole
-    options: dict[str, Any]  # what the result depends on, besides its inputs and the user's file
-    runtime: dict[str, Any]  # options that never affect it, for the stages that read ``options``
-    inputs: Mapping[str, Job | list[Job]]  # by the stage's argument
-    file: str | None = None  # the name of a user's file or folder that it reads; empty: the one beside the video
-    absorbed: Job | None = None  # a job whose work this one does itself; for keys and origins it counts as an input
-
-    @property
-    def result(self) -> str:
-        """The name of the file that other jobs read."""
-        return RESULT.get(self.stage, f"{self.stage}.npz")
-
-    @property
-    def source(self) -> str:
-        """The name of the source of a job of the stage sparse."""
-        return next(iter(self.options["source"]))
-
-    @property
-    def training_data(self) -> Job:
-        """The job of the long tracks or matches from which a job of the stage optimize learns."""
-        return cast(Job, self.inputs.get("long_tracks") or self.inputs["matches"])
-
-    def with_inputs(self) -> Iterator[Job]:
-        """All jobs that this one needs, each after its own inputs, and then itself. Shared ones come repeatedly."""
-        for given in self.inputs.values():
-            for job in given if isinstance(given, list) else [given]:
-                yield from job.with_inputs()
-        yield self
-
-    def user_file(self, video: str, entry: Entry | None) -> Path | None:
-        """Where the user's file is for a video. ``{video}`` in its name stands for the video's."""
-        return None if self.file is None else user_file(self.file, video, entry, depth=self.stage == "depth")
-
-    def user_paths(self, video: str, entry: Entry | None) -> list[Path]:
-        """The user's files and folders on whose content the result depends."""
-        return [] if self.file is None else user_paths(self.file, video, entry, depth=self.stage == "depth")
+from everypoint.config.variants import Run
+from everypoint.stages.job import Job, Recipe
 
 
 def jobs_of(name: str, preset: Preset) -> list[Job]:
@@ -75,11 +27,10 @@ def jobs_of(name: str, preset: Preset) -> list[Job]:
     return list({(job.stage, job.key): job for job in tracks.with_inputs()}.values())
 
 
-def window_options(job: Job) -> dict[str, Any]:
-    """All that the temporal windows of a job of the stage optimize depend on."""
-    inputs = sorted({of.key for one in job.with_inputs() for of in (one, one.absorbed) if of and of is not job})
-    features = job.of.features and job.of.features.depends()
-    return {"frames": job.of.window_frames, "model": job.options, "inputs": inputs, "features": features}
+def recipe_of(name: str, runs: Mapping[str, Run]) -> Recipe:
+    """The jobs of a run, with those of the runs whose models it trains further."""
+    run = runs[name]
+    return Recipe(jobs_of(name, run.preset), run.method, run.seed, recipe_of(run.start, runs) if run.start else None)
 
 
 def key_of(name: str, *values: Any) -> str:

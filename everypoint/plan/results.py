@@ -45,7 +45,7 @@ def open_results(plan: Plan) -> None:
     lock_results(folder)
     claim(plan)
     for video in plan.videos.all_parts():
-        if not plan.objects(video):
+        if not plan.has_objects(video):
             remove_objects(folder / video / "objects")
     save_run_options(folder, plan.config)
 

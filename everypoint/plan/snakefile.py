@@ -18,7 +18,6 @@ from everypoint.plan.patches.invocation import is_dry_run
 from everypoint.plan.patches.requests import fit_requests
 from everypoint.plan.patches.retries import RetryPolicy
 from everypoint.plan.patches.scripts import start_from_any_folder
-from everypoint.plan.patches.slurm import patch_slurm_plugin
 from everypoint.plan.placement import is_for_a_cluster
 from everypoint.plan.plan import STAGES, Plan
 from everypoint.plan.results import hold_lock, open_results
@@ -57,11 +56,11 @@ def load_plan(workflow: Any) -> tuple[Plan, Needs]:
 def start_run(workflow: Any, needs: Needs) -> None:
     """Before the first job: lock the results, fetch weights, and warn of what will be slow or large."""
     hold_lock(f"{CACHE}/run.lock")
-    patch_slurm_plugin()
     RetryPolicy(workflow.scheduler)
     driver.drop_rate_limit(workflow.scheduler)
     if isinstance(needs, ShardRun):
         needs.start()
+        closing_summary.follow(workflow)
         return
     plan, coming = needs.plan, announce.to_be_made(workflow)
     open_results(plan)

@@ -8,7 +8,7 @@ from __future__ import annotations
 import importlib.util
 import logging
 import sys
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from operator import attrgetter
 from typing import Any
 
@@ -16,14 +16,15 @@ from everypoint.assets.cache import cache_folder
 from everypoint.assets.fetch import first_address, is_at_hand, is_offline, locate
 from everypoint.assets.registry import Asset, registry
 from everypoint.config.base import Options
-from everypoint.config.features import ResNet, Vit
+from everypoint.config.depth import DepthAnything, ZoeDepth
+from everypoint.config.features import Vit
 from everypoint.config.matches import CotrackerOptions
 from everypoint.config.packages import COTRACKER, TINY_CUDA_NN, Package
+from everypoint.config.segmentation import Segmentation
 from everypoint.config.semantic import DEFAULT_WEIGHTS, SemanticOptions, without_weights
-from everypoint.config.trackers import ModelPreset
 from everypoint.errors import AssetError, ends_with_a_sentence
 from everypoint.plan.plan import Plan, expanded
-from everypoint.plan.preset_jobs import jobs_of
+from everypoint.stages.registry import all_stages
 from everypoint.trained.cotracker.install import CURE
 
 Stages = Collection[tuple[str, str]]  # of jobs, each with its key or preset
@@ -32,7 +33,7 @@ logger = logging.getLogger(__name__)
 
 def every_stage(plan: Plan) -> list[tuple[str, str]]:
     """All jobs of a plan that may load weights, without those of former recipes, whose models are finished."""
-    return [(job.stage, job.key) for name, preset in plan.presets.items() for job in jobs_of(name, preset)]
+    return [(job.stage, job.key) for recipe in plan.recipes.values() for job in recipe.jobs]
 
 
 def weights_of(plan: Plan, stages: Stages) -> list[str]:
@@ -64,28 +65,12 @@ def _used(plan: Plan, stages: Stages) -> Iterator[tuple[str, Any]]:
         yield from ((name, attrgetter(of)(part) if of else part) for of, name in part.weights_used() if name)
 
 
-def _parts(plan: Plan, stage: str, key: str) -> Iterator[Options]:
-    """The options of the methods that a job runs itself."""
-    if stage in plan.methods:
-        yield plan.methods[stage][key]
-    elif stage == "objects" or (stage == "propagate" and plan.config.paint.mask_method == "sam2"):
-        yield plan.config.objects
-    elif stage == "geometry":
-        yield plan.config.geometry
-    elif stage == "sparse":
-        job = plan.jobs[stage][key]
-        if job.source != "mutual":  # which reads stored features
-            yield job.of.sparse.sources[job.source]
-    elif stage == "window":
-        for job in plan.jobs["optimize"][key].with_inputs():
-            yield from _parts(plan, job.stage, job.key)
-    elif stage in ("networks", "long_tracks"):
-        preset = plan.jobs["long_tracks"][key].of
-        yield from preset.track_sources.values()
-        yield from filter(None, (preset.long_tracks.raft, preset.semantic_search))
-        yield from [preset.features] if isinstance(preset.features, ResNet) else []  # for its deeper stages
-    elif stage == "tracks" and not isinstance(plan.presets[key], ModelPreset):
-        yield plan.presets[key]
+def _parts(plan: Plan, name: str, key: str) -> Iterable[Options]:
+    """The options of the methods that a job runs itself; none for the rules that are no stage of a video."""
+    if (stage := all_stages().get(name)) is None:
+        return ()
+    job: Any = plan.recipes[key].job(stage.whole) if stage.per == "preset" else plan.jobs[stage.whole].get(key)
+    return stage.weights(plan.config, job)
 
 
 def packages_of(plan: Plan, stages: Stages) -> list[Package]:
@@ -102,9 +87,17 @@ def packages_of(plan: Plan, stages: Stages) -> list[Package]:
 def missing_packages(plan: Plan, stages: Stages) -> Iterator[str]:
     """A sentence per package that these jobs need and that is missing. Jobs may have their own, so it is no error."""
     for package in packages_of(plan, stages):
-        if not (sys.modules.get(package.module) or importlib.util.find_spec(package.module)):
+        if not _is_installed(package.module):
             cure = CURE if package is COTRACKER else f"run `{package.install}`"
             yield f"{package.name} is not installed, so its jobs will fail unless Snakemake uses conda; {cure}."
+    users = ZoeDepth, DepthAnything, Segmentation
+    if any(isinstance(method, users) for _, method in _used(plan, stages)) and not _is_installed("transformers"):
+        cure = "install everypoint with the extra [all]"
+        yield f"transformers is not installed, so its jobs will fail unless Snakemake uses conda; {cure}."
+
+
+def _is_installed(module: str) -> bool:
+    return bool(sys.modules.get(module) or importlib.util.find_spec(module))
 
 
 def downloads(plan: Plan, stages: Stages) -> Iterator[str]:

@@ -17,7 +17,6 @@ from everypoint.plan.shards.orders import Order
 from everypoint.plan.shards.tasks import Task, source_bytes
 from everypoint.shards.store import ShardStore
 from everypoint.shards.supervisor import Supervisor
-from everypoint.video.content import content_of
 
 INTERRUPTED = "its job ended while it was being tracked, for example for lack of memory or time"
 
@@ -63,11 +62,11 @@ def _update(order: Order, task: Task, store: ShardStore, supervisor: Supervisor)
     if kept and kept["stamp"] == task.stamp:
         return
     row = _identity(task)
-    if kept and kept["content"] == row["content"]:
-        store.rows[name] = kept | row
+    if kept and kept["content"] in task.contents():
+        store.rows[name] = kept | row | {"content": kept["content"]}
         return
     started = time.time()
-    row |= {"version": order.policy.version, "finished": started}
+    row |= {"version": task.options.version, "finished": started}
     store.add(row | {"status": UNFINISHED, "cause": INTERRUPTED})  # the next record replaces it
     outcome, tracks = supervisor.track(task)
     row = row | {"seconds": time.time() - started} | outcome | {"finished": time.time()}
@@ -79,9 +78,6 @@ def _update(order: Order, task: Task, store: ShardStore, supervisor: Supervisor)
 def _identity(task: Task) -> Row:
     """The columns that tell which files and options a row belongs to."""
     path = task.entry.path
-    try:
-        content = content_of(task.inputs)
-    except OSError:  # a folder that may not be listed, which the worker explains
-        content = ""
+    content = next(task.contents())
     about = {"name": task.entry.name, "source": source_text(path), "source_bytes": source_bytes(path)}
     return about | {"stamp": task.stamp, "content": content, "options": task.options.digest}

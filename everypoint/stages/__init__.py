@@ -1,9 +1,12 @@
-"""One module per rule of the workflow: ``run(...)`` opens files, calls the library and publishes files.
+"""One module per rule of the workflow. Each has three members:
 
-Its arguments have the names of the rule's inputs, outputs, parameters and wildcards; see
-:func:`everypoint.jobs.job.arguments_of`.
+* ``run(...)`` opens files, calls the library and publishes files. Its arguments have the names of the stage's inputs,
+  outputs, options and arguments; see :func:`everypoint.jobs.job.arguments_of`.
+* ``STAGE`` declares these, with the user's files, weights, device and cost; see ``declaration``. The rules, shards,
+  estimates and downloads all follow from it.
+* ``VERSION`` is raised when the stage would now write something else. Cheap results are then made again. Expensive
+  ones and those of shards are kept until the user asks for the update.
 
-A module's ``VERSION`` is part of its jobs' parameters: raise it when the stage would now write something else, and
-finished results are made again. Comments and refactorings leave it alone, and nothing is redone. Modules import torch
-and the like inside ``run``, because the workflow reads every ``VERSION`` before it starts.
+``registry`` finds the stages, and ``runner`` runs them in one process. Modules import torch and the like inside
+``run``, because the workflow reads every declaration before it starts.
 """

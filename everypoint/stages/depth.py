@@ -11,6 +11,14 @@ from everypoint.artifacts.video import load_frames, load_meta
 from everypoint.config.base import method_from
 from everypoint.config.depth import DepthMethod
 from everypoint.jobs.device import prepare
+from everypoint.stages.declaration import (
+    ENTRY,
+    JOB_OPTIONS,
+    Role,
+    Stage,
+    job_file,
+    job_files,
+)
 from everypoint.video.discover import Entry
 
 VERSION = 2
@@ -36,3 +44,18 @@ def run(
     images, meta, path = load_frames(video), load_meta(video), Path(output)
     with noted(path.parent):
         compute_depth(images, meta, method, path, prepare(device, threads), folder, entry)
+
+
+STAGE = Stage(
+    __name__,
+    per="key",
+    role=Role.EXPENSIVE,
+    outputs={"depth": "depth.npy", "mask": "depth.mask.npy", "description": "depth.json"},
+    options=JOB_OPTIONS,
+    files=job_files,
+    arguments=ENTRY | {"folder": job_file},
+    weights=lambda _, job: [job.of],
+    gpu_speed=60.0,
+    needs_device=lambda step: step.job.of.needs_device,
+    cost=lambda step: step.job.of.cost(step.video.size),
+)

@@ -7,9 +7,15 @@ from pathlib import Path
 from typing import Any
 
 from everypoint.artifacts import atomic
+from everypoint.artifacts.fit_log import SCORES
 from everypoint.artifacts.stored_tracks import load_tracks
 from everypoint.artifacts.video import load_meta
 from everypoint.config.sections import EvaluateOptions
+from everypoint.stages.declaration import (
+    Frames,
+    Stage,
+    Step,
+)
 
 VERSION = 1
 
@@ -38,3 +44,21 @@ def run(
         )
     scores |= {"rendered": True} if truth.get("rendered") else {}
     atomic.write_json(output, {"video": video, "preset": preset, **scores})
+
+
+def _main_scores(step: Step, path: str) -> dict[str, Any]:
+    """TAP-Vid's main scores in the first query mode."""
+    scores = atomic.read_json(path)["modes"].get(step.config.evaluate.query_modes[0], {})
+    return {name: scores.get(name) for name in SCORES}
+
+
+STAGE = Stage(
+    __name__,
+    per="preset",
+    wanted=lambda step: step.video.is_annotated,
+    frames=Frames.NONE,
+    inputs={"frames": "frames/video.json", "annotations": "queries/annotations.npz", "tracks": "tracks"},
+    outputs={"metrics": "metrics.json"},
+    options={"options": lambda step: step.config.evaluate.depends()},
+    columns=_main_scores,
+)

@@ -7,6 +7,14 @@ from pathlib import Path
 
 from everypoint.artifacts.folder import FolderWriter, sha256_of
 from everypoint.artifacts.stored_tracks import load_tracks
+from everypoint.config.cost import NOTES, Cost
+from everypoint.jobs import costs
+from everypoint.stages.declaration import (
+    Frames,
+    Role,
+    Stage,
+    Step,
+)
 
 VERSION = 3
 
@@ -28,3 +36,20 @@ def run(*, tracks: str, kind: str, output: str) -> None:
     logger.info("%d of %d tracks", written.count, written.total)
     if written.count + written.unseen < written.total:
         logger.warning("only %d tracks, evenly chosen; everypoint export has --limit", written.count)
+
+
+def _cost(step: Step) -> Cost:
+    size = step.video.size
+    return costs.small(size, step.video.points * (size.frames * costs.IN_EXPORT + 300.0) + NOTES)
+
+
+STAGE = Stage(
+    __name__,
+    per="preset",
+    role=Role.PRESENTATION,
+    wanted=lambda step: step.config.exports,
+    frames=Frames.NONE,
+    inputs={"tracks": "tracks"},
+    targets=lambda step: step.config.exports,
+    cost=_cost,
+)

@@ -11,6 +11,11 @@ from everypoint.config.base import method_from
 from everypoint.config.features import FeatureMethod
 from everypoint.jobs.device import prepare
 from everypoint.jobs.shards import shard_of, shard_range
+from everypoint.stages.declaration import (
+    JOB_OPTIONS,
+    Role,
+    Stage,
+)
 
 VERSION = 1
 
@@ -39,3 +44,17 @@ def run(
     chosen = shard_range(len(images), *shard_of(shard))
     method = method_from(FeatureMethod, options)
     compute_features(images[chosen.start : chosen.stop], method, Path(output), prepare(device, threads))
+
+
+STAGE = Stage(
+    __name__,
+    per="key",
+    role=Role.EXPENSIVE,
+    outputs={"features": "features.npy", "description": "features.json"},
+    options=JOB_OPTIONS,
+    weights=lambda _, job: [job.of],
+    gpu_speed=60.0,
+    needs_device=lambda step: step.job.of.needs_device,
+    cost=lambda step: step.job.of.cost(step.video.size),
+    imports=("torch",),
+)

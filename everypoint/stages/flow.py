@@ -14,6 +14,11 @@ from everypoint.config.flow import FlowMethod
 from everypoint.jobs.device import prepare
 from everypoint.jobs.shards import shard_of
 from everypoint.stages import frames as frames_stage
+from everypoint.stages.declaration import (
+    JOB_OPTIONS,
+    Role,
+    Stage,
+)
 
 VERSION = 1
 
@@ -31,3 +36,15 @@ def run(*, frames: str, options: Mapping[str, Any], shard: str, output: str, dev
         prepare(device, threads, network=method.needs_device),
         fingerprint_of([dataclasses.asdict(load_meta(folder)), frames_stage.VERSION, VERSION]),
     )
+
+
+STAGE = Stage(
+    __name__,
+    per="key",
+    role=Role.EXPENSIVE,
+    options=JOB_OPTIONS,
+    weights=lambda _, job: [job.of],
+    gpu_speed=60.0,
+    needs_device=lambda step: step.job.of.needs_device,
+    cost=lambda step: step.job.of.cost(step.video.size),
+)

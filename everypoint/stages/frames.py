@@ -13,6 +13,8 @@ from everypoint.artifacts import atomic
 from everypoint.artifacts.video import Read, VideoMeta, write_video
 from everypoint.config.sections import FramesOptions
 from everypoint.errors import InputError
+from everypoint.jobs import costs
+from everypoint.stages.declaration import ENTRY, SHOT, SOURCE, Frames, Role, Stage, Step
 from everypoint.video.discover import Entry
 
 VERSION = 3
@@ -51,3 +53,31 @@ def reading(entry: Entry, options: Mapping[str, Any], shots: str | None, shot: i
 def run(*, entry: Entry, options: Mapping[str, Any], output: str, shots: str | None = None, shot: int = 0) -> None:
     """Decode one entry, or one shot of it, into the folder of ``output`` (``frames.npy`` and ``video.json``)."""
     write_video(Path(output).parent, reading(entry, options, shots, shot))
+
+
+def _options(step: Step) -> dict[str, Any]:
+    """The section frames, without keys that others override."""
+    options = step.config.frames
+    unread = {"max_side"} if options.resize is not None else set()
+    unread |= {"cut_threshold"} if options.on_cut == "ignore" else set()
+    return {name: value for name, value in options.depends().items() if name not in unread}
+
+
+def _source(step: Step) -> list[Path]:
+    """The file or folder with the frames. The entry of a series of images names its first one."""
+    entry = step.entry
+    return [entry.path.parent if entry.kind == "images" and entry.path.is_file() else entry.path]
+
+
+STAGE = Stage(
+    __name__,
+    role=Role.DECODING,
+    frames=Frames.NONE,
+    inputs={"shots": "shots"},
+    outputs={"frames": "frames.npy", "meta": "video.json"},
+    targets=lambda _: ["video.json"],
+    options={"options": _options},
+    files=_source,
+    arguments=ENTRY | SOURCE | SHOT,
+    cost=lambda step: costs.frames(step.video.size, step.video.source_size),
+)

@@ -6,12 +6,26 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+import numpy as np
+
 from everypoint.artifacts.notes import noted
+from everypoint.artifacts.read_errors import retried
+from everypoint.clip.footage import Footage
 from everypoint.clip.geometry import reconstructed
 from everypoint.clip.objects import objects_in
-from everypoint.clip.opening import of_job
+from everypoint.config.depth import DepthFiles
+from everypoint.config.load import read_measure
+from everypoint.errors import ConfigError
 from everypoint.jobs.device import prepare
+from everypoint.stages.declaration import (
+    ENTRY,
+    Frames,
+    Stage,
+    Step,
+)
+from everypoint.stages.video import job_footage
 from everypoint.video.discover import Entry
+from everypoint.video.user_files import user_paths
 
 VERSION = 1
 
@@ -27,9 +41,65 @@ def run(
     threads: int,
     frames: str | None = None,
     objects: str | None = None,
+    footage: Footage | None = None,
 ) -> None:
     """Write ``geometry.npz`` (``output``), and ``depth.npy`` and ``moving.npy`` beside it."""
-    footage = of_job(meta, frames, entry, device=device, geometry=options, measure={"lens": lens})
+    footage = job_footage(footage, meta, frames, entry, device=device, geometry=options, measure={"lens": lens})
     prepare(device, threads, network=footage.config.geometry.needs_device)
     with noted(Path(output).parent):
         reconstructed(footage, objects_in(objects, footage.meta)).save(Path(output).parent)
+
+
+def _depth_files(step: Step) -> list[Path]:
+    depth, video = step.config.geometry.depth, step.video
+    return (
+        user_paths(depth.folder or "", video.parent, video.entry, depth=True) if isinstance(depth, DepthFiles) else []
+    )
+
+
+def _lens_beside(step: Step) -> dict[str, Any]:
+    """The key ``lens`` of the measures beside the video, if they have it."""
+    try:
+        measures = retried(read_measure)(step.entry.measure)
+    except ConfigError:  # the job that reads the file explains that
+        return {}
+    return {key: value for key, value in measures.items() if key == "lens"}
+
+
+def _cameras(path: str) -> dict[str, np.ndarray]:
+    """One row per frame. docs/scale.md explains the columns."""
+    from everypoint.reconstruction.result import load_geometry
+
+    geometry = load_geometry(path)
+    shots = geometry.shots
+    number = np.repeat(np.arange(len(shots), dtype=np.int32), [shot.stop - shot.start for shot in shots])
+    return {
+        "t": np.arange(len(number), dtype=np.int32),
+        "shot": number,
+        "verdict": np.array([shot.verdict for shot in shots])[number],
+        "unit": np.array([shot.unit for shot in shots])[number],
+        "camera_to_world": geometry.camera_to_world,
+        "intrinsics": geometry.intrinsics,
+    }
+
+
+STAGE = Stage(
+    __name__,
+    wanted=lambda step: step.config.geometry.enabled,
+    frames=Frames.ON_DEMAND,
+    inputs={"objects": "objects"},
+    outputs={"cameras": "geometry.npz", "depth": "depth.npy", "moving": "moving.npy"},
+    targets=lambda _: ["geometry.npz"],
+    options={
+        "options": lambda step: step.config.geometry.depends(),
+        "lens": lambda step: step.config.measure.depends()["lens"],
+    },
+    files=_depth_files,
+    excerpt=_lens_beside,
+    arguments=ENTRY,
+    weights=lambda config, _: [config.geometry],
+    gpu_speed=60.0,
+    needs_device=lambda step: step.config.geometry.needs_device,
+    cost=lambda step: step.config.geometry.cost(step.video.size),
+    table=_cameras,
+)

@@ -10,16 +10,29 @@ from everypoint.artifacts.flows import FlowStore
 from everypoint.artifacts.long_tracks import save_long_tracks
 from everypoint.artifacts.notes import write_source_notes
 from everypoint.artifacts.video import load_frames, load_meta
+from everypoint.config.base import Options
+from everypoint.config.features import ResNet
 from everypoint.config.long_tracks import MOST_FRAMES, too_long
 from everypoint.config.trackers import ModelPreset
 from everypoint.errors import InputError
+from everypoint.jobs import costs
 from everypoint.jobs.device import prepare
-from everypoint.stages.sequence import Job
+from everypoint.stages.declaration import (
+    JOB,
+    JOB_OPTIONS,
+    SEED,
+    Role,
+    Stage,
+    Step,
+    job_file,
+    job_files,
+)
+from everypoint.stages.job import Job
 
 if TYPE_CHECKING:
     from everypoint.motion.inputs.sources.base import SparseVideo
 
-VERSION = 4
+VERSION = 5
 
 
 def run(
@@ -70,3 +83,30 @@ def open_video(frames: str, preset: ModelPreset, file: Path | None, refusal: str
     from everypoint.motion.inputs.sources.base import SparseVideo
 
     return SparseVideo(load_frames(folder), meta, place=file)
+
+
+def networks_of(preset: ModelPreset) -> list[Options]:
+    """The options of the networks that take part in long tracks. ResNet runs here for its deeper stages."""
+    resnet = preset.features if isinstance(preset.features, ResNet) else None
+    raft = preset.long_tracks.raft if preset.long_tracks else None
+    return [*preset.track_sources.values(), *filter(None, (raft, preset.semantic_search, resnet))]
+
+
+def _refusal(step: Step) -> str:
+    return step.job.of.refusal(step.video.size.frames)
+
+
+STAGE = Stage(
+    __name__,
+    per="key",
+    role=Role.EXPENSIVE,
+    inputs={"flow": "flow", "features": "features"},
+    choose_inputs=lambda step, inputs: {} if _refusal(step) else inputs,
+    outputs={"long_tracks": "long_tracks.npz"},
+    options=JOB_OPTIONS | SEED,
+    files=job_files,
+    arguments=JOB | {"file": job_file, "refusal": _refusal},
+    weights=lambda _, job: networks_of(job.of),
+    cost=lambda step: costs.long_tracks(step.video.size, step.job.of),
+    imports=("everypoint.motion.fit", "everypoint.tracking.clip"),
+)

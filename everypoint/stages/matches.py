@@ -11,8 +11,15 @@ from everypoint.artifacts.flows import FlowStore
 from everypoint.artifacts.matches import load_matches, save_matches
 from everypoint.artifacts.video import load_frames, load_meta
 from everypoint.config.matches import MatchOptions
+from everypoint.jobs import costs
 from everypoint.jobs.device import prepare
 from everypoint.motion.inputs.depth.prior import load_depth
+from everypoint.stages.declaration import (
+    JOB_OPTIONS,
+    SEED,
+    Role,
+    Stage,
+)
 
 VERSION = 2
 
@@ -63,3 +70,16 @@ def run(
     table = tables[0] if flow and not sparse else join_tables(tables, video.size, video.frames)
     atomic.write_json(statistics, kept | {"sources": dict(zip(sources, map(len, tables), strict=True))})
     save_matches(output, table)
+
+
+STAGE = Stage(
+    __name__,
+    per="key",
+    role=Role.EXPENSIVE,
+    inputs={"features": "features", "flow": "flow", "depth": "depth", "sparse": "sparse"},
+    outputs={"matches": "matches.npz", "statistics": "filter.json"},
+    options=JOB_OPTIONS | SEED,
+    gpu_speed=15.0,
+    cost=lambda step: costs.matches(step.video.size, step.job.of),
+    imports=("torch",),
+)

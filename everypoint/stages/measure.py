@@ -8,7 +8,15 @@ from typing import Any
 
 from everypoint.artifacts.notes import noted
 from everypoint.artifacts.stored_tracks import load_tracks
+from everypoint.config.cost import NOTES
 from everypoint.config.load import read_measure
+from everypoint.jobs import costs
+from everypoint.stages.declaration import (
+    ENTRY,
+    Frames,
+    Role,
+    Stage,
+)
 from everypoint.video.discover import Entry
 
 VERSION = 2
@@ -20,3 +28,18 @@ def run(*, tracks: str, entry: Entry, options: Mapping[str, Any], output: str) -
 
     with noted(Path(output).parent):
         measures_of(load_tracks(tracks), {**options, **read_measure(entry.measure)}).save(output)
+
+
+STAGE = Stage(
+    __name__,
+    per="preset",
+    role=Role.PRESENTATION,
+    wanted=lambda step: step.entry.measure or step.config.measure.model_dump(exclude_defaults=True),
+    frames=Frames.NONE,
+    inputs={"tracks": "tracks"},
+    outputs={"measures": "measures.csv"},
+    options={"options": lambda step: step.config.measure.depends()},
+    files=lambda step: [step.entry.measure],
+    arguments=ENTRY,
+    cost=lambda step: costs.small(step.video.size, 180.0 * step.video.points * step.video.size.frames + NOTES),
+)

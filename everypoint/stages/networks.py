@@ -4,10 +4,20 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from everypoint.jobs import costs
 from everypoint.jobs.device import prepare
+from everypoint.stages.declaration import (
+    JOB,
+    JOB_OPTIONS,
+    SEED,
+    Role,
+    Stage,
+    job_file,
+    job_files,
+)
+from everypoint.stages.job import Job
 from everypoint.stages.long_tracks import VERSION as VERSION
-from everypoint.stages.long_tracks import open_video
-from everypoint.stages.sequence import Job
+from everypoint.stages.long_tracks import networks_of, open_video
 
 
 def run(
@@ -27,3 +37,18 @@ def run(
     from everypoint.motion.inputs.long_tracks.networks import Networks
 
     Networks(video, job.of, seed, place).write_all(Path(output), threads)
+
+
+STAGE = Stage(
+    __name__,
+    per="key",
+    role=Role.EXPENSIVE,
+    part_of="long_tracks",
+    options=JOB_OPTIONS | SEED,
+    files=job_files,
+    arguments=JOB | {"file": job_file},
+    weights=lambda _, job: networks_of(job.of),
+    gpu_speed=30.0,
+    needs_device=lambda step: step.cost().seconds > 0,
+    cost=lambda step: costs.networks(step.video.size, step.job.of),
+)

@@ -8,9 +8,16 @@ from typing import Any
 
 from everypoint.artifacts import atomic
 from everypoint.artifacts.notes import noted
+from everypoint.clip.footage import Footage
 from everypoint.clip.objects import marked_objects, segmented
-from everypoint.clip.opening import of_job
 from everypoint.jobs.device import prepare
+from everypoint.stages.declaration import (
+    ENTRY,
+    SHOT,
+    Frames,
+    Stage,
+)
+from everypoint.stages.video import job_footage
 from everypoint.video.discover import Entry
 
 VERSION = 6
@@ -26,13 +33,14 @@ def run(
     threads: int,
     frames: str | None = None,
     shot: int = 0,
+    footage: Footage | None = None,
 ) -> None:
     """Write ``objects.json`` (``output``), and the results beside it. Unchanged objects are not segmented again."""
     from everypoint.marks.reading import read_marks
     from everypoint.segmentation.stored import file_of, files_of
 
     prepare(device, threads)
-    footage = of_job(meta, frames, entry, device=device, objects=options)
+    footage = job_footage(footage, meta, frames, entry, device=device, objects=options)
     video, folder, chosen = footage.meta, Path(output).parent, footage.config.objects
     with noted(folder):
         marks = read_marks(entry.objects, video, entry) if entry.objects else []
@@ -44,3 +52,18 @@ def run(
         old.unlink()
     found.save(folder, cutouts=chosen.cutouts, videos=chosen.videos)
     atomic.write_json(output, {"objects": rows})
+
+
+STAGE = Stage(
+    __name__,
+    wanted=lambda step: step.video.entry and step.files(),
+    frames=Frames.ON_DEMAND,
+    outputs={"listing": "objects.json"},
+    options={"options": lambda step: step.config.objects.depends()},
+    files=lambda step: [step.entry.objects, step.entry.drawn_objects],
+    arguments=ENTRY | SHOT,
+    weights=lambda config, _: [config.objects],
+    gpu_speed=30.0,
+    cost=lambda step: step.config.objects.cost(step.video.size),
+    imports=("torch",),
+)

@@ -13,8 +13,20 @@ from everypoint.artifacts.video import VideoMeta, load_meta
 from everypoint.artifacts.window_models import save_windows
 from everypoint.clip.objects import objects_in
 from everypoint.config.trackers import ModelPreset
+from everypoint.jobs import costs
 from everypoint.jobs.device import prepare
-from everypoint.stages.sequence import Job
+from everypoint.stages.declaration import (
+    ENTRY,
+    JOB,
+    SEED,
+    Frames,
+    Inputs,
+    Role,
+    Stage,
+    Step,
+    stage_named,
+)
+from everypoint.stages.job import Job, window_options
 from everypoint.video.discover import Entry
 
 VERSION = 3
@@ -83,3 +95,44 @@ def join(models: Sequence[Path], video: VideoMeta, features: dict[str, Any] | No
             rows.append(row | steps | {"window": model.stem})
     atomic.write_text(output.with_name("train.jsonl"), "".join(f"{json.dumps(row)}\n" for row in rows))
     save_windows(output, models, video, features)
+
+
+def fit_inputs(step: Step, inputs: Inputs) -> Inputs:
+    """Add the model that a fit trains further. Only a fit to long tracks can use the objects."""
+    inputs = {name: given for name, given in inputs.items() if name != "objects" or step.job.of.long_tracks}
+    start = step.recipe.start
+    return inputs | ({"start": Step(stage_named("optimize"), step.video, start).result()} if start else {})
+
+
+def options_of_windows(step: Step) -> dict[str, Any]:
+    """All that temporal windows depend on. They run the earlier stages themselves, so the user's files count here."""
+    video = step.video
+    paths = [path for job in step.job.with_inputs() for path in job.user_paths(video.parent, video.entry)]
+    return window_options(step.job) | ({"files": video.content(*paths)} if paths else {})
+
+
+def _joins(step: Step) -> bool:
+    return step.video.window_jobs(step.recipe) > 0
+
+
+def _inputs(step: Step, inputs: Inputs) -> Inputs:
+    return {"windows": step.other("window").result()} if _joins(step) else fit_inputs(step, inputs)
+
+
+STAGE = Stage(
+    __name__,
+    per="preset",
+    role=Role.EXPENSIVE,
+    wanted=lambda step: isinstance(step.recipe.preset, ModelPreset),
+    frames=lambda step: Frames.META if _joins(step) else Frames.ALL,
+    inputs={"long_tracks": "long_tracks", "matches": "matches", "depth": "depth", "objects": "objects"},
+    choose_inputs=_inputs,
+    outputs={"model": "model.pt", "training": "train.jsonl"},
+    targets=lambda _: ["train.jsonl"],
+    options={"options": lambda step: options_of_windows(step) if _joins(step) else step.job.options} | SEED,
+    arguments=JOB | {"annotated": ENTRY["entry"]},
+    gpu_speed=60.0,
+    needs_device=lambda step: not _joins(step),
+    cost=lambda step: costs.optimize(step.video.size, step.job.of),
+    imports=("everypoint.motion.fit", "everypoint.tracking.clip"),
+)

@@ -10,6 +10,13 @@ from everypoint.artifacts.stored_tracks import load_tracks
 from everypoint.artifacts.video import load_meta
 from everypoint.clip.opening import frames_for
 from everypoint.config.sections import OverlayOptions
+from everypoint.jobs import costs
+from everypoint.stages.declaration import (
+    ENTRY,
+    Frames,
+    Role,
+    Stage,
+)
 from everypoint.video.discover import Entry
 
 VERSION = 3
@@ -35,3 +42,18 @@ def run(
     colours = colours_of(entry)
     draw_overlay(images, found, chosen, overlay, sound=sound, colours=colours)
     draw_overlay(images, found, chosen, trails, trails=True, colours=colours)
+
+
+STAGE = Stage(
+    __name__,
+    per="preset",
+    role=Role.PRESENTATION,
+    wanted=lambda step: step.config.overlay.enabled,
+    frames=Frames.ON_DEMAND,
+    inputs={"tracks": "tracks"},
+    outputs={"overlay": "overlay.mp4", "trails": "trails.mp4"},
+    options={"options": lambda step: step.config.overlay.model_dump(mode="json", exclude={"enabled"})},
+    arguments=ENTRY,
+    cost=lambda step: costs.overlay(step.video.size, step.config.overlay.max_side, step.video.points),
+    imports=("everypoint.report.overlay",),
+)

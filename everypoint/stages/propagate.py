@@ -8,10 +8,22 @@ from pathlib import Path
 from typing import Any, cast
 
 from everypoint.artifacts import atomic, events, notes
+from everypoint.clip.footage import Footage
 from everypoint.clip.objects import objects_in
-from everypoint.clip.opening import of_job
+from everypoint.config.cost import Cost
 from everypoint.config.trackers import parse_preset
+from everypoint.jobs import costs
 from everypoint.jobs.device import prepare
+from everypoint.stages.declaration import (
+    ENTRY,
+    JOB_OPTIONS,
+    SHOT,
+    Role,
+    Stage,
+    Step,
+)
+from everypoint.stages.tracks import TRACKER_INPUTS, frames_of_tracker, original_of
+from everypoint.stages.video import job_footage
 from everypoint.video.beside import has_layers
 from everypoint.video.discover import Entry
 
@@ -36,6 +48,7 @@ def run(
     rival: Sequence[str] = (),
     features: str | None = None,
     original: Entry | None = None,
+    footage: Footage | None = None,
 ) -> None:
     """Write a folder with one image per frame and ``video.mp4``. A shot without annotations gets empty images."""
     from everypoint.clip.clip import Clip
@@ -46,7 +59,9 @@ def run(
     prepare(device, threads)
     paint = dict(paint or {})
     segmenting = paint.pop("objects", {})
-    footage = of_job(meta, frames, entry, resized=original is None, device=device, objects=segmenting, paint=paint)
+    footage = job_footage(
+        footage, meta, frames, entry, resized=original is None, device=device, objects=segmenting, paint=paint
+    )
     video = footage.meta
     path, used = cast(Path, entry.propagate), frames_in_use(video)
     with notes.warnings() as remarks:
@@ -73,3 +88,39 @@ def run(
         }
         save_rendered(Path(output).parents[1], preset, layers)
     functools.reduce(Propagated.under, carried).save(output)
+
+
+def _is_wanted(step: Step) -> bool:
+    recipe, methods = step.recipe, step.config.paint.methods
+    return bool(step.entry.propagate and recipe.preset.propagates and (not methods or recipe.method in methods))
+
+
+def _paint(step: Step) -> dict[str, Any]:
+    """The options of paint, with those of SAM 2 only where that may carry masks."""
+    options = step.config.paint.depends()
+    del options["methods"]
+    return options | ({"objects": step.config.objects.depends()} if step.config.paint.segments else {})
+
+
+def _cost(step: Step) -> Cost:
+    video, config = step.video, step.config
+    carried = costs.propagate(video.size, step.recipe.preset, video.source_size)
+    return Cost(*map(max, carried, config.objects.cost(video.size))) if config.paint.segments else carried
+
+
+STAGE = Stage(
+    __name__,
+    per="preset",
+    role=Role.PRESENTATION,
+    wanted=_is_wanted,
+    frames=frames_of_tracker,
+    inputs=TRACKER_INPUTS,
+    options=JOB_OPTIONS | {"paint": _paint},
+    files=lambda step: [step.entry.propagate],
+    arguments=ENTRY | SHOT | {"original": original_of},
+    weights=lambda config, _: [config.objects] if config.paint.mask_method == "sam2" else [],
+    gpu_speed=2.0,  # as fast as its threads
+    needs_device=lambda step: step.config.paint.segments or step.recipe.preset.needs_device,
+    cost=_cost,
+    imports=("everypoint.tracking.clip",),
+)

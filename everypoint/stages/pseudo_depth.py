@@ -5,7 +5,13 @@ from __future__ import annotations
 import numpy as np
 
 from everypoint.artifacts import atomic
+from everypoint.jobs import costs
 from everypoint.jobs.device import prepare
+from everypoint.stages.declaration import (
+    Frames,
+    Role,
+    Stage,
+)
 
 VERSION = 1
 
@@ -17,3 +23,17 @@ def run(*, model: str, output: str, device: str, threads: int) -> None:
 
     loaded = load_model(model, prepare(device, threads))
     atomic.save_npy(output, np.stack(list(map(nearness_of(loaded), range(loaded.frames)))))
+
+
+STAGE = Stage(
+    __name__,
+    per="preset",
+    role=Role.PRESENTATION,
+    wanted=lambda step: step.config.overlay.enabled and step.other("optimize").is_wanted(),
+    frames=Frames.NONE,
+    inputs={"model": "optimize"},
+    outputs={"pictures": "pseudo_depth.npy"},
+    gpu_speed=60.0,
+    cost=lambda step: costs.pseudo_depth(step.video.size, step.recipe.preset),
+    imports=("torch",),
+)

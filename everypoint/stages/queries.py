@@ -16,9 +16,15 @@ from everypoint.artifacts.points import NO_CORRECTIONS, Corrections, Role, save_
 from everypoint.artifacts.video import VideoMeta, load_frames, load_meta
 from everypoint.clip.objects import objects_in
 from everypoint.clip.queries import Queries, grid_queries, masks_of, place_grid, refill_of
+from everypoint.config.cost import NOTES
 from everypoint.config.sections import EvaluateOptions, QueryOptions
 from everypoint.errors import InputError
+from everypoint.jobs import costs
+from everypoint.points.formats.deeplabcut import surroundings
+from everypoint.points.units import names_a_length
+from everypoint.stages.declaration import ENTRY, SHOT, SOURCE, Frames, Inputs, Stage, Step
 from everypoint.video.badja import is_joints, read_joints
+from everypoint.video.content import content_of
 from everypoint.video.discover import Entry
 from everypoint.video.paths import shown
 
@@ -130,3 +136,35 @@ def run(
     save_queries(folder / "queries.npz", queries, ids, sets, corrections, roles, refill)
     atomic.save_npz(folder / "annotations.npz", points=points, occluded=occluded, rendered=np.array(rendered))
     atomic.write_json(folder / "query_frames.json", sorted({int(t) for t in queries[:, 0]}))
+
+
+def _inputs(step: Step, inputs: Inputs) -> Inputs:
+    """The grid lies on the objects, unless points or a mask have been chosen."""
+    is_chosen = step.entry.queries or step.entry.mask or step.video.is_annotated
+    return {"frames": inputs["frames"]} if is_chosen or step.config.queries.mask == "ignore" else inputs
+
+
+def _files(step: Step) -> list[Path | None]:
+    entry = step.entry
+    mask = entry.mask if step.config.queries.mask != "ignore" else None
+    scale = entry.measure if entry.measure and entry.queries and names_a_length(entry.queries) else None
+    return [entry.annotations, entry.queries, mask, scale]
+
+
+STAGE = Stage(
+    __name__,
+    frames=Frames.ON_DEMAND,
+    inputs={"frames": "frames/video.json", "objects": "objects"},
+    choose_inputs=_inputs,
+    outputs={"queries": "queries.npz", "annotations": "annotations.npz", "query_frames": "query_frames.json"},
+    targets=lambda _: (),
+    options={
+        "options": lambda step: step.config.queries.depends(),
+        "evaluate": lambda step: step.config.evaluate.depends() if step.video.is_annotated else {},
+    },
+    files=_files,
+    excerpt=lambda step: step.entry.queries and surroundings(step.entry.queries, step.entry.path.absolute()),
+    no_content=content_of([]),
+    arguments=ENTRY | SOURCE | SHOT,
+    cost=lambda step: costs.small(step.video.size, 60.0 * step.video.points + NOTES),
+)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import itertools
 import logging
 from collections.abc import Mapping
@@ -10,6 +11,8 @@ from typing import Any
 from everypoint.artifacts import atomic
 from everypoint.config.sections import FramesOptions
 from everypoint.errors import InputError
+from everypoint.stages import frames
+from everypoint.stages.declaration import ENTRY, SOURCE
 from everypoint.video.discover import Entry
 
 VERSION = 3
@@ -31,3 +34,14 @@ def run(*, entry: Entry, options: Mapping[str, Any], output: str) -> None:
         raise InputError(f"{entry.name} has no shot of two frames or more", cure="set on_cut to warn")
     logger.info("%d shots: %s", len(ranges), ranges)
     atomic.write_json(output, {"shots": ranges, "frames": meta.frames, "cuts": meta.cuts})
+
+
+STAGE = dataclasses.replace(
+    frames.STAGE,
+    module=__name__,
+    wanted=lambda step: step.video.shot,
+    inputs={},
+    outputs={"listing": "shots.json"},
+    targets=lambda _: (),
+    arguments=ENTRY | SOURCE,
+)

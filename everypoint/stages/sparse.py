@@ -14,8 +14,17 @@ from everypoint.artifacts.matches import Matches, save_matches
 from everypoint.artifacts.notes import write_source_notes
 from everypoint.artifacts.video import load_frames, load_meta
 from everypoint.config.matches import SparseOptions
+from everypoint.jobs import costs
 from everypoint.jobs.device import prepare
 from everypoint.motion.inputs.depth.prior import load_depth
+from everypoint.stages.declaration import (
+    JOB_OPTIONS,
+    SEED,
+    Role,
+    Stage,
+    job_file,
+    job_files,
+)
 
 VERSION = 1
 
@@ -71,3 +80,18 @@ def by_gap(table: Matches) -> dict[str, Any]:
     rows = np.diff(table.offsets)
     counted = {int(gap): int(rows[gaps == gap].sum()) for gap in np.unique(gaps)}
     return {"rows": len(table), "pairs": len(table.pairs), "rows_by_gap": counted}
+
+
+STAGE = Stage(
+    __name__,
+    per="key",
+    role=Role.EXPENSIVE,
+    inputs={"features": "features", "depth": "depth"},
+    outputs={"matches": "matches.npz", "statistics": "sparse.json"},
+    options=JOB_OPTIONS | SEED,
+    files=job_files,
+    arguments={"file": job_file},
+    weights=lambda _, job: [] if "features" in job.inputs else [job.of.sparse.sources[job.source]],
+    gpu_speed=30.0,
+    cost=lambda step: costs.sparse(step.video.size, step.job.of.sparse, step.job.source),
+)

@@ -10,14 +10,25 @@ from typing import Any
 
 from everypoint.artifacts.points import load_queries, load_refill, load_roles
 from everypoint.artifacts.stored_tracks import save_tracks, save_tracks_csv
+from everypoint.clip.footage import Footage
 from everypoint.clip.objects import objects_in
-from everypoint.clip.opening import of_job
 from everypoint.clip.queries import Request
-from everypoint.config.trackers import parse_preset
+from everypoint.config.cost import Cost
+from everypoint.config.trackers import ModelPreset, parse_preset
+from everypoint.jobs import costs
 from everypoint.jobs.device import prepare
+from everypoint.stages.declaration import (
+    ENTRY,
+    JOB_OPTIONS,
+    SEED,
+    Frames,
+    Stage,
+    Step,
+)
+from everypoint.stages.video import job_footage
 from everypoint.video.discover import Entry
 
-VERSION = 22
+VERSION = 23
 
 logger = logging.getLogger(__name__)
 
@@ -29,7 +40,7 @@ def run(
     preset: str,
     seed: int,
     output: str,
-    table: str,
+    table: str | None,
     device: str,
     threads: int,
     frames: str | None = None,
@@ -42,6 +53,7 @@ def run(
     original: Entry | None = None,
     objects: str | None = None,
     geometry: str | None = None,
+    footage: Footage | None = None,
 ) -> None:
     """Write ``tracks.npz`` (``output``) and ``tracks.csv`` (``table``) of one video and preset."""
     from everypoint.clip.clip import Clip
@@ -49,7 +61,9 @@ def run(
 
     chosen = parse_preset(options)
     prepare(device, threads, network=chosen.needs_device or (chosen.uses_torch and device != "cpu"))
-    footage = of_job(frames or meta, frames, entry or original, resized=original is None, device=device, seed=seed)
+    footage = job_footage(
+        footage, frames or meta, frames, entry or original, resized=original is None, device=device, seed=seed
+    )
     video = footage.meta
     unfinished = Path(output).with_name(f"unfinished-{VERSION}")
     stored: dict[str, Any] = {"model": model, "flow": flow, "rival": rival, "features": features}
@@ -58,6 +72,42 @@ def run(
         logger.warning("%s has a cut at frame %s; tracks cross it", video.name, ", ".join(map(str, video.cuts)))
     request = Request(*load_queries(queries), load_roles(queries), load_refill(queries))
     result = clip.answer(request, objects_in(objects, video), load_geometry(geometry) if geometry else None)
-    save_tracks_csv(table, result)
+    if table:
+        save_tracks_csv(table, result)
     save_tracks(output, result)
     shutil.rmtree(unfinished, ignore_errors=True)
+
+
+def frames_of_tracker(step: Step) -> Frames:
+    """What the tracker of a preset reads of the frames."""
+    in_windows = costs.reads_windows(step.recipe.preset) or step.video.window_jobs(step.recipe)
+    return Frames.ON_DEMAND if in_windows else Frames.ALL
+
+
+def original_of(step: Step) -> Entry | None:
+    """The source for trackers, which look at the original frames unless an exact size is set."""
+    return None if step.config.frames.resize else step.video.entry
+
+
+def _cost(step: Step) -> Cost:
+    size, points = step.video.size, step.video.points
+    tracking: Any = costs.tracks_in_windows if step.video.window_jobs(step.recipe) else costs.tracks
+    return step.config.geometry.with_settling(tracking(size, step.recipe.preset, points), size, points)
+
+
+TRACKER_INPUTS = {"model": "optimize", "flow": "flow", "rival": "flow", "features": "features", "objects": "objects"}
+
+STAGE = Stage(
+    __name__,
+    per="preset",
+    frames=frames_of_tracker,
+    inputs=TRACKER_INPUTS | {"geometry": "geometry", "queries": "queries"},
+    outputs={"tracks": "tracks.npz", "table": "tracks.csv"},
+    options=JOB_OPTIONS | SEED,
+    arguments=ENTRY | {"original": original_of},
+    weights=lambda _, job: [] if isinstance(job.of, ModelPreset) else [job.of],
+    gpu_speed=8.0,
+    needs_device=lambda step: step.recipe.preset.needs_device,
+    cost=_cost,
+    imports=("everypoint.tracking.clip",),
+)

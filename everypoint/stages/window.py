@@ -13,19 +13,33 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-import numpy as np
-
 from everypoint.artifacts import atomic
 from everypoint.artifacts.folder import fingerprint_of, sha256_of
 from everypoint.artifacts.long_tracks import Labels, labels_from
 from everypoint.artifacts.video import VideoMeta, load_meta
 from everypoint.artifacts.window_models import name_of
 from everypoint.assets.hub import link_or_copy
+from everypoint.clip.footage import Footage
 from everypoint.clip.opening import frames_for
+from everypoint.config.base import Options
+from everypoint.config.user import Config
 from everypoint.host.progress import Progress
 from everypoint.jobs.shards import shard_of
 from everypoint.stages import depth, features, flow, long_tracks, matches, optimize, sparse
-from everypoint.stages.sequence import Job, Stages
+from everypoint.stages.declaration import (
+    ENTRY,
+    JOB,
+    SEED,
+    Frames,
+    Role,
+    Stage,
+    Step,
+    stage_named,
+)
+from everypoint.stages.job import Job, Recipe
+from everypoint.stages.runner import Runner
+from everypoint.stages.video import Video
+from everypoint.stages.video_folder import video_folder
 from everypoint.video.discover import Entry
 from everypoint.windows.ranges import windows_of
 
@@ -48,18 +62,20 @@ def run(
     entry: Entry | None = None,
     objects: str | None = None,
     start: str | None = None,
+    footage: Footage | None = None,
 ) -> None:
     """Write the model and the training log of each window of a shard into the folder ``output``.
 
     ``job`` is the preset's job of the stage optimize, and ``options`` all that its result depends on. A try that was
     killed continues in the stage that it had reached. ``start`` is a model to train further.
     """
-    video, images, work = load_meta(Path(meta).parent), frames_for(meta, frames, entry), Path(f"{output}.unfinished")
+    footage = footage or Footage(frames_for(meta, frames, entry), load_meta(Path(meta).parent), entry)
+    footage, video, work = footage.with_options(device=device, seed=seed), footage.meta, Path(f"{output}.unfinished")
     windows = windows_of(video.frames, options["frames"], video.cuts).of_job(*shard_of(shard))
     finished = [sha256_of(start)] if start else []
     folder = work / fingerprint_of([options, dataclasses.asdict(video), seed, VERSION, *finished])[:12]
     events, labels = Path(output).with_name("events"), optimize.labels_in(objects, video)
-    models = fit_windows(job, images, video, windows, folder, events, device, threads, seed, labels, start, entry)
+    models = fit_windows(job, footage, windows, folder, events, threads, labels, start)
     shutil.rmtree(output, ignore_errors=True)
     with atomic.atomic_path(output) as temporary:
         temporary.mkdir()
@@ -70,33 +86,23 @@ def run(
 
 def fit_windows(
     job: Job,
-    frames: np.ndarray,
-    video: VideoMeta,
+    footage: Footage,
     windows: Sequence[range],
     folder: Path,
     events: Path,
-    device: str,
     threads: int,
-    seed: int,
     labels: Labels | None = None,
     start: str | None = None,
-    annotated: Entry | None = None,
 ) -> list[Path]:
     """Fit the windows that are not yet in ``folder``; returns the model files of all, each beside its training log."""
-    from everypoint.video.views import window
-
     models, work = [folder / name_of(chosen) for chosen in windows], folder / "work"
     with Progress(len(windows), "models", unit="windows", logger=logger) as progress:
         for chosen, model in zip(windows, models, strict=True):
             with progress.item():
                 if model.exists():
                     continue
-                logger.info("frames %d to %d of %d", chosen[0], chosen[-1], video.frames)
-                own = labels_from(labels, chosen.start)
-                meta = _meta_of(video, chosen)
-                stages = Stages(window(frames, chosen), meta, None, work, device, threads, seed, own, annotated)
-                getattr(frames, "close", lambda: atomic.release(frames))()  # the stages read their own copy
-                made = Path(stages.made(job, start))
+                logger.info("frames %d to %d of %d", chosen[0], chosen[-1], footage.meta.frames)
+                made = _fit(job, footage, chosen, work, threads, labels, start)
                 shutil.rmtree(events / model.stem, ignore_errors=True)
                 kept = {"events": events / model.stem, "train.jsonl": model.with_suffix(".jsonl"), made.name: model}
                 for name, path in kept.items():
@@ -105,6 +111,21 @@ def fit_windows(
                             os.replace(made.with_name(name), temporary)
                 shutil.rmtree(work, ignore_errors=True)
     return models
+
+
+def _fit(
+    job: Job, whole: Footage, chosen: range, work: Path, threads: int, labels: Labels | None, start: str | None
+) -> Path:
+    """Run all stages of one window in the folder ``work``, and return the file of its model."""
+    from everypoint.video.views import window
+
+    footage = dataclasses.replace(whole, frames=window(whole.frames, chosen), meta=_meta_of(whole.meta, chosen))
+    folder = video_folder(work, footage.frames, footage.meta, footage.config.seed)
+    runner = Runner(footage, folder, threads, objects=None, labels=labels_from(labels, chosen.start), start=start)
+    runner.store_frames()
+    getattr(whole.frames, "close", lambda: atomic.release(whole.frames))()  # the stages read their own copy
+    video = Video(whole.config, whole.meta.name, whole.entry)  # without a size, so it is not divided again
+    return Path(runner.made(Step(optimize.STAGE, video, Recipe([job]))))
 
 
 def _meta_of(video: VideoMeta, window: range) -> VideoMeta:
@@ -118,3 +139,23 @@ def _meta_of(video: VideoMeta, window: range) -> VideoMeta:
         cuts=[],
         warnings=[],
     )
+
+
+def _weights(config: Config, fit: Job) -> list[Options]:
+    return [options for job in fit.with_inputs() for options in stage_named(job.stage).weights(config, job)]
+
+
+STAGE = Stage(
+    __name__,
+    per="preset",
+    role=Role.EXPENSIVE,
+    part_of="optimize",
+    frames=Frames.ON_DEMAND,
+    inputs={"objects": "objects"},
+    choose_inputs=optimize.fit_inputs,
+    options={"options": optimize.options_of_windows} | SEED,
+    arguments=ENTRY | JOB,
+    weights=_weights,
+    gpu_speed=60.0,
+    imports=("everypoint.motion.fit", "everypoint.tracking.clip"),
+)

@@ -11,12 +11,16 @@ import numpy as np
 import pytest
 
 from everypoint.artifacts.video import VideoMeta
+from everypoint.clip.footage import Footage
 from everypoint.config.load import parse_config
 from everypoint.config.presets import load_preset
-from everypoint.plan.preset_jobs import optimize_job
+from everypoint.plan.preset_jobs import jobs_of
 from everypoint.plan.shards.planner import plan_shards
-from everypoint.stages.sequence import Stages
-from everypoint.video.content import content_of
+from everypoint.stages.declaration import Step, stage_named
+from everypoint.stages.job import Recipe
+from everypoint.stages.runner import Runner
+from everypoint.stages.video import Video
+from everypoint.stages.video_folder import video_folder
 from everypoint.video.discover import only_entry
 from tests.workflow.conftest import ROOT
 
@@ -104,13 +108,15 @@ def test_digests_of_shards(work):
     keys = KEYS | {"videos": rows, "methods": ["draft", "own"], "per_video": own, "shards": {"size": 9}}
     pending = plan_shards(parse_config(keys), "x").pending
     found = {f"options of {task.entry.name}": task.options.digest for task in pending["draft", 0].tasks}
-    found |= {f"content of {task.entry.name}": content_of(task.inputs) for task in pending["own", 0].tasks}
+    found |= {f"content of {task.entry.name}": next(task.contents()) for task in pending["own", 0].tasks}
     check("shards", found)
 
 
 def test_folders_of_fit(work):
     frames, meta = np.zeros((2, 8, 8, 3), np.uint8), VideoMeta("full", "", "", 25.0, 2, 8, 8, 8, 8)
-    stages = Stages(frames, meta, only_entry(Path("videos/full.mp4")), Path("fit"), "cpu", 1, 3)
+    footage = Footage(frames, meta, only_entry(Path("videos/full.mp4")))
+    runner = Runner(footage, video_folder(Path("fit"), frames, meta, 3), 1, objects=None)
     presets = {name: load_preset(name, {"cadex-fast": OWN_FILES}) for name in ("motion-model", "cadex", "cadex-fast")}
-    jobs = [job for name, preset in presets.items() for job in optimize_job(name, preset).with_inputs()]
-    check("fit", sorted({(stages._folder / job.stage / stages._key(job)).as_posix() for job in jobs}))
+    fits = [Step(stage_named("optimize"), Video.of(footage), Recipe(jobs_of(*preset))) for preset in presets.items()]
+    steps = [step for fit in fits for step in fit.with_inputs() if step.stage.name != "objects"]
+    check("fit", sorted({runner.place(step).as_posix() for step in steps}))

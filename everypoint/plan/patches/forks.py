@@ -17,16 +17,11 @@ from snakemake.script import PythonScript
 
 from everypoint.jobs.forkserver import THREADS, ForkServer
 from everypoint.plan.rule_names import our_name
+from everypoint.stages.registry import all_stages
 
 DISABLED = "EVERYPOINT_NO_FORKS"
 SAMPLING = 3  # seconds between two measurements of a job's memory, each of which walks through its page tables
 OF_ALL = ("snakemake.iocontainers", "snakemake.logging", "everypoint.jobs.job", "everypoint.plan.plan", "cv2")
-OF_RULE = {  # slow imports that jobs share; a missing one only costs time
-    **dict.fromkeys(("features", "features_part", "matches", "objects", "pseudo_depth"), ("torch",)),
-    **dict.fromkeys(("long_tracks", "optimize", "window"), ("everypoint.motion.fit", "everypoint.tracking.clip")),
-    **dict.fromkeys(("tracks", "propagate"), ("everypoint.tracking.clip",)),
-    "overlay": ("everypoint.report.overlay",),
-}
 
 
 def fork_jobs() -> None:
@@ -41,7 +36,8 @@ def fork_jobs() -> None:
         if not rule or script.conda_env or script.container_img or script.env_modules or script.resources.get("gpu"):
             execute(script, fname, edit)
             return
-        modules = [*OF_ALL, *OF_RULE.get(rule, ())]
+        stage = all_stages().get(rule.removesuffix("_part"))
+        modules = [*OF_ALL, *(stage.imports if stage else ())]
         if rule == "tracks" and script.params.options.get("features"):
             modules.append("torch")
         names = os.environ | dict.fromkeys(THREADS, str(script.threads))

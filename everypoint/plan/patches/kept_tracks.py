@@ -14,8 +14,10 @@ from typing import Any
 from everypoint.artifacts.folder import sha256_of
 from everypoint.plan.patches.origins import Job, Origins, has_origin
 from everypoint.plan.rule_names import rule_of
+from everypoint.stages.declaration import Role
+from everypoint.stages.registry import stages_with
 
-STAGES = ("queries", "tracks", "evaluate")
+STAGES = stages_with(Role.RESULT)
 SAME_SECONDS = 1.0  # archives round the times of files
 
 

@@ -24,12 +24,13 @@ from everypoint.artifacts.folder import fingerprint_of
 from everypoint.artifacts.video import EXTRACTED
 from everypoint.errors import ArtifactError
 from everypoint.plan.rule_names import rule_of
+from everypoint.stages.declaration import Role, stage_named
+from everypoint.stages.registry import stages_with
 from everypoint.video.cache import recall
 
-DECODING = ("shots", "frames", "scan", "extract")
+DECODING = stages_with(Role.DECODING)
+EXPENSIVE = (*stages_with(Role.EXPENSIVE), "features_part")
 PARTS = ("features_part", "networks")  # the job that completes them could do their work itself
-EXPENSIVE = ("flow", *PARTS, "features", "depth", "sparse", "matches", "long_tracks", "window", "optimize")
-STAGE_OF = {"scan": "frames", "extract": "frames", "features_part": "features"}  # rules that do a part of a stage
 FRAMES = "frames/frames.npy"
 
 Job = Any  # Snakemake's
@@ -113,7 +114,7 @@ class Origins:
             if own := getattr(job.params.get("job"), "absorbed", None):  # as in releases where it was a job of its own
                 frames = sorted({self._input(maker, file) for file, maker in makers if rule_of(maker) in DECODING})
                 origin = fingerprint_of([own.stage, own.key, [fingerprint_of(own.options)], frames])
-                inputs.add((origin, self._edition(job, f"{own.stage}/{own.key}/{own.result}")))
+                inputs.add((origin, self._edition(job, f"{own.stage}/{own.key}/{stage_named(own.stage).result}")))
             options = without_version(self._records.parameters(job), job.params.version)
             known[job] = fingerprint_of([stage_of(job), job.wildcards.get("key"), options, sorted(inputs)])
         return known[job]
@@ -201,7 +202,8 @@ def has_origin(job: Job) -> bool:
 
 def stage_of(job: Job) -> str:
     """The stage that a job belongs to."""
-    return STAGE_OF.get(rule_of(job), rule_of(job))
+    rule = rule_of(job)
+    return stage_named(rule).whole if rule in DECODING else rule.removesuffix("_part")
 
 
 def without_version(parameters: Iterable[str], version: int) -> list[str] | None:

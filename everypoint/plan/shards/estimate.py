@@ -7,19 +7,17 @@ import functools
 import heapq
 import os
 import statistics
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import NamedTuple
 
 from everypoint.artifacts.atomic import free_bytes
-from everypoint.artifacts.result import Result
 from everypoint.config.cost import START_TORCH, Cost
 from everypoint.config.user import VideoOptions
 from everypoint.config.variants import runs_of
 from everypoint.errors import some
 from everypoint.host.progress import duration
 from everypoint.host.system import processors
-from everypoint.jobs import costs
-from everypoint.plan.estimate import Work, amount, hours
+from everypoint.plan.estimate import Work, amount, hours, with_inputs
 from everypoint.plan.needs import Needs
 from everypoint.plan.plan import Plan
 from everypoint.plan.points import count_points
@@ -28,6 +26,7 @@ from everypoint.plan.shards.planner import ShardPlan
 from everypoint.plan.shards.tasks import Task
 from everypoint.plan.videos import UNKNOWN, Videos
 from everypoint.plan.view import count
+from everypoint.stages.registry import shard_steps
 
 SAMPLED, LARGEST = 96, 16  # clips whose headers are read: evenly spaced ones for the time, large files for the memory
 GPU_THREADS = 4
@@ -94,10 +93,12 @@ class Estimator:
 
     def _cost_of(self, name: str, preset: str) -> ClipCost:
         needs, videos = self._needs, self._needs.plan.videos
-        jobs = [
-            (needs.cost(job.stage, job), job.stage, needs.on_gpu(job.stage, job)) for job in self._jobs(name, preset)
-        ]
-        seconds = sum(cost._replace(start=0).elapsed(costs.GPU_SPEED[stage] if gpu else 1) for cost, stage, gpu in jobs)
+        wanted = (
+            [] if needs.plan.refused(name, preset) else shard_steps(needs.plan.video(name), needs.plan.recipes[preset])
+        )
+        targets = [videos.path(name, "frames"), *(videos.path(name, step.stage.name, step.key) for step in wanted)]
+        jobs = [(needs.cost(job.stage, job), job, needs.on_gpu(job.stage, job)) for job in with_inputs(needs, targets)]
+        seconds = sum(cost._replace(start=0).elapsed(needs.cores(job.stage, job, 1)) for cost, job, _ in jobs)
         size = videos.size(name)
         frames_mb = min(3e-6 * size.frames * size.pixels, videos.config.jobs.frames_mb)
         return ClipCost(
@@ -106,18 +107,6 @@ class Estimator:
             bytes=BYTES_PER_CLIP + BYTES_PER_POSITION * size.frames * count_points(videos, name),
             on_gpu=any(gpu for _, _, gpu in jobs),
         )
-
-    def _jobs(self, name: str, preset: str) -> Iterator[Result]:
-        """The jobs up to the tracks that a clip would have without shards."""
-        plan, seen = self._needs.plan, set()
-        wanted = [plan.videos.path(name, "frames"), *plan.objects(name).values()]
-        wanted += [] if plan.refused(name, preset) else [plan.videos.path(name, "tracks", preset)]
-        while wanted:
-            if (result := wanted.pop()).job not in seen:
-                seen.add(result.job)
-                wanted += plan.inputs(result)
-                wanted += self._needs.networks(result).values() if result.stage == "long_tracks" else []
-                yield result
 
     def request(self, preset: str, shard: int) -> Request:
         """What the job of a shard needs. Jobs on CPUs get one thread each, unless cores would be idle."""

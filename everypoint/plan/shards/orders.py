@@ -60,6 +60,6 @@ def encoded(task: Task) -> list[Any]:
 
 def decoded(values: list[Any]) -> Task:
     """The reverse of :func:`encoded`."""
-    entry, options, inputs, stamp = values
+    entry, options, inputs, *others = values
     attributes: dict[str, Any] = {name: value if name in _TEXTS else Path(value) for name, value in entry.items()}
-    return Task(Entry(**attributes), ClipOptions(*options), [Path(path) for path in inputs], stamp)
+    return Task(Entry(**attributes), ClipOptions(*options), [Path(path) for path in inputs], *others)

@@ -17,6 +17,7 @@ from everypoint.config.variants import Run, depth_folders, runs_of
 from everypoint.dataset.clip_tables import read_tables
 from everypoint.dataset.layout import DONE, Layout, presets_in
 from everypoint.errors import ConfigError, InputError, some
+from everypoint.plan.preset_jobs import recipe_of
 from everypoint.plan.selection import Chosen, select, source_text
 from everypoint.plan.shards.assignment import Assignment
 from everypoint.plan.shards.tasks import Policy, Task, TaskMaker, source_bytes
@@ -46,6 +47,7 @@ class ShardPlan:
         totals: the number of clips of each preset.
         policies: by preset.
         pending: the outdated shards, by preset and number.
+        stages: of the presets with outdated clips, each with its key.
     """
 
     config: Config
@@ -54,6 +56,7 @@ class ShardPlan:
     totals: dict[str, int]
     policies: dict[str, Policy]
     pending: dict[tuple[str, int], Pending]
+    stages: set[tuple[str, str]]
 
 
 def plan_shards(config: Config, source: str) -> ShardPlan:
@@ -71,11 +74,11 @@ def plan_shards(config: Config, source: str) -> ShardPlan:
     if unknown := sorted(config.per_video.keys() - sources.keys()):
         raise ConfigError(f"{source}: per_video has the unknown video {some(unknown, 3)}", cure="check its name")
     started = {shard for layout in layouts.values() for shard in (*layout.shards(), *layout.journals())}
-    plan = ShardPlan(config, results, before.updated(sources, config.shards.size or 0, started), {}, {}, {})
+    plan = ShardPlan(config, results, before.updated(sources, config.shards.size or 0, started), {}, {}, {}, set())
     for name, run in runs.items():
         own = [clip for clip in clips if _runs_on(config, run, clip)]
         _check_removed(config, layouts[name], rows[name], own)
-        _add_preset(plan, layouts[name], TaskMaker(config, name, run.preset), own, rows[name])
+        _add_preset(plan, layouts[name], TaskMaker(config, recipe_of(name, runs)), own, rows[name])
     return plan
 
 
@@ -92,7 +95,8 @@ def _runs_on(config: Config, run: Run, clip: Chosen) -> bool:
 
 def _add_preset(plan: ShardPlan, layout: Layout, maker: TaskMaker, clips: list[Chosen], rows: Rows) -> None:
     """Add the shards of a preset that have a new, changed or removed clip, a missing file or a journal."""
-    policy, shards = maker.policy, collections.defaultdict[int, Pending](lambda: Pending([], []))
+    policy = Policy(plan.config.recompute_outdated, plan.config.shards.retry_failed)
+    shards = collections.defaultdict[int, Pending](lambda: Pending([], []))
     files = {(row["shard"], row["part"]) for row in rows if row["status"] == DONE}
     lost = {file for file in files if not layout.tracks(*file).exists()}
     intact = {(row["shard"], row["name"]): row for row in rows if (row["shard"], row["part"]) not in lost}
@@ -103,7 +107,7 @@ def _add_preset(plan: ShardPlan, layout: Layout, maker: TaskMaker, clips: list[C
         row = intact.get((shard, task.entry.name))
         if row and row["stamp"] == task.stamp and policy.keeps(row, task):
             valid_rows[shard] += 1
-            older += row["version"] != policy.version
+            older += row["version"] != task.options.version
         else:
             shards[shard].outdated.append(task)
     stored_rows, journals = collections.Counter(row["shard"] for row in rows), layout.journals()
@@ -112,6 +116,8 @@ def _add_preset(plan: ShardPlan, layout: Layout, maker: TaskMaker, clips: list[C
         if shards[shard].outdated or not is_table_current or shard in journals:
             plan.pending[layout.preset, shard] = shards[shard]
     plan.totals[layout.preset], plan.policies[layout.preset] = len(clips), policy
+    if any(shard.outdated for shard in shards.values()):
+        plan.stages.update(maker.stages)
     if older:
         logger.warning(
             "An update has changed %s. The tracks of %d clips are kept; --recompute-outdated computes them again.",

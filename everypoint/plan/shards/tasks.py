@@ -6,32 +6,42 @@ job compares the content, and a file that was only touched or copied keeps its t
 
 from __future__ import annotations
 
-import functools
 import hashlib
 import os
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from everypoint.artifacts.folder import fingerprint_of
 from everypoint.config.load import part
-from everypoint.config.trackers import Preset
 from everypoint.config.user import Config, VideoOptions
 from everypoint.dataset.layout import FAILED, UNFINISHED
-from everypoint.plan.plan import stage_module
-from everypoint.plan.preset_jobs import jobs_of
 from everypoint.plan.selection import Chosen
+from everypoint.plan.shards import legacy
+from everypoint.stages.declaration import Step, stage_named
+from everypoint.stages.job import Recipe
+from everypoint.stages.registry import shard_steps
+from everypoint.stages.video import Video
+from everypoint.video.content import content_of
 from everypoint.video.discover import Entry
 from everypoint.video.paths import is_image_name, names_in
 
+SECTIONS = ("frames", "queries", "measure")  # that a clip may have for itself
+
 
 class ClipOptions(NamedTuple):
-    """The options of a clip, as plain values, and a digest of all that its tracks depend on."""
+    """The options of a clip as plain values, a digest of all that its results depend on, and its stages' versions."""
 
     frames: dict[str, Any]
     queries: dict[str, Any]
+    measure: dict[str, Any]  # only its own changes
     seed: int
     digest: str
+    version: str
+
+    def applied(self, config: Config) -> Config:
+        """The configuration of a run with these options."""
+        return _own_config(config, VideoOptions(seed=self.seed, **{name: getattr(self, name) for name in SECTIONS}))
 
 
 class Task(NamedTuple):
@@ -41,60 +51,114 @@ class Task(NamedTuple):
     options: ClipOptions
     inputs: list[Path]
     stamp: str
+    excerpts: str = ""  # digests of what its stages take from further files
+    shot: int = 0  # from 1, if the video is split
+
+    @property
+    def name(self) -> str:
+        """That of its row."""
+        return f"{self.entry.name}-shot{self.shot:02d}" if self.shot else self.entry.name
+
+    def contents(self) -> Iterator[str]:
+        """The digest of its files, and then those that earlier releases gave the same files. This reads them."""
+        try:
+            yield content_of(self.inputs) + self.excerpts
+            if not self.excerpts:
+                yield content_of(legacy.inputs_of(self.entry, self.inputs))
+        except OSError:  # a folder that may not be listed, which the worker explains
+            yield ""
 
 
 class Policy(NamedTuple):
     """Which rows stay valid, besides their files and options."""
 
-    version: str  # of the stages that this release tracks the preset with
-    recompute_outdated: bool
-    retry_failed: bool
+    recompute_outdated: bool = False
+    retry_failed: bool = False
 
     def keeps(self, row: Mapping[str, Any], task: Task) -> bool:
         """Whether a row is valid for a task, provided that the clip's files have the same content."""
         if row["status"] == UNFINISHED or (row["status"] == FAILED and self.retry_failed):
             return False
-        return row["options"] == task.options.digest and (row["version"] == self.version or not self.recompute_outdated)
+        is_current = row["version"] == task.options.version or not self.recompute_outdated
+        return row["options"] == task.options.digest and is_current
+
+
+class _Resolved(NamedTuple):
+    """What all clips share that have the same options and the same kinds of files beside them."""
+
+    config: Config
+    options: ClipOptions
+    reading_files: list[Step]
 
 
 class TaskMaker:
-    """Makes the tasks of one preset. Most clips have equal options, which are resolved once."""
+    """Makes the tasks of one preset from the declarations of its stages. No graph of jobs is built per clip."""
 
-    def __init__(self, config: Config, name: str, preset: Preset) -> None:
-        self._config, self._preset, jobs = config, preset.depends(), jobs_of(name, preset)
-        self._reading_files = [job for job in jobs if job.file is not None]
-        self._options = functools.cache(self._resolved)
-        stages = dict.fromkeys(("frames", "queries", *(job.stage for job in jobs)))
-        version = ".".join(str(stage_module(stage).VERSION) for stage in stages)
-        self.policy = Policy(version, config.recompute_outdated, config.shards.retry_failed)
+    def __init__(self, config: Config, recipe: Recipe) -> None:
+        self._config, self._recipe = config, recipe
+        self._steps: dict[tuple[Any, ...], list[Step]] = {}
+        self._resolved: dict[tuple[Any, ...], _Resolved] = {}
+
+    @property
+    def stages(self) -> set[tuple[str, str]]:
+        """The stages that the tasks so far go through, each with its key."""
+        return {(step.stage.name, step.key) for steps in self._steps.values() for step in steps}
 
     def task(self, clip: Chosen) -> Task:
-        """The task of a clip."""
+        """The task of a clip, or that of its first shot."""
         entry, own = clip.entry, clip.options(self._config)
-        uses = bool(entry.queries), bool(entry.annotations), bool(entry.objects or entry.drawn_objects)
-        options = self._options(own.model_dump_json(exclude={"methods", "measure"}) if own else "{}", *uses)
-        is_series = entry.kind == "images" and entry.path.is_file()
-        mask = entry.mask if options.queries["mask"] != "ignore" else None
-        scale = entry.measure if entry.queries else None  # points may be given in its unit
-        beside = entry.annotations, entry.queries, mask, scale, entry.objects, entry.drawn_objects
-        inputs = [entry.path.parent if is_series else entry.path, *filter(None, beside)]
-        inputs += [path for job in self._reading_files for path in job.user_paths(entry.name, entry)]
-        return Task(entry, options, inputs, stamp_of_all(inputs))
+        kinds = entry.kind, *[name for name, value in vars(entry).items() if value is None]
+        key = own and own.model_dump_json(exclude={"methods"}), kinds
+        if key not in self._resolved:
+            self._resolved[key] = self._resolve(entry, own or VideoOptions(), kinds)
+        config, options, reading_files = self._resolved[key]
+        video, inputs, excerpts = Video(config, entry.name, entry), list[Path](), ""
+        for shared in reading_files:
+            step = Step(shared.stage, video, shared.scope)
+            inputs += step.files()
+            excerpts += step.excerpt()
+        return Task(entry, options, inputs, stamp_of_all(inputs) + excerpts, excerpts, int(_is_split(config)))
 
-    def _resolved(self, changes: str, has_queries: bool, annotated: bool, has_objects: bool) -> ClipOptions:
-        config, own = self._config, VideoOptions.model_validate_json(changes)
-        frames, queries = (part(config, name, getattr(own, name), "per_video") for name in ("frames", "queries"))
-        seed = config.seed if own.seed is None else own.seed
-        depends = {
-            "preset": self._preset,
-            "seed": seed,
-            "frames": frames.depends() | ({"max_side": None} if frames.resize else {}),
-            "queries": None if has_queries else queries.depends(),
-            "evaluate": config.evaluate.depends() if annotated else None,
-            "objects": config.objects.depends() if has_objects else None,
-        }
-        plain = frames.model_dump(mode="json"), queries.model_dump(mode="json")
-        return ClipOptions(*plain, seed, fingerprint_of(depends)[:16])
+    def _resolve(self, entry: Entry, own: VideoOptions, kinds: tuple[str, ...]) -> _Resolved:
+        config = _own_config(self._config, own)
+        video, key = Video(config, entry.name, entry), (repr(own.queries), repr(own.measure), kinds)
+        if key not in self._steps:  # the range of frames does not change them
+            self._steps[key] = self._steps_of(video)
+        steps = [Step(step.stage, video, step.scope) for step in self._steps[key]]
+        plain = config.frames.model_dump(mode="json"), config.queries.model_dump(mode="json"), own.measure
+        digest = fingerprint_of(self._depends(video, steps))[:16]
+        options = ClipOptions(*plain, config.seed, digest, legacy.version_of(steps, self._recipe))
+        return _Resolved(config, options, [step for step in steps if step.stage.files or step.stage.excerpt])
+
+    def _steps_of(self, video: Video) -> list[Step]:
+        """All steps of a clip, in the order in which their files are hashed."""
+        steps = [Step(stage_named(name), video) for name in ("frames", "queries")]
+        steps += [step for wanted in shard_steps(video, self._recipe) for step in wanted.with_inputs()]
+        return list({(step.stage.name, step.key): step for step in steps}.values())
+
+    def _depends(self, video: Video, steps: list[Step]) -> dict[str, Any]:
+        """The options of all steps. Those of the preset include the options of its own stages."""
+        config, recipe = video.config, self._recipe
+        found = {"preset": recipe.job("tracks").options, "seed": config.seed, "evaluate": None, "objects": None}
+        own = {(job.stage, job.key) for job in recipe.jobs} | {("frames", "")}
+        for step in (step for step in steps if (step.stage.name, step.key) not in own):
+            name = step.stage.name if step.key in ("", recipe.name) else f"{step.stage.name}.{step.key}"
+            options = step.options()
+            found[name] = options.pop("options", {})
+            found |= {f"{name}.{key}": value for key, value in options.items() if key not in found}
+        found["frames"] = config.frames.depends() | ({"max_side": None} if config.frames.resize else {})
+        if video.entry and video.entry.queries and not _is_split(config):  # a shot without points gets a grid
+            found["queries"] = None
+        return found
+
+
+def _own_config(config: Config, own: VideoOptions) -> Config:
+    sections = {name: part(config, name, getattr(own, name), "per_video") for name in SECTIONS}
+    return config.model_copy(update=sections | {"seed": config.seed if own.seed is None else own.seed})
+
+
+def _is_split(config: Config) -> bool:
+    return config.frames.on_cut == "split"
 
 
 def source_bytes(path: Path) -> int | None:

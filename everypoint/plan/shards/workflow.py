@@ -29,7 +29,6 @@ from everypoint.plan.driver import check_folder
 from everypoint.plan.needs import Needs
 from everypoint.plan.placement import is_for_a_cluster
 from everypoint.plan.plan import Plan
-from everypoint.plan.preset_jobs import jobs_of
 from everypoint.plan.results import check_results, lock_results
 from everypoint.plan.shards.orders import Order, Request
 from everypoint.plan.shards.progress import ClipCounter, WatchedJob
@@ -40,7 +39,6 @@ from everypoint.video.cache import recall, stamp_of
 
 if TYPE_CHECKING:
     from everypoint.plan.shards.estimate import Estimator
-    from everypoint.plan.shards.planner import ShardPlan
 
 RUN = "EVERYPOINT_RUN"  # variable with the name of this run's folder of orders and markers
 NO_REQUEST = Request(Cost(0.0, PLAIN_MB), on_gpu=False, threads=1)
@@ -62,17 +60,7 @@ checked_plan_of_shards = ends_with_a_sentence()(plan_without_videos)
 
 def forecast(plan: Plan, estimator: Estimator) -> list[str]:
     """What a run will take and download."""
-    return [*estimator.lines(), *downloads(plan, weight_stages(plan, estimator.plan))]
-
-
-def weight_stages(plan: Plan, shards: ShardPlan) -> list[tuple[str, str]]:
-    """The stages that the outdated clips of a run go through, as :mod:`everypoint.plan.weights` takes them."""
-    presets = {preset for (preset, _), shard in shards.pending.items() if shard.outdated}
-    stages = [(job.stage, job.key) for name in sorted(presets) for job in jobs_of(name, plan.presets[name])]
-    entries = (task.entry for shard in shards.pending.values() for task in shard.outdated)
-    if any(entry.objects or entry.drawn_objects for entry in entries):
-        stages.append(("objects", ""))
-    return stages
+    return [*estimator.lines(), *downloads(plan, estimator.plan.stages)]
 
 
 class ShardNeeds(Needs):
@@ -168,7 +156,7 @@ class ShardRun(ShardNeeds):
         """Before the first job: lock the results, fetch weights, and replace the orders of earlier runs."""
         config, shards = self.plan.config, self.shards
         lock_results(self.results)
-        fetch_weights(self.plan, weight_stages(self.plan, shards))
+        fetch_weights(self.plan, shards.stages)
         for sentence in self._estimator.disk_warnings():
             logger.warning("%s", sentence)
         shards.assignment.save(self.results)

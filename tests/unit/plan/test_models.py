@@ -106,7 +106,7 @@ def test_a_window_job_requests_the_time_of_all_its_shots(lengths):
     one = needs.minutes("window", jobs[0])
     assert one == needs.minutes("window", jobs[1])
     meta = {"frames": 400, "cuts": list(range(28, 197, 28))}  # seven shots, and one of 204 frames
-    atomic.write_json(needs.plan.frames("a")["meta"], meta)  # the same plan, after the job that finds the cuts
+    atomic.write_json("results/a/frames/video.json", meta)  # the same plan, after the job that finds the cuts
     fit = costs.optimize(needs.plan.videos.size("a")._replace(frames=28), load_preset("omnimotion")).seconds
     assert 7 * fit < needs.cost("window", jobs[0]).seconds < 8 * fit
     assert needs.minutes("window", jobs[0]) > 4 * one

@@ -39,12 +39,17 @@ def plan_of(**keys):
     return make_plan(keys, "c.yaml")
 
 
+def besides_frames(plan, stage, wildcards):
+    return {name: path for name, path in plan.inputs_of(stage, wildcards).items() if name not in ("frames", "meta")}
+
+
 def test_chain_reads_flows_only(videos):
     plan = plan_of(methods=["chain"], overrides={"chain": {"flow": {"kind": "raft"}}})
     (key,) = plan.methods["flow"]
     assert plan.inputs_of("tracks", of("a")) == {
         "frames": "results/a/frames/frames.npy",
         "meta": "results/a/frames/video.json",
+        "queries": "results/a/queries/queries.npz",
         "flow": [f"results/a/flow/{key}/1of1"],
     }
 
@@ -53,7 +58,7 @@ def test_chain_reads_flows_only(videos):
 def test_cheap_flows_are_computed_by_the_job_that_tracks(videos, method):
     plan = plan_of(methods=[method, "planes"], overrides={"planes": {"flow": {"kind": "dis"}, "rival": None}})
     assert "flow" not in plan.inputs_of("tracks", of("a", method))
-    assert plan.of("tracks").options(of("a", method))["flow"]["kind"] == "dis"
+    assert plan.params("tracks")["options"](of("a", method))["flow"]["kind"] == "dis"
     (key,) = plan.methods["flow"]  # the matches of the model are made from files
     assert plan.inputs_of("tracks", of("a", "planes"))["flow"] == [f"results/a/flow/{key}/1of1"]
 
@@ -65,9 +70,9 @@ def test_walks_read_the_flows_of_a_rival_and_matches_do_not(videos):
     assert inputs["flow"] == [f"results/a/flow/{method_key(own)}/1of1"]
     assert inputs["rival"] == [f"results/a/flow/{method_key(rival)}/1of1"]
     (key,) = plan.jobs["matches"]
-    assert "rival" not in plan.inputs_of("matches", of("a", key=key))
+    assert "rival" not in besides_frames(plan, "matches", of("a", key=key))
     alone = plan_of(methods=["planes"], overrides={"all": {"refine": False}})
-    assert set(alone.inputs_of("tracks", of("a", "planes"))) == {"frames", "meta", "model"}
+    assert set(alone.inputs_of("tracks", of("a", "planes"))) == {"frames", "meta", "model", "queries"}
 
 
 def test_an_optimiser_reads_all(videos):
@@ -80,7 +85,7 @@ def test_an_optimiser_reads_all(videos):
     assert inputs["features"] == f"out/a/features/{features}/features.npy"
     assert inputs["model"] == "out/a/optimize/planes/model.pt"
     assert plan.inputs_of("optimize", of("a", "planes"))["matches"] == f"out/a/matches/{key}/matches.npz"
-    assert plan.inputs_of("matches", of("a", key=key)) == {
+    assert besides_frames(plan, "matches", of("a", key=key)) == {
         "flow": inputs["flow"],
         "features": inputs["features"],
     }
@@ -94,33 +99,33 @@ def test_matches_without_flows_come_from_their_sources(videos):
     (key,), (mutual, tracks) = plan.jobs["matches"], plan.jobs["sparse"]
     (features,), (depth,) = plan.methods["features"], plan.methods["depth"]
     assert key.startswith("mutual-")
-    assert plan.inputs_of("matches", of("a", key=key)) == {
+    assert besides_frames(plan, "matches", of("a", key=key)) == {
         "sparse": [f"results/a/sparse/{source}/matches.npz" for source in (mutual, tracks)]
     }
-    assert plan.inputs_of("sparse", of("a", key=mutual)) == {
+    assert besides_frames(plan, "sparse", of("a", key=mutual)) == {
         "features": f"results/a/features/{features}/features.npy",
         "depth": f"results/a/depth/{depth}/depth.npy",
     }
-    assert plan.inputs_of("sparse", of("a", key=tracks)) == {}  # the user's file counts by its content
-    before = plan.of("sparse").content(of("a", key=tracks))
+    assert besides_frames(plan, "sparse", of("a", key=tracks)) == {}  # the user's file counts by its content
+    before = plan.params("sparse")["content"](of("a", key=tracks))
     (videos / "a.tracks.npz").write_text("new")
     plan = plan_of(methods=["planes"], overrides={"planes": ALL_SOURCES})
-    assert plan.of("sparse").content(of("a", key=tracks)) != before
-    assert set(plan.inputs_of("tracks", of("a", "planes"))) == {"frames", "meta", "model"}
+    assert plan.params("sparse")["content"](of("a", key=tracks)) != before
+    assert set(plan.inputs_of("tracks", of("a", "planes"))) == {"frames", "meta", "model", "queries"}
 
 
 def test_appearance_of_sparse_rows_needs_features(videos):
     sparse = {"flow": None, "refine": False, "sparse": {"xfeat": {}, "appearance_threshold": 0.2}}
     plan = plan_of(methods=["planes"], overrides={"planes": sparse})
     (key,) = plan.jobs["matches"]
-    assert set(plan.inputs_of("matches", of("a", key=key))) == {"features", "sparse"}
+    assert set(besides_frames(plan, "matches", of("a", key=key))) == {"features", "sparse"}
 
 
 def test_tracks_made_elsewhere_lie_beside_the_video(videos):
     def path(video: str, **tracks) -> str:
         plan = plan_of(methods=["planes"], overrides={"planes": {"sparse": {"tracks": tracks}}})
         (key,) = plan.jobs["sparse"]
-        return str(plan.of("sparse").file(of(video, key=key)))
+        return str(plan.params("sparse")["file"](of(video, key=key)))
 
     assert path("a") == "videos/a.tracks.npz"
     assert path("c") == "videos/c.tracks.npz"
@@ -131,7 +136,9 @@ def test_depth_files_are_known_by_names_and_sizes(videos):
     def folder(video: str, **options):
         plan = plan_of(methods=["omnimotion-depth"], overrides={"all": {"depth": {"kind": "file", **options}}})
         (key,) = plan.methods["depth"]
-        return str(plan.of("depth").file(of(video, key=key))), plan.of("depth").content(of(video, key=key))
+        return str(plan.params("depth")["folder"](of(video, key=key))), plan.params("depth")["content"](
+            of(video, key=key)
+        )
 
     (videos / "d" / "color").mkdir(parents=True)
     (videos / "d" / "color" / "0.jpg").touch()
@@ -161,10 +168,14 @@ def test_options_of_one_video_and_of_one_shot(videos):
         frames={"stride": 2, "on_cut": "split"},
         per_video={"a": {"frames": {"start": 3}}, "a-shot02": {"queries": {"grid": 5}}},
     )
-    assert plan.frames_options(of("a"))["start"] == 3
-    assert plan.frames_options(of("a-shot02"))["stride"] == 2
-    assert plan.frames_options(of("b"))["start"] == 0
-    assert [plan.query_options(of(name))["grid"] for name in ("a", "a-shot01", "a-shot02")] == [32, 32, 5]
+    assert plan.params("frames")["options"](of("a"))["start"] == 3
+    assert plan.params("frames")["options"](of("a-shot02"))["stride"] == 2
+    assert plan.params("frames")["options"](of("b"))["start"] == 0
+    assert [plan.params("queries")["options"](of(name))["grid"] for name in ("a", "a-shot01", "a-shot02")] == [
+        32,
+        32,
+        5,
+    ]
 
 
 def test_shots(videos):
@@ -172,11 +183,11 @@ def test_shots(videos):
     assert plan.videos.parts("a") == ["a"]
     atomic.write_json("results/a/shots/shots.json", {"shots": [[0, 4], [4, 9]]})
     assert plan.videos.parts("a") == ["a-shot01", "a-shot02"]
-    assert plan.shots_file(of("a-shot02")) == {"shots": "results/a/shots/shots.json"}
-    assert plan.shots_file(of("a")) == {}
-    assert plan.shot(of("a-shot02")) == 2
-    assert plan.shot(of("a")) == 0
-    assert plan.entry(of("a-shot02")).name == "a-shot02"
+    assert plan.inputs_of("frames", of("a-shot02")) == {"shots": "results/a/shots/shots.json"}
+    assert plan.inputs_of("frames", of("a")) == {}
+    assert plan.params("frames")["shot"](of("a-shot02")) == 2
+    assert plan.params("frames")["shot"](of("a")) == 0
+    assert plan.params("frames")["entry"](of("a-shot02")).name == "a-shot02"
     with pytest.raises(InputError, match="there is no video 'd'; known are a, b, c"):
         plan.videos.parent("d")
 
@@ -197,7 +208,7 @@ def test_options_that_would_move_the_ends_of_a_shot_are_refused(videos):
 
 def test_sources_are_known_by_content(videos):
     def source(name: str, folder: str | Path = "videos"):
-        return plan_of(methods=["chain"], videos=str(folder)).source(of(name))
+        return plan_of(methods=["chain"], videos=str(folder)).params("frames")["source"](of(name))
 
     before = source("a"), source("c")
     (videos / "c" / "0.png").touch()
@@ -214,7 +225,7 @@ def test_sources_are_known_by_content(videos):
 def test_files_beside_a_video_count_for_its_queries_alone(videos):
     def both(**queries):
         plan = plan_of(methods=["chain"], queries=queries)
-        return plan.source(of("a")), plan.beside(of("a"))
+        return plan.params("frames")["source"](of("a")), plan.params("queries")["content"](of("a"))
 
     (videos / "a.mask.png").write_bytes(b"1")
     content, beside = both()
@@ -229,7 +240,7 @@ def test_files_beside_a_video_count_for_its_queries_alone(videos):
 def test_a_table_of_deeplabcut_depends_on_the_crop_and_skeleton_of_its_project(videos):
     def digest(config):
         (videos.parent / "config.yaml").write_text(config)
-        return plan_of(methods=["chain"]).beside(of("a"))
+        return plan_of(methods=["chain"]).params("queries")["content"](of("a"))
 
     crops = "cropping: true\nx1: 1\nx2: 9\ny1: 0\ny2: 9", "video_sets: {a.mp4: {crop: '2, 9, 0, 9'}}"
     configs = ("iteration: 0", *crops, "skeleton: [[nose, tail]]")

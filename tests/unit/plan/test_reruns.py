@@ -10,12 +10,6 @@ import pytest
 from everypoint.plan.make import make_plan
 from everypoint.plan.plan import Plan
 
-PARAMETERS = {
-    "frames": "frames_options",
-    "queries": "query_options",
-    "overlay": "overlay_options",
-}
-
 
 @pytest.fixture(autouse=True)
 def _videos(tmp_path, monkeypatch):
@@ -30,8 +24,7 @@ def jobs_of(plan: Plan) -> dict[tuple[str, ...], Any]:
     while wanted:
         result = wanted.pop()
         if result.job not in found:
-            options = getattr(plan, PARAMETERS[result.stage])(result) if result.stage in PARAMETERS else None
-            options = plan.job(result.stage, result).options if result.stage in plan.jobs else options
+            options = plan.step(result.stage, result).options()
             found[result.job] = (options, {"all": plan.inputs(result)})
             wanted += plan.inputs(result)
     return found
@@ -55,7 +48,7 @@ def reruns(preset: str, changes: Mapping[str, Any], start: Mapping[str, Any] | N
         changed |= more
 
 
-MODEL = {"matches", "optimize", "tracks", "overlay"}
+MODEL = {"matches", "optimize", "pseudo_depth", "tracks", "overlay"}
 
 
 @pytest.mark.parametrize(
@@ -78,14 +71,14 @@ MODEL = {"matches", "optimize", "tracks", "overlay"}
         ("planes", {"features": {"kind": "vit"}}, {"features", *MODEL}),
         ("planes", {"features": {"weights": "raft-things"}}, set()),  # the default by its name
         ("planes", {"matches": {"cycle_threshold": 2}}, MODEL),
-        ("planes", {"optimize": {"steps": 900}}, {"optimize", "tracks", "overlay"}),
+        ("planes", {"optimize": {"steps": 900}}, {"optimize", "pseudo_depth", "tracks", "overlay"}),
         ("planes", {"optimize": {"pictures": 0.5, "capture": "never"}}, set()),
         ("planes", {"walk": {"boundary_radius": 0}}, {"tracks", "overlay"}),
         ("planes", {"depth": {"kind": "constant"}}, {"depth", *MODEL}),  # its mask decides about matches
         ("planes", {"sparse": {"xfeat": {}}}, {"sparse", *MODEL}),
         ("cadex", {"sparse": {"mutual": {"gap": 5}}}, {"sparse", *MODEL}),
         ("cadex", {"sparse": {"mutual": {"features": {"model": "dinov2-vitb14"}}}}, {"features", "sparse", *MODEL}),
-        ("omnimotion-depth", {"depth": {"kind": "constant"}}, {"depth", "optimize", "tracks", "overlay"}),
+        ("omnimotion-depth", {"depth": {"kind": "constant"}}, {"depth", *MODEL} - {"matches"}),
         ("omnimotion", {"refine": True}, {"tracks", "overlay"}),
     ],
     ids=lambda part: "+".join(sorted(part)) if isinstance(part, set) else str(part),

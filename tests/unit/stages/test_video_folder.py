@@ -5,8 +5,9 @@ from dataclasses import asdict, replace
 import pytest
 
 import everypoint
+from everypoint.clip.footage import Footage
 from everypoint.config.sections import FramesOptions
-from everypoint.stages.sequence import Stages
+from everypoint.stages.runner import Runner
 from everypoint.stages.video_folder import video_folder
 from everypoint.video.decode import read_frames
 from tests.unit.clip.made import video
@@ -16,7 +17,8 @@ from tests.unit.video.test_as_played import hdr
 
 def test_a_fit_from_before_tone_mapping_is_kept(tmp_path):
     frames, meta = read_frames(hdr(tmp_path / "a.mkv", [(60, 190, 60)], "arib-std-b67"), FramesOptions())
-    Stages(frames // 2, replace(meta, warnings=[]), None, tmp_path, "cpu", 1, seed=0)
+    then = Footage(frames // 2, replace(meta, warnings=[]))
+    Runner(then, video_folder(tmp_path, then.frames, then.meta, 0), 1).store_frames()
     (earlier,) = tmp_path.glob("video-*")
     assert video_folder(tmp_path, frames, meta, 0) == earlier
     assert video_folder(tmp_path, frames, meta, 1) != earlier
