@@ -24,6 +24,7 @@ from typing import Any, BinaryIO
 
 import numpy as np
 
+from everypoint.artifacts.read_errors import retried
 from everypoint.errors import ArtifactError, InputError, ResourceError, shown
 from everypoint.host import system
 
@@ -193,6 +194,7 @@ def plain(value: Any) -> Any:
     return value
 
 
+@retried
 def read_json(path: str | os.PathLike[str]) -> Any:
     """Read JSON; raises :class:`ArtifactError` if the file is missing or damaged."""
     try:
@@ -269,6 +271,7 @@ def save_npz(final: str | os.PathLike[str], *, compressed: bool = False, **array
     write_with(final, lambda file: save(file, **arrays))
 
 
+@retried
 def load_npz(
     path: str | os.PathLike[str], only: Collection[str] | None = None, *, cure: str | None = None
 ) -> dict[str, np.ndarray]:
@@ -283,6 +286,7 @@ def load_npz(
         return {name: file[name] for name in only if name in file.files and not _header(file, name)[2].hasobject}
 
 
+@retried
 def npz_shapes(path: str | os.PathLike[str]) -> dict[str, tuple[int, ...]]:
     """The shapes of the arrays of an npz, without reading the values; raises as :func:`load_npz` does."""
     with _readable(path), _opened_npz(path) as file:
@@ -304,6 +308,7 @@ def _header(file: np.lib.npyio.NpzFile, name: str) -> tuple[tuple[int, ...], boo
         return read(member)
 
 
+@retried
 def load_npy(path: str | os.PathLike[str], *, mmap: bool = False, cure: str | None = None) -> np.ndarray:
     """Read one array, optionally memory-mapped read-only; raises as :func:`load_npz` does."""
     with _readable(path, cure):

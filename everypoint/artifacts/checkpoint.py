@@ -14,6 +14,7 @@ import torch
 
 from everypoint.artifacts import atomic
 from everypoint.artifacts.folder import sha256_of
+from everypoint.artifacts.read_errors import is_damage, retried
 from everypoint.errors import ArtifactError
 
 logger = logging.getLogger(__name__)
@@ -48,6 +49,8 @@ class Checkpoints:
             try:
                 state = self._read(path, atomic.read_json(note))
             except (ArtifactError, OSError, KeyError, TypeError) as error:
+                if not is_damage(error):  # the next save would delete it
+                    raise ArtifactError(f"{path} cannot be read", cure="check its permissions") from error
                 problems += f"cannot use {path}: {error} "
                 self._useless.append(note)
                 continue
@@ -61,6 +64,7 @@ class Checkpoints:
             logger.warning("%sNo other checkpoint is left: starting from scratch", problems)
         return None
 
+    @retried
     def _read(self, path: Path, note: dict[str, Any]) -> dict[str, Any] | None:
         """The state in a checkpoint, or None if it belongs to another run."""
         if note["fingerprint"] != self.fingerprint:

@@ -16,12 +16,14 @@ from pathlib import Path
 from typing import Any
 
 from everypoint.artifacts import atomic
+from everypoint.artifacts.read_errors import retried
 from everypoint.errors import ArtifactError
 from everypoint.host import system
 
 MANIFEST = "manifest.json"
 
 
+@retried
 def sha256_of(path: str | os.PathLike[str]) -> str:
     """Hex sha256 of a file's bytes."""
     with open(path, "rb") as file:

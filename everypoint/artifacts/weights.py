@@ -9,6 +9,7 @@ from collections import OrderedDict
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
+from everypoint.artifacts.read_errors import is_transient, retried
 from everypoint.artifacts.window_models import has_windows
 from everypoint.errors import AssetError, some
 
@@ -52,6 +53,7 @@ def load_tensors(path: str | os.PathLike[str], *, skip_objects: bool = False) ->
     return {key.removeprefix("module."): value for key, value in state.items()}
 
 
+@retried
 def torch_index(path: str | os.PathLike[str]) -> bytes:
     """The bytes that name the parts of a file of ``torch.save``, for a search without torch; empty for other files."""
     try:
@@ -59,7 +61,9 @@ def torch_index(path: str | os.PathLike[str]) -> bytes:
             name = next(name for name in archive.namelist() if name.endswith("/data.pkl"))
             with archive.open(name) as index:
                 return index.read(2**24)
-    except (OSError, StopIteration, zipfile.BadZipFile):
+    except (OSError, StopIteration, zipfile.BadZipFile) as error:
+        if is_transient(error):
+            raise
         return b""
 
 

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any, BinaryIO, NamedTuple
 
 from everypoint.artifacts import atomic
+from everypoint.artifacts.read_errors import is_transient, retried
 from everypoint.artifacts.video import VideoMeta
 from everypoint.errors import ArtifactError
 
@@ -70,15 +71,19 @@ def copy_windows(source: Path, path: str | os.PathLike[str], inference: dict[str
     atomic.write_with(path, write)
 
 
+@retried
 def has_windows(path: str | os.PathLike[str]) -> bool:
     """Whether a file is such an archive."""
     try:
         with zipfile.ZipFile(path) as archive:
             return INDEX in archive.namelist()
-    except (OSError, zipfile.BadZipFile):
+    except (OSError, zipfile.BadZipFile) as error:
+        if is_transient(error):
+            raise
         return False
 
 
+@retried
 def load_index(path: str | os.PathLike[str]) -> Index:
     """Read what an archive contains; raises :class:`ArtifactError` if it is damaged or lacks frames of its video."""
     try:
@@ -98,6 +103,7 @@ def load_index(path: str | os.PathLike[str]) -> Index:
         raise ArtifactError(f"{path} is not a motion model", str(error), "delete it and run again") from error
 
 
+@retried
 def read_window(path: str | os.PathLike[str], index: Index, number: int) -> BinaryIO:
     """The model file of one window; raises :class:`ArtifactError` if the archive is no longer that of ``index``."""
     try:

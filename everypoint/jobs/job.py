@@ -7,7 +7,6 @@ import hashlib
 import inspect
 import logging
 import os
-import shutil
 import subprocess
 import sys
 import time
@@ -19,7 +18,9 @@ from everypoint import __version__
 from everypoint.artifacts import atomic, events
 from everypoint.artifacts.heartbeat import beating, wait_for_silence
 from everypoint.artifacts.locks import remove, take, wait_for
+from everypoint.artifacts.read_errors import is_damage, is_transient, retried
 from everypoint.artifacts.result import final_failure_path, record_path
+from everypoint.artifacts.set_aside import set_aside_damaged
 from everypoint.config.load import deep_merge
 from everypoint.errors import EXIT_INTERRUPTED, EXIT_TRY_AGAIN, ArtifactError, EverypointError, ResourceError
 from everypoint.host import progress
@@ -66,7 +67,7 @@ def run(snakemake: Any, stage: Callable[..., None], **arguments: Any) -> None:
 def _cleaning(snakemake: Any) -> Iterator[None]:
     """Remove old temporary files beside the outputs before a stage runs.
 
-    Also delete results among its inputs that it refuses as damaged: the next run makes them again.
+    Also set aside results among its inputs that it refuses as damaged: the next run makes them again.
     """
     for folder in {Path(path).parent for path in snakemake.output}:
         atomic.sweep_stale(folder)
@@ -76,11 +77,17 @@ def _cleaning(snakemake: Any) -> Iterator[None]:
         results = Path(snakemake.log[0]).parents[1]
         ours = [path for path in map(Path, snakemake.input) if path.is_relative_to(results)]
         refused = [path for path in ours if path.as_posix() in error.what.replace(os.sep, "/") and path.exists()]
-        for path in refused:
-            shutil.rmtree(path) if path.is_dir() else path.unlink()
         if not refused:
             raise
-        raise ArtifactError(error.what, error.why, "it was deleted, so run again to make a new one") from error
+        if shortage := memory.shortage(error, snakemake.rule):
+            raise shortage from error
+        if not is_damage(error):
+            raise ArtifactError(
+                f"{refused[0]} cannot be read", error.why, "it may be intact, so it was kept"
+            ) from error
+        places = [set_aside_damaged(path) for path in refused]
+        cure = f"it was moved to {places[0].parent}, so run again to make a new one"
+        raise ArtifactError(error.what, error.why, cure) from error
 
 
 def arguments_of(snakemake: Any, stage: Callable[..., None], runtime: Mapping[str, Any]) -> dict[str, Any]:
@@ -110,7 +117,7 @@ def _failure_of(snakemake: Any, stage: Callable[..., None], arguments: dict[str,
     submitted = snakemake.config.get("runtime", {}).get("submitted", False)
     try:
         with slurm.back_into_the_queue(submitted=submitted), _cleaning(snakemake):
-            stage(**arguments)
+            retried(stage)(**arguments)
     except KeyboardInterrupt:
         logger.warning("interrupted")
         sys.exit(EXIT_INTERRUPTED)
@@ -129,7 +136,9 @@ def _failure_of(snakemake: Any, stage: Callable[..., None], arguments: dict[str,
 
 
 def _is_final(error: EverypointError) -> bool:
-    """Whether another try would fail in the same way. More memory may help, and a child may have been killed."""
+    """Whether another try would fail in the same way. Memory, a killed child or the file system may differ."""
+    if is_transient(error):
+        return False
     return not memory.lacks_host_memory(error) and not isinstance(error.__cause__, subprocess.CalledProcessError)
 
 

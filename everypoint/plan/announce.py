@@ -16,6 +16,7 @@ from everypoint.config.cost import START
 from everypoint.plan.estimate import estimate
 from everypoint.plan.job_logs import recorded_cause
 from everypoint.plan.needs import Needs
+from everypoint.plan.patches.replaced import replaced_results
 from everypoint.plan.placement import is_for_a_cluster
 from everypoint.plan.rule_names import rule_of
 from everypoint.plan.videos import UNKNOWN
@@ -91,7 +92,9 @@ class Jobs(logging.Handler):
         workflow, plan = self._workflow, self._needs.plan
         lines = estimate(plan, to_be_made(workflow), cluster=is_for_a_cluster(workflow)).lines
         kept = workflow.persistence.keeper.notice()
-        return "\n".join(["", *lines, *kept, *downloads(plan, stages_to_run(workflow)), ""])
+        return "\n".join(
+            ["", *replaced_results(workflow, plan), *lines, *kept, *downloads(plan, stages_to_run(workflow)), ""]
+        )
 
     def _tell(self, event: str, number: int, **values: Any) -> None:
         if log := self._logs.get(number):

@@ -7,14 +7,16 @@ from typing import Any
 from everypoint.plan.patches.records import keep_records_in  # isort: skip - first: it checks Snakemake's version
 from everypoint.assets.datasets import downloads_allowed
 from everypoint.config.shards import has_shards
-from everypoint.plan import announce, driver, settings
+from everypoint.plan import announce, changes, driver, settings
 from everypoint.plan.advice import advise, recommend_shards
 from everypoint.plan.closing import closing_summary
 from everypoint.plan.estimate import warn_of_disk
 from everypoint.plan.make import CACHE
 from everypoint.plan.needs import Needs
 from everypoint.plan.patches.forks import fork_jobs
+from everypoint.plan.patches.handlers import before_the_first_job
 from everypoint.plan.patches.invocation import is_dry_run
+from everypoint.plan.patches.replaced import replaced_results
 from everypoint.plan.patches.requests import fit_requests
 from everypoint.plan.patches.retries import RetryPolicy
 from everypoint.plan.patches.scripts import start_from_any_folder
@@ -24,6 +26,8 @@ from everypoint.plan.results import hold_lock, open_results
 from everypoint.plan.rule_names import register_rules
 from everypoint.plan.shards.workflow import ShardRun, checked_plan_of_shards, needs_of
 from everypoint.plan.weights import fetch_weights
+
+_started: list[Any] = []  # the workflows of this process that have been prepared
 
 
 def load_plan(workflow: Any) -> tuple[Plan, Needs]:
@@ -45,8 +49,10 @@ def load_plan(workflow: Any) -> tuple[Plan, Needs]:
     if is_first and not sharded:
         if workflow.is_main_process:
             recommend_shards(plan)  # now, because Snakemake will take minutes to plan so many
-        keep_records_in(plan.results, plan.config)
+        keep_records_in(plan)
         announce.announce_jobs(workflow, needs)
+    if workflow.is_main_process:
+        before_the_first_job(workflow, lambda: start_run(workflow, needs))
     rules = register_rules((*STAGES, "features_part"), workflow.modifier.avail_rulename)
     runtime = plan.runtime() | {"rules": rules, "submitted": workflow.remote_exec}
     workflow.globals["config"] = keys | {"runtime": runtime}  # a module's may be shared
@@ -55,6 +61,9 @@ def load_plan(workflow: Any) -> tuple[Plan, Needs]:
 
 def start_run(workflow: Any, needs: Needs) -> None:
     """Before the first job: lock the results, fetch weights, and warn of what will be slow or large."""
+    if any(workflow is other for other in _started):
+        return
+    _started.append(workflow)
     hold_lock(f"{CACHE}/run.lock")
     RetryPolicy(workflow.scheduler)
     driver.drop_rate_limit(workflow.scheduler)
@@ -63,7 +72,9 @@ def start_run(workflow: Any, needs: Needs) -> None:
         closing_summary.follow(workflow)
         return
     plan, coming = needs.plan, announce.to_be_made(workflow)
+    replaced = replaced_results(workflow, plan)  # before the options of the last run are overwritten
     open_results(plan)
+    changes.tell(replaced)
     fetch_weights(plan, announce.stages_to_run(workflow))
     warn_of_disk(plan, coming)
     advise(needs, coming)

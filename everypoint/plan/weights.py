@@ -5,6 +5,7 @@ So a run never fails hours later for a missing file, and the nodes of a cluster 
 
 from __future__ import annotations
 
+import contextlib
 import importlib.util
 import logging
 import sys
@@ -12,6 +13,7 @@ from collections.abc import Collection, Iterable, Iterator
 from operator import attrgetter
 from typing import Any
 
+from everypoint.artifacts import atomic
 from everypoint.assets.cache import cache_folder
 from everypoint.assets.fetch import first_address, is_at_hand, is_offline, locate
 from everypoint.assets.registry import Asset, registry
@@ -22,12 +24,16 @@ from everypoint.config.matches import CotrackerOptions
 from everypoint.config.packages import COTRACKER, TINY_CUDA_NN, Package
 from everypoint.config.segmentation import Segmentation
 from everypoint.config.semantic import DEFAULT_WEIGHTS, SemanticOptions, without_weights
-from everypoint.errors import AssetError, ends_with_a_sentence
+from everypoint.config.trackers import ModelPreset, Preset
+from everypoint.config.user import Config
+from everypoint.errors import AssetError, EverypointError, ends_with_a_sentence
 from everypoint.plan.plan import Plan, expanded
 from everypoint.stages.registry import all_stages
 from everypoint.trained.cotracker.install import CURE
 
 Stages = Collection[tuple[str, str]]  # of jobs, each with its key or preset
+WITHOUT_WEIGHTS = '"semantic": "not searched"'  # in the description of tracks
+
 logger = logging.getLogger(__name__)
 
 
@@ -71,6 +77,21 @@ def _parts(plan: Plan, name: str, key: str) -> Iterable[Options]:
         return ()
     job: Any = plan.recipes[key].job(stage.whole) if stage.per == "preset" else plan.jobs[stage.whole].get(key)
     return stage.weights(plan.config, job)
+
+
+def gains_from_weights(config: Config, preset: Preset) -> bool:
+    """Whether a tracker can run without DINOv2's weights, but finds them now. A model would have to be fitted again."""
+    search = preset.semantic_search
+    if isinstance(preset, ModelPreset) or search is None or search.weights != DEFAULT_WEIGHTS:
+        return False
+    return is_at_hand(registry()[DEFAULT_WEIGHTS], expanded(config.assets))
+
+
+def made_without_weights(tracks: str) -> bool:
+    """Whether a file of tracks records that they were missing."""
+    with contextlib.suppress(EverypointError):  # the job that reads the file explains that
+        return WITHOUT_WEIGHTS in str(atomic.load_npz(tracks, ["meta"]).get("meta"))
+    return False
 
 
 def packages_of(plan: Plan, stages: Stages) -> list[Package]:

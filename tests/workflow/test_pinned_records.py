@@ -60,7 +60,7 @@ def dump():
         if job.rule.name in ("tracks", "propagate"):
             parameters.remove(repr(plan.presets[job.wildcards.preset].depends()))
         record = fingerprint_of([without_version(parameters, job.params.version), records._input(job)])[:12]
-        origin = records.keeper._origins._origin(job)[:12] if has_origin(job) else ""
+        origin = records.keeper._origins.origin(job)[:12] if has_origin(job) else ""
         found[str(job.output[0])] = f"{record} {origin}".strip()
     with open("records.json", "w") as file:
         json.dump(found, file)

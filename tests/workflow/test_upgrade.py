@@ -131,7 +131,7 @@ def test_a_model_stays_until_its_successor_is_complete(work):
     model, before, config = work.results / MODEL, sha256(work.results / MODEL), work.config
     work.configure(**config | {"seed": 1})
     work.finished("--until", "matches")
-    (matches,) = work.results.rglob("matches.npz")
+    (matches,) = work.results.glob("clip/matches/*/matches.npz")
     matches.write_bytes(b"damaged")
     assert work.run().code == 1
     assert sha256(model.with_name(PREVIOUS)) == before
@@ -139,6 +139,23 @@ def test_a_model_stays_until_its_successor_is_complete(work):
     work.finished()
     assert sha256(model) != before
     assert not model.with_name(PREVIOUS).exists()
+
+
+def test_going_back_after_a_trial_computes_nothing_expensive(work):
+    files, config = (work.results / MODEL, work.tracks("clip", "motion-model")), work.config
+    before = list(map(sha256, files))
+    work.configure(**config, frames={"max_frames": 3})
+    for run in (work.finished("-n"), work.finished()):
+        assert "This run replaces 6 finished results of clip" in run.output
+        assert "because options have changed (frames.max_frames: null -> 3)." in run.output
+    trial = sha256(files[0])
+    work.configure(**config)
+    assert not expensive(work.finished("-n"))
+    assert sha256(files[0]) == trial
+    assert not expensive(work.finished())
+    assert list(map(sha256, files)) == before
+    assert list(map(sha256, work.results.glob("clip/optimize/*/.previous/*/model.pt"))) == [trial]
+    assert work.finished("-n").jobs == []
 
 
 def test_the_command_decodes_first(work):

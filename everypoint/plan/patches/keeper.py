@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import logging
 import os
 from collections.abc import Awaitable, Callable, Iterable, Iterator
@@ -9,11 +10,16 @@ from pathlib import Path
 from typing import Any
 
 from everypoint.artifacts import atomic
+from everypoint.artifacts.result import record_path
 from everypoint.assets.hub import link_or_copy
 from everypoint.errors import ends_with_a_sentence, some
 from everypoint.plan.patches.kept_tracks import KeptTracks
 from everypoint.plan.patches.origins import DECODING, EXPENSIVE, PARTS, Job, Origins, has_origin, stage_of
+from everypoint.plan.patches.previous import PreviousResults
+from everypoint.plan.plan import Plan
+from everypoint.plan.results import check_free
 from everypoint.plan.rule_names import rule_of
+from everypoint.plan.weights import gains_from_weights, made_without_weights
 
 PREVIOUS = "model.previous.pt"  # a model that is being replaced, until its successor is complete
 logger = logging.getLogger(__name__)
@@ -25,11 +31,18 @@ class Keeper:
     Args:
         dag: Snakemake's graph of jobs.
         origins: of the folder of results.
-        recompute: whether results of an earlier version of their stage are to be made again.
+        plan: of the run.
+
+    Attributes:
+        restored: the jobs whose outputs are not computed, but taken from the previous generation.
     """
 
-    def __init__(self, dag: Any, origins: Origins, *, recompute: bool) -> None:
-        self._dag, self._origins, self._recompute = dag, origins, recompute
+    def __init__(self, dag: Any, origins: Origins, plan: Plan) -> None:
+        self._dag, self._origins, self._plan = dag, origins, plan
+        self._recompute, self._previous = plan.config.recompute_outdated, PreviousResults(origins)
+        self.restored: set[Job] = set()
+        self._unrestored: set[Job] = set()  # those of them whose files are not yet in place
+        self.lacked_weights = functools.cache(self._lacked_weights)
         self._incomplete: set[Job] = set()
         self._requested: dict[Job, bool] = {}  # to be made again on the user's wish
         self._kept: set[Job] = set()
@@ -47,15 +60,22 @@ class Keeper:
         for job in jobs:
             if job not in self._requested and await dag.workflow.persistence.incomplete(job):
                 self._incomplete.add(job)
-        kept = {job for job in jobs if self._can_be_kept(job)}
+        self._unrestored = set(filter(self._can_be_restored, jobs))
+        self.restored |= self._unrestored
+        kept = {job for job in jobs if self._can_be_kept(job)} | self._unrestored
         kept |= {maker for job in kept for maker in dag.dependencies[job] if self._is_another_shard(maker)}
-        later = KeptTracks(dag, self._origins, self._can_be_kept, self._is_requested)
+        later = KeptTracks(
+            dag, self._origins, self._can_be_kept, lambda job: self.is_requested(job) or self.must_run(job)
+        )
         kept |= later.among(job for job in dag.jobs if not dag.finished(job))
         while True:
             dag._finished |= kept
+            # Snakemake would not examine the readers of a restored result if a job before that one runs.
+            readers = {job: dag.depending.pop(job, {}) for job in self.restored}
             try:
                 await update_needrun(**options)
             finally:
+                dag.depending.update(readers)
                 dag._finished -= kept
                 dag._len = len(dag._finished | set(dag.needrun_jobs()))
             needed = set(self._needed(dag.needrun_jobs(), kept))
@@ -65,12 +85,30 @@ class Keeper:
         self._kept = kept
         if self._begun:  # after a checkpoint
             self.begin()
+        elif self._unrestored and not dag.workflow.dryrun and not any(dag.needrun_jobs()):  # no run will start
+            with ends_with_a_sentence():
+                check_free(Path(self._plan.results))
+                self._restore()
 
     def must_run(self, job: Job) -> bool:
         """Whether a job's outputs are to be replaced, although Snakemake's record of it may fit."""
-        if not has_origin(job) or not self._origins.is_known(job):
+        if not has_origin(job):
+            return self.lacked_weights(job) or not self.restored.isdisjoint(self._dag.dependencies[job])
+        if not self._origins.is_known(job):
             return False
-        return self._is_requested(job) or not self._origins.is_valid(job)
+        return self.is_requested(job) or not self._origins.is_valid(job)
+
+    def _lacked_weights(self, job: Job) -> bool:
+        """Whether tracks were made without optional weights that are there now. Models are fitted only on request."""
+        if rule_of(job) != "tracks" or not os.path.exists(job.output[0]):
+            return False
+        preset = self._plan.presets[job.wildcards.preset]
+        return gains_from_weights(self._plan.config, preset) and made_without_weights(job.output[0])
+
+    def _can_be_restored(self, job: Job) -> bool:
+        if rule_of(job) not in EXPENSIVE or not self._previous.has(job) or self._is_renewed(job):
+            return False
+        return not (self._can_be_kept(job) and all(map(os.path.exists, job.output)))
 
     def _can_be_kept(self, job: Job) -> bool:
         if self._is_renewed(job) or job in self._incomplete or not self._origins.is_valid(job):
@@ -81,16 +119,17 @@ class Keeper:
         return not corrected or self._origins.has_expensive_results(job)  # else new frames cost nothing
 
     def _is_another_shard(self, job: Job) -> bool:
-        """Whether a job is new only because the work is now split in another way."""
-        if rule_of(job) == "networks":  # which a run on a CPU may have left behind with other options
+        """Whether a job only makes a temporary part, or is new because the work is now split in another way."""
+        if _is_temporary(job):  # which may last have run with other options
             return not self._is_renewed(job)
         return bool(job.wildcards.get("shard")) and not (self._origins.is_known(job) or self._is_renewed(job))
 
     def _is_renewed(self, job: Job) -> bool:
         """Whether the user has requested this job, or one before it."""
-        return any([self._is_requested(job), *map(self._is_renewed, filter(has_origin, self._dag.dependencies[job]))])
+        return any([self.is_requested(job), *map(self._is_renewed, filter(has_origin, self._dag.dependencies[job]))])
 
-    def _is_requested(self, job: Job) -> bool:
+    def is_requested(self, job: Job) -> bool:
+        """Whether the user wants a job to run again."""
         if job not in self._requested:
             dag = self._dag
             forced = job.rule in dag.forcerules and job not in dag.omitforce
@@ -102,7 +141,8 @@ class Keeper:
         """The kept jobs that must restore a missing input of these jobs, or of each other."""
         for job in jobs:
             for maker, files in self._dag.dependencies[job].items():
-                if maker in kept and not all(map(os.path.exists, files)):
+                is_usable = all(map(os.path.exists, files)) and not (_is_temporary(maker) and self.must_run(maker))
+                if maker in kept and maker not in self._unrestored and not is_usable:
                     yield maker
                     yield from self._needed([maker], kept)
 
@@ -130,8 +170,9 @@ class Keeper:
 
     @ends_with_a_sentence()
     def begin(self) -> None:
-        """Before jobs start: note what is kept and what is given up, and save the models that will be replaced."""
+        """Before jobs start: note what is kept and what is given up, and set aside what will be replaced."""
         self._begun = True
+        self._restore()
         for sentence in self.notice(again=False):
             logger.warning("%s", sentence)
         for job in self._outdated():
@@ -139,7 +180,10 @@ class Keeper:
         for job in set(filter(has_origin, self._dag.needrun_jobs())) - self._running:
             self._running.add(job)
             parts = [maker for maker in self._dag.dependencies[job] if rule_of(maker) in PARTS]
-            if rule_of(job) in EXPENSIVE and any(map(self._is_requested, [job, *parts])):
+            is_requested = any(map(self.is_requested, [job, *parts]))
+            if rule_of(job) == "optimize" or not is_requested:
+                self._set_aside(job)
+            if rule_of(job) in EXPENSIVE and is_requested:
                 self._origins.discard(job)  # so that the next run finishes what was requested
             if rule_of(job) == "optimize" and os.path.exists(job.output.model):
                 model = Path(job.output.model)  # Snakemake deletes it when the job starts
@@ -147,9 +191,29 @@ class Keeper:
                     link_or_copy(model, temporary)
         self._origins.save()
 
+    def _set_aside(self, job: Job) -> None:
+        if rule_of(job) in EXPENSIVE and not _is_temporary(job) and job not in self._incomplete:
+            self._previous.keep(job)
+
+    def _restore(self) -> None:
+        while self._unrestored:
+            self._set_aside(job := self._unrestored.pop())
+            self._previous.restore(job)
+            self._incomplete.discard(job)
+            Path(job.output[0]).with_name(PREVIOUS).unlink(missing_ok=True)
+            record_path(job.log[0]).unlink(missing_ok=True)  # of a failure with the other options
+            for file in job.output:
+                self._dag.workflow.persistence.cleanup_metadata(file)
+
     def finished(self, job: Job) -> None:
         """Note the origin of what a job has made. Snakemake also calls this for jobs that have failed."""
         if has_origin(job):
-            self._origins.note_finished(job, requested=self._is_requested(job))
-        if rule_of(job) == "optimize" and os.path.exists(job.output.model):
-            Path(job.output.model).with_name(PREVIOUS).unlink(missing_ok=True)
+            self._origins.note_finished(job, requested=self.is_requested(job))
+        if rule_of(job) in EXPENSIVE and all(map(os.path.exists, job.output)):
+            Path(job.output[0]).with_name(PREVIOUS).unlink(missing_ok=True)
+            self._previous.prune(job)
+
+
+def _is_temporary(job: Job) -> bool:
+    """Whether Snakemake deletes the outputs of a job once they have been read."""
+    return has_origin(job) and all(file.flags.get("temp") for file in job.output)

@@ -30,7 +30,7 @@ class AdoptingOrigins(Origins):
             version = self._version_in(record.params or [], job)
             if version is not None and self._had_the_same_inputs(job, record):
                 pixels = pixels_of(file) or pixels_of(file, EXTRACTED) if self._name(job, file) == FRAMES else ""
-                self._set(job, file, Made(self._origin(job), version, record.endtime or 0.0, pixels=pixels))
+                self._set(job, file, Made(self.origin(job), version, record.endtime or 0.0, pixels=pixels))
 
     def _version_in(self, recorded: list[str], job: Job) -> int | None:
         """The version of a record whose other parameters are those of a job; else None.

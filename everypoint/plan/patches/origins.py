@@ -86,7 +86,7 @@ class Origins:
 
     def is_valid(self, job: Job) -> bool:
         """Whether the outputs of a job were made from what it would use now. They may have been deleted since."""
-        return all(made and made.origin == self._origin(job) for made in self._of(job))
+        return all(made and made.origin == self.origin(job) for made in self._of(job))
 
     def is_outdated(self, job: Job) -> bool:
         """Whether they were made by another version of their stage."""
@@ -95,6 +95,10 @@ class Origins:
     def since(self, job: Job) -> float:
         """The time from which the outputs of a job have had their content; infinite if they were never made."""
         return max(made.since if made else math.inf for made in self._of(job))
+
+    def made(self, job: Job) -> Made | None:
+        """How the outputs of a job were made; None if that is unknown."""
+        return self._of(job)[0] if self.is_known(job) else None
 
     def was_told(self, job: Job) -> bool:
         """Whether the user knows of this version of an outdated job."""
@@ -105,7 +109,7 @@ class Origins:
         names = (job.wildcards.video, f"{job.wildcards.video}-shot01")
         return any(Path(self._results, name, stage).is_dir() for name in names for stage in EXPENSIVE)
 
-    def _origin(self, job: Job) -> str:
+    def origin(self, job: Job) -> str:
         """Neither the names of inputs nor shards count, so a result stays valid when work is split in another way."""
         known = self._origins[job.wildcards.video]
         if job not in known:
@@ -121,7 +125,7 @@ class Origins:
 
     def _input(self, maker: Job, file: str) -> tuple[str, int]:
         self._adopt(maker)
-        return self._origin(maker), self._edition(maker, self._name(maker, file))
+        return self.origin(maker), self._edition(maker, self._name(maker, file))
 
     def _edition(self, job: Job, name: str) -> int:
         return made.edition if (made := self._files(job).get(name)) else 0
@@ -134,7 +138,7 @@ class Origins:
             return
         for file in job.output:
             old = self._files(job).get(self._name(job, file))
-            new = Made(self._origin(job), job.params.version, os.path.getmtime(file), old.edition if old else 0)
+            new = Made(self.origin(job), job.params.version, os.path.getmtime(file), old.edition if old else 0)
             if self._name(job, file) == FRAMES:
                 new = dataclasses.replace(new, pixels=pixels_of(file, EXTRACTED if rule_of(job) == "extract" else ""))
             if old and old.origin == new.origin:
@@ -145,6 +149,12 @@ class Origins:
                 else:
                     new = dataclasses.replace(new, since=old.since)
             self._set(job, file, new)
+        self.save()
+
+    def note(self, job: Job, made: Made) -> None:
+        """Write down how the outputs of a job were made."""
+        for file in job.output:
+            self._set(job, file, made)
         self.save()
 
     def discard(self, job: Job) -> None:

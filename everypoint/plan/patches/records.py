@@ -12,12 +12,12 @@ import os
 from pathlib import Path
 from typing import Any
 
-from everypoint.config.user import Config
 from everypoint.errors import ResourceError
 from everypoint.plan.patches.keeper import Keeper
 from everypoint.plan.patches.legacy import AdoptingOrigins
 from everypoint.plan.patches.origins import Job
 from everypoint.plan.patches.tested import require_tested_snakemake
+from everypoint.plan.plan import Plan
 from everypoint.plan.rule_names import rule_of
 
 require_tested_snakemake()  # before its private modules are imported
@@ -30,9 +30,9 @@ FOLDER = ".records"
 NAME_LENGTH = 143  # bytes, which the names of files may have everywhere, so that the folder can be copied anywhere
 
 
-def keep_records_in(results: str, config: Config) -> None:
+def keep_records_in(plan: Plan) -> None:
     """Let the workflow that this process is about to run keep its records in the folder of results."""
-    records = functools.partial(Records, results, config)
+    records = functools.partial(Records, plan)
     # also with --persistence-backend db, whose database is in the working directory
     snakemake.workflow.FilePersistence = snakemake.workflow.DbPersistence = records
 
@@ -40,14 +40,15 @@ def keep_records_in(results: str, config: Config) -> None:
 class Records(FilePersistence):
     """Records that name files relative to the folder of results, so that they stay true when it is moved or copied."""
 
-    def __init__(self, results: str, config: Config, db_url: str = "", **options: Any) -> None:
+    def __init__(self, plan: Plan, db_url: str = "", **options: Any) -> None:
         super().__init__(**options)
+        results = plan.results
         self._max_len = NAME_LENGTH
         self._start = f"{results}/"  # of the files' names, as the workflow writes them
         folder = os.path.join(os.path.abspath(results), FOLDER)
         self._metadata_path, self._incomplete_path = (os.path.join(folder, name) for name in ("made", "unfinished"))
-        origins = AdoptingOrigins(results, Path(folder, "origins"), self, config.overrides)
-        self.keeper = Keeper(self.dag, origins, recompute=config.recompute_outdated)
+        origins = AdoptingOrigins(results, Path(folder, "origins"), self, plan.config.overrides)
+        self.keeper = Keeper(self.dag, origins, plan)
         self._decides = self.dag is not None and self.dag.workflow.is_main_process  # not in the process of a job
         if self._decides:
             self.dag.update_needrun = functools.partial(self.keeper.choose, self.dag.update_needrun)

@@ -17,7 +17,7 @@ import numpy as np
 import pytest
 from snakemake.iocontainers import Namedlist
 
-from everypoint.artifacts import atomic, events, locks
+from everypoint.artifacts import atomic, events, locks, read_errors
 from everypoint.errors import ArtifactError, InputError
 from everypoint.host import progress
 from everypoint.jobs import job
@@ -131,7 +131,7 @@ def test_running_out_of_memory_is_no_defect(snakemake, capfd):
     assert "not enough memory" in atomic.read_json(job.record_path(snakemake.log[0]))["sentence"]
 
 
-def test_an_input_that_is_refused_as_damaged_is_deleted(snakemake, capfd):
+def test_an_input_that_is_refused_as_damaged_is_set_aside(snakemake, capfd):
     """Then the next run makes it again. Files that are no inputs stay."""
     source, beside = Path(snakemake.input[0]), Path(snakemake.input[0]).with_name("other.npy")
     beside.touch()
@@ -141,13 +141,32 @@ def test_an_input_that_is_refused_as_damaged_is_deleted(snakemake, capfd):
 
     for path, cure in (
         (beside, "delete it and run again."),
-        (source, "it was deleted, so run again to make a new one."),
+        (source, f"it was moved to {source.parent / '.previous'}, so run again to make a new one."),
     ):
         with pytest.raises(SystemExit):
             job.run(snakemake, refuse, path=path)
         assert f"{path} is damaged: its bytes have changed; {cure}" in capfd.readouterr().err
     assert beside.exists()
     assert not source.exists()
+    assert (source.parent / ".previous" / "clip.mp4.damaged").read_text() == "a clip"
+
+
+@pytest.mark.parametrize(
+    ("error", "tries", "is_final"),
+    [(OSError(errno.EIO, "I/O"), 3, False), (OSError(errno.EACCES, "denied"), 1, True), (MemoryError(), 1, False)],
+)
+def test_an_input_that_cannot_be_read_stays(snakemake, monkeypatch, error, tries, is_final):
+    monkeypatch.setattr(read_errors, "PAUSES_SECONDS", (0, 0))
+    calls = []
+
+    def read():
+        calls.append(1)
+        raise ArtifactError(f"{snakemake.input[0]} is not a motion model") from error
+
+    with pytest.raises(SystemExit):
+        job.run(snakemake, read)
+    assert Path(snakemake.input[0]).exists()
+    assert (len(calls), job.final_failure_path(snakemake.log[0]).exists()) == (tries, is_final)
 
 
 @pytest.fixture
