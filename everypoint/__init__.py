@@ -28,8 +28,10 @@ if TYPE_CHECKING:
     from everypoint.artifacts.points import Corrections
     from everypoint.dataset.dataset import Dataset, open_dataset
     from everypoint.fitted import Model, fit, load_model
+    from everypoint.plan.selection import list_clips
     from everypoint.propagate.result import Propagated
     from everypoint.segmentation.objects import Objects
+    from everypoint.video.listed_clip import ListedClip
 
 __version__ = "0.2.0"
 __all__ = [
@@ -38,11 +40,13 @@ __all__ = [
     "Dataset",
     "Dense",
     "Geometry",
+    "ListedClip",
     "Model",
     "Objects",
     "Propagated",
     "Tracks",
     "fit",
+    "list_clips",
     "load_dense",
     "load_geometry",
     "load_model",
@@ -56,10 +60,12 @@ __all__ = [
 _MODULES = {  # of the names that api.py does not load
     "Corrections": "artifacts.points",
     "Dataset": "dataset.dataset",
+    "ListedClip": "video.listed_clip",
     "Model": "fitted",
     "Objects": "segmentation.objects",
     "Propagated": "propagate.result",
     "fit": "fitted",
+    "list_clips": "plan.selection",
     "load_model": "fitted",
     "open_dataset": "dataset.dataset",
 }

@@ -65,6 +65,10 @@ def track(
     mask: str | os.PathLike[str] | ArrayLike | None = None,
     query_frame: int = 0,
     refill: bool | int = False,
+    random: int | None = None,
+    moving: float | None = None,
+    every: int | None = None,
+    horizon: int | None = None,
     objects: Objects | None = None,
     geometry: Geometry | bool | None = None,
     preset: str = "quick",
@@ -95,6 +99,7 @@ def track(
     used |= {"fps": fps, "checkpoint": checkpoint, "published": published, "options": options, "objects": objects}
     clip = open_clip(video, preset, device, reuse=False, **used, **misspelt)
     where: dict[str, Any] = {"grid": grid, "mask": mask, "query_frame": query_frame, "refill": refill}
+    where |= {"random": random, "moving": moving, "every": every, "horizon": horizon}
     tracks = clip.track(points, ids, objects=objects, geometry=geometry, **where)
     frames: Any = clip.frames
     if isinstance(frames, LazyFrames):
@@ -159,6 +164,7 @@ def open_clip(
     Args:
         video: a video file, a folder of images, or frames uint8 [T, H, W, 3] RGB. Or a video's folder in the results
             of a run, whose frames and options then replace the defaults, and whose masks and models are reused.
+            Or one of the clips of :func:`list_clips`.
         preset: ``quick``, ``best`` or any other. One with a motion model is fitted first; see :func:`everypoint.fit`.
         device: ``auto``, ``cpu`` or ``cuda``.
         fps: frames per second of an array. Files have their own.

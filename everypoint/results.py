@@ -9,7 +9,7 @@ from typing import Any, Self
 import numpy as np
 from numpy.typing import ArrayLike
 
-from everypoint.artifacts import stored_dense, stored_tracks
+from everypoint.artifacts import horizons, stored_dense, stored_tracks
 from everypoint.config.exports import TAPVID3D
 from everypoint.config.load import checked
 from everypoint.config.measure import MeasureOptions
@@ -50,7 +50,32 @@ class Tracks(stored_tracks.Tracks):
         objects: str [N], the object on which each query lies, or an empty name; None if no objects were given.
         xyz: float32 [T, N, 3], with geometry: positions in each camera's coordinates; NaN where depth is unknown.
         at_rest: bool [N], with geometry: which points stay where they are in the scene.
+
+    With a ``horizon`` h, the arrays have h rows instead of T, and row k is k frames after each point's own query.
     """
+
+    @property
+    def source_frames(self) -> np.ndarray:
+        """The numbers of the T frames in the source video, int64 [T], from 0."""
+        return stored_tracks.source_frames(self.meta, horizons.clip_frames(self))
+
+    @property
+    def columns(self) -> dict[str, Any]:
+        """For a clip of a data set, the columns of its list or container, such as ``episode`` and ``camera``."""
+        return self.meta.get("columns", {})
+
+    @property
+    def episode_frames(self) -> np.ndarray:
+        """For a clip of a data set, the numbers of the T frames in their episode: LeRobot's ``frame_index``."""
+        return self.source_frames - self.columns.get("episode_start", 0)
+
+    def starting_at(self, t: int) -> Self:
+        """The tracks whose queries lie in frame t, such as one of the grids of ``every``."""
+        return self.select(np.flatnonzero(self.queries[:, 0] == t))
+
+    def unrolled(self) -> Self:
+        """Tracks with a ``horizon`` as ordinary ones [T, N], which are occluded outside it. Others stay as they are."""
+        return horizons.unrolled(self)
 
     def calibrate(
         self,
@@ -80,7 +105,7 @@ class Tracks(stored_tracks.Tracks):
 
     def measure(self, **options: Any) -> Measures:
         """Speeds, distances and angles. ``options`` are those of the section ``measure`` in docs/config.md."""
-        return measures_of(self, options)
+        return measures_of(self.unrolled(), options)
 
     def plane(self, corners: ArrayLike | None = None, frame: int | None = None) -> Plane:
         """The motion of the flat surface on which most of these tracks lie.
@@ -93,7 +118,7 @@ class Tracks(stored_tracks.Tracks):
         >>> everypoint.load_tracks("tracks.npz").plane().corners.shape
         (8, 4, 2)
         """
-        return plane_of(self, corners, frame)
+        return plane_of(self.unrolled(), corners, frame)
 
     def draw(self, path: str | os.PathLike[str], **options: Any) -> None:
         """Write an H.264 video of the tracks over their frames.
@@ -105,7 +130,7 @@ class Tracks(stored_tracks.Tracks):
         """
         if self.frames is None:
             raise InputError(f"{path} cannot be drawn", "these tracks come without frames", "track the video again")
-        draw_overlay(self.frames, self, checked(OverlayOptions, options, "draw"), path)
+        draw_overlay(self.frames, horizons.for_display(self), checked(OverlayOptions, options, "draw"), path)
 
     def export(self, kind: str, path: str | os.PathLike[str], **options: Any) -> None:
         """Write the tracks for another program: ``kind`` is a format of docs/export.md.
@@ -114,6 +139,9 @@ class Tracks(stored_tracks.Tracks):
 
         >>> everypoint.track("clip.mp4", [(0, 30, 20)]).export("nuke", "out")
         """
+        if "horizon" in self.meta:
+            self.unrolled().export(kind, path, **options)
+            return
         if kind == TAPVID3D:
             save_tapvid3d(path, self, **options)
             return

@@ -14,7 +14,7 @@ from everypoint.artifacts.points import Corrections
 from everypoint.artifacts.video import VideoMeta
 from everypoint.clip.footage import Footage
 from everypoint.clip.objects import marked_objects
-from everypoint.clip.queries import Masks, Request, masks_of, place_grid
+from everypoint.clip.queries import Masks, Request, masks_of, place_points
 from everypoint.config.load import checked
 from everypoint.config.sections import QueryOptions
 from everypoint.errors import ConfigError, InputError, nearest
@@ -43,12 +43,19 @@ def asked_points(
     query_frame: int,
     refill: bool | int = False,
     objects: Objects | None = None,
+    **sampling: Any,
 ) -> Request:
-    """Validate the arguments of ``Clip.track`` and convert them to a :class:`Request`."""
-    meta = footage.meta
+    """Validate the arguments of ``Clip.track`` and convert them to a :class:`Request`.
+
+    ``sampling`` has the further options of the section ``queries``.
+    """
+    meta, sampling = footage.meta, {name: value for name, value in sampling.items() if value is not None}
+    if sampling and (points is not None or corrections is not None):
+        raise InputError(f"{min(sampling)} cannot be combined with points or corrections", cure="leave one of them out")
     if points is None:
-        options = _grid_options(grid, query_frame, refill)
-        request = place_grid(meta, options, _masks(footage, mask), objects if mask is None else None)
+        options = _grid_options(grid, query_frame, refill, sampling)
+        objects = objects if mask is None else None
+        request = place_points(footage.frames, meta, options, _masks(footage, mask), objects, footage.config.seed)
     elif refill:
         raise InputError("only a grid can refill", cure="leave out the points, or refill")
     elif grid is not None or mask is not None:
@@ -107,9 +114,10 @@ def asked_objects(meta: VideoMeta, entry: Entry | None, marks: Marks, masks: Any
     return marked_objects(rows, masks, meta, entry)
 
 
-def _grid_options(grid: int | None, query_frame: int, refill: bool | int) -> QueryOptions:
+def _grid_options(grid: int | None, query_frame: int, refill: bool | int, sampling: Mapping[str, Any]) -> QueryOptions:
     given = {"grid": grid, "query_frame": query_frame, "max_points": None if isinstance(refill, bool) else refill}
     given |= {"refill": True} if refill else {"max_points": None}
+    given |= sampling
     return checked(QueryOptions, {key: value for key, value in given.items() if value is not None}, "track")
 
 

@@ -21,6 +21,7 @@ from everypoint.artifacts.video import VideoMeta
 from everypoint.clip.arguments import Marks, Points, asked_objects, asked_points
 from everypoint.clip.footage import Footage
 from everypoint.clip.geometry import geometry_for, reconstructed, settled
+from everypoint.clip.horizons import track_ahead
 from everypoint.clip.objects import checked_objects, segmented, segmented_masks
 from everypoint.clip.queries import Request
 from everypoint.config.cost import Size
@@ -32,6 +33,7 @@ from everypoint.config.sections import PaintOptions
 from everypoint.config.segmentation import Segmentation
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.variants import preset_of
+from everypoint.errors import InputError
 from everypoint.jobs import costs, devices
 from everypoint.jobs.device import torch_device
 from everypoint.live import LiveTracks, Rank, fields_of, rated_of
@@ -223,6 +225,10 @@ class Clip:
         mask: str | os.PathLike[str] | ArrayLike | None = None,
         query_frame: int = 0,
         refill: bool | int = False,
+        random: int | None = None,
+        moving: float | None = None,
+        every: int | None = None,
+        horizon: int | None = None,
         objects: Objects | None = None,
         geometry: Geometry | bool | None = None,
     ) -> Tracks:
@@ -238,6 +244,10 @@ class Clip:
             query_frame: the frame of the grid and the mask.
             refill: start new points wherever a part of a frame has no visible one, up to 5,000 or this many. A mask
                 limits them; it can then be one per frame, as an array [T, h, w] or a folder.
+            random: instead of the grid, this many random points in random frames.
+            moving: the share of them that is drawn from what moves.
+            every: start a new grid every so many frames.
+            horizon: follow each point forwards through only this many frames; see :class:`Tracks`.
             objects: of :meth:`segment`. Each track gets the name of its object, and a grid lies on them alone.
             geometry: of :meth:`reconstruct`, or True to compute it. Points at rest then follow the cameras, and tracks
                 get ``xyz``. None: only for the results of a run with geometry.
@@ -252,6 +262,7 @@ class Clip:
         """
         objects = checked_objects(objects, self.footage)
         where: dict[str, Any] = {"grid": grid, "mask": mask, "query_frame": query_frame, "refill": refill}
+        where |= {"random": random, "moving": moving, "every": every, "horizon": horizon}
         request = asked_points(self.footage, points, ids, corrections, objects=objects, **where)
         return self.answer(request, objects, geometry_for(self.footage, geometry, objects))
 
@@ -260,6 +271,11 @@ class Clip:
         self, request: Request, objects: Objects | None = None, geometry: StoredGeometry | None = None
     ) -> Tracks:
         """Track a validated request, refill its grid, add a model's depth, and constrain tracks to their objects."""
+        if request.horizon:
+            if geometry is not None:
+                raise InputError("tracks with a horizon cannot use geometry", cure="leave one of them out")
+            ahead = track_ahead(self.tracker, self.footage, request, has_model=self.model is not None)
+            return self._finished(objects.label(ahead) if objects else ahead, request, None)
         tracker = self._tracker_with(objects)
         found = tracker.track(request.queries, request.ids, request.corrections)
         if request.refill:

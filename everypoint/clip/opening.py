@@ -27,9 +27,10 @@ from everypoint.config.user import Config
 from everypoint.config.variants import preset_of, start_of
 from everypoint.errors import ConfigError, InputError
 from everypoint.video.discover import Entry, only_entry
-from everypoint.video.sizes import source_sizes, working, working_size
+from everypoint.video.listed_clip import ListedClip
+from everypoint.video.sizes import working, working_size
 
-Video = str | os.PathLike[str] | np.ndarray
+Video = str | os.PathLike[str] | np.ndarray | ListedClip
 DEFAULTS = FramesOptions.model_validate({})
 
 logger = logging.getLogger(__name__)
@@ -68,6 +69,10 @@ def open_footage(video: Video | Entry, fps: float, frames: Mapping[str, Any], ca
         if options.depends() != DEFAULTS.depends():
             raise ConfigError(f"{video} has the frames of its run", cure="open the video itself to choose others")
         return open_results(Path(os.path.abspath(cast(str, video))))
+    if isinstance(video, ListedClip):
+        video = video.entry
+        selected = video.listing.frame_options(options.start, options.stride, options.max_frames)
+        options = options.model_copy(update=selected)
     source: Entry | np.ndarray
     if isinstance(video, (str, os.PathLike, Entry)):
         source = video if isinstance(video, Entry) else only_entry(Path(video))
@@ -87,9 +92,11 @@ def _read(entry: Entry, options: FramesOptions, preset: Preset) -> tuple[Any, Vi
     from everypoint.jobs.costs import reads_windows
     from everypoint.video.decode import read_frames
     from everypoint.video.lazy import open_video
+    from everypoint.video.ranges import in_frames, size_of
 
+    options = in_frames(entry, options)
     in_windows = reads_windows(preset)
-    if isinstance(preset, ModelPreset) and (size := source_sizes([entry], None)[entry.name]):
+    if isinstance(preset, ModelPreset) and (size := size_of(entry)):
         count = working(size, options).frames
         if refusal := preset.refusal(count):  # before it fills the memory
             raise too_long(entry.name, refusal)

@@ -1,14 +1,16 @@
-"""Where queries lie: on a grid, inside a mask or on objects, and where that grid refills."""
+"""Where queries lie: on a grid or at random, inside a mask or on objects, and where a grid refills or repeats."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
-from everypoint.artifacts.points import NO_CORRECTIONS, Corrections, Refill, Role
+from everypoint.artifacts import atomic
+from everypoint.artifacts.horizons import MAX_POSITIONS
+from everypoint.artifacts.points import NO_CORRECTIONS, Corrections, Refill, Role, load_queries, load_refill, load_roles
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.sections import QueryOptions
 from everypoint.errors import InputError
@@ -29,6 +31,14 @@ class Request(NamedTuple):
     corrections: Corrections = NO_CORRECTIONS
     roles: Mapping[str, Role] = {}
     refill: Refill | None = None
+    horizon: int = 0  # frames through which each point is followed; 0: all
+
+
+def load_request(path: str | Path) -> Request:
+    """The request that the stage queries has written as ``queries.npz``."""
+    queries, ids, corrections = load_queries(path)
+    horizon = int(atomic.load_npz(path).get("horizon", 0))
+    return Request(queries, ids.tolist(), corrections, load_roles(path), load_refill(path), horizon)
 
 
 def grid_shape(size: tuple[int, int], count: int) -> tuple[int, int]:
@@ -121,3 +131,45 @@ def place_grid(meta: VideoMeta, options: QueryOptions, mask_of: Masks, objects: 
         mask = mask_of(min(options.query_frame, meta.frames - 1))
         queries, ids, _ = grid_queries(meta, options.grid, options.query_frame, mask)
     return Request(queries, ids.tolist(), refill=refill_of(meta, options, mask_of) if options.refill else None)
+
+
+def place_points(
+    frames: Any, meta: VideoMeta, options: QueryOptions, mask_of: Masks, objects: Objects | None, seed: int
+) -> Request:
+    """The points that the options choose: random ones, a repeated grid, or the grid of :func:`place_grid`."""
+    if not (options.random or options.every):
+        return place_grid(meta, options, mask_of, objects)._replace(horizon=options.horizon or 0)
+    positions = expected_points(options, meta.frames, meta.original_size) * (options.horizon or meta.frames)
+    if positions > MAX_POSITIONS:
+        why = f"they would have {positions:,} positions, and the limit is {MAX_POSITIONS:,}"
+        raise InputError(f"{meta.name} has too many points", why, "choose fewer, or set queries.horizon")
+    if objects is not None and objects.names:
+        mask_of = objects.labels
+    if options.random:
+        from everypoint.clip.random_points import random_queries
+
+        queries = random_queries(frames, meta, options, mask_of, seed)
+        ids = [f"random-{number}" for number in range(len(queries))]
+    else:
+        queries, ids = _repeated_grid(meta, options, mask_of)
+    return Request(queries, ids, horizon=options.horizon or 0)
+
+
+def expected_points(options: QueryOptions, frames: int, size: tuple[int, int]) -> int:
+    """How many points the options choose in a video without masks, before a grid refills."""
+    rows, columns = grid_shape(size, options.grid)
+    grids = len(range(options.query_frame, frames, options.every)) if options.every else 1
+    return options.random or rows * columns * grids
+
+
+def _repeated_grid(meta: VideoMeta, options: QueryOptions, mask_of: Masks) -> tuple[np.ndarray, list[str]]:
+    nodes = grid_queries(meta, options.grid, options.query_frame)[0][:, 1:]
+    grids, ids = [], []
+    for t in range(options.query_frame, meta.frames, options.every or 1):
+        mask = mask_of(t)
+        inside = np.flatnonzero(inside_mask(nodes, np.ones((1, 1)) if mask is None else mask, meta.original_size))
+        grids.append(np.column_stack([np.full(len(inside), t), nodes[inside]]))
+        ids += [f"grid-{node}-frame-{t}" for node in inside]
+    if not ids:
+        raise InputError(f"no grid point of {meta.name} lies in its masks", cure="use a finer grid or other masks")
+    return np.concatenate(grids).astype(np.float32), ids

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Literal
+from typing import Annotated, Literal, Self
 
-from pydantic import Field, PositiveFloat, PositiveInt
+from pydantic import Field, PositiveFloat, PositiveInt, model_validator
 
 from everypoint.config.base import Added, Distinct, Options
 
 STORED_MB = 500.0  # of frames at working size, above which a video is read in windows
+Seconds = Annotated[float, Field(ge=0, le=1e9)]
 
 
 class FramesOptions(Options):
@@ -17,6 +18,8 @@ class FramesOptions(Options):
     start: Annotated[int, Field(ge=0)] = Field(0, description="First frame to use; the video starts with frame 0.")
     max_frames: PositiveInt | None = Field(None, description="Use at most this many frames. null: all.")
     stride: PositiveInt = Field(1, description="Use every n-th frame.")
+    start_time: Added[Seconds | None] = Field(None, description="Begin at this second; `start` then counts from there.")
+    end_time: Added[Seconds | None] = Field(None, description="End before this second. null: at the end.")
     max_side: PositiveInt | None = Field(
         854, description="Shrink frames whose longer side has more pixels than this. null: never."
     )
@@ -45,6 +48,28 @@ class QueryOptions(Options):
     )
     refill: Added[bool] = Field(False, description="Start new points wherever a part of a frame has no visible one.")
     max_points: Added[PositiveInt] = Field(5000, description="Number of points at which the grid stops to refill.")
+    random: Added[Annotated[int, Field(ge=0, le=10**6)]] = Field(
+        0, description="Track this many random points in random frames, instead of the grid."
+    )
+    moving: Added[Annotated[float, Field(ge=0, le=1)]] = Field(
+        0.0, description="Share of the random points that are drawn from what moves. The others lie anywhere."
+    )
+    every: Added[PositiveInt | None] = Field(None, description="Start a new grid every n frames. null: only one.")
+    horizon: Added[Annotated[int, Field(ge=2, le=128)] | None] = Field(
+        None,
+        description="Follow each point forwards through this many frames, including its own, and store only these. "
+        "Needs shards. null: through all frames.",
+    )
+
+    @model_validator(mode="after")
+    def _is_consistent(self) -> Self:
+        if self.moving and not self.random:
+            raise ValueError("moving is a share of the random points, so set random too")
+        if self.random and self.every:
+            raise ValueError("every repeats the grid, and random replaces it; set one of them")
+        if self.refill and (self.random or self.every or self.horizon):
+            raise ValueError("refill cannot be combined with random, every or horizon")
+        return self
 
 
 class EvaluateOptions(Options):

@@ -23,6 +23,7 @@ from everypoint.config.sections import (
 )
 from everypoint.config.segmentation import Segmentation
 from everypoint.config.shards import ShardOptions, VideoChoice
+from everypoint.config.sources import ContainerOptions, ListOptions
 
 
 class VideoOptions(Options):
@@ -41,7 +42,7 @@ class Config(Options):
     videos: VideoChoice = Field(
         "videos",
         description="Folder of videos: video files, and one folder of images per video. Or a list of clips, here or in "
-        "a text or CSV file (docs/scale.md). null: none.",
+        "a file, or a container such as a LeRobot folder (docs/clips.md). null: none.",
     )
     dataset: str | None = Field(
         None, description="A data set: a name such as tapvid-davis, the path of a TAP-Vid pickle, or BADJA's folder."
@@ -64,6 +65,8 @@ class Config(Options):
         False,
         description="Recompute frames, flows and models if an update has corrected their stage. false: keep them.",
     )
+    lists: ListOptions = Field(ListOptions(), description="How lists of clips are read (docs/clips.md).")
+    containers: ContainerOptions = Field(ContainerOptions(), description="How containers are read (docs/clips.md).")
     frames: FramesOptions = Field(FramesOptions(), description="Which frames are used, and at which size.")
     queries: QueryOptions = Field(QueryOptions(), description="Which points are tracked.")
     objects: Segmentation = Field(Segmentation(), description="How marked objects are segmented (docs/objects.md).")

@@ -8,6 +8,7 @@ from typing import NotRequired, TypedDict
 import numpy as np
 import torch
 
+from everypoint.artifacts.horizons import inside_clip
 from everypoint.artifacts.stored_tracks import Tracks
 
 
@@ -27,7 +28,7 @@ class Batch(TypedDict):
 
 def collate(clips: Sequence[Tracks]) -> Batch:
     """The batch of some clips. A position that is not finite counts as padding, so that no loss becomes NaN."""
-    valid = [np.isfinite(clip.xy).all(axis=-1) for clip in clips]
+    valid = [np.isfinite(clip.xy).all(axis=-1) & inside_clip(clip) for clip in clips]
     batch = Batch(
         name=[clip.meta.get("video", "") for clip in clips],
         xy=_padded([np.where(known[..., None], clip.xy, 0) for clip, known in zip(clips, valid, strict=True)]),

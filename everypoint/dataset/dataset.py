@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import collections
 import functools
+import json
 import operator
 import os
 from collections.abc import Iterator, Sequence
@@ -27,7 +29,7 @@ if TYPE_CHECKING:
     from everypoint.dataset.batches import Batch
 
 NEEDED = ["name", "source", "shard", "part", "frames", "points", "height", "width", "fps", "meta"]
-NEEDED += ["content", "options", "version"]
+NEEDED += ["content", "options", "version", "member", "listed"]
 
 
 class UnknownClipError(InputError, LookupError):
@@ -48,6 +50,7 @@ class Dataset:
     def __init__(self, layout: Layout, table: pa.Table, failures: pa.Table, *, frames: bool = False) -> None:
         self.table, self.failures, self.preset = table, failures, layout.preset
         self._layout, self._with_frames = layout, frames
+        self._indices: dict[tuple[str, ...], dict[tuple[Any, ...], list[int]]] = {}  # of find, by its columns
 
     def __len__(self) -> int:
         return self.table.num_rows
@@ -67,8 +70,9 @@ class Dataset:
             raise IndexError(f"there is no clip {number}: the data set has {len(self)}")
         row = {column: self.table[column][number].as_py() for column in NEEDED}
         tracks = read_tracks(self._layout.tracks(row["shard"], row["part"]), row)
-        frames = sources.frames_of(sources.entry_of(row["name"], row["source"]), tracks) if self._with_frames else None
-        fields: dict[str, Any] = vars(tracks) | {"frames": frames}
+        frames = sources.frames_of(sources.entry_of_row(row), tracks) if self._with_frames else None
+        columns = {"columns": json.loads(row["listed"])} if row["listed"] else {}
+        fields: dict[str, Any] = vars(tracks) | {"frames": frames, "meta": tracks.meta | columns}
         return Tracks(**fields)
 
     @functools.cached_property
@@ -90,6 +94,26 @@ class Dataset:
         similar = nearest(name, self._numbers)
         cure = similar if len(similar) < 200 else "the column name of its table lists them"
         raise UnknownClipError(f"the data set has no clip {shown(name)!r}", cure=cure)
+
+    def find(self, **columns: Any) -> Tracks:
+        """The tracks of the one clip with these values in ``table``, such as ``find(episode=3, camera="cam_high")``."""
+        names = tuple(columns)
+        if unknown := [name for name in names if name not in self.table.column_names]:
+            raise InputError(
+                f"the clips have no column {unknown[0]}", cure=nearest(unknown[0], self.table.column_names)
+            )
+        if names not in self._indices:
+            index = collections.defaultdict(list)
+            for number, values in enumerate(zip(*(self.table[name].to_pylist() for name in names), strict=True)):
+                index[values].append(number)
+            self._indices[names] = index
+        # The samples of a torch data set have their numbers as tensors, whose hash is not that of their value.
+        key = tuple(value.item() if hasattr(value, "item") else value for value in columns.values())
+        numbers = self._indices[names].get(key, [])
+        if len(numbers) != 1:
+            cure = "name a further column, such as camera or source" if numbers else "see its table and its failures"
+            raise UnknownClipError(f"the data set has {len(numbers)} clips with {shown(columns)}", cure=cure)
+        return self[numbers[0]]
 
     def filter(self, condition: pc.Expression | ArrayLike) -> Dataset:
         """The clips whose rows of ``table`` meet a condition.

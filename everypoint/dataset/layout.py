@@ -6,7 +6,7 @@ import os
 from dataclasses import dataclass
 from pathlib import Path
 
-SCHEMA_VERSION = 1
+SCHEMA_VERSION = 2
 ASSIGNMENT = "shards.json"  # also marks a folder as a data set
 MADE = ("clips", "tracks", "logs", "report.html", "failures.csv", "summary.json")
 DONE, FAILED, UNFINISHED = "done", "failed", "unfinished"  # the next run tries unfinished clips again

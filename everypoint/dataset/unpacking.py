@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
 
 from everypoint.artifacts import atomic
+from everypoint.artifacts.horizons import for_display
 from everypoint.artifacts.points import NO_CORRECTIONS, save_queries
 from everypoint.artifacts.run_options import load_run_options, save_run_options
 from everypoint.artifacts.stored_tracks import Tracks, save_tracks
-from everypoint.artifacts.video import write_meta
+from everypoint.artifacts.video import VideoMeta, write_meta, write_video
 from everypoint.dataset import sources
 from everypoint.dataset.dataset import open_dataset
 from everypoint.dataset.layout import presets_in
@@ -32,15 +34,24 @@ def unpack_clip(results: Path, name: str | None, folder: Path) -> Path:
     config = load_run_options(results)
     having = [dataset for dataset in datasets if name in dataset] or datasets[:1]  # which explains what is missing
     having.sort(key=lambda dataset: dataset.preset not in config.methods)
-    tracks, row = having[0][name], having[0].table.slice(having[0].index(name), 1).to_pylist()[0]
-    entry, own = sources.entry_of(row["name"], row["source"]), folder / row["name"]
-    meta = stream_frames(entry, sources.frames_options(tracks), lambda frame: None)
-    sources.check_unchanged(entry, tracks, meta)
-    write_meta(own / "frames", replace(meta, cuts=tracks.meta["cuts"]))
+    tracks, row = for_display(having[0][name]), having[0].table.slice(having[0].index(name), 1).to_pylist()[0]
+    entry, own = sources.entry_of_row(row), folder / row["name"]
+
+    def read(keep: Callable[[np.ndarray], None]) -> VideoMeta:
+        meta = stream_frames(entry, sources.frames_options(tracks), keep)
+        sources.check_unchanged(entry, tracks, meta)
+        return replace(meta, cuts=tracks.meta["cuts"])
+
+    if entry.key:  # the viewer opens no container
+        write_video(own / "frames", read)
+    else:
+        write_meta(own / "frames", read(lambda frame: None))
     sets = np.full(len(tracks.queries), "csv")
     save_queries(own / "queries" / "queries.npz", tracks.queries, tracks.query_ids, sets, NO_CORRECTIONS, tracks.roles)
     for dataset in having:
-        if _frames_of(found := dataset[name]) == _frames_of(tracks):  # a preset of an earlier run may have others
+        if _frames_of(found := for_display(dataset[name])) == _frames_of(
+            tracks
+        ):  # a preset of an earlier run may have others
             save_tracks(own / "tracks" / dataset.preset / "tracks.npz", found)
     atomic.write_json(folder / SOURCES, {entry.name: [row["source"], row["content"], row["source"]]})
     save_run_options(folder, config)

@@ -29,6 +29,7 @@ from everypoint.features.vit_weights import (
     position_table,
     weight_file,
 )
+from everypoint.networks.reuse import reused
 from everypoint.numerics.reproducible import replace_linear, side_by_side
 
 CUDA_BYTES = 2 * 2**30  # memory for the activations of one call on a GPU
@@ -69,7 +70,9 @@ class Vit(FeatureBackend):
     def maps(self, frames: np.ndarray, h: int, w: int) -> Iterator[np.ndarray]:
         """Frames are resized (not cropped) to whole patches, so that the cells tile the frame."""
         size = h * self._network.patch, w * self._network.patch
-        vit = build_network(load_vit(self.weights, self._options.model), self._options.model, size).to(self._device)
+        model = self._options.model
+        state = reused(("vit", self.weights, model, self._device), self._load)
+        vit = build_network(state, model, size).to(self._device)
         batch = self._together(h * w)
 
         def encode(some: np.ndarray) -> np.ndarray:
@@ -79,6 +82,11 @@ class Vit(FeatureBackend):
         parts = [frames[start : start + batch] for start in range(0, len(frames), batch)]
         for tokens in side_by_side(encode, parts, self._device):
             yield from tokens.reshape(len(tokens), h, w, -1)
+
+    def _load(self) -> dict[str, Tensor]:
+        """The weights on the device, which the networks for all sizes share. Positions are interpolated on the CPU."""
+        state = load_vit(self.weights, self._options.model)
+        return {name: value if name == "pos_embed" else value.to(self._device) for name, value in state.items()}
 
     def _images(self, frames: np.ndarray, size: tuple[int, int]) -> Tensor:
         """Convert frames uint8 [B, H, W, 3] to normalised images [B, 3, h, w].

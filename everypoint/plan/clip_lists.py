@@ -1,18 +1,31 @@
-"""Reads lists of clips: text files with one path per line, and tables as spreadsheets save them."""
+"""Reads lists of clips: text files with one path per line, and tables as CSV, JSON Lines or Parquet."""
 
 from __future__ import annotations
 
+import contextlib
 import csv
 import logging
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from everypoint.errors import InputError, shown, some
+from everypoint.config.sources import ListOptions
+from everypoint.errors import InputError, nearest, shown, some
+from everypoint.plan.list_ranges import FRAMES, range_columns, range_of
+from everypoint.plan.list_tables import (
+    JSON_SUFFIXES,
+    PARQUET_SUFFIXES,
+    ListTable,
+    Record,
+    json_table,
+    parquet_table,
+    text_table,
+)
 from everypoint.points.table import SEPARATORS, Sheet, Table, plain
 from everypoint.video.beside import TABLES, WORKBOOKS, labels_advice
+from everypoint.video.listing import UNLISTED, Listing, fill_template, template_fields
 from everypoint.video.paths import VIDEO_SUFFIXES, bytes_of
 
 COLUMNS = {  # the names under which people write each column, the best first
@@ -26,29 +39,34 @@ COLUMNS = {  # the names under which people write each column, the best first
 SAMPLED_ROWS = 100  # that decide from which folder relative paths start
 _SUFFIXES = "|".join(re.escape(suffix) for suffix in sorted(VIDEO_SUFFIXES | {".tif", ".tiff"}))
 _PATH_AND_LABEL = re.compile(rf"(.*?(?:{_SUFFIXES}))\s+\S.*", re.IGNORECASE)  # as in the lists of Kinetics and UCF101
-_RANGE_OR_QUERIES = re.compile("start|end|stop|quer")
+_FOLDER_AND_NUMBERS = re.compile(r"(.*?)((?:\s+-?[0-9]+)+)")  # MMAction's folder, number of frames and labels
+_NO_PATH = "give this name to the column of the videos, or set lists.path to a template such as 'videos/{%s}.mp4'"
 
 logger = logging.getLogger(__name__)
 
 
 class Row(NamedTuple):
-    """One chosen video or folder. ``where`` names its line for messages, and ``end`` is the frame after the last."""
+    """One chosen video or folder. ``where`` names its line for messages."""
 
     where: str
     path: str
     name: str | None = None
-    start: int | None = None
-    end: int | None = None
+    listing: Listing = UNLISTED
     queries: str | None = None
+
+    def failed(self, why: str) -> Row:
+        """The same row, whose clip fails for this reason."""
+        return self._replace(listing=Listing(problem=f"{self.where} is wrong: {why}", columns=self.listing.columns))
 
 
 def is_list(path: str) -> bool:
     """Whether a path names a list of clips, judging by its suffix."""
-    return path.lower().endswith((*TABLES, *WORKBOOKS, ".lst", ".list")) and not os.path.isdir(path)
+    suffixes = *TABLES, *WORKBOOKS, *JSON_SUFFIXES, *PARQUET_SUFFIXES, ".lst", ".list"
+    return path.lower().endswith(suffixes) and not os.path.isdir(path)
 
 
-def read_list(file: Path) -> list[Row]:
-    """Read the rows of a list; raises :class:`InputError` for a wrong one.
+def read_list(file: Path, options: ListOptions) -> list[Row]:
+    """Read the rows of a list; raises :class:`InputError` for a wrong list, but not for a wrong row.
 
     Relative paths start either at the list's folder or at the working directory. The one in which more files of a
     sample exist is used for all rows, and the list's folder wins a tie.
@@ -57,9 +75,7 @@ def read_list(file: Path) -> list[Row]:
         raise InputError(f"there is no list {shown(file)}", cure="check its path")
     if file.stat().st_size < 100 and not bytes_of(file).strip():
         raise _empty(file)
-    sheet = Sheet(file)
-    table = _table_of(sheet)
-    rows = list(_table_rows(table) if table else _plain_rows(sheet))
+    rows = list(_rows_in(file, options))
     if not rows:
         raise _empty(file)
     sample = rows[:: max(1, len(rows) // SAMPLED_ROWS)]
@@ -69,6 +85,14 @@ def read_list(file: Path) -> list[Row]:
     return [
         row._replace(path=_located(row.path, base), queries=row.queries and _located(row.queries, base)) for row in rows
     ]
+
+
+def _rows_in(file: Path, options: ListOptions) -> Iterator[Row]:
+    if (suffix := file.suffix.lower()) in (*JSON_SUFFIXES, *PARQUET_SUFFIXES):
+        return _table_rows(json_table(file) if suffix in JSON_SUFFIXES else parquet_table(file), file, options)
+    sheet = Sheet(file)
+    table = _table_with(sheet, template_fields(options.path)) if options.path else _table_of(sheet)
+    return _table_rows(text_table(table), file, options) if table else _plain_rows(sheet)
 
 
 def _empty(file: Path) -> InputError:
@@ -110,36 +134,75 @@ def _table_of(sheet: Sheet) -> Table | None:
         return best
     if sheet.find({"x": ["x"], "y": ["y"]}, "xy") or sheet.find({"scorer": ["scorer"]}, ["scorer"]):
         raise InputError(f"{shown(sheet.path)} is not a video file", cure=labels_advice(sheet.path))
-    if best and best.columns and len(best.header) > 1:
-        raise InputError(f"{sheet.name} has no column path", cure="give this name to the column of the videos")
+    widest = max(headers, key=lambda table: len(table.header), default=None)
+    has_ids = widest and any(plain(cell).endswith("id") for cell in widest.header)
+    if widest and len(widest.header) > 1 and (has_ids or (best and best.columns)):
+        raise _without_paths(sheet.name, widest.header)
     return None
 
 
-def _table_rows(table: Table) -> Iterator[Row]:
-    unknown = (name for number, name in enumerate(table.header) if number not in table.columns.values())
-    if meant := [name for name in unknown if _RANGE_OR_QUERIES.match(plain(name))]:
-        logger.warning(
-            "%s: the column %s is not read; ranges are start and end, in frames, and files of points are queries",
-            table.name,
-            shown(some(meant, 3)),
-        )
-    for line, cells in table.without_comments().rows():
-        values = {column: cells[number].strip() for column, number in table.columns.items()}
-        if not values["path"]:
-            raise table.wrong(line, "it has no path")
-        start, end, last = (_frame(values.get(name, ""), name, table, line) for name in ("start", "end", "last"))
-        end = last + 1 if end is None and last is not None else end
-        name, queries = values.get("name") or None, values.get("queries") or None
-        yield Row(f"line {line} of {table.name}", values["path"], name, start, end, queries)
+def _without_paths(name: str, header: list[str]) -> InputError:
+    ids = [cell for cell in header if plain(cell).endswith("id")]
+    example = max(ids, key=lambda cell: "video" in plain(cell), default="video_id")
+    return InputError(f"{name} has no column path", cure=_NO_PATH % shown(example))
 
 
-def _frame(cell: str, column: str, table: Table, line: int) -> int | None:
-    """The number in a cell; pandas writes 10.0 in columns with gaps. 1.000 is refused, since it may be a thousand."""
-    if not cell:
+def _table_with(sheet: Sheet, fields: list[str]) -> Table:
+    """The table below the first line that has the most of these columns."""
+    tables = sheet.tables({name: [plain(name)] for name in fields})
+    return max(tables, key=lambda table: (len(table.columns), len(table.header)))
+
+
+def _column(table: ListTable, names: Sequence[str]) -> str | None:
+    """The first of these columns that a table has, as it is written there."""
+    written = {plain(name): name for name in table.header} | {name: name for name in table.header}
+    return next((written[key] for name in names for key in (name, plain(name)) if key in written), None)
+
+
+def _template_columns(table: ListTable, template: str | None) -> dict[str, str]:
+    """The column for each field of a template."""
+    columns = {}
+    for field in template_fields(template or ""):
+        if (column := _column(table, [field])) is None:
+            raise InputError(f"{table.name} has no column {field!r}", cure=shown(nearest(field, table.header)))
+        columns[field] = column
+    return columns
+
+
+def _table_rows(table: ListTable, file: Path, options: ListOptions) -> Iterator[Row]:
+    path = None if options.path else _column(table, COLUMNS["path"])
+    name = None if options.name or options.path else _column(table, COLUMNS["name"])  # in WebVid, it is the caption
+    queries, in_path = _column(table, COLUMNS["queries"]), _template_columns(table, options.path)
+    fields = in_path | _template_columns(table, options.name)
+    if not (path or options.path):
+        raise _without_paths(table.name, table.header)
+
+    def cell(record: Record, column: str | None, template: str | None) -> str:
+        values = {field: record.text(written) for field, written in fields.items()}
+        return fill_template(template, values) if template else record.text(column)
+
+    def duration_of(record: Record) -> float | None:
+        from everypoint.video.ffmpeg import probe
+
+        for base in (str(file.parent), os.curdir):
+            with contextlib.suppress(InputError):
+                return probe(Path(_located(cell(record, path, options.path), base))).duration
         return None
-    if match := re.fullmatch(r"([0-9]{1,9})(?:[.,]0{0,2})?", cell):
-        return int(match[1])
-    raise table.wrong(line, f"{column} is {shown(cell)!r}", "write a frame's number, from 0 and in digits alone")
+
+    own = set(filter(None, (path, name, queries)))
+    ranges = range_columns(table, options, {*own, *in_path.values()}, duration_of)
+    own |= {column.name for column in ranges if column.unit == FRAMES and plain(column.name) in ("start", "end")}
+    others = {column: table.values(column) for column in table.header if column not in own}
+    for number, record in enumerate(table.records):
+        columns = {column: values[number] for column, values in others.items()}
+        row = Row(record.where, str(file.absolute()), None, Listing(columns=columns), record.text(queries) or None)
+        try:
+            if record.problem or not (written := cell(record, path, options.path)) or "\0" in written:
+                raise InputError(record.problem or "it has no path")
+            row = row._replace(path=written, name=cell(record, name, options.name) or None)
+            yield row._replace(listing=range_of(record, ranges)._replace(columns=columns)) if ranges else row
+        except InputError as error:
+            yield row.failed(str(error))
 
 
 def _plain_rows(sheet: Sheet) -> Iterator[Row]:
@@ -147,19 +210,21 @@ def _plain_rows(sheet: Sheet) -> Iterator[Row]:
     lines = [(number, text.strip()) for number, text in enumerate(sheet.lines(), 1)]
     lines = [(number, text) for number, text in lines if text.strip(SEPARATORS + '" ') and not text.startswith("#")]
     paths = [(number, *_path_in(text, sheet)) for number, text in lines]
-    first = next((index for index, (_, path, _) in enumerate(paths) if _is_clip(path, sheet)), 0)
+    first = next((index for index, (_, path, more) in enumerate(paths) if len(more) > 1 or _is_clip(path, sheet)), 0)
     if first:
         titles = shown(some([path for _, path, _ in paths[:first]]))
         logger.warning("%s: %s is no video, and is taken as a title", sheet.name, titles)
     if any(more for _, _, more in paths[first:]):
-        logger.warning("%s has no header such as path,name,start,end, so only its paths are read", sheet.name)
-    return (Row(f"line {number} of {sheet.name}", path) for number, path, _ in paths[first:])
+        logger.warning("%s has no header such as path,name,start,end, so no ranges are read", sheet.name)
+    for number, path, more in paths[first:]:
+        columns = {f"column_{place}": value for place, value in enumerate(more, 1)}
+        yield Row(f"line {number} of {sheet.name}", path, listing=Listing(columns=columns))
 
 
-def _path_in(line: str, sheet: Sheet) -> tuple[str, bool]:
-    """The path in a line, and whether the line has other values too."""
+def _path_in(line: str, sheet: Sheet) -> tuple[str, list[str]]:
+    """The path in a line, and its other values."""
     if not any(sign in line for sign in SEPARATORS + '" ') or _exists(line, sheet):
-        return line, False
+        return line, []
     for separator in (sign for sign in SEPARATORS + '"' if sign in line):
         try:
             cells = next(csv.reader([line], delimiter="," if separator == '"' else separator, skipinitialspace=True))
@@ -167,6 +232,11 @@ def _path_in(line: str, sheet: Sheet) -> tuple[str, bool]:
             continue
         cells = [cell.strip() for cell in cells if cell.strip()]
         if path := next((cell for cell in cells if _is_clip(cell, sheet)), None):
-            return path, len(cells) > 1
-    match = _PATH_AND_LABEL.fullmatch(line)
-    return (match[1], True) if match else (line.strip(SEPARATORS + '"'), False)
+            return path, [cell for cell in cells if cell != path]
+    if match := _PATH_AND_LABEL.fullmatch(line):
+        return match[1], line[match.end(1) :].split()
+    if match := _FOLDER_AND_NUMBERS.fullmatch(line):  # the folder's own name may end with a number
+        ends = [space.start() for space in re.finditer(r"\s+", line) if space.start() >= match.end(1)]
+        end = next((end for end in reversed(ends) if _exists(line[:end].strip('"'), sheet)), ends[0])
+        return line[:end].strip('"'), line[end:].split()
+    return line.strip(SEPARATORS + '"'), []

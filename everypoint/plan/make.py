@@ -13,7 +13,7 @@ from everypoint.config.user import Config
 from everypoint.config.variants import depth_folders, runs_of
 from everypoint.errors import ConfigError, nearest
 from everypoint.plan.plan import Plan, expanded
-from everypoint.plan.selection import is_selection, selected_videos
+from everypoint.plan.selection import is_selection, selected_videos, with_ranges
 from everypoint.plan.videos import SHOT, Videos
 from everypoint.video import badja
 from everypoint.video.discover import discover, without_priors
@@ -33,11 +33,16 @@ def make_plan(value: Mapping[str, Any], source: str, cache: str | os.PathLike[st
     """
     config = parse_config(value, source)
     runs = runs_of(config, source)
+    if config.queries.horizon or any(own.queries.get("horizon") for own in config.per_video.values()):
+        raise ConfigError(f"{source}: queries.horizon needs shards", cure="set shards.size, or pass --shard-size")
     cache = None if cache is None else Path(cache)
     if is_selection(config):
         found, config = selected_videos(config)
     else:
-        found = discover(*_sources(config), cache, Path(os.path.expanduser(config.results)))
+        found = discover(
+            *_sources(config), cache, Path(os.path.expanduser(config.results)), containers=config.containers
+        )
+        config = with_ranges(config, found)
     found = without_priors(found, depth_folders(runs))
     videos = Videos(config, {entry.name: entry for entry in found}, cache)
     if others := set(config.paint.methods or ()) - set(config.methods):

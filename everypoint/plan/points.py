@@ -8,7 +8,7 @@ import os
 from pathlib import Path
 
 from everypoint.artifacts import atomic
-from everypoint.clip.queries import grid_shape
+from everypoint.clip.queries import expected_points
 from everypoint.errors import ArtifactError
 from everypoint.plan.videos import Videos
 from everypoint.tracking.corrections import FEW
@@ -21,9 +21,11 @@ def count_points(videos: Videos, video: str) -> int:
     then, the rows of a ``.csv`` count.
     """
     size, labels = videos.size(video), videos.entry(video).queries
-    grid = math.prod(grid_shape((size.height, size.width), videos.queries_of(video).grid))
+    grid = expected_points(videos.queries_of(video), size.frames, (size.height, size.width))
     if labels is None and not videos.is_annotated(video):
         options = videos.queries_of(video)
+        if options.horizon:  # as many whole tracks as have the same number of positions
+            return math.ceil(grid * min(1, options.horizon / size.frames))
         return max(grid, min(options.max_points, grid * (2 + size.frames // 16))) if options.refill else grid
     made = videos.path(video, "queries", file="queries.npz")
     with contextlib.suppress(OSError, ArtifactError, KeyError):

@@ -143,8 +143,8 @@ def check_sources(folder: Path, known: dict[str, Source], sources: dict[str, Sou
 
 def _sources(plan: Plan) -> dict[str, Source]:
     paths = {name: entry.path for name, entry in plan.videos.entries.items()}
-    content = plan.videos.content
-    return {name: Source(os.path.abspath(path), content(path), os.path.realpath(path)) for name, path in paths.items()}
+    content = plan.videos.source_content
+    return {name: Source(os.path.abspath(path), content(name), os.path.realpath(path)) for name, path in paths.items()}
 
 
 def make_folder(folder: Path, cure: str = f"check its permissions, or {OTHER}") -> None:

@@ -17,42 +17,41 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from everypoint.config.load import parse_config
+from everypoint.config.sources import ListOptions
 from everypoint.config.user import Config, VideoOptions
 from everypoint.errors import ConfigError, InputError, shown, some
 from everypoint.plan.clip_lists import Row, is_list, read_list
+from everypoint.video.archives.reading import is_container
 from everypoint.video.beside import Beside
 from everypoint.video.cache import recall
 from everypoint.video.discover import Entry, discover
 from everypoint.video.folders import Found, Search, is_sequence, videos_of_images
+from everypoint.video.listed_clip import ListedClip
+from everypoint.video.listing import UNLISTED, Listing
 from everypoint.video.mask_folders import with_masks
 from everypoint.video.names import NAME_LENGTH, SOURCES, Source, safe_name
 from everypoint.video.paths import VIDEO_SUFFIXES
 from everypoint.video.tiff import is_stack
 
-_RANGE = re.compile(r"-f\d+-(?:\d+|end)$")  # at the end of a name
+_RANGE = re.compile(r"-(?:f\d+-(?:\d+|end)|t[\d.]+-(?:[\d.]+|end)|row\d+)$")  # at the end of a name
 
 logger = logging.getLogger(__name__)
 
 
 class Chosen(NamedTuple):
-    """A clip, with the frames that its row names. ``end`` is the frame after the last."""
+    """A clip, whose entry has the range that its row or its container names."""
 
     entry: Entry
-    start: int | None = None
-    end: int | None = None
 
     def options(self, config: Config) -> VideoOptions | None:
-        """Its own options: those of ``per_video``, with the range of its row; None if it has none."""
-        own = config.per_video.get(self.entry.name)
-        if self.start is None and self.end is None:
+        """Its own options: those of ``per_video``, with its range; None if it has none."""
+        own, listing = config.per_video.get(self.entry.name), self.entry.listing
+        if not listing.is_range:
             return own
         own = own or VideoOptions.model_validate({})
         used = {name: own.frames.get(name, getattr(config.frames, name)) for name in ("start", "stride", "max_frames")}
-        frames: dict[str, Any] = {"start": used["start"] if self.start is None else self.start}
-        if self.end is not None:
-            count = max(1, len(range(frames["start"], self.end, used["stride"])))
-            frames["max_frames"] = min(count, used["max_frames"] or count)
-        return own.model_copy(update={"frames": own.frames | frames})
+        return own.model_copy(update={"frames": own.frames | listing.frame_options(**used)})
 
 
 class _Candidate(NamedTuple):
@@ -74,12 +73,35 @@ def selected_videos(config: Config) -> tuple[list[Entry], Config]:
     results = Path(os.path.expanduser(config.results))
     known = recall(results / SOURCES, dict[str, tuple[str, str, str]]) or {}
     clips = select(config, {name: path for name, (path, _, _) in known.items()})
-    ranges = {clip.entry.name: own for clip in clips if (own := clip.options(config))}
-    return [clip.entry for clip in clips], config.model_copy(update={"per_video": config.per_video | ranges})
+    entries = [clip.entry for clip in clips]
+    return entries, with_ranges(config, entries)
+
+
+def with_ranges(config: Config, entries: Sequence[Entry]) -> Config:
+    """The configuration with the ranges of these clips under ``per_video``."""
+    ranges = {entry.name: Chosen(entry).options(config) for entry in entries if entry.listing.is_range}
+    return config.model_copy(update={"per_video": config.per_video | ranges}) if ranges else config
+
+
+def list_clips(videos: str | os.PathLike[str], **options: Any) -> list[ListedClip]:
+    """The clips that a run would track in a container, a list or a folder; see docs/clips.md.
+
+    Args:
+        videos: a LeRobot folder, an HDF5 or tar file, a list of clips, or a folder of videos or containers.
+        options: those of the sections ``containers`` and ``lists`` in docs/config.md, such as ``cameras``.
+
+    >>> [everypoint.track(clip, grid=4, preset="draft").xy.shape for clip in everypoint.list_clips("clip.mp4")]
+    [(8, 12, 2)]
+    """
+    lists = {name: options.pop(name) for name in ListOptions.model_fields if name in options}
+    config = parse_config({"videos": os.fspath(videos), "lists": lists, "containers": options}, "list_clips")
+    return [ListedClip(clip.entry) for clip in select(config, {}, missing_ok=True)]
 
 
 def select(config: Config, known: Mapping[str, str], *, missing_ok: bool = False) -> list[Chosen]:
-    """The clips that ``videos`` names, in its order; raises :class:`InputError` for a wrong row.
+    """The clips that ``videos`` names, in its order.
+
+    A wrong row gives a clip that fails when it is decoded. Raises :class:`InputError` if all rows are wrong.
 
     Args:
         config: of the run.
@@ -87,9 +109,9 @@ def select(config: Config, known: Mapping[str, str], *, missing_ok: bool = False
         missing_ok: accept rows whose file is missing, unless all are.
     """
     rows = _checked(list(_rows(config)), missing_ok)
-    results = Path(os.path.expanduser(config.results))
     paths = [os.path.abspath(row.path) for row in rows]
-    stem_of = _stems(paths)
+    stem_of = _stems([path for path in paths if not is_list(path)] or paths)  # a row without a path names its list
+    search = functools.cache(functools.partial(_search, config))
     beside = functools.cache(Beside)  # a folder is listed once, however many rows it has
     # Each source carries the number of its row as its key, so that it can be found again among those with masks.
     singles = [
@@ -102,12 +124,17 @@ def select(config: Config, known: Mapping[str, str], *, missing_ok: bool = False
     candidates = []
     for number, row in enumerate(rows):
         if source := source_by_row.get(number):
-            entry = Entry(source.stem, source.kind, source.path, "", **source.sidecars)
+            entry = Entry(source.stem, source.kind, source.path, "", listing=UNLISTED, **source.sidecars)
             candidates.append(_Candidate(row, entry))
         elif number not in single_rows:
             prefix = f"{stem_of(paths[number])}-" if len(rows) > 1 else ""
-            candidates += _found_in(row, prefix, results)
-    return _named(candidates, known)
+            candidates += _found_in(row, prefix, search, known)
+    clips = _named(candidates, known)
+    if problems := [clip.entry.listing.problem for clip in clips if clip.entry.listing.problem]:
+        if len(problems) == len(clips):
+            raise InputError(problems[0])
+        logger.warning("%d of %d clips will fail. The first: %s", len(problems), len(clips), problems[0])
+    return clips
 
 
 def source_text(path: Path) -> str:
@@ -122,19 +149,16 @@ def _rows(config: Config) -> Iterator[Row]:
         where = f"item {number} of videos"
         if not isinstance(item, str):
             queries = item.queries and os.path.expanduser(item.queries)
-            yield Row(where, os.path.expanduser(item.path), item.name, item.start, item.end, queries)
+            yield Row(where, os.path.expanduser(item.path), item.name, Listing(item.start, item.end), queries)
         elif is_list(path := os.path.expanduser(item)):
-            yield from read_list(Path(path))
+            yield from read_list(Path(path), config.lists)
         else:
             yield Row(where, path)
 
 
 def _checked(rows: list[Row], missing_ok: bool) -> list[Row]:
-    """The rows, unless one has an empty range or files are missing."""
-    for row in rows:
-        if row.end is not None and row.end < (row.start or 0) + 2:
-            why = f"frames {row.start or 0} up to {row.end} are fewer than two"
-            raise InputError(f"{row.where} is wrong", why, "end is the number of the frame after the last one")
+    """The rows, of which those with an empty range fail; raises :class:`InputError` for missing files."""
+    rows = [row.failed(why) if (why := _why_empty(row.listing)) else row for row in rows]
     missing = [(row, path) for row in rows for path in (row.path, row.queries) if path and not os.path.exists(path)]
     if missing:
         row, path = missing[0]
@@ -144,6 +168,15 @@ def _checked(rows: list[Row], missing_ok: bool) -> list[Row]:
             raise InputError(what, cure="check the paths; those of a list start at its folder or the working directory")
         logger.warning("%s; such clips count as failed.", what)
     return rows
+
+
+def _why_empty(listing: Listing) -> str:
+    start, end, start_time, end_time = listing.start or 0, listing.end, listing.start_time or 0, listing.end_time
+    if end is not None and end < start + 2:
+        return f"frames {start} up to {end} are fewer than two; end is the number of the frame after the last one"
+    if not listing.has_frames and end_time is not None and not start_time < end_time <= 1e9:
+        return f"it starts at {start_time:g} s and ends at {end_time:g} s"
+    return ""
 
 
 def _stems(paths: Sequence[str]) -> Callable[[str], str]:
@@ -156,7 +189,9 @@ def _stems(paths: Sequence[str]) -> Callable[[str], str]:
     def stem(path: str) -> str:
         bare, suffix = os.path.splitext(path)
         path = bare if suffix.lower() in VIDEO_SUFFIXES or os.path.isfile(path) else path
-        return path[len(root) :].strip(os.sep).replace(os.sep, "-")
+        return (
+            (path[len(root) :] if path.startswith(root) else os.path.basename(path)).strip(os.sep).replace(os.sep, "-")
+        )
 
     return stem
 
@@ -164,9 +199,13 @@ def _stems(paths: Sequence[str]) -> Callable[[str], str]:
 def _single_clip(row: Row, beside: Callable[[Path], Beside]) -> Source | None:
     """The video file or plain folder of images that a row names, without a search of the folder around it."""
     path = Path(row.path)
+    if row.listing.problem:
+        return Source("", path.name, "video", path)
     if not os.path.isdir(path):
         if path.suffix.lower() in VIDEO_SUFFIXES or not os.path.exists(path) or is_stack(path):
             return Source("", path.name, "video", path, sidecars=beside(path.parent).of(path.stem, path.name))
+        return None
+    if is_container(path):
         return None
     search = Search(path)
     try:
@@ -185,15 +224,43 @@ def _single_clip(row: Row, beside: Callable[[Path], Beside]) -> Source | None:
     return Source("", path.name, "images", frames, sidecars=beside(named.parent).of(named.name, named.name) | own)
 
 
-def _found_in(row: Row, prefix: str, results: Path) -> list[_Candidate]:
-    """The clips of a row that needs a search, such as a folder of videos."""
-    entries = discover(Path(row.path), None, None, results, hints=False)
+def _search(config: Config, path: str) -> list[Entry]:
+    results = Path(os.path.expanduser(config.results))
+    return discover(Path(path), None, None, results, hints=False, containers=config.containers)
+
+
+def _found_in(
+    row: Row, prefix: str, search: Callable[[str], list[Entry]], known: Mapping[str, str]
+) -> list[_Candidate]:
+    """The clips of a row that needs a search, such as a folder of videos or a container."""
+    try:
+        entries = _matching(search(row.path), row)
+    except InputError as error:
+        is_read_error = isinstance(error.__cause__, OSError) and error.__cause__.errno
+        if not prefix or row.where.startswith("item") or is_read_error:  # only the rows of a list fail alone
+            raise
+        return [_Candidate(row.failed(str(error)), Entry(prefix[:-1], "video", Path(row.path)))]
+
+    def with_prefix(entry: Entry) -> Entry:
+        has_name = entry.is_member and (
+            entry.path == Path(row.path) or known.get(entry.name) == source_text(entry.path)
+        )
+        return entry if has_name else dataclasses.replace(entry, name=prefix + entry.name)
+
+    return [_Candidate(row, with_prefix(entry) if prefix else entry) for entry in entries]
+
+
+def _matching(entries: list[Entry], row: Row) -> list[Entry]:
+    """The clips of a folder or container, or those of them that the columns ``episode`` and ``camera`` name."""
+    for column in ("episode", "camera"):
+        if (wanted := row.listing.columns.get(column)) is not None and column in entries[0].listing.columns:
+            entries = [entry for entry in entries if entry.listing.columns.get(column) == wanted]
+            if not entries:
+                raise InputError(f"{shown(row.path)} has no {column} {shown(wanted)}")
     if len(entries) > 1 and (row.name or row.queries):
-        why = f"{shown(row.path)} contains {len(entries)} videos"
-        raise InputError(f"{row.where} is wrong", why, "a name or queries need a row of one video")
-    if prefix:
-        entries = [dataclasses.replace(entry, name=prefix + entry.name) for entry in entries]
-    return [_Candidate(row, entry) for entry in entries]
+        what = f"{shown(row.path)} contains {len(entries)} videos"
+        raise InputError(what, cure="a name or queries need a row of one video")
+    return entries
 
 
 def _named(candidates: Sequence[_Candidate], known: Mapping[str, str]) -> list[Chosen]:
@@ -201,14 +268,18 @@ def _named(candidates: Sequence[_Candidate], known: Mapping[str, str]) -> list[C
     clips = _without_repeats(candidates)
     names: dict[int, str] = {}
     taken: dict[str, Row] = {}
-    for number, (_, (row, _)) in enumerate(clips):
+    for number, (source, (row, entry)) in enumerate(clips):
         if row.name:
             names[number] = safe_name(row.name)
             if (other := taken.setdefault(names[number].casefold(), row)) is not row:
-                raise InputError(f"{other.where} and {row.where} have the same name", cure="rename one of them")
+                repeated = row.failed(f"{other.where} has the same name; rename one of them")
+                clips[number] = source, _Candidate(repeated, entry)
+                del names[number]
     earlier = {(source, _range_in(name)): name for name, source in known.items() if name.casefold() not in taken}
     for number, (source, (row, entry)) in enumerate(clips):
         name = earlier.get((source, _range_of(row) or _range_in(entry.name)))  # a file's name may look like a range
+        if entry.is_member:  # its file has other clips too
+            name = own if known.get(own := _path_name(clips[number][1])) == source else None
         if name and not row.name and taken.setdefault(name.casefold(), row) is row:
             names[number] = name
     wanted = {number: _path_name(clip) for number, (_, clip) in enumerate(clips) if number not in names}
@@ -222,23 +293,33 @@ def _named(candidates: Sequence[_Candidate], known: Mapping[str, str]) -> list[C
 
 def _without_repeats(candidates: Sequence[_Candidate]) -> list[tuple[str, _Candidate]]:
     """Each clip once, with its source."""
-    first: dict[tuple[str, str | None, str], _Candidate] = {}
+    first: dict[tuple[Any, ...], _Candidate] = {}
     repeats = []
     for clip in candidates:
-        other = first.setdefault((source_text(clip.entry.path), clip.row.name, _range_of(clip.row)), clip)
-        if other.row.queries != clip.row.queries:
-            what = f"{other.row.where} and {clip.row.where} have the same clip with other queries"
-            raise InputError(what, cure="give them different names")
-        if other is not clip:
+        row, entry = clip
+        key = source_text(entry.path), entry.is_member and entry.name, row.name, _range_of(row)
+        other = first.setdefault(key, clip)
+        if other.row.queries != row.queries:
+            why = f"{other.row.where} has the same clip with other queries; give them different names"
+            first[*key, row.where] = _Candidate(row.failed(why), entry)
+        elif other is not clip:
             repeats.append(clip.row.where)
     if repeats:
         logger.warning("Clips that are listed twice are tracked once: %s.", some(list(dict.fromkeys(repeats)), 3))
-    return [(source, clip) for (source, _, _), clip in first.items()]
+    return [(source, clip) for (source, *_), clip in first.items()]
 
 
 def _range_of(row: Row) -> str:
     """The end of a clip's name that tells its frames, such as ``-f10-50``; empty for a whole video."""
-    return "" if row.start is None and row.end is None else f"-f{row.start or 0}-{row.end or 'end'}"
+    listing = row.listing
+    if listing.problem:
+        return f"-row{row.where.split()[1]}"
+    if listing.has_frames:
+        return f"-f{listing.start or 0}-{listing.end or 'end'}"
+    if listing.has_times:
+        start, end = (f"{round(time or 0, 3):.12g}" for time in (listing.start_time, listing.end_time))
+        return f"-t{start}-{end if listing.end_time else 'end'}"
+    return ""
 
 
 def _range_in(name: str) -> str:
@@ -252,6 +333,26 @@ def _path_name(clip: _Candidate, digits: str = "") -> str:
 
 def _chosen(clip: _Candidate, name: str) -> Chosen:
     row, entry = clip
-    if name != entry.name or row.queries:
-        entry = dataclasses.replace(entry, name=name, queries=Path(row.queries) if row.queries else entry.queries)
-    return Chosen(entry, row.start, row.end)
+    listing = _merged(row.listing, entry.listing)
+    if row.name and (row.name != name or "given_name" in listing.columns):
+        listing = listing._replace(columns={**listing.columns, "given_name": row.name})
+    if name != entry.name or row.queries or listing != entry.listing:
+        queries = Path(row.queries) if row.queries else entry.queries
+        entry = dataclasses.replace(entry, name=name, queries=queries, listing=listing)
+    return Chosen(entry)
+
+
+def _merged(row: Listing, member: Listing) -> Listing:
+    """The listing of a container's member that a row names. The row's range counts from the start of the episode."""
+    if member == UNLISTED:
+        return row
+    columns, first = {**row.columns, **member.columns}, member.episode_start
+    if member.problem or not (row.is_range or row.problem):
+        return member._replace(columns=columns)
+    if first is None or member.end is None or row.problem:
+        return row._replace(columns=columns)
+    start, end = first + (row.start or 0), first + row.end if row.end else member.end
+    if not row.has_frames or not start < end <= member.end:
+        problem = f"its range must be in frames, and within the {member.end - first} frames of its episode"
+        return member._replace(problem=problem, columns=columns)
+    return Listing(start, end, episode_start=first, columns=columns)

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import os
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from everypoint.artifacts import atomic
 from everypoint.artifacts.result import Result
@@ -18,13 +19,16 @@ from everypoint.config.measure import MeasureOptions
 from everypoint.config.sections import FramesOptions, QueryOptions
 from everypoint.config.user import Config, VideoOptions
 from everypoint.errors import ArtifactError, InputError, nearest
-from everypoint.video.cache import stamp_of
+from everypoint.video.cache import recall, stamp_of
 from everypoint.video.content import content_of
 from everypoint.video.discover import Entry
-from everypoint.video.names import SHOT
+from everypoint.video.names import SHOT, SOURCES
 from everypoint.video.paths import reordered, source_name
 from everypoint.video.sizes import is_streamed, source_sizes, working
 from everypoint.video.tiff import interleaves_ome
+
+if TYPE_CHECKING:
+    from everypoint.video.identity import Part
 
 NO_OPTIONS = VideoOptions()
 UNKNOWN = Size(100, 480, 854)  # of a video whose header tells nothing; its jobs report what is wrong with it
@@ -124,6 +128,30 @@ class Videos:
             self._contents[paths] = content_of(paths, self.cache)
         return self._contents[paths]
 
+    def source_content(self, name: str) -> str:
+        """A digest of a video's source. That of a range or of a container's member ignores the rest of its file.
+
+        Earlier releases recorded the digest of the whole file for a range. It stays in use until the file changes.
+        """
+        entry = self.entry(name)
+        if not entry.is_part:
+            return self.content(entry.path)
+        recorded = self._recorded.get(entry.name)
+        if recorded and not entry.listing.problem and recorded[1] == self.content(entry.path):
+            return recorded[1]
+        return self._parts[entry.name].content
+
+    @functools.cached_property
+    def _recorded(self) -> dict[str, list[Any]]:
+        return recall(Path(self.results, SOURCES), dict[str, list[Any]]) or {}
+
+    @functools.cached_property
+    def _parts(self) -> dict[str, Part]:
+        from everypoint.video.identity import describe_parts
+
+        parts = [(entry, self.frames_of(name)) for name, entry in self.entries.items() if entry.is_part]
+        return describe_parts(parts, self.cache)
+
     def identity(self, name: str) -> list[str]:
         """The name of a video's source and a digest of its content.
 
@@ -132,7 +160,7 @@ class Videos:
         if name not in self._identities:  # each rule asks, and the answer lists a folder or opens a file
             entry = self.entry(name)
             series = entry.kind == "images" and entry.path.is_file()
-            content = self.content(entry.path.parent if series else entry.path)
+            content = self.content(entry.path.parent) if series else self.source_content(name)
             found = [source_name(entry.kind, entry.path, entry.key), content]
             misread = reordered(entry.path) if entry.kind == "images" else interleaves_ome(entry.path)
             self._identities[name] = [*found, "in order of time"] if misread else found
@@ -142,7 +170,9 @@ class Videos:
 
     @functools.cached_property
     def _sizes(self) -> dict[str, Size | None]:
-        return source_sizes(self.entries.values(), self.cache)
+        contained = {name for name, entry in self.entries.items() if entry.is_member and entry.key}
+        sizes = source_sizes((entry for name, entry in self.entries.items() if name not in contained), self.cache)
+        return sizes | {name: self._parts[name].size for name in contained}
 
     def source_size(self, name: str) -> Size:
         """The size of a video's source as stored."""
@@ -152,7 +182,8 @@ class Videos:
     def streamed(self) -> frozenset[str]:
         """The videos that are so long that they are read in windows."""
         most = self.config.jobs.frames_mb
-        return frozenset(name for name, entry in self.entries.items() if is_streamed(entry, self.size(name), most))
+        files = (entry for entry in self.entries.values() if not entry.key)  # the viewer opens no container
+        return frozenset(entry.name for entry in files if is_streamed(entry, self.size(entry.name), most))
 
     def is_streamed(self, name: str) -> bool:
         """Whether a video is among them, or a shot is part of one."""
@@ -166,7 +197,18 @@ class Videos:
 
     @functools.cached_property
     def _working_sizes(self) -> dict[str, Size]:
-        return {video: working(self.source_size(video), self.frames_of(video)) for video in self.entries}
+        return {video: working(self.source_size(video), self._in_frames(video)) for video in self.entries}
+
+    def _in_frames(self, video: str) -> FramesOptions:
+        """The frame options of a video, with its times converted at the rate in its header."""
+        options, entry = self.frames_of(video), self.entries[video]
+        if options.start_time is not None or options.end_time is not None:
+            from everypoint.video.ranges import cached_stream, in_frames
+
+            with contextlib.suppress(InputError):  # its job reports that
+                fps = cached_stream(entry.path, entry.key).fps if entry.kind in ("video", "tar") else None
+                return in_frames(entry, options, fps)
+        return options
 
     def size(self, name: str) -> Size:
         """The size of the used frames of a video or shot. It comes from the header, so it may err by some frames."""

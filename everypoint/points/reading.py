@@ -113,7 +113,7 @@ def _last_frame(entry: Entry, meta: VideoMeta) -> int | None:
     """The last frame number of the source. For a video file of which more may follow, 5 % are added."""
     if is_stills(entry):
         return len(open_stills(entry, FramesOptions())) - 1
-    expected, used = probe(entry.path).expected_frames, meta.start + meta.stride * (meta.frames - 1)
+    expected, used = probe(entry.path, entry.key).expected_frames, meta.start + meta.stride * (meta.frames - 1)
     if expected is None:
         return None
     if expected <= used + meta.stride:  # there is no further frame that could be in use

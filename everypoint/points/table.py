@@ -13,7 +13,7 @@ import io
 import itertools
 import re
 import unicodedata
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -56,10 +56,11 @@ class Table:
     _below: int = 0  # where the rows start in the text
     _only: tuple[int, str] | None = None
 
-    def rows(self) -> Iterator[tuple[int, list[str]]]:
+    def rows(self, on_wrong: Callable[[int, str], None] | None = None) -> Iterator[tuple[int, list[str]]]:
         """Line number and cells of each row that is not blank, as many cells as the header has.
 
         Raises :class:`InputError` for a row with fewer or more cells: its values would move to other columns.
+        With ``on_wrong``, that function gets the line and the reason instead, and the row is skipped.
         """
         width, last, before = len(self.header), 0, 0
         reader = csv.reader(self._lines(), delimiter=self.separator, skipinitialspace=True)
@@ -69,8 +70,11 @@ class Table:
                 if not any(cells) or not any(map(str.strip, cells)):
                     continue
                 if len(cells) < width or any(map(str.strip, cells[width:])):
-                    raise self.wrong(self._first + last, *_other_width(cells, width, self.separator))
-                if self._only is None or cells[self._only[0]].strip() in ("", self._only[1]):
+                    reason = _other_width(cells, width, self.separator)
+                    if on_wrong is None or last - before > 1:  # an open quotation mark has swallowed other rows
+                        raise self.wrong(self._first + last, *reason)
+                    on_wrong(self._first + last, "; ".join(filter(None, reason)))
+                elif self._only is None or cells[self._only[0]].strip() in ("", self._only[1]):
                     yield self._first + last, cells[:width]
         except csv.Error as error:
             why = f"{error}; is a quotation mark not closed?"

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import logging
 import time
 from pathlib import Path
+from typing import cast
 
 from everypoint.artifacts import atomic
-from everypoint.dataset.clip_tables import Row
+from everypoint.dataset.clip_tables import Row, listed_columns
 from everypoint.dataset.layout import DONE, UNFINISHED, Layout
 from everypoint.errors import ResourceError, some
 from everypoint.host import progress
@@ -41,13 +43,13 @@ def track_shard(order: Order, store: ShardStore, supervisor: Supervisor) -> None
     """
     names = [task.entry.name for task in order.tasks]
     unfinished = {name: row["finished"] for name, row in store.rows.items() if row["status"] == UNFINISHED}
-    for task in order.tasks:
-        if task.entry.name not in unfinished:
-            _update(order, task, store, supervisor)
+    outdated = (task for task in order.tasks if task.entry.name not in unfinished and not _keep(order, task, store))
+    for task, upcoming in itertools.pairwise(itertools.chain(outdated, [None])):
+        _track(cast(Task, task), upcoming, store, supervisor)
     store.publish(names)
     if retries := [task for task in order.tasks if task.entry.name in unfinished]:
         for task in sorted(retries, key=lambda task: unfinished[task.entry.name]):
-            _update(order, task, store, supervisor)
+            _track(task, None, store, supervisor)
         store.publish(names)
     if remaining := [name for name in names if store.rows[name]["status"] == UNFINISHED]:
         # Report a memory failure first, because the driver then retries the job with more memory.
@@ -55,20 +57,23 @@ def track_shard(order: Order, store: ShardStore, supervisor: Supervisor) -> None
         raise ResourceError(f"{some(remaining, 2)} could not be finished", store.rows[remaining[0]]["cause"])
 
 
-def _update(order: Order, task: Task, store: ShardStore, supervisor: Supervisor) -> None:
-    """Track a clip, unless its row is valid."""
-    name, old = task.entry.name, store.rows.get(task.entry.name)
-    kept = old if old and order.policy.keeps(old, task) else None
-    if kept and kept["stamp"] == task.stamp:
-        return
-    row = _identity(task)
-    if kept and kept["content"] in task.contents():
-        store.rows[name] = kept | row | {"content": kept["content"]}
-        return
-    started = time.time()
+def _keep(order: Order, task: Task, store: ShardStore) -> bool:
+    """Whether a clip's row is valid. If so, it gets the present stamp and the columns of its list."""
+    old = store.rows.get(task.entry.name)
+    if not old or not order.policy.keeps(old, task):
+        return False
+    if old["stamp"] != task.stamp and old["content"] not in task.contents():
+        return False
+    store.rows[task.entry.name] = old | _identity(task)
+    return True
+
+
+def _track(task: Task, upcoming: Task | None, store: ShardStore, supervisor: Supervisor) -> None:
+    """Track a clip and journal its result. The ``upcoming`` one is decoded meanwhile."""
+    name, row, started = task.entry.name, _identity(task) | {"content": next(task.contents())}, time.time()
     row |= {"version": task.options.version, "finished": started}
     store.add(row | {"status": UNFINISHED, "cause": INTERRUPTED})  # the next record replaces it
-    outcome, tracks = supervisor.track(task)
+    outcome, tracks = supervisor.track(task, upcoming)
     row = row | {"seconds": time.time() - started} | outcome | {"finished": time.time()}
     store.add(row, tracks)
     progress.saved.set()  # from now on, the job may go back into the queue at its time limit
@@ -78,6 +83,5 @@ def _update(order: Order, task: Task, store: ShardStore, supervisor: Supervisor)
 def _identity(task: Task) -> Row:
     """The columns that tell which files and options a row belongs to."""
     path = task.entry.path
-    content = next(task.contents())
     about = {"name": task.entry.name, "source": source_text(path), "source_bytes": source_bytes(path)}
-    return about | {"stamp": task.stamp, "content": content, "options": task.options.digest}
+    return about | {"stamp": task.stamp, "options": task.options.digest} | listed_columns(task.entry)

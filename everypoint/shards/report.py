@@ -22,13 +22,14 @@ from markupsafe import Markup
 
 from everypoint import __version__
 from everypoint.artifacts import atomic
+from everypoint.artifacts.horizons import for_display
 from everypoint.artifacts.stored_tracks import csv_cell
 from everypoint.config.sections import OverlayOptions
 from everypoint.dataset import sources
-from everypoint.dataset.clip_tables import Row, read_tables
+from everypoint.dataset.clip_tables import Row, read_tables, unify_tables
 from everypoint.dataset.layout import DONE, FAILED, UNFINISHED, Layout
 from everypoint.dataset.summary import by_cause
-from everypoint.dataset.track_files import read_tracks
+from everypoint.dataset.track_files import read_tracks, unify_tracks
 from everypoint.errors import EverypointError
 from everypoint.host.progress import duration
 from everypoint.plan.estimate import amount
@@ -52,6 +53,9 @@ logger = logging.getLogger(__name__)
 
 def run(*, results: str, report: Mapping[str, Any], output: str) -> None:
     """Write the report, and then the marker ``output``."""
+    for preset in report["totals"]:
+        unify_tables(Layout(Path(results), preset))
+        unify_tracks(Layout(Path(results), preset))
     write_report(Path(results), dict(report))
     atomic.write_text(output, "")
 
@@ -137,10 +141,10 @@ def _overlays(layout: Layout, done: pa.Table, options: Mapping[str, Any]) -> dic
 def _overlay(layout: Layout, row: Row, drawing: OverlayOptions) -> Row:
     """A row with the ``video`` of its first frames in base64, or with the ``error`` that prevents it."""
     try:
-        tracks = read_tracks(layout.tracks(row["shard"], row["part"]), row)
+        tracks = for_display(read_tracks(layout.tracks(row["shard"], row["part"]), row))
         arrays = {name: getattr(tracks, name)[:OVERLAY_FRAMES] for name in ("xy", "visible", "confidence")}
         tracks = replace(tracks, **arrays)
-        frames, _ = read_frames(sources.entry_of(row["name"], row["source"]), sources.frames_options(tracks))
+        frames, _ = read_frames(sources.entry_of_row(row), sources.frames_options(tracks))
         fps = (tracks.meta.get("playback_fps") or 0) / row["stride"] or tracks.fps
         with tempfile.TemporaryDirectory(prefix="everypoint-") as folder:
             write_mp4(path := Path(folder, "clip.mp4"), overlay_frames(frames, tracks, drawing), fps, crf=OVERLAY_CRF)

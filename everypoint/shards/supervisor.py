@@ -1,7 +1,8 @@
 """Runs the worker process of a job, and starts a new one when a clip has crashed it.
 
-Both exchange lines of JSON. The worker gets its settings and then one task at a time. It answers with ``log`` records,
-with ``opened`` once a clip's files are read, and with the clip's ``row``, or with an ``error`` that ends the job.
+Both exchange lines of JSON. The worker gets its settings and then one task at a time, each with the upcoming one, which
+it decodes meanwhile. It answers with ``log`` records, with ``opened`` once a clip's files are read, and with the clip's
+``row``, or with an ``error`` that ends the job.
 """
 
 from __future__ import annotations
@@ -40,20 +41,25 @@ class Supervisor:
         self._process: Any = None
         self._scratch = Path()
 
-    def track(self, task: Task) -> tuple[Row, bytes]:
+    def track(self, task: Task, upcoming: Task | None = None) -> tuple[Row, bytes]:
         """The columns that tracking a clip gives, and the bytes of its ``tracks.npz`` if it is done.
+
+        The ``upcoming`` clip is decoded meanwhile. A crash or a lack of memory may be its fault, so ``task`` then gets
+        a second try without it.
 
         Raises :class:`everypoint.errors.EverypointError` for what would fail every clip, such as missing weights.
         """
         if self._process is None:
             self._start()
-        self._send(encoded(task))
+        self._send([encoded(task), upcoming and encoded(upcoming)])
         is_opened = False
         while (message := self._receive()) and "row" not in message:
             is_opened = True
         row = message["row"] if message else self._crash(task, is_opened)
         if row["status"] == UNFINISHED:  # its memory or its GPU may be in any state
             self.close()
+            if upcoming and is_opened:
+                return self.track(task)
         return row, (self._scratch / "tracks.npz").read_bytes() if row["status"] == DONE else b""
 
     def _crash(self, task: Task, is_opened: bool) -> Row:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 import shutil
 from collections.abc import Mapping
@@ -10,16 +9,15 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
-import numpy as np
-
 from everypoint.artifacts import atomic
 from everypoint.artifacts.read_errors import retried
-from everypoint.artifacts.stored_tracks import Tracks, load_tracks
+from everypoint.artifacts.stored_tracks import load_tracks
 from everypoint.clip.footage import Footage
 from everypoint.clip.opening import open_footage
 from everypoint.config.load import parse_config
 from everypoint.config.trackers import ModelPreset
 from everypoint.config.variants import runs_of
+from everypoint.dataset.clip_tables import columns_of
 from everypoint.errors import InputError, shown
 from everypoint.jobs import devices
 from everypoint.jobs.device import prepare
@@ -86,20 +84,3 @@ class ClipRunner:
             columns |= step.stage.columns(step, paths[step.stage.name]) if step.stage.columns else {}
         atomic.save_npz(self._output, compressed=False, **atomic.load_npz(paths["tracks"]))
         return columns
-
-
-def columns_of(tracks: Tracks) -> dict[str, Any]:
-    """The columns of the table that describe these tracks."""
-    (frames, points), (height, width), seen = tracks.visible.shape, tracks.frame_size, tracks.seen
-    return {
-        "start": tracks.meta["start"],
-        "stride": tracks.meta["stride"],
-        "frames": frames,
-        "points": points,
-        "height": height,
-        "width": width,
-        "fps": tracks.fps,
-        "visible": float(seen.mean()),
-        "confidence": float(tracks.confidence[seen].mean(dtype=np.float64)) if seen.any() else None,
-        "meta": json.dumps(tracks.meta, sort_keys=True),
-    }

@@ -16,6 +16,7 @@ import signal
 import sys
 import threading
 import time
+from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -24,9 +25,11 @@ from everypoint.dataset.layout import DONE, FAILED, UNFINISHED
 from everypoint.errors import EverypointError, InputError, ResourceError, TrainingError, shown
 from everypoint.jobs import memory
 from everypoint.networks.reuse import keeping_networks
-from everypoint.plan.shards.orders import decoded
+from everypoint.plan.shards.orders import decoded, encoded
 from everypoint.plan.shards.tasks import Task
 from everypoint.shards.tracking import ClipRunner
+
+TaskPair = tuple[Task, Task | None]  # with the upcoming one
 
 logger = logging.getLogger("everypoint.shards.worker")
 
@@ -50,15 +53,43 @@ class Channel(logging.Handler):
         self.send(log=self.format(record), level=record.levelno)
 
 
-def outcome(runner: ClipRunner, task: Task, channel: Channel) -> dict[str, Any]:
+class Prefetcher:
+    """Decodes the upcoming clip in a thread, while the present one is tracked."""
+
+    def __init__(self, runner: ClipRunner) -> None:
+        self._runner, self._thread = runner, ThreadPoolExecutor(1)
+        self._pending: tuple[Task, Future[tuple[Any, list[str]]]] | None = None
+
+    def start(self, task: Task | None) -> None:
+        """Begin to decode a clip."""
+        self._pending = (task, self._thread.submit(self._open, task)) if task else None
+
+    def take(self, task: Task) -> tuple[Any, list[str]]:
+        """A decoded clip and the warnings about it. If it was not prefetched, or that has failed, it is decoded now."""
+        pending, self._pending = self._pending, None
+        if pending and pending[1].exception() is None and encoded(pending[0]) == encoded(task):
+            return pending[1].result()
+        return self._open(task)
+
+    def _open(self, task: Task) -> tuple[Any, list[str]]:
+        with notes.warnings() as warnings:
+            opened = self._runner.open(task)
+        return opened, warnings
+
+
+def outcome(
+    runner: ClipRunner, prefetcher: Prefetcher, task: Task, upcoming: Task | None, channel: Channel
+) -> dict[str, Any]:
     """The columns of one clip. Errors that are not about this clip pass through."""
     started, is_opened = time.monotonic(), False
     with notes.warnings() as warnings:
         try:
-            opened = runner.open(task)
+            opened, decoder_warnings = prefetcher.take(task)
+            warnings += decoder_warnings
             is_opened = True
             channel.send(opened=True)
-            row = runner.track(opened) | {"status": DONE}
+            prefetcher.start(upcoming)
+            row = {"status": DONE} | runner.track(opened)
         except (InputError, TrainingError) as error:
             row = {"status": FAILED, "cause": shown(error)}
         except ResourceError as error:
@@ -70,27 +101,29 @@ def outcome(runner: ClipRunner, task: Task, channel: Channel) -> dict[str, Any]:
             shortage = memory.shortage(error, "tracks")
             cause = shortage or f"a bug in everypoint ({type(error).__name__}: {str(error)[:300]})"
             row = {"status": UNFINISHED if shortage or is_opened else FAILED, "cause": shown(cause)}
-    noticed = "\n".join(map(shown, warnings)) if row["status"] == DONE else ""
+    noticed = "\n".join(map(shown, dict.fromkeys(warnings))) if row["status"] == DONE else ""
     return row | {"seconds": time.monotonic() - started, "warnings": noticed or None}
 
 
-def _read_tasks(tasks: queue.SimpleQueue[Task], scratch: Path) -> None:
+def _read_tasks(tasks: queue.SimpleQueue[TaskPair], scratch: Path) -> None:
     """Pass on the tasks. The input ends when the supervisor is killed, and then so does this process."""
     for line in sys.stdin.buffer:
-        tasks.put(decoded(json.loads(line)))
+        task, upcoming = json.loads(line)
+        tasks.put((decoded(task), upcoming and decoded(upcoming)))
     shutil.rmtree(scratch, ignore_errors=True)
     os._exit(1)
 
 
 def serve(channel: Channel, settings: dict[str, Any]) -> None:
     """Track every task that arrives."""
-    scratch, tasks = Path(settings.pop("scratch")), queue.SimpleQueue[Task]()
+    scratch, tasks = Path(settings.pop("scratch")), queue.SimpleQueue[TaskPair]()
     threading.Thread(target=_read_tasks, args=(tasks, scratch), daemon=True).start()
     runner = ClipRunner(scratch=scratch, **settings)
+    prefetcher = Prefetcher(runner)
     channel.send(ready=True)
     is_first = True
     while True:
-        channel.send(row=outcome(runner, tasks.get(), channel))
+        channel.send(row=outcome(runner, prefetcher, *tasks.get(), channel))
         gc.collect()  # trackers have reference cycles, which hold a clip's frames and flows
         if is_first:
             gc.freeze()  # later collections skip the libraries and networks

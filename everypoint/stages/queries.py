@@ -14,8 +14,9 @@ from everypoint.artifacts.external.containers import load_arrays
 from everypoint.artifacts.notes import noted
 from everypoint.artifacts.points import NO_CORRECTIONS, Corrections, Role, save_queries
 from everypoint.artifacts.video import VideoMeta, load_frames, load_meta
+from everypoint.clip.footage import Footage
 from everypoint.clip.objects import objects_in
-from everypoint.clip.queries import Queries, grid_queries, masks_of, place_grid, refill_of
+from everypoint.clip.queries import Queries, grid_queries, masks_of, place_points, refill_of
 from everypoint.config.cost import NOTES
 from everypoint.config.sections import EvaluateOptions, QueryOptions
 from everypoint.errors import InputError
@@ -38,7 +39,16 @@ def default_queries(entry: Entry, meta: VideoMeta, options: QueryOptions) -> Que
     from everypoint.video.sidecars import read_mask
 
     mask = None
-    if options.mask == "auto" and entry.mask is not None:
+    if (
+        options.mask == "auto"
+        and entry.mask is not None
+        and entry.listing.is_range
+        and meta.start
+        and entry.mask.is_file()
+    ):
+        cure = "if it marks something that moves, give one mask per frame in a folder"
+        logger.warning("the mask %s is applied at frame %d of its video; %s", shown(entry.mask.name), meta.start, cure)
+    if options.mask == "auto" and entry.mask is not None and not (options.random or options.every):
         source_frame = meta.start + options.query_frame * meta.stride
         mask = read_mask(entry, source_frame, meta.original_size)
         if mask is None:
@@ -88,16 +98,20 @@ def _write_joints(path: Path, meta: VideoMeta, folder: Path) -> None:
     atomic.write_json(folder / "query_frames.json", [joints.first])
 
 
+def _frames(entry: Entry, meta: VideoMeta, folder: Path) -> Any:
+    from everypoint.video.lazy import LazyFrames
+
+    return load_frames(folder, verify=False) if (folder / "frames.npy").is_file() else LazyFrames(entry, meta)
+
+
 def _check_against_video(path: Path, entry: Entry, meta: VideoMeta, frames_folder: Path) -> None:
     """Refuse the user's annotations in ``path`` if a cheap flow shows that they have been misread."""
     from everypoint.evaluate.video_check import check_annotations_follow
     from everypoint.flow.agreement import FlowReference
     from everypoint.video.annotations import load_annotations
     from everypoint.video.frame_names import FrameNames
-    from everypoint.video.lazy import LazyFrames
 
-    stored = (frames_folder / "frames.npy").is_file()
-    flow = FlowReference(load_frames(frames_folder, verify=False) if stored else LazyFrames(entry, meta), meta.cuts)
+    flow = FlowReference(_frames(entry, meta, frames_folder), meta.cuts)
     count = FrameNames(entry).count
     check_annotations_follow(shown(path.name), *load_annotations(path, count), flow, meta, count)
 
@@ -111,10 +125,13 @@ def run(
     output: str,
     shot: int = 0,
     objects: str | None = None,
+    footage: Footage | None = None,
 ) -> None:
     """Write ``queries.npz``, ``annotations.npz``, ``query_frames.json`` and notes into the folder of ``output``."""
     folder = Path(output).parent
     meta = load_meta(Path(frames).parent)
+    options = dict(options)
+    seed = options.pop("seed", 0)
     chosen = QueryOptions.model_validate(dict(options)), EvaluateOptions.model_validate(dict(evaluate))
     if entry.annotations is not None and is_joints(entry.annotations):
         with noted(folder):
@@ -125,15 +142,21 @@ def run(
         rendered = entry.annotations is not None and "rendered" in load_arrays(entry.annotations)
         if entry.annotations is not None and not rendered:
             _check_against_video(entry.annotations, entry, meta, Path(frames).parent)
-    refill = None
-    if (found := objects_in(objects, meta)) and found.names:  # a shot may have none
-        grid = place_grid(meta, chosen[0], found.labels, found)
-        queries, ids, sets, refill = grid.queries, np.array(grid.ids), np.full(len(grid.ids), "grid"), grid.refill
-    elif chosen[0].refill and sets[0] == "grid":
-        refill = refill_of(meta, chosen[0], masks_of(entry.mask if chosen[0].mask == "auto" else None, entry, meta))
+        refill, found, is_grid = None, objects_in(objects, meta), sets[0] == "grid"
+        mask = entry.mask if chosen[0].mask == "auto" else None
+        if (found and found.names) or (is_grid and (chosen[0].random or chosen[0].every)):  # a shot may have no objects
+            images = footage.frames if footage else _frames(entry, meta, Path(frames).parent)
+            grid = place_points(images, meta, chosen[0], masks_of(mask, entry, meta), found, seed)
+            queries, ids, sets, refill = grid.queries, np.array(grid.ids), np.full(len(grid.ids), "grid"), grid.refill
+        elif chosen[0].refill and is_grid:
+            refill = refill_of(meta, chosen[0], masks_of(mask, entry, meta))
+        elif chosen[0].random or chosen[0].every or (chosen[0].horizon and not is_grid):
+            logger.warning("random, every and horizon do not apply to a video with its own points or ground truth")
     points, occluded = truth
     logger.info("%d queries, %d corrections, %d annotated tracks", len(queries), len(corrections.column), len(points))
     save_queries(folder / "queries.npz", queries, ids, sets, corrections, roles, refill)
+    if is_grid and chosen[0].horizon:
+        atomic.save_npz(output, **atomic.load_npz(output), horizon=np.int64(chosen[0].horizon))
     atomic.save_npz(folder / "annotations.npz", points=points, occluded=occluded, rendered=np.array(rendered))
     atomic.write_json(folder / "query_frames.json", sorted({int(t) for t in queries[:, 0]}))
 
@@ -159,7 +182,9 @@ STAGE = Stage(
     outputs={"queries": "queries.npz", "annotations": "annotations.npz", "query_frames": "query_frames.json"},
     targets=lambda _: (),
     options={
-        "options": lambda step: step.config.queries.depends(),
+        "options": lambda step: (
+            step.config.queries.depends() | ({"seed": step.seed} if step.config.queries.random else {})
+        ),
         "evaluate": lambda step: step.config.evaluate.depends() if step.video.is_annotated else {},
     },
     files=_files,

@@ -8,11 +8,10 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from everypoint.artifacts.points import load_queries, load_refill, load_roles
 from everypoint.artifacts.stored_tracks import save_tracks, save_tracks_csv
 from everypoint.clip.footage import Footage
 from everypoint.clip.objects import objects_in
-from everypoint.clip.queries import Request
+from everypoint.clip.queries import load_request
 from everypoint.config.cost import Cost
 from everypoint.config.trackers import ModelPreset, parse_preset
 from everypoint.jobs import costs
@@ -70,7 +69,7 @@ def run(
     clip = Clip.of(footage, preset, chosen, **stored, reuse=False, threads=threads, unfinished=unfinished)
     if video.cuts and not clip.ends_at_cuts:
         logger.warning("%s has a cut at frame %s; tracks cross it", video.name, ", ".join(map(str, video.cuts)))
-    request = Request(*load_queries(queries), load_roles(queries), load_refill(queries))
+    request = load_request(queries)
     result = clip.answer(request, objects_in(objects, video), load_geometry(geometry) if geometry else None)
     if table:
         save_tracks_csv(table, result)

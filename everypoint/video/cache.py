@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import functools
 import itertools
 import logging
+import os
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -12,6 +14,7 @@ from typing import Any, TypeVar
 from pydantic import TypeAdapter
 
 from everypoint.artifacts import atomic
+from everypoint.artifacts.read_errors import is_transient, retried
 from everypoint.errors import EverypointError
 
 logger = logging.getLogger(__name__)
@@ -20,11 +23,14 @@ T = TypeVar("T")
 AT_ONCE = 8  # files read in parallel, which suits network file systems
 
 
+@retried
 def recall(cache: Path, kind: type[T]) -> T | None:
     """The remembered value, or None if the file is missing or does not contain a value of type ``kind``."""
     try:
         return TypeAdapter(kind).validate_json(cache.read_bytes(), strict=True)
-    except (OSError, ValueError):
+    except (OSError, ValueError) as error:
+        if is_transient(error):
+            raise
         return None
 
 
@@ -45,6 +51,21 @@ def stamp_of(path: Path) -> list[int]:
     except OSError:
         return []
     return [status.st_size, status.st_mtime_ns, status.st_ctime_ns]
+
+
+def cached_per_file(size: int) -> Callable[[Callable[..., T]], Callable[..., T]]:
+    """Like ``functools.lru_cache`` for a function whose first argument is a file: a changed file is read again."""
+
+    def decorate(read: Callable[..., T]) -> Callable[..., T]:
+        cached = functools.lru_cache(size)(lambda _stamp, *arguments: read(*arguments))
+
+        @functools.wraps(read)
+        def lookup(path: Path, *arguments: Any) -> T:
+            return cached((os.path.abspath(path), *stamp_of(path)), path, *arguments)
+
+        return lookup
+
+    return decorate
 
 
 def of_files(paths: Iterable[Path], read: Callable[[Path], T], kind: Any, cache: Path | None) -> dict[Path, T]:

@@ -14,10 +14,11 @@ from typing import NamedTuple
 from everypoint.artifacts.video import VideoMeta
 from everypoint.errors import InputError
 from everypoint.video import tiff
+from everypoint.video.archives.reading import open_pictures
 from everypoint.video.discover import Entry
 from everypoint.video.ffmpeg import Stream, probe, rounded_aspect
 from everypoint.video.paths import image_files
-from everypoint.video.stills import STILL_FPS, is_stills
+from everypoint.video.stills import PICTURE_KINDS, STILL_FPS, is_stills
 from everypoint.video.units import MICROMETRES, micrometres, seconds
 
 _WITHOUT_TIMES = ("h264", "hevc", "mjpeg")  # streams without a container, for which ffmpeg falls back on 25
@@ -55,7 +56,10 @@ def printed_pixels(entry: Entry) -> list[tuple[tuple[float, float], str]]:
 
 
 def of_stills(entry: Entry) -> Calibration:
-    """The calibration of a TIFF stack, or of the first image of a folder."""
+    """The calibration of a TIFF stack, or of the first image of a folder, or the rate that a container declares."""
+    if entry.kind in PICTURE_KINDS:
+        fps = open_pictures(entry.kind, entry.path, entry.key).fps
+        return Calibration(not fps, 1 / fps if fps else None)
     header = _header_of(entry)
     told = header.fields
     if header.ome:
@@ -87,7 +91,7 @@ def completed(meta: VideoMeta, entry: Entry | None) -> VideoMeta:
     """Add the source's calibration to metadata that an earlier release wrote without one."""
     if meta.assumed_rate is None and entry is not None:
         with contextlib.suppress(InputError):  # results are usable without their source
-            return calibrated(meta, of_stills(entry) if is_stills(entry) else of_stream(probe(entry.path)))
+            return calibrated(meta, of_stills(entry) if is_stills(entry) else of_stream(probe(entry.path, entry.key)))
     return meta
 
 

@@ -52,16 +52,19 @@ TRANSPORT_STREAMS = ("mpeg-ts", "m2ts")
 JOINABLE = (*TRANSPORT_STREAMS, "mpeg", "ogg")  # recordings can be joined end to end; no header tells their length
 
 
-def container_of(path: Path) -> str:
-    """The container, from the first bytes of the file; raises :class:`InputError` if it is not a supported video."""
-    head = bytes_of(path, HEAD)
+def container_of(path: Path, start: int = 0, name: str = "") -> str:
+    """The container, from the first bytes of the file; raises :class:`InputError` if it is not a supported video.
+
+    A video inside a tar file has a ``name`` of its own, and begins at the byte ``start``.
+    """
+    head, name = bytes_of(path, HEAD, start), shown(name or path.name)
     if not head:
-        raise InputError(f"{shown(path.name)} is an empty file")
+        raise InputError(f"{name} is an empty file")
     found = next((item.name for item in CONTAINERS.values() if re.match(item.start, head, re.DOTALL)), None)
     if found is None:
         raise InputError(
-            f"{shown(path.name)} is not a video",
+            f"{name} is not a video",
             "it does not start like any of the formats that we read",
-            f"convert it to mp4 (ffmpeg -i {shown(path.name)} out.mp4) or remove it",
+            f"convert it to mp4 (ffmpeg -i {name} out.mp4) or remove it",
         )
     return found

@@ -6,7 +6,6 @@ What was read is remembered until the size or a time of a file changes.
 
 from __future__ import annotations
 
-import contextlib
 import hashlib
 import os
 import time
@@ -18,6 +17,7 @@ from typing import NamedTuple
 
 from pydantic import BaseModel
 
+from everypoint.artifacts.read_errors import is_transient, retried
 from everypoint.host import system
 from everypoint.video.cache import AT_ONCE, recall, remember
 
@@ -44,6 +44,7 @@ class _Record(BaseModel):
     content: str
 
 
+@retried
 def content_of(paths: Sequence[Path], cache_folder: Path | None = None) -> str:
     """16 hex digits for the contents of files, and for the names and contents of all files in folders.
 
@@ -77,8 +78,11 @@ def _files(path: Path) -> list[_File]:
     for item, name in [(item, item.name) for item in sorted(path.iterdir())] if path.is_dir() else [(path, "")]:
         if name.startswith(".") or system.is_litter(name):
             continue
-        with contextlib.suppress(OSError):  # a link that leads nowhere
+        try:
             found.append(_File(item, name, item.stat()))
+        except OSError as error:  # a link that leads nowhere
+            if is_transient(error):
+                raise
     return [file for file in found if S_ISREG(file.status.st_mode)]
 
 
@@ -93,6 +97,8 @@ def _hash(file: _File) -> str:
             for start in starts:
                 data.seek(start)
                 digest.update(data.read(PIECE))
-    except OSError:
+    except OSError as error:
+        if is_transient(error):
+            raise
         return ""
     return digest.hexdigest()

@@ -21,7 +21,6 @@ from typing import NamedTuple
 
 import numpy as np
 
-from everypoint.artifacts.folder import sha256_of
 from everypoint.artifacts.video import VideoMeta, cut_notes
 from everypoint.config.sections import FramesOptions
 from everypoint.errors import InputError, ResourceError
@@ -30,17 +29,21 @@ from everypoint.video.bars import BarDetector
 from everypoint.video.calibration import Calibration, calibrated, of_stills, of_stream
 from everypoint.video.cuts import CutDetector
 from everypoint.video.discover import Entry
-from everypoint.video.ffmpeg import Stream, probe
+from everypoint.video.ffmpeg import Stream
 from everypoint.video.frame_stream import FrameStream
+from everypoint.video.identity import video_hash
 from everypoint.video.memory import SHORTEN, GrowingFrames, check_fits
 from everypoint.video.notes import colour_notes, damage, gap_notes, shape_notes, size_notes
 from everypoint.video.packets import frame_index
 from everypoint.video.paths import shown, source_name
 from everypoint.video.pixels import resize_frame, size_text
+from everypoint.video.ranges import cached_index, cached_stream, check_listing, in_frames, range_notes
+from everypoint.video.seek import decode_from
 from everypoint.video.sizes import MAX_FRAMES, chosen_frames, working_size
 from everypoint.video.stills import STILL_FPS, is_stills, open_stills
 
 MANY = 400  # frames that take long enough for a progress bar
+NEAR_FRAMES = 50  # that are decoded sooner than a file is indexed
 LONG = 5000  # frames from which on counting them first is worth its time, which is that of reading the file
 
 
@@ -64,12 +67,15 @@ def stream_frames(
     An error may come after some frames, because headers are not trusted. If ``keep`` holds them ``in_memory``, a long
     video that will surely not fit is refused before it is decoded.
     """
+    check_listing(entry)
+    options = in_frames(entry, options)
     if is_stills(entry):
         stills = open_stills(entry, options)
         seen = _pass_on(entry, options, _counted((stills[t] for t in range(len(stills))), len(stills)), keep)
-        meta = described(entry, options, seen.size, STILL_FPS, stills.times, stills.notes, stills.source_hash(), seen)
+        notes = stills.notes + range_notes(entry, options, len(stills))
+        meta = described(entry, options, seen.size, STILL_FPS, stills.times, notes, stills.source_hash(), seen)
         return calibrated(meta, of_stills(entry))
-    stream = probe(entry.path)
+    stream = cached_stream(entry.path, entry.key)
     if len(chosen_frames(stream.expected_frames or 0, options)) > LONG and (index := frame_index(stream)):
         count = len(chosen_frames(len(index.stamps), options))
         if count > MAX_FRAMES:
@@ -81,7 +87,9 @@ def stream_frames(
 
 def read_array(array: np.ndarray, options: FramesOptions, fps: float) -> tuple[np.ndarray, VideoMeta]:
     """The same as :func:`read_frames`, for frames uint8 [T, H, W, 3] RGB in memory. They are copied."""
-    entry, chosen = Entry("frames", "images", Path("frames")), chosen_frames(len(array), options)
+    entry = Entry("frames", "images", Path("frames"))
+    options = in_frames(entry, options, fps)
+    chosen = chosen_frames(len(array), options)
     held = GrowingFrames(entry.name)
     seen = _pass_on(entry, options, (array[index] for index in chosen), held.add)
     frames, times = held.frames(), even_times(seen.frames, fps, options)
@@ -187,8 +195,14 @@ def _too_few(entry: Entry, count: int, options: FramesOptions) -> InputError:
 
 def _read_video(entry: Entry, stream: Stream, options: FramesOptions, keep: Callable[[np.ndarray], None]) -> VideoMeta:
     limit = min(options.max_frames or MAX_FRAMES + 1, MAX_FRAMES + 1)
-    reader = FrameStream(stream, options.start, options.stride, limit, working_size(*stream.size, options))
-    frames = _whole(reader, limit) if stream.container == "gif" and stream.cut_off else reader
+    index = cached_index(entry.path, entry.key) if entry.listing.is_range or options.start > NEAR_FRAMES else None
+    if index and options.start >= len(index.stamps):
+        range_notes(entry, options, 0)
+        raise _too_few(entry, 0, options)
+    wanted = range(options.start, options.start + limit * options.stride, options.stride)
+    reader, frames = decode_from(stream, index, wanted, working_size(*stream.size, options))
+    if stream.container == "gif" and stream.cut_off:  # which has no index, so its decoder has not started yet
+        frames = _whole(reader, limit)
     expected = len(chosen_frames(stream.expected_frames or 0, options))
     seen = _pass_on(entry, options, _counted(frames, expected), keep)  # these have their working size already
     count = seen.frames
@@ -199,14 +213,16 @@ def _read_video(entry: Entry, stream: Stream, options: FramesOptions, keep: Call
         raise InputError(f"{shown(entry.path.name)} cannot be used", why, "repair, replace or remove it")
     declared = stream.fps or STILL_FPS
     times = reader.times(count)
-    notes = shape_notes(stream) + colour_notes(stream) + size_notes(reader.log, stream)
+    notes = (
+        shape_notes(stream) + colour_notes(stream) + size_notes(reader.log, stream) + range_notes(entry, options, count)
+    )
     if times is None:
         notes.append(f"it has no time stamps; we assume {declared:g} frames per second")
         times = even_times(count, declared, options)
     else:
         notes += damage(reader.log, stream, times, options) + gap_notes(stream, times, options)
     fps = rate_of(times, declared, options.stride)
-    meta = described(entry, options, stream.size, fps, times, notes, sha256_of(entry.path), seen)
+    meta = described(entry, options, stream.size, fps, times, notes, video_hash(entry, options), seen)
     return calibrated(meta, of_stream(stream))
 
 

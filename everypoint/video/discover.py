@@ -4,26 +4,31 @@ from __future__ import annotations
 
 import collections
 import itertools
+import json
 import logging
 import os
-from collections.abc import Collection
-from dataclasses import dataclass
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Literal
+from typing import Any
 
+from everypoint.config.sources import ContainerOptions
 from everypoint.errors import InputError, some
 from everypoint.video import badja
-from everypoint.video.beside import Beside, is_labels, labels_advice
+from everypoint.video.archives.reading import clips_in, is_container, unsupported
+from everypoint.video.beside import NO_VIDEO, Beside, is_labels, is_meant, labels_advice
 from everypoint.video.depth_folders import without_depth
 from everypoint.video.folders import Found, Search, is_sequence, videos_of_images
 from everypoint.video.image_kinds import DEPTH_WORD
+from everypoint.video.listing import UNLISTED, Listing
 from everypoint.video.mask_folders import with_masks
-from everypoint.video.names import Source, names_of
+from everypoint.video.names import Kind, Source, names_of
 from everypoint.video.paths import VIDEO_SUFFIXES, is_image_name, shown
 from everypoint.video.tapvid import index_of, pickles_of
 from everypoint.video.tiff import is_stack
 
 _SEQUENCE = frozenset({"color", "mask", "raft_masks", "count_maps", "full_mask"})  # image folders of one video
+_OPEN_CONTAINER = "pass it to everypoint run, or take its clips from everypoint.list_clips"
 
 log = logging.getLogger(__name__)
 
@@ -34,11 +39,12 @@ class Entry:
 
     ``name`` identifies it everywhere: ``[A-Za-z0-9._-]{1,64}``, unique without regard to case, and not starting with a
     dot or a dash. ``path`` is the video file, the image folder, or the TAP-Vid pickle with the entry ``key``. Where a
-    folder has several series of images, it is the first image of one.
+    folder has several series of images, it is the first image of one. For the kinds ``tar``, ``hdf5`` and ``parquet``,
+    ``key`` names a member of the container ``path``.
     """
 
     name: str
-    kind: Literal["video", "images", "tapvid"]
+    kind: Kind
     path: Path
     key: str = ""
     annotations: Path | None = None  # .npz: points float32 [N, T, 2], normalised; occluded bool [N, T]; or BADJA
@@ -48,6 +54,36 @@ class Entry:
     propagate: Path | None = None  # a mask or paint of the first frame, or a folder with those of several
     objects: Path | None = None  # .csv: clicks and boxes
     drawn_objects: Path | None = None  # a mask of the first frame, or a folder with those of several
+    listing: Listing = field(default=UNLISTED, repr=False, hash=False)
+
+    @property
+    def is_member(self) -> bool:
+        """Whether it is one of several clips that a container stores in one file."""
+        return self.kind in ("tar", "hdf5", "parquet") or self.listing.episode_start is not None
+
+    @property
+    def is_part(self) -> bool:
+        """Whether the content of its file does not identify it: it is a member or a range, or its row is wrong."""
+        return self.is_member or self.listing.is_range or bool(self.listing.problem)
+
+    @property
+    def selector(self) -> str:
+        """What decides its result besides its files and options; empty for most clips."""
+        listing = self.listing
+        validating = f"{listing.start_time} {listing.end_time}" if listing.has_frames and listing.has_times else ""
+        return (self.key if self.is_member else "") + listing.problem + validating
+
+    def to_json(self) -> dict[str, Any]:
+        """The entry as plain JSON values."""
+        values = {name: str(value) for name, value in vars(self).items() if value is not None and name != "listing"}
+        return values if self.listing == UNLISTED else {**values, "listing": json.dumps(self.listing)}
+
+    @classmethod
+    def from_json(cls, values: Mapping[str, Any]) -> Entry:
+        """The reverse of :meth:`to_json`."""
+        texts = "name", "kind", "key", "listing"
+        fields: dict[str, Any] = {name: value if name in texts else Path(value) for name, value in values.items()}
+        return cls(**fields | {"listing": Listing(*json.loads(values.get("listing", "[]")))})
 
 
 def discover(
@@ -57,6 +93,7 @@ def discover(
     results: Path | None = None,
     *,
     hints: bool = True,
+    containers: ContainerOptions | None = None,
 ) -> list[Entry]:
     """All videos of a folder, of a TAP-Vid file, or of both, in natural order of their names.
 
@@ -67,6 +104,7 @@ def discover(
         cache_folder: remembers the keys of pickles and names that had to be chosen.
         results: the folder of finished results, whose names are kept (:func:`everypoint.video.names.names_of`).
         hints: if ``videos`` is one video without points, name the tables beside it that may be meant.
+        containers: also list the clips in containers. The caller must then apply the range in each ``listing``.
 
     Raises:
         InputError: a path does not exist or contains no video.
@@ -75,15 +113,17 @@ def discover(
         raise InputError("there are no videos to track", cure="set videos to a folder or dataset to a TAP-Vid file")
     sources: list[Source] = []
     if videos is not None:
-        sources += _from_videos(root := Path(videos), results)
-        if hints and sources[0].path in (root, root / "color") and "queries" not in sources[0].sidecars:
+        sources += _from_videos(root := Path(videos), results, containers)
+        is_single = sources[0].path in (root, root / "color") and not sources[0].key
+        if hints and is_single and "queries" not in sources[0].sidecars:
             named = Path(os.path.abspath(root))
             Beside(named.parent).name_unread(named.stem if named.is_file() else named.name)
     if dataset is not None:
         sources += _from_dataset(Path(dataset), cache_folder)
     names = names_of(sources, cache_folder, results)
     return [
-        Entry(name, item.kind, item.path, item.key, **item.sidecars) for item, name in zip(sources, names, strict=True)
+        Entry(name, item.kind, item.path, item.key, listing=item.listing, **item.sidecars)
+        for item, name in zip(sources, names, strict=True)
     ]
 
 
@@ -103,16 +143,25 @@ def _from_pickle(path: Path, cache_folder: Path | None) -> list[Source]:
     return [Source(stem, f"{path.name}#{key}", "tapvid", path, key) for stem, key in zip(stems, keys, strict=True)]
 
 
-def _from_videos(root: Path, results: Path | None = None) -> list[Source]:
+def _from_videos(root: Path, results: Path | None = None, containers: ContainerOptions | None = None) -> list[Source]:
+    markers = [name for name in (".zgroup", "zarr.json") if os.path.exists(root / name)]
+    if advice := unsupported(markers[0] if markers else root.name):
+        raise InputError(f"{shown(root)} cannot be tracked", advice)
+    if containers and root.exists() and is_container(root):
+        if clips := clips_in({root: ()}, containers):
+            return clips
+        raise InputError(f"{shown(root)} has no colour camera")
     if root.is_file():
         return with_masks(Found([_from_file(root)])).sources
     if not root.is_dir() and root.suffix.lower() in VIDEO_SUFFIXES:
         raise InputError(f"there is no video {shown(root)}", cure="check its path")
     if not root.is_dir():
         raise InputError(f"the folder {shown(root)} does not exist", cure="create it and put videos into it")
-    search = Search(root, results)
+    search = Search(root, results, containers=containers is not None)
     found = search.scan()
     found = with_masks(without_depth(_as_one_video(root, search, found) or found))
+    if containers and search.containers:
+        _add_containers(found, search.containers, containers)
     for sentence in found.notes:
         log.warning("%s", sentence)
     if not found.sources:
@@ -122,6 +171,17 @@ def _from_videos(root: Path, results: Path | None = None) -> list[Source]:
             "put mp4 or other video files, or folders of images into it",
         )
     return found.sources
+
+
+def _add_containers(found: Found, met: Mapping[Path, tuple[str, ...]], options: ContainerOptions) -> None:
+    """Add the clips of the containers that a search has met. Beside videos, such files are labels or backups."""
+    chosen = {path: above for path, above in met.items() if path.is_dir() or not found.sources}
+    read = {path for source in found.sources for path in source.sidecars.values()}
+    for path in met:
+        if path not in chosen and path not in read:
+            why = NO_VIDEO if is_meant(path.name) else "HDF5 and tar files beside videos are read only if you name them"
+            found.skip(why, "/".join((*met[path], path.name)))
+    found.sources += clips_in(chosen, options) if chosen else []
 
 
 def _from_file(path: Path) -> Source:
@@ -134,7 +194,11 @@ def _from_file(path: Path) -> Source:
         if found := [item for item in series if item.path == path]:
             return found[0]
     cure = "convert it to mp4, or name the folder if it is one of the images of a video"
-    raise InputError(f"{shown(path)} is not a video file", cure=labels_advice(path) if is_labels(path) else cure)
+    if is_labels(path):
+        cure = labels_advice(path)
+    if is_container(path):
+        cure = f"{cure}. If it is a container of clips, {_OPEN_CONTAINER}" if is_labels(path) else _OPEN_CONTAINER
+    raise InputError(f"{shown(path)} is not a video file", cure=cure)
 
 
 def _named(folder: Path) -> Source:
@@ -179,6 +243,8 @@ def only_entry(path: Path) -> Entry:
     """The video at a path; raises :class:`InputError` if there is none, or more than one."""
     if not path.exists():
         raise InputError(f"there is no video {shown(path)}")
+    if path.is_dir() and is_container(path):
+        raise InputError(f"{shown(path)} is a LeRobot data set", cure=_OPEN_CONTAINER)
     entries = discover(path, hints=False)  # the caller has the points, perhaps from one of these tables
     entries = [entry for entry in entries if entry.path == path] or entries  # images with videos below them
     if len(entries) > 1:

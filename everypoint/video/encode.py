@@ -82,7 +82,7 @@ def colours_of(entry: Entry | None) -> Colours:
 def _stream_of(entry: Entry | None) -> Stream | None:
     with contextlib.suppress(InputError, OSError):
         if entry and not is_stills(entry):
-            return probe(entry.path)
+            return probe(entry.path, entry.key)
     return None
 
 

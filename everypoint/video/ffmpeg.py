@@ -19,6 +19,7 @@ import numpy as np
 
 from everypoint.errors import EverypointError, InputError
 from everypoint.host.system import processors as processors
+from everypoint.video.archives.webdataset import span_of
 from everypoint.video.colours import BT709, HDR, Colours, parse_colours
 from everypoint.video.containers import CONTAINERS, container_of
 from everypoint.video.images import SAMPLES, levels_of
@@ -64,6 +65,11 @@ class Stream:
     levels: tuple[float, float] | None = None  # the 16-bit values that become black and white, if it uses few
     colours: Colours = BT709
     sound_delay: float = 0.0  # seconds from the start of the video to that of its sound
+    span: range | None = None  # its bytes, if ``path`` is a tar file
+
+    def examine(self, *outputs: str, read: bool = False, second: float = 0.0) -> Child:
+        """Start ffmpeg on this video; see :func:`examine`."""
+        return examine(self.path, self.container, *outputs, read=read, second=second, span=self.span)
 
     @property
     def tone_mapped(self) -> bool:
@@ -92,17 +98,20 @@ class Stream:
         return max(1, min(round(self.fps * self.duration), most))
 
 
-def probe(path: Path) -> Stream:
-    """Read the header of a video file.
+def probe(path: Path, member: str = "") -> Stream:
+    """Read the header of a video file, or of a ``member`` of a tar file.
 
     Raises :class:`InputError` if there is no readable video stream or a frame has more than ``MAX_PIXELS`` pixels.
     """
-    container = container_of(path)
-    with examine(path, container) as child:
+    span = span_of(path, member) if member else None
+    container = container_of(path, span.start if span else 0, member)
+    with examine(path, container, span=span) as child:
         child.finish()
     if child.timed_out:
         raise InputError(f"{shown(path.name)} cannot be read", f"its header took more than {PROBE_SECONDS:.0f} s")
     stream = _largest_video(path, container, child.log)
+    if span:
+        stream = dataclasses.replace(stream, span=span, cut_off=False)
     if _DEEP.match(stream.pixels) and stream.colours.transfer not in HDR:
         stream = dataclasses.replace(stream, levels=_levels_seen(stream))
     return dataclasses.replace(stream, fields=_fields_seen(stream)) if stream.fields else stream
@@ -141,7 +150,7 @@ def _levels_seen(stream: Stream) -> tuple[float, float] | None:
     samples: list[np.ndarray] = []
     last = max(0.0, (stream.duration or 0.0) - 1.5 / (stream.fps or 1))
     for second in np.linspace(0, last, SAMPLES if last else 1):
-        with examine(stream.path, stream.container, *output, read=True, second=second) as child:
+        with stream.examine(*output, read=True, second=second) as child:
             data = child.process.stdout.read(6 * MAX_PIXELS)
         if values := len(data) // 2:
             samples.append(np.frombuffer(data, "<u2", values)[:: 1 + values // 10**6, None].copy())
@@ -153,7 +162,7 @@ def _levels_seen(stream: Stream) -> tuple[float, float] | None:
 def _fields_seen(stream: Stream) -> str:
     """Which half of the pictures is earlier, by their content: camcorders call whole pictures interlaced, too."""
     look = ["-map", f"0:{stream.number}", "-frames:v", str(LOOKED_AT), "-filter:v", "idet", "-f", "null", "-"]
-    with examine(stream.path, stream.container, *look) as child:
+    with stream.examine(*look) as child:
         child.finish()
     top, bottom, whole = child.log.woven
     if top + bottom + whole == 0:  # nothing moves
@@ -249,10 +258,12 @@ def _cut_off(path: Path, container: str) -> bool:
         return container == "avi" and int.from_bytes(head[4:], "little") + 8 > os.fstat(file.fileno()).st_size
 
 
-def examine(path: Path, container: str, *outputs: str, read: bool = False, second: float = 0.0) -> Child:
+def examine(
+    path: Path, container: str, *outputs: str, read: bool = False, second: float = 0.0, span: range | None = None
+) -> Child:
     """Start ffmpeg on a file with these output options, within the limits of time and memory for probing."""
     start = ["-ss", f"{second:.6f}"] if second else []
-    command = [ffmpeg_path(), *QUIET, *start, *input_options(path, container), *outputs]
+    command = [ffmpeg_path(), *QUIET, *start, *input_options(path, container, span), *outputs]
     return Child(command, PROBE_SECONDS, memory=4 * _GIB, read=read)
 
 
@@ -260,11 +271,12 @@ QUIET = ["-hide_banner", "-nostdin", "-nostats", "-loglevel", "repeat+level+info
 STORED_TIMES = ["-copyts", "-start_at_zero"]  # the same after any jump, but not repaired where the clock restarts
 
 
-def input_options(path: Path, container: str) -> list[str]:
+def input_options(path: Path, container: str, span: range | None = None) -> list[str]:
     """The options with which ffmpeg opens a file of ours: as this container, and nothing else."""
     _, _, demuxer, formats = CONTAINERS[container]
     threads = 1 if container == "ogg" else processors()  # several would miss the headers of a second, chained stream
+    protocols, part = ("file,subfile", f"subfile,,start,{span.start},end,{span.stop},,:") if span else ("file", "")
     return [
-        "-threads", str(threads), "-max_pixels", str(MAX_PIXELS), "-protocol_whitelist", "file",
-        "-format_whitelist", formats or demuxer, "-f", demuxer, "-i", f"file:{os.path.abspath(path)}",
+        "-threads", str(threads), "-max_pixels", str(MAX_PIXELS), "-protocol_whitelist", protocols,
+        "-format_whitelist", formats or demuxer, "-f", demuxer, "-i", f"{part}file:{os.path.abspath(path)}",
     ]  # fmt: skip

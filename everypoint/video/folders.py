@@ -11,6 +11,7 @@ from pathlib import Path
 
 from everypoint.errors import some
 from everypoint.host import system
+from everypoint.video.archives.reading import is_container, unsupported
 from everypoint.video.beside import NO_VIDEO, Beside, has_layers, is_meant
 from everypoint.video.image_kinds import DEPTH_WORD, kind_of, may_be_depth
 from everypoint.video.names import Source
@@ -80,7 +81,9 @@ class Search:
     folder, so it finds no loop and nothing is saved through a link.
     """
 
-    def __init__(self, root: Path, results: Path | None = None) -> None:
+    def __init__(self, root: Path, results: Path | None = None, *, containers: bool = False) -> None:
+        self._finds_containers = containers
+        self.containers: dict[Path, tuple[str, ...]] = {}  # those that were met, with the folders that lead to them
         self._root, self._results = root, results and os.path.realpath(results)
 
     def scan(self, above: tuple[str, ...] = (), *, files_only: bool = False) -> Found:
@@ -103,7 +106,9 @@ class Search:
         beside, others = Beside(folder, items.keys() - special), {}
         for name in sorted(items.keys() - special, key=natural_key):
             item, path, (stem, suffix) = items[name], folder / name, os.path.splitext(name)
-            if item.is_dir():
+            if self._finds_containers and suffix.lower() not in VIDEO_SUFFIXES and is_container(path):
+                self.containers[path] = (*above, name) if item.is_dir() else above
+            elif item.is_dir():
                 inner = self._folder((*above, name), beside, files_only=files_only)
                 if len(inner.sources) != 1 and not stays_inside(path, self._root):
                     others[name] = _LINKED
@@ -117,8 +122,10 @@ class Search:
                 beside.used.add(f"{stem}.tracks.npz")
             else:
                 others[name] = _why_not(name)
+        leading = () if above else {names[0] for names in self.containers.values() if names}
         for name, why in others.items():
-            if name not in beside.used and not (above and why == _OTHER):  # sub-folders hold all kinds of notes
+            is_expected = why == _OTHER and (above or name in leading)  # sub-folders hold all kinds of notes
+            if name not in beside.used and not is_expected:
                 found.skip(why, "/".join((*above, name)))
         return found
 
@@ -127,7 +134,7 @@ class Search:
         folder, name = self._root.joinpath(*names), names[-1]
         drawn = name.lower().endswith((".mask", ".propagate", ".objects"))
         drawn = drawn or (name.lower().endswith(".paint") and has_layers(folder))
-        if drawn or name in _OF_PROGRAMS or self._is_results(folder):
+        if drawn or name in _OF_PROGRAMS or unsupported(name) or self._is_results(folder):
             return Found()
         try:
             colour = [] if files_only else self.images_in(folder / "color")
@@ -232,4 +239,4 @@ def _why_not(name: str) -> str:
         return "they are previews that a camera has stored beside its videos"
     if suffix in _UNREAD:
         return "their format is not read; convert them to mp4, or to a folder of images"
-    return _SINGLE if suffix in IMAGE_SUFFIXES else _OTHER
+    return _SINGLE if suffix in IMAGE_SUFFIXES else unsupported(name) or _OTHER

@@ -92,7 +92,7 @@ class FrameNames:
         if self._stems or self._entry is None:
             return len(self._stems) or self._count
         with contextlib.suppress(InputError):
-            if not is_stills(self._entry) and (index := frame_index(probe(self._entry.path))):
+            if not is_stills(self._entry) and (index := frame_index(probe(self._entry.path, self._entry.key))):
                 return len(index.stamps)
         size = source_sizes([self._entry], None)[self._entry.name]
         return size.frames if size else 0

@@ -56,7 +56,7 @@ class FrameStream:
         self.stream, self.first, self.stride, self.count, self.seek = stream, first, stride, count, seek
         self.size, self.rough = size, rough
         self.seconds = DECODE_SECONDS
-        self.log = Log()
+        self.log = Log(after_seek=seek is not None)
         self.timed_out = False
         self.stamps: list[int | None] = []  # microseconds, one per frame
         self._started: tuple[Child, BufferedReader] | None = None  # ffmpeg, and the pipe with the times of frames
@@ -69,7 +69,7 @@ class FrameStream:
             stamps_out, stamps_in = os.pipe()
             times = cast(BufferedReader, os.fdopen(stamps_out, "rb"))
             try:
-                child = Child(self._command(), self.seconds, memory=memory, read=True, side=stamps_in)
+                child = Child(self._command(), self.seconds, memory=memory, read=True, side=stamps_in, log=self.log)
             except BaseException:
                 times.close()
                 raise
@@ -118,7 +118,7 @@ class FrameStream:
             ffmpeg_path(), *QUIET, "-filter_threads", str(processors()), *decoder, *discard,
             *(["-reinit_filter", "0"] if fits_frames(stream) else []),  # new filters would count frames from 0 again
             *([*STORED_TIMES, "-noaccurate_seek", "-ss", f"{self.seek[0]:.6f}"] if self.seek else []),
-            *input_options(stream.path, stream.container), "-map", f"0:{stream.number}",
+            *input_options(stream.path, stream.container, stream.span), "-map", f"0:{stream.number}",
             "-filter:v", ",".join(self._filters()), "-fps_mode", "passthrough", "-enc_time_base", "1:25",
             *(["-frames:v", str(self.count)] if self.count is not None else []),
             "-c:v", "pam", "-f", "image2pipe", "pipe:1",

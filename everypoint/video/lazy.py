@@ -19,11 +19,11 @@ from everypoint.video.array import FrameArray
 from everypoint.video.cache import stamp_of
 from everypoint.video.decode import read_frames, stream_frames
 from everypoint.video.discover import Entry
-from everypoint.video.ffmpeg import probe
 from everypoint.video.packets import index_of
 from everypoint.video.paths import shown
+from everypoint.video.ranges import cached_index, cached_stream, check_listing, in_frames, size_of
 from everypoint.video.seek import Seekable, SeekableStills, SeekableVideo
-from everypoint.video.sizes import is_streamed, source_sizes, working
+from everypoint.video.sizes import is_streamed, working
 from everypoint.video.stills import is_stills, open_stills
 
 CACHE_MB = 200.0
@@ -38,7 +38,9 @@ def open_video(
     entry: Entry, options: FramesOptions, megabytes: float = STORED_MB
 ) -> tuple[np.ndarray | LazyFrames, VideoMeta]:
     """Like :func:`everypoint.video.decode.read_frames`, but decode on demand if the frames exceed ``megabytes``."""
-    size = source_sizes([entry])[entry.name]
+    check_listing(entry)
+    options = in_frames(entry, options)
+    size = size_of(entry)
     if size is None or not is_streamed(entry, working(size, options), megabytes):
         return read_frames(entry, options)
     meta = stream_frames(entry, options, lambda frame: None)
@@ -173,8 +175,8 @@ class LazyFrames(FrameArray):
                 if stills:
                     self._sources[key] = SeekableStills(open_stills(self._entry, options), size)
                 else:
-                    stream = probe(self._entry.path)
-                    index = index_of(stream, meta) if jumps else None
+                    stream = cached_stream(self._entry.path, self._entry.key)
+                    index = index_of(stream, meta, cached_index(stream.path, self._entry.key)) if jumps else None
                     if jumps and index is None and meta.frames > FAR:
                         logger.warning(_NO_JUMPS, shown(self._entry.path.name))
                     self._sources[key] = SeekableVideo(stream, options, meta.frames, size, index, rough=self._original)

@@ -26,6 +26,7 @@ from everypoint.artifacts import atomic
 from everypoint.errors import ArtifactError
 from everypoint.host import system
 from everypoint.video.cache import recall, remember
+from everypoint.video.listing import UNLISTED, Listing
 from everypoint.video.paths import IMAGE_SUFFIXES, VIDEO_SUFFIXES, shown, source_name
 
 NAME_LENGTH = 64
@@ -37,6 +38,7 @@ _NO_PATH = Path()
 
 logger = logging.getLogger(__name__)
 
+Kind = Literal["video", "images", "tapvid", "tar", "hdf5", "parquet"]
 Memory = dict[str, dict[str, bool]]  # path -> key in the file -> whether it keeps its stem; only for shared stems
 
 
@@ -45,10 +47,11 @@ class Source(NamedTuple):
 
     stem: str
     relative: str  # identifies the source if stems are equal
-    kind: Literal["video", "images", "tapvid"]
+    kind: Kind
     path: Path
     key: str = ""
     sidecars: dict[str, Path] = {}  # by attribute of Entry  # noqa: RUF012 (never changed)
+    listing: Listing = UNLISTED
 
 
 def names_of(sources: Sequence[Source], cache_folder: Path | None = None, results: Path | None = None) -> list[str]:
@@ -122,7 +125,7 @@ def _as_before(sources: Sequence[Source], results: Path | None) -> Sequence[Sour
     before = {place: name for name, (_, _, place) in known.items() if name.casefold() not in taken}
     return [
         item._replace(stem=before.get(os.path.realpath(item.path), item.stem))
-        if "/" in item.relative and item.kind != "tapvid" and item.stem not in known
+        if "/" in item.relative and not item.key and item.listing.episode_start is None and item.stem not in known
         else item
         for item in sources
     ]

@@ -22,10 +22,12 @@ IMAGE_SUFFIXES = frozenset({".jpg", ".jpeg", ".png", ".bmp", ".tif", ".tiff", ".
 _DIGITS = re.compile(r"[0-9]+")
 
 
-def bytes_of(path: Path, most: int = -1) -> bytes:
-    """The content of a file, or its first ``most`` bytes; raises :class:`InputError` if it cannot be read."""
+def bytes_of(path: Path, most: int = -1, start: int = 0) -> bytes:
+    """The content of a file, or ``most`` bytes from ``start`` on; raises :class:`InputError` if it is unreadable."""
     try:
         with open(path, "rb") as file:
+            if start:
+                file.seek(start)
             return file.read(most)
     except OSError as error:
         raise InputError(f"{shown(path.name)} cannot be opened", error.strerror or str(error)) from error
@@ -179,8 +181,8 @@ def _once(folder: Path, names: list[str]) -> list[str]:
 
 
 def source_name(kind: str, path: Path, key: str = "") -> str:
-    """The name of a source in results: a file, a folder of images, or an entry of a TAP-Vid file."""
-    if kind == "tapvid":
-        return f"{shown(path.name)}, entry {shown(key)}"
+    """The name of a source in results: a file, a folder of images, or an entry of a TAP-Vid file or a container."""
+    if kind not in ("video", "images"):
+        return f"{shown(path.name)}, entry {shown(key.removesuffix('?'))}"
     inner = kind == "images" and (path.name == "color" or path.is_file())
     return shown(f"{path.parent.name}/{path.name}" if inner else path.name)

@@ -153,6 +153,7 @@ class Log:
     woven: tuple[int, int, int] = (0, 0, 0)  # pictures with the top or bottom half earlier, and whole ones
     errors: list[str] = field(default_factory=list)
     skipping: bool = False  # the decoder has skipped a packet that is no frame, which ffmpeg will call an error
+    after_seek: bool = False  # in an open GOP, the decoder then cannot release the frames before its keyframe
     damaged: int = 0  # frames that the decoder reports as corrupt
     sizes: set[tuple[int, int]] = field(default_factory=set)  # (H, W) that frames had after a change of their format
 
@@ -195,7 +196,9 @@ class Log:
             self.damaged += 1
         elif "[error]" in line or "[fatal]" in line:
             text = re.split(r"\[(?:error|fatal)\] ", line)[-1].strip(" .")
-            if len(self.errors) < 100 and text and not text.startswith("At least one output file"):  # normal in probe()
+            harmless = text.startswith("At least one output file")  # normal in probe()
+            harmless |= self.after_seek and text.startswith(("mmco: unref short", "number of reference frames"))
+            if len(self.errors) < 100 and text and not harmless:
                 self.errors.append(text)
 
     def reason(self, otherwise: str) -> str:

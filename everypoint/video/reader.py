@@ -8,7 +8,6 @@ from dataclasses import replace
 
 import numpy as np
 
-from everypoint.artifacts.folder import sha256_of
 from everypoint.artifacts.memory import free_memory
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.sections import FramesOptions
@@ -18,11 +17,13 @@ from everypoint.video.discover import Entry
 from everypoint.video.ffmpeg import Stream, probe
 from everypoint.video.frame_cache import FrameCache
 from everypoint.video.frame_stream import FrameStream
+from everypoint.video.identity import video_hash
 from everypoint.video.memory import SHARE
 from everypoint.video.notes import colour_notes, damage, gap_notes, shape_notes
 from everypoint.video.packets import FrameIndex, frame_index, index_of
 from everypoint.video.process import Log
-from everypoint.video.seek import Seekable, SeekableStills, SeekableVideo
+from everypoint.video.ranges import in_frames
+from everypoint.video.seek import Seekable, SeekableStills, SeekableVideo, agrees
 from everypoint.video.sizes import MAX_FRAMES, chosen_frames, working_size
 from everypoint.video.stills import STILL_FPS, is_stills, open_stills
 
@@ -54,7 +55,7 @@ class Reader(FrameCache):
     def __init__(
         self, entry: Entry, options: FramesOptions, megabytes: float = 2000, known: VideoMeta | None = None
     ) -> None:
-        self._entry, self._options, self._megabytes, self._known = entry, options, megabytes, known
+        self._entry, self._options, self._megabytes, self._known = entry, in_frames(entry, options), megabytes, known
         meta, source, kept = self._open_stills() if is_stills(entry) else self._open_video()
         memory = self._memory(meta.frames, meta.size) if kept is None else kept
         super().__init__(meta, source, memory, filled=0 if kept is None else len(kept))
@@ -69,7 +70,7 @@ class Reader(FrameCache):
         return _Unhashed.of(meta, stills.source_hash), SeekableStills(stills, meta.size), None
 
     def _open_video(self) -> Opened:
-        stream, options = probe(self._entry.path), self._options
+        stream, options = probe(self._entry.path, self._entry.key), self._options
         size = working_size(*stream.size, options)
         begun = FrameStream(stream, options.start, options.stride, options.max_frames, size)
         early = options.start < SOON and stream.path.stat().st_size < SMALL
@@ -77,7 +78,7 @@ class Reader(FrameCache):
             if early:
                 begun.start()
             index = frame_index(stream)
-            if index is not None and _agrees(stream, index):
+            if index is not None and agrees(stream, index):
                 return self._indexed(stream, index, begun if early else None)
         except BaseException:
             begun.close()
@@ -97,7 +98,7 @@ class Reader(FrameCache):
         fps = decode.rate_of(times, stream.fps or STILL_FPS, options.stride)
         meta = calibrated(decode.described(self._entry, options, stream.size, fps, times, notes), of_stream(stream))
         source = SeekableVideo(stream, options, len(times), meta.size, index, begun)
-        return _Unhashed.of(meta, lambda: sha256_of(stream.path)), source, None
+        return _Unhashed.of(meta, lambda: video_hash(self._entry, options)), source, None
 
     def _counted(self, stream: Stream) -> Opened:
         """Open a video whose packets do not tell how many frames it has: decode it once, and keep what fits."""
@@ -120,14 +121,6 @@ class Reader(FrameCache):
         if fitting < count < MAX_FRAMES:
             fitting = min(fitting, int(WINDOW // (size[0] * size[1] * 3)))
         return np.empty((min(count, max(LEAST, fitting)), *size, 3), np.uint8)
-
-
-def _agrees(stream: Stream, index: FrameIndex) -> bool:
-    """Whether the first frames have the times of the first packets. Some camcorders put half a picture into each."""
-    if not stream.called_interlaced:
-        return True
-    first = FrameStream(stream, count=4, size=(16, 16))
-    return len(list(first)) > 0 and first.stamps == index.stamps[: len(first.stamps)]
 
 
 class _Unhashed(VideoMeta):

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import itertools
 from abc import ABC, abstractmethod
-from collections.abc import Generator
+from collections.abc import Generator, Iterator
 
 import numpy as np
 
@@ -20,6 +21,41 @@ from everypoint.video.stills import Stills
 _EARLIER = 3 / 23
 LEAD = 2  # frames before it that deinterlacing a frame may look at
 _BACK = (0, 1, 4)  # keyframes before the right one to try, because some containers are searched roughly
+
+
+def agrees(stream: Stream, index: FrameIndex) -> bool:
+    """Whether the first frames have the times of the first packets. Some camcorders put half a picture into each."""
+    if not stream.called_interlaced:
+        return True
+    first = FrameStream(stream, count=4, size=(16, 16))
+    return len(list(first)) > 0 and first.stamps == index.stamps[: len(first.stamps)]
+
+
+def _seek_times(stream: Stream, index: FrameIndex, number: int, back: int) -> tuple[float, float] | None:
+    """The argument ``seek`` of a :class:`FrameStream` that begins with a frame; None to decode from the start."""
+    early = _EARLIER if index.reordered and stream.container == "matroska/webm" else 0.0
+    return index.seek(number, back, early, LEAD if stream.fields else 0)
+
+
+def decode_from(
+    stream: Stream, index: FrameIndex | None, frames: range, size: tuple[int, int]
+) -> tuple[FrameStream, Iterator[np.ndarray]]:
+    """Start a decoder for some frames, at the keyframe before them; returns it and its frames.
+
+    A seek is checked by the time of its first frame. If none succeeds, the video is decoded from its start.
+    """
+    for back in _BACK:
+        if index is None or (seek := _seek_times(stream, index, frames.start, back)) is None:
+            break
+        reader = FrameStream(stream, 0, frames.step, len(frames), size, seek)
+        decoded = iter(reader)
+        first = list(itertools.islice(decoded, 1))
+        if reader.timed_out or (first and reader.stamps[0] == index.stamps[frames.start]):
+            return reader, itertools.chain(first, decoded)
+        reader.stop()
+        next(decoded, None)
+    reader = FrameStream(stream, frames.start, frames.step, len(frames), size)
+    return reader, iter(reader)
 
 
 class Seekable(ABC):
@@ -77,7 +113,6 @@ class SeekableVideo(Seekable):
         self._stream, self._options, self._count, self._size = stream, options, count, size
         self._index, self._rough = index, rough
         self._tries: tuple[int, ...] = _BACK if index else ()
-        self._early = _EARLIER if index and index.reordered and stream.container == "matroska/webm" else 0.0
         self._begun, self._run = begun, begun  # at the first frame in use
         self._last: np.ndarray | None = None
 
@@ -124,8 +159,7 @@ class SeekableVideo(Seekable):
             begun, self._begun = self._begun, None
             return begun
         number = self._number(at)
-        lead = LEAD if self._stream.fields else 0
-        seek = self._index.seek(number, self._tries[0], self._early, lead) if self._index and self._tries else None
+        seek = _seek_times(self._stream, self._index, number, self._tries[0]) if self._index and self._tries else None
         first, left = 0 if seek else number, self._count - at
         self._run = FrameStream(self._stream, first, self._options.stride, left, self._size, seek, rough=self._rough)
         if self._stopped:

@@ -12,7 +12,7 @@ from typing import BinaryIO, NamedTuple, cast
 from everypoint.artifacts.atomic import write_with
 from everypoint.artifacts.video import VideoMeta
 from everypoint.video.containers import JOINABLE
-from everypoint.video.ffmpeg import Stream, examine
+from everypoint.video.ffmpeg import Stream
 from everypoint.video.packets import clock_leaps, index_of
 from everypoint.video.paths import shown
 
@@ -67,7 +67,7 @@ def decoded(sound: Sound | None) -> Iterator[list[str]]:
     source = sound.stream
 
     def decode(file: BinaryIO) -> None:
-        with examine(source.path, source.container, "-map", "0:a:0", *part, *SAMPLES, "pipe:1", read=True) as child:
+        with source.examine("-map", "0:a:0", *part, *SAMPLES, "pipe:1", read=True) as child:
             while data := cast(BinaryIO, child.process.stdout).read(1 << 20):
                 file.write(data)
                 child.moved()

@@ -14,16 +14,20 @@ from everypoint.config.sections import FramesOptions
 from everypoint.errors import InputError, some
 from everypoint.host import system
 from everypoint.video import tiff
+from everypoint.video.archives.reading import open_pictures
+from everypoint.video.cache import cached_per_file
 from everypoint.video.discover import Entry
 from everypoint.video.images import SAMPLES, channels, decode_image, decode_raw, levels_of, straightened, to_rgb8
 from everypoint.video.paths import bytes_of, depth_twins, image_files, places_of, shown, source_name
 from everypoint.video.pixels import check_pixels, size_text
 from everypoint.video.series import suspected_series
-from everypoint.video.sizes import chosen_frames
+from everypoint.video.sizes import MAX_FRAMES, chosen_frames
 from everypoint.video.tapvid import load_item
 
 STILL_FPS = 25.0  # of all videos stored like this
+PICTURE_KINDS = ("hdf5", "parquet")  # of entries that a container stores like this
 LARGEST = 1 << 31  # bytes that OpenCV decodes from memory
+_file_hash = cached_per_file(256)(sha256_of)  # once for all ranges of a stack
 
 
 class Stills(ABC):
@@ -49,11 +53,13 @@ class Stills(ABC):
 
 def is_stills(entry: Entry) -> bool:
     """Whether an entry is stored picture by picture."""
-    return entry.kind != "video" or entry.path.suffix.lower() in tiff.SUFFIXES
+    return entry.kind not in ("video", "tar") or entry.path.suffix.lower() in tiff.SUFFIXES
 
 
 def open_stills(entry: Entry, options: FramesOptions) -> Stills:
-    """The images, the pages of a TIFF, or the TAP-Vid video of an entry."""
+    """The images, the pages of a TIFF, the TAP-Vid video or the container's pictures of an entry."""
+    if entry.kind in PICTURE_KINDS:
+        return _Contained(entry, options)
     if entry.kind == "tapvid":
         return _TapVid(entry, options)
     return _Images(entry, options) if entry.kind == "images" else _Pages(entry, options)
@@ -160,7 +166,7 @@ class _Pages(_Decoded):
         return decode_raw(self._data, name, page.size)
 
     def source_hash(self) -> str:
-        return sha256_of(self._entry.path)
+        return _file_hash(self._entry.path)
 
 
 class _TapVid(Stills):
@@ -175,3 +181,20 @@ class _TapVid(Stills):
 
     def source_hash(self) -> str:
         return self._item.source_hash()
+
+
+class _Contained(Stills):
+    def __init__(self, entry: Entry, options: FramesOptions) -> None:
+        self._pictures = open_pictures(entry.kind, entry.path, entry.key)
+        if len(chosen_frames(self._pictures.length, options)) > MAX_FRAMES:
+            raise InputError(f"{entry.name} is too large", f"it has more than {MAX_FRAMES} frames", "set max_frames")
+        super().__init__(entry, self._pictures.length, options)
+
+    def __getitem__(self, index: int) -> np.ndarray:
+        return self._pictures.decoded(self._chosen[index])
+
+    def source_hash(self) -> str:
+        digest = hashlib.sha256(os.fsencode(self._entry.key))  # which tells whether frames are flipped
+        for number in self._chosen:
+            digest.update(self._pictures.stored(number))
+        return digest.hexdigest()

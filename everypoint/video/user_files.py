@@ -18,7 +18,7 @@ def user_file(name: str, video: str, entry: Entry | None, *, depth: bool) -> Pat
     """
     if name:
         return Path(os.path.expanduser(name.replace("{video}", video)))
-    if entry is None or entry.kind == "tapvid":
+    if entry is None or entry.kind not in ("video", "images"):
         return None
     folder = None
     if entry.kind == "images":  # the folder that contains ``color``, or the images themselves

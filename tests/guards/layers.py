@@ -42,7 +42,8 @@ LAYERS = (  # from the lowest to the highest; packages in the same layer do not 
     ("commands", "napari_plugin", "viewer"),
     ("__main__",),
 )
-OFFERED = ("api", "artifacts", "dataset", "fitted", "legacy", "propagate", "segmentation")  # by everypoint/__init__.py
+# The packages from which everypoint/__init__.py offers names.
+OFFERED = ("api", "artifacts", "dataset", "fitted", "legacy", "plan", "propagate", "segmentation", "video")
 LAYER_OF = {package: number for number, packages in enumerate(LAYERS, 1) for package in packages}
 
 

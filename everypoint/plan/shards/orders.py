@@ -12,8 +12,6 @@ from everypoint.config.cost import Cost
 from everypoint.plan.shards.tasks import ClipOptions, Policy, Task
 from everypoint.video.discover import Entry
 
-_TEXTS = ("name", "kind", "key")  # the other attributes of an entry are paths
-
 
 class Request(NamedTuple):
     """What a job needs. Its seconds are elapsed ones, with these threads and this device."""
@@ -54,12 +52,10 @@ class Order:
 
 def encoded(task: Task) -> list[Any]:
     """A task as plain JSON values."""
-    entry = {name: value for name, value in vars(task.entry).items() if value is not None}
-    return atomic.plain(task._replace(entry=entry))  # type: ignore[arg-type]
+    return atomic.plain(task._replace(entry=task.entry.to_json()))  # type: ignore[arg-type]
 
 
 def decoded(values: list[Any]) -> Task:
     """The reverse of :func:`encoded`."""
     entry, options, inputs, *others = values
-    attributes: dict[str, Any] = {name: value if name in _TEXTS else Path(value) for name, value in entry.items()}
-    return Task(Entry(**attributes), ClipOptions(*options), [Path(path) for path in inputs], *others)
+    return Task(Entry.from_json(entry), ClipOptions(*options), [Path(path) for path in inputs], *others)

@@ -14,7 +14,7 @@ from everypoint.artifacts.journal import read_records
 from everypoint.config.trackers import ModelPreset
 from everypoint.config.user import Config
 from everypoint.config.variants import Run, depth_folders, runs_of
-from everypoint.dataset.clip_tables import read_tables
+from everypoint.dataset.clip_tables import listed_columns, read_tables
 from everypoint.dataset.layout import DONE, Layout, presets_in
 from everypoint.errors import ConfigError, InputError, some
 from everypoint.plan.preset_jobs import recipe_of
@@ -23,7 +23,7 @@ from everypoint.plan.shards.assignment import Assignment
 from everypoint.plan.shards.tasks import Policy, Task, TaskMaker, source_bytes
 from everypoint.video.discover import Entry, without_priors
 
-COMPARED = ("name", "status", "source", "source_bytes", "shard", "part", "stamp", "options", "version")
+COMPARED = ("name", "status", "source", "source_bytes", "shard", "part", "stamp", "options", "version", "listed")
 Rows = Sequence[Mapping[str, Any]]  # of all tables of a preset
 
 logger = logging.getLogger(__name__)
@@ -106,7 +106,7 @@ def _add_preset(plan: ShardPlan, layout: Layout, maker: TaskMaker, clips: list[C
         shards[shard].tasks.append(task)
         row = intact.get((shard, task.entry.name))
         if row and row["stamp"] == task.stamp and policy.keeps(row, task):
-            valid_rows[shard] += 1
+            valid_rows[shard] += row["listed"] == listed_columns(task.entry)["listed"]  # else only the table changes
             older += row["version"] != task.options.version
         else:
             shards[shard].outdated.append(task)

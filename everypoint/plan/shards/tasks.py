@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 
 from everypoint.artifacts.folder import fingerprint_of
 from everypoint.config.load import part
+from everypoint.config.sections import FramesOptions
 from everypoint.config.user import Config, VideoOptions
 from everypoint.dataset.layout import FAILED, UNFINISHED
 from everypoint.plan.selection import Chosen
@@ -61,7 +62,13 @@ class Task(NamedTuple):
 
     def contents(self) -> Iterator[str]:
         """The digest of its files, and then those that earlier releases gave the same files. This reads them."""
+        from everypoint.video.identity import part_content  # which loads the decoders
+
         try:
+            if own := part_content(self.entry, FramesOptions.model_validate(self.options.frames)):
+                yield own + content_of(self.inputs[1:]) + self.excerpts  # the first input is the source
+                if self.entry.is_member or self.entry.listing.problem:
+                    return
             yield content_of(self.inputs) + self.excerpts
             if not self.excerpts:
                 yield content_of(legacy.inputs_of(self.entry, self.inputs))
@@ -117,7 +124,8 @@ class TaskMaker:
             step = Step(shared.stage, video, shared.scope)
             inputs += step.files()
             excerpts += step.excerpt()
-        return Task(entry, options, inputs, stamp_of_all(inputs) + excerpts, excerpts, int(_is_split(config)))
+        stamp = stamp_of_all(inputs) + excerpts + (fingerprint_of(entry.selector)[:16] if entry.selector else "")
+        return Task(entry, options, inputs, stamp, excerpts, int(_is_split(config)))
 
     def _resolve(self, entry: Entry, own: VideoOptions, kinds: tuple[str, ...]) -> _Resolved:
         config = _own_config(self._config, own)

@@ -7,9 +7,9 @@ from pathlib import Path
 import numpy as np
 
 from everypoint.artifacts.stored_tracks import Tracks
+from everypoint.dataset.clip_tables import columns_of
 from everypoint.dataset.layout import Layout
 from everypoint.shards.store import ShardStore
-from everypoint.shards.tracking import columns_of
 
 
 def random_tracks(name, frames=3, points=2, *, extras=False):

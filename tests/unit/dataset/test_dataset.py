@@ -5,6 +5,7 @@ import re
 
 import numpy as np
 import pyarrow.compute as pc
+import pyarrow.parquet as pq
 import pytest
 
 import everypoint
@@ -90,7 +91,8 @@ def test_an_open_data_set_outlives_a_later_run_but_never_mixes_clips(results):
 def test_a_flipped_bit_and_a_later_schema_are_refused(results, monkeypatch):
     path = results / "tracks" / "draft" / "00001-0.parquet"
     data = bytearray(path.read_bytes())
-    data[data.index(CLIPS["c"].xy[:, 0, 0].tobytes())] ^= 1
+    chunk = pq.read_metadata(path).row_group(0).column(track_files.SCHEMA.names.index("x"))
+    data[chunk.data_page_offset + chunk.total_compressed_size - 1] ^= 1
     path.write_bytes(data)
     with pytest.raises(ArtifactError, match="00001-0.parquet is damaged"):
         everypoint.open_dataset(results)["c"]

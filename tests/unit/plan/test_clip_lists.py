@@ -2,12 +2,16 @@
 
 from pathlib import Path
 
+import pandas
 import pytest
 
+from everypoint import list_clips
 from everypoint.config.load import parse_config
 from everypoint.errors import EverypointError
 from everypoint.plan.make import make_plan
 from everypoint.plan.selection import select, source_text
+from everypoint.video.listing import Listing
+from tests.unit.video.clips import encode, pattern
 
 TABLE = "path,name,start,end,queries\ndata/a.mp4,,,,\ndata/día 2/b.mp4,grasp,10,30,q.csv\n"
 
@@ -22,7 +26,9 @@ def files(tmp_path, monkeypatch):
 
 def chosen(videos, known=None):
     clips = select(parse_config({"videos": videos}), known or {})
-    return [(clip.entry.name, clip.entry.path.as_posix(), clip.start, clip.end, clip.entry.queries) for clip in clips]
+    return [
+        (clip.entry.name, clip.entry.path.as_posix(), *clip.entry.listing[:2], clip.entry.queries) for clip in clips
+    ]
 
 
 def listed(text, encoding="utf-8", name="list.csv"):
@@ -74,11 +80,9 @@ def test_paths_start_at_the_folder_of_the_list():
     ("text", "sentence"),
     [
         ("data/a.mp4\ndata/typo.mp4\n", r"typo.mp4 \(line 2 of list.csv\) does not exist"),
-        ("path,start\ndata/a.mp4,1.5\n", "line 2 of list.csv is wrong: start is '1.5'"),
-        ("path;start\ndata/a.mp4;1.000\n", "start is '1.000'"),
+        ("path,start_frame\ndata/a.mp4,1.5\n", "line 2 of list.csv is wrong: start_frame is '1.5'"),
+        ("path;start\ndata/a.mp4;1.000\n", "'1.000' may be seconds or thousands"),
         ("path,start,end\ndata/a.mp4,5,5\n", "fewer than two"),
-        ("path,name\ndata/a.mp4,x\ndata/c.mp4,X\n", "line 2 of list.csv and line 3 of list.csv have the same name"),
-        ("path,queries\ndata/a.mp4,\ndata/a.mp4,q.csv\n", "give them different names"),
         ("path,name\ndata,x\n", "contains 3 videos"),
         ("Datei;start\ndata/a.mp4;3\n", "has no column path"),
         ("t,x,y,id\n0,1,2,nose\n", "everypoint import"),
@@ -119,3 +123,75 @@ def test_a_run_without_shards_gets_ranges_and_the_files_beside_a_clip():
 def test_a_wrong_key_gets_one_sentence(videos, sentence):
     with pytest.raises(EverypointError, match=sentence):
         parse_config({"videos": videos})
+
+
+def listings(text, name="list.csv", **options):
+    if text:
+        Path(name).write_text(text, "utf-8")
+    return [clip.entry.listing for clip in list_clips(name, **options)]
+
+
+@pytest.mark.parametrize(
+    ("header", "cells", "options"),
+    [
+        ("start,end", "1.5,63", {}),
+        ("start,end", "0:01.5,00:01:03", {}),
+        ("Start (s),End (s)", '"1,5",63', {}),
+        ("time_start,time_end", "1.500,63", {}),
+        ("start_timestamp,stop_timestamp", "00:00:01.50,00:01:03.00", {}),
+        ("startMs,endMs", "1500,63000", {}),
+        ("start_sec,duration", "1.5,61.5", {}),
+        ("a,b", "1500,63000", {"start": "a", "end": "b", "unit": "milliseconds"}),
+        ("start_frame,stop_frame,start_time,stop_time", "90,3780,1.5,63", {"unit": "seconds"}),
+    ],
+)
+def test_times(header, cells, options):
+    assert listings(f"path,{header}\ndata/a.mp4,{cells}\n", **options)[0][:4] == (None, None, 1.5, 63)
+
+
+def test_whole_decimal_numbers_are_seconds_if_the_video_is_that_long(caplog):
+    encode(Path("b.mkv"), pattern(30))
+    assert listings("path,start,end\nb.mkv,1.0,3.0\n")[0][:4] == (None, None, 1, 3)
+    assert listings("path,start,end\nb.mkv,10.0,30.0\n")[0][:4] == (10, 30, None, None)
+    assert caplog.text.count("set lists.unit") == 2
+
+
+@pytest.mark.parametrize("column", ["clip_start", "from", "t0", "segment", "Onset", "timestamps", "length"])
+def test_a_column_like_a_range_is_named(column, caplog):
+    listings(f"path,start,{column},label\ndata/a.mp4,1,2,x\n")
+    assert f"the column {column} is not read" in caplog.text
+
+
+def test_all_formats_give_the_same_clips():
+    rows = pandas.DataFrame({"id": ["a", "c"], "key": ["-x/1", "007"], "start": [2, None], "end": [9, 7], "class": 3})
+    rows.to_csv("a.csv")
+    rows.to_json("a.jsonl", orient="records", lines=True)
+    rows.to_parquet("a.parquet")
+    for name in ("a.csv", "a.jsonl", "a.parquet"):
+        assert listings("", name, path="data/{id}.mp4") == [
+            Listing(2, 9, columns={"id": "a", "key": "-x/1", "class": 3}),
+            Listing(None, 7, columns={"id": "c", "key": "007", "class": 3}),
+        ]
+        assert list_clips(name, path="data/{id}.mp4", name="{key}")[0].columns["given_name"] == "-x/1"
+        with pytest.raises(EverypointError, match="set lists.path to a template such as 'videos/{id}.mp4'"):
+            list_clips(name)
+
+
+def test_the_files_of_kinetics_are_cut_already():
+    Path("-x_000003_000013.mp4").touch()
+    template = "{youtube_id}_{time_start:06d}_{time_end:06d}.mp4"
+    assert not listings("youtube_id,time_start,time_end\n-x,3,13\n", path=template)[0].is_range
+
+
+def test_a_wrong_row_fails_only_its_clip():
+    wrong = {"data/c.mp4,X,,": "same name", "data/c.mp4,,x,4": "start is 'x'", "data/c.mp4,,5,2": "fewer than two"}
+    wrong |= {",,1,4": "no path", "data/c.mp4,,1": "3 cells", "lists,,,": "no videos", "q.csv,,,": "not a video"}
+    first, *others = listings("\n".join(["path,name,start,end", "data/a.mp4,x,1,4", *wrong]))
+    assert first == Listing(1, 4)
+    for line, (listing, cause) in enumerate(zip(others, wrong.values(), strict=True), 3):
+        assert listing.problem.startswith(f"line {line} of list.csv is wrong")
+        assert cause in listing.problem
+
+
+def test_folders_with_labels():
+    assert listings("data/día 2 8 3\n", "train.txt")[0].columns == {"column_1": "8", "column_2": "3"}

@@ -43,7 +43,7 @@ class MockSupervisor:
     def __init__(self):
         self.tracked = []
 
-    def track(self, task):
+    def track(self, task, upcoming=None):
         self.tracked.append(task.entry.name)
         text = task.entry.path.read_text()
         if text == "kills":

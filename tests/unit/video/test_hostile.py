@@ -217,7 +217,7 @@ def test_the_size_found_while_decoding_is_checked_too(tmp_path, monkeypatch):
     path = encode(tmp_path / "a.mkv", pattern(3))
     stream = ffmpeg.probe(path)
     monkeypatch.setattr(pixels, "MAX_PIXELS", 100)
-    monkeypatch.setattr(frame_stream, "input_options", lambda path, container: ["-f", "matroska", "-i", f"file:{path}"])
+    monkeypatch.setattr(frame_stream, "input_options", lambda path, *_: ["-f", "matroska", "-i", f"file:{path}"])
     with pytest.raises(InputError, match="32x24 pixels"):
         list(frame_stream.FrameStream(stream))
 
@@ -246,7 +246,7 @@ def test_a_decoder_that_does_not_end_is_ended(tmp_path, monkeypatch):
         "_command",
         lambda self: [process.ffmpeg_path(), "-v", "error", "-re", *endless],
     )
-    monkeypatch.setattr(decode, "probe", lambda path: stream)
+    monkeypatch.setattr(decode, "cached_stream", lambda path, member: stream)
     monkeypatch.setattr(frame_stream, "DECODE_SECONDS", 0.3)
     before = time.monotonic()
     with pytest.raises(InputError, match="no frame was decoded for 0 s"):

@@ -1,0 +1,5 @@
+"""Containers that hold the clips of a data set, read in place.
+
+``lerobot``, ``hdf5`` and ``webdataset`` each list the ``members`` of a container. ``reading`` chooses among them, and
+is the interface for the rest of everypoint. ``base`` has their types and limits.
+"""
