@@ -4,7 +4,7 @@
 # Made from the option models by `python -m everypoint config write`.
 
 # Folder of videos: video files, and one folder of images per video. Or a list of clips, here or in a
-# text or CSV file (docs/scale.md). null: none.
+# file, or a container such as a LeRobot folder (docs/clips.md). null: none.
 videos: videos
 # A data set: a name such as tapvid-davis, the path of a TAP-Vid pickle, or BADJA's folder.
 dataset: null
@@ -23,6 +23,29 @@ assets: null
 # Recompute frames, flows and models if an update has corrected their stage. false: keep them.
 recompute_outdated: false
 
+# How lists of clips are read (docs/clips.md).
+lists:
+  # Template that makes a clip's path from its columns, such as 'videos/{video_id}.mp4'.
+  path: null
+  # Template of a clip's name, such as '{narration_id}'.
+  name: null
+  # The column with the start of a range. null: found by its name.
+  start: null
+  # The column with the end of a range. null: found by its name.
+  end: null
+  # Unit of the ranges. auto: by the names and values of their columns; ignore: whole videos.
+  unit: auto
+
+# How containers are read (docs/clips.md).
+containers:
+  # The cameras to track, by name or pattern: [top, 'wrist*']. null: all but those of depth.
+  cameras: null
+  # Turns the frames of HDF5 files upright. vertical: as LIBERO needs; both: by 180 degrees; null:
+  # like none, with a warning if a file declares that it is upside down.
+  flip: null
+  # bgr: exchange red and blue in the frames of HDF5 files.
+  colours: rgb
+
 # Which frames are used, and at which size.
 frames:
   # First frame to use; the video starts with frame 0.
@@ -31,6 +54,10 @@ frames:
   max_frames: null
   # Use every n-th frame.
   stride: 1
+  # Begin at this second; `start` then counts from there.
+  start_time: null
+  # End before this second. null: at the end.
+  end_time: null
   # Shrink frames whose longer side has more pixels than this. null: never.
   max_side: 854
   # Exact frame size [height, width] instead, such as [256, 256] as in TAP-Vid's paper. Trackers then
@@ -53,6 +80,15 @@ queries:
   refill: false
   # Number of points at which the grid stops to refill.
   max_points: 5000
+  # Track this many random points in random frames, instead of the grid.
+  random: 0
+  # Share of the random points that are drawn from what moves. The others lie anywhere.
+  moving: 0.0
+  # Start a new grid every n frames. null: only one.
+  every: null
+  # Follow each point forwards through this many frames, including its own, and store only these.
+  # Needs shards. null: through all frames.
+  horizon: null
 
 # How marked objects are segmented (docs/objects.md).
 objects:

@@ -108,7 +108,8 @@ def test_digests_of_shards(work):
     keys = KEYS | {"videos": rows, "methods": ["draft", "own"], "per_video": own, "shards": {"size": 9}}
     pending = plan_shards(parse_config(keys), "x").pending
     found = {f"options of {task.entry.name}": task.options.digest for task in pending["draft", 0].tasks}
-    found |= {f"content of {task.entry.name}": next(task.contents()) for task in pending["own", 0].tasks}
+    for task in pending["own", 0].tasks:  # a range now has a digest of its own packets, and still accepts its file's
+        found[f"content of {task.entry.name}"] = list(task.contents())[task.entry.is_part]
     check("shards", found)
 
 

@@ -210,7 +210,7 @@ def test_other_images_under_the_same_name_count_as_removed_but_a_copy_does_not(m
         for number in range(3):
             Path(split, "clip", f"{number}.png").write_text(text)
     tracks, mock, strict = random_tracks("clip"), MockSupervisor(), {"size": 3, "max_removed": 0}
-    monkeypatch.setattr(mock, "track", lambda task: (columns_of(tracks) | {"status": "done"}, npz_bytes(tracks)))
+    monkeypatch.setattr(mock, "track", lambda *_: (columns_of(tracks) | {"status": "done"}, npz_bytes(tracks)))
     run(mock, videos="train")
     assert plan_of(videos="copy", shards=strict).pending
     with pytest.raises(InputError, match="tracks of 1 clips"):
