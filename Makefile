@@ -10,6 +10,7 @@ BIN := .venv/bin
 TORCH_CUDA ?= $(if $(wildcard .venv/stamp-cuda12),12,13)
 $(if $(filter 12 13,$(TORCH_CUDA)),,$(error TORCH_CUDA must be 12 or 13, not '$(TORCH_CUDA)'))
 OLDER_TORCH := $(if $(filter 12,$(TORCH_CUDA)),requirements-cuda12.lock)
+NO_ARM_BUILD := on ARM, the torch of TORCH_CUDA=12 has no CUDA; run make venv, then install a build from pytorch.org into .venv
 STAMP := .venv/stamp$(if $(OLDER_TORCH),-cuda12)
 # Marks the entries of a lock file that belong to a build of torch.
 MARK_TORCH := /^[a-z0-9]/ {torch = /^(torch==|torchvision==|triton==|nvidia-|cuda-)/}
@@ -77,14 +78,14 @@ check: docs ## Check format, style and types of Python and Snakemake files, and 
 	@$(BIN)/ruff format --check .
 	@$(BIN)/ruff check .
 	@$(BIN)/mypy $(TYPED) tests/typed_program.py tests/suites.py
-	@$(BIN)/snakefmt --check Snakefile rules pips_training
+	@$(BIN)/snakefmt --check Snakefile rules pips_training everypoint/commands/check
 	@$(BIN)/snakemake --lint --config videos=tests/workflow/lint
 	@$(BIN)/snakemake --lint -s pips_training/Snakefile
 
 format: $(STAMP) ## Rewrite Python and Snakemake files in the project's style.
 	@$(BIN)/ruff format .
 	@$(BIN)/ruff check --fix .
-	@$(BIN)/snakefmt Snakefile rules pips_training
+	@$(BIN)/snakefmt Snakefile rules pips_training everypoint/commands/check
 
 lock: $(STAMP) ## Update requirements.lock from pyproject.toml, and keep locked versions that still fit.
 	@$(BIN)/uv pip compile -q pyproject.toml --extra all --extra dev --extra slurm --universal --python-version 3.11 \
@@ -109,7 +110,8 @@ venv: $(STAMP) ## Make or refresh .venv and do nothing else.
 # Everything comes by hash from requirements.lock, uv included; nothing that is not pinned is fetched.
 $(STAMP): requirements.lock $(OLDER_TORCH) pyproject.toml
 	@$(PYTHON) -c 'import sys; sys.version_info >= (3, 11) or sys.exit("everypoint needs Python 3.11 or newer; $(PYTHON) is " + sys.version.split()[0] + ". Run: make PYTHON=/path/to/a/newer/python3")'
-	@echo "everypoint: installing into .venv (about 5 GB; half a minute to some minutes)"
+	@$(if $(and $(OLDER_TORCH),$(filter aarch64,$(shell uname -m))),$(error $(NO_ARM_BUILD)))
+	@echo "everypoint: installing into .venv (about $(if $(OLDER_TORCH),9,7) GB; half a minute to some minutes)"
 	@# The libraries of CUDA 12 and 13 share file names, so a change of the build starts from scratch.
 	@$(if $(filter-out $@,$(wildcard .venv/stamp .venv/stamp-cuda12)),rm -rf .venv)
 	@$(BIN)/python -m pip --version >/dev/null 2>&1 || $(PYTHON) -m venv --clear .venv

@@ -15,12 +15,12 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 130 # above the sum of the limits in .ci/run, which name the step that hangs
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the type check, the choice of suites and the comparison of accuracy need the history
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.11"
       # Without root, the suites of SLURM and Wine are skipped with a message.

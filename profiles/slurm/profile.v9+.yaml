@@ -3,7 +3,7 @@
 
 # --- your cluster
 slurm-partition-config: partitions.yaml # beside this file: the names of your partitions
-# The account that pays and the kind of GPU are under default-resources.
+# The account, the QOS and the kind of GPU are under default-resources.
 
 # --- how many jobs, and how large those are that do not say so themselves; a second try asks for twice as much
 jobs: 100 # in the queue or running at once
@@ -13,12 +13,14 @@ default-resources:
   runtime: 60 * attempt # minutes
   disk_mb: 1000 # never requested from SLURM; Snakemake's default would look at every input of every job
   # slurm_account: "'name'"
+  # qos: "'normal'"
+  # mem_mb_per_cpu: 4000 # if your site counts memory per core: a job then requests as many cores as its memory needs
   # The next two apply only to the jobs that use a GPU.
   # gpu_model: "'h200'" # if not any kind will do, as `sinfo -o %G` names it
-  # gres: "'gpu:h200:1'" # or "'gpu:1'": instead of gpu_model, for a site that wants --gres and not --gpus
+  # gres: "'gpu:h200:1'" # or "'gpu:1'", for a site that wants --gres; "'shard:2'" or "'mps:50'" for a part of a GPU
 
 # --- what to do when something goes wrong
-# A bad input or an unusable GPU is not retried.
+# A bad input or a refused request is not retried. A job with an unusable GPU is, on another node.
 retries: 2 # only ever here: in a rule they would multiply, since the Snakemakes inside of a job read rules too
 keep-going: true # a video that fails never stops the others
 rerun-incomplete: true # what a killed run left behind is made again
@@ -35,6 +37,6 @@ max-checksum-file-size: 100000000
 # --- how the driver asks for its jobs
 executor: slurm
 # squeue works with and without accounting: the driver asks three times per MinJobAge, for which SLURM remembers a
-# finished job. The default, sacct, waits for ever where accounting is off.
+# finished job. The default, sacct, fails where accounting is off.
 slurm-status-command: squeue
 slurm-init-seconds-before-status-checks: 20

@@ -1,15 +1,18 @@
 """A throw-away SLURM on this machine: a controller and two nodes on loopback, each with two mock GPUs.
 
     python -m tests.slurm.cluster install        installs SLURM with apt if it is missing, or explains why not
-    python -m tests.slurm.cluster up FOLDER      starts it; with FOLDER/bin first in PATH, sbatch and others use it
+    python -m tests.slurm.cluster up FOLDER      starts it; sbatch and others use it by SLURM_CONF
     python -m tests.slurm.cluster down FOLDER    ends what it started
 
 The daemons are the real ones; only the nodes (both are this machine) and the GPUs (copies of /dev/null, which is enough
 for SLURM to hand out CUDA_VISIBLE_DEVICES) are not. It is as strict as a real site: it kills a job whose processes
 together exceed its memory request, and refuses one that requests more time than its partition allows.
 
-Each cluster has its own folder and ports, so several can run at once. Snakemake removes SLURM_CONF from the environment
-of jobs, but keeps PATH. So ``FOLDER/bin`` has a wrapper for each client that sets the variable again.
+The partitions ``strict`` and ``slices`` have rules of their own, in ``job_submit.lua``: an account, a QOS, memory per
+core, and shares of GPUs.
+
+Each cluster has its own folder and ports, so several can run at once. Its clients find it only by SLURM_CONF, as they
+do at sites with ``module load slurm``.
 """
 
 from __future__ import annotations
@@ -20,7 +23,6 @@ import fcntl
 import ipaddress
 import os
 import re
-import shlex
 import shutil
 import signal
 import socket
@@ -36,6 +38,7 @@ PROGRAMS = ("munged", "slurmctld", "slurmd", *CLIENTS)
 PACKAGES = ("slurm-wlm", "munge")
 NODES = ("east", "west")
 GPUS = 2  # a node
+SHARDS = 4 * GPUS  # shares of GPUs per node
 CPUS = 8  # a node claims, whatever the machine has
 KILL_WAIT = 15  # s between SIGTERM and SIGKILL
 GRACE = 20  # s that a preempted job has
@@ -76,7 +79,8 @@ SlurmdParameters=config_overrides
 ReturnToService=2
 SelectType=select/cons_tres
 SelectTypeParameters=CR_Core_Memory
-GresTypes=gpu
+GresTypes=gpu,shard
+JobSubmitPlugins=lua
 PreemptType=preempt/partition_prio
 PreemptMode=REQUEUE
 SchedulerParameters=batch_sched_delay=0,sched_interval=2,sched_min_interval=0,bf_interval=2
@@ -88,9 +92,11 @@ KillWait={kill_wait}
 SlurmctldTimeout=30
 SlurmdTimeout=15
 NodeName={nodes} NodeHostname={host} NodeAddr={address} Port=[{ports[1]}-{ports[2]}] \
-    CPUs={cpus} RealMemory={memory} Gres=gpu:h200:{gpus}
+    CPUs={cpus} RealMemory={memory} Gres=gpu:h200:{gpus},shard:{shards}
 PartitionName=cpu Nodes=ALL Default=YES MaxTime={minutes[cpu]} PriorityTier=5 PreemptMode=OFF
 PartitionName=gpu Nodes=ALL MaxTime={minutes[gpu]} PriorityTier=5 PreemptMode=OFF
+PartitionName=strict Nodes=ALL MaxTime={minutes[cpu]} PriorityTier=5 PreemptMode=OFF
+PartitionName=slices Nodes=ALL MaxTime={minutes[gpu]} PriorityTier=5 PreemptMode=OFF
 PartitionName=spare Nodes=ALL MaxTime={minutes[spare]} PriorityTier=1 PreemptMode=REQUEUE GraceTime={grace}
 PartitionName=urgent Nodes=ALL MaxTime={minutes[urgent]} PriorityTier=9 PreemptMode=OFF
 """
@@ -140,9 +146,9 @@ class Cluster:
         self.folder = folder.resolve()
 
     @property
-    def path(self) -> str:
-        """The value of PATH with which SLURM's clients use this cluster."""
-        return f"{self.folder / 'bin'}{os.pathsep}{os.environ['PATH']}"
+    def configuration(self) -> str:
+        """The value of SLURM_CONF with which SLURM's clients use this cluster."""
+        return str(self.folder / "slurm.conf")
 
     # ------------------------------------------------------------------------------------------ up, down
 
@@ -154,7 +160,6 @@ class Cluster:
         if _lives(_pid(self.folder / "slurmctld.pid")):
             raise RuntimeError(f"this cluster is up already: python -m tests.slurm.cluster down {self.folder}")
         (self.folder / "state").mkdir(parents=True, exist_ok=True)
-        self._write_clients()
         with open(Path(tempfile.gettempdir(), "everypoint-slurm.lock"), "w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)  # until the daemons listen, another cluster could choose the same ports
             self._configure()
@@ -208,6 +213,7 @@ class Cluster:
             nodes=",".join(NODES),
             cpus=CPUS,
             gpus=GPUS,
+            shards=SHARDS,
             memory=memory,
             kill_wait=KILL_WAIT,
             grace=GRACE,
@@ -216,16 +222,9 @@ class Cluster:
         (self.folder / "slurm.conf").write_text(text)
         devices = [self._device(number) for number in range(GPUS)]
         lines = (f"NodeName={','.join(NODES)} Name=gpu Type=h200 File={device}\n" for device in devices)
-        (self.folder / "gres.conf").write_text("".join(lines))
+        (self.folder / "gres.conf").write_text("".join(lines) + f"Name=shard Count={SHARDS}\n")
         (self.folder / "cgroup.conf").write_text(CGROUP_CONF)
-
-    def _write_clients(self) -> None:
-        (self.folder / "bin").mkdir(exist_ok=True)
-        configuration = shlex.quote(str(self.folder / "slurm.conf"))
-        for name in CLIENTS:
-            wrapper = self.folder / "bin" / name
-            wrapper.write_text(f'#!/bin/sh\nSLURM_CONF={configuration} exec {shlex.quote(_program(name))} "$@"\n')
-            wrapper.chmod(0o755)
+        shutil.copy(Path(__file__).with_name("job_submit.lua"), self.folder)
 
     def _device(self, number: int) -> Path:
         """A stand-in for /dev/nvidiaN; where no device may be made a file, which is counted but not shown to jobs."""
@@ -342,9 +341,9 @@ class Cluster:
         return self._call(*command)
 
     def _call(self, *command: str, timeout: float = 60) -> str:
-        environment = {key: value for key, value in os.environ.items() if not key.startswith("SLURM_")}
-        environment["SLURM_CONF"] = str(self.folder / "slurm.conf")
-        environment["PATH"] = self.path
+        defaults = ("SLURM_", "SQUEUE_", "SCANCEL_", "SINFO_")
+        environment = {key: value for key, value in os.environ.items() if not key.startswith(defaults)}
+        environment["SLURM_CONF"] = self.configuration
         # the daemons go into the background and must not hold our pipes: their output goes to a file
         with tempfile.TemporaryFile("w+") as out:
             try:
@@ -354,12 +353,6 @@ class Cluster:
             except subprocess.CalledProcessError as error:
                 raise RuntimeError(f"{' '.join(command)} ended with {error.returncode}:\n{_read(out)}") from None
             return _read(out)
-
-
-def _program(name: str) -> str:
-    """The installed program, even if the wrappers of a test cluster come first in PATH."""
-    folders = [folder for folder in os.get_exec_path() if not Path(folder, "../munge.key").exists()]
-    return shutil.which(name, path=os.pathsep.join(folders))
 
 
 def _read(file) -> str:
@@ -435,7 +428,7 @@ def main() -> None:
     except RuntimeError as error:
         sys.exit(str(error))
     sys.stdout.write(cluster.call("sinfo", "-N", "-o", "%N %P %t %l %c %m %G"))
-    sys.stdout.write(f"export PATH={cluster.folder}/bin:$PATH\n")
+    sys.stdout.write(f"export SLURM_CONF={cluster.configuration}\n")
 
 
 if __name__ == "__main__":

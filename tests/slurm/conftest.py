@@ -17,11 +17,13 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+import yaml
 
 from everypoint.config.presets import load_preset
 from tests.slurm.cluster import Cluster, absent, commands
 from tests.unit.motion.training.made import trainer
 from tests.workflow.conftest import ROOT, STARTED, TINY, WILDCARDS, Run, Workflow, add_scene, kill, log_text, sha256
+from tests.workflow.zygote import forking_python
 
 VIDEOS = ("alpha", "beta", "gamma")
 TRAINING = 15  # s of processor time per optimisation: long enough to be caught at work, twice
@@ -44,14 +46,18 @@ class SlurmWorkflow(Workflow):
     driver: subprocess.Popen | None = None
 
     def submit(self, *extra: str, modules: Path | None = MOCK_GPUS) -> None:
-        """Start the driver as a process group of its own. It and its jobs can import from ``modules``."""
-        start = [sys.executable, "-m", "snakemake", "-s", str(self.snakefile), "--configfile", "my.yaml"]
+        """Start the driver as a process group of its own. It and its jobs can import from ``modules``.
+
+        Without modules they are forks, which start much sooner, but which SLURM can neither signal nor measure.
+        """
+        python = sys.executable if modules else forking_python()
+        start = [python, "-m", "snakemake", "-s", str(self.snakefile), "--configfile", "my.yaml"]
         # the profile as it is; only the pauses that spare a large cluster's controller are shorter
         start += [
             "--workflow-profile",
             "slurm",
             "--slurm-init-seconds-before-status-checks",
-            "2",
+            "1",
             "--latency-wait",
             "5",
         ]
@@ -69,14 +75,31 @@ class SlurmWorkflow(Workflow):
                 preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL),
             )
 
+    def check(self, *extra: str, forks: bool = True) -> Run:
+        """``everypoint check --slurm``, with single spaces in its output. Forks get no working GPU."""
+        self.forks = forks
+        environment = {"PYTHONPATH": f"{ROOT}{os.pathsep}{MOCK_GPUS}"}
+        done = self.command("check", "--config=my.yaml", "--stages=matches", "--slurm", *extra, environment=environment)
+        assert not list(self.folder.glob(".everypoint-check-*"))
+        return Run(done.returncode, re.sub(" +", " ", done.stdout + done.stderr))
+
+    def edit_profile(self, partitions: dict[str, int], resources: dict, **keys) -> None:
+        """Copy the profile into this folder, with these GPUs per partition, default resources and other keys."""
+        folder = shutil.copytree(ROOT / "profiles/slurm", self.folder / "profiles/slurm", dirs_exist_ok=True)
+        profile = yaml.safe_load((folder / "profile.v9+.yaml").read_text()) | keys
+        profile["default-resources"] |= {name: value for name, value in resources.items() if value is not None}
+        (folder / "profile.v9+.yaml").write_text(yaml.safe_dump(profile))
+        limits = {name: {"max_gpu": gpus} for name, gpus in partitions.items()}
+        (folder / "partitions.yaml").write_text(yaml.safe_dump({"partitions": limits}))
+
     def wait(self) -> Run:
         """The end of the driver."""
         self.until(lambda: self.driver.poll() is not None, "its end")
         return Run(self.driver.returncode, self.output)
 
-    def on_slurm(self, *extra: str) -> Run:
+    def on_slurm(self, *extra: str, **options) -> Run:
         """A whole run that has to succeed."""
-        self.submit(*extra)
+        self.submit(*extra, **options)
         return self.succeeded()
 
     def succeeded(self) -> Run:
@@ -200,7 +223,7 @@ def cluster(tmp_path_factory):
     try:
         found.start()
         with pytest.MonkeyPatch.context() as patch:
-            patch.setenv("PATH", found.path)
+            patch.setenv("SLURM_CONF", found.configuration)
             with remembered() as found.shown:
                 yield found
     finally:

@@ -78,6 +78,6 @@ def test_every_good_clip_is_there_once_and_more_clips_cost_only_themselves(works
     files = {path: path.stat().st_mtime_ns for path in run.results.glob("*/draft/*.parquet")}
     for number in range(ADDED):
         shutil.copy(run.videos / f"{name(0)}.mp4", run.videos / f"added{number}.mp4")
-    assert run.on_slurm().jobs == ["report", f"tracks draft {CLIPS // SIZE:05d}"]
+    assert run.on_slurm(modules=None).jobs == ["report", f"tracks draft {CLIPS // SIZE:05d}"]
     assert {path: path.stat().st_mtime_ns for path in files} == files
     assert everypoint.open_dataset(run.results).names == good + [f"added{number}" for number in range(ADDED)]

@@ -1,4 +1,4 @@
-"""What the jobs of a fast model request from a real cluster, and what a time limit costs."""
+"""What a fit requests from a real cluster, and what a time limit costs."""
 
 from __future__ import annotations
 
@@ -6,23 +6,11 @@ import re
 
 import pytest
 
+from tests.slurm.cluster import NODES
 from tests.slurm.conftest import overrides
-from tests.unit.motion.inputs.long_tracks.made import small
 from tests.workflow.conftest import add_scene
 
 pytestmark = pytest.mark.slurm
-
-
-def test_a_fast_model_takes_three_submissions_and_one_gpu(workspace):
-    options = {"motion-model": small("motion-model", 20)}
-    folder = workspace(methods=["motion-model"], overrides=options, overlay={"enabled": True})
-    add_scene(folder.videos, "clip", frames=4, truth=False)
-    folder.on_slurm()
-    numbers = re.findall(r"submitted with SLURM jobid (\d+)", folder.output)
-    assert ["gres:gpu:1" in folder.cluster.shown(number) for number in numbers] == [False, True, False], folder.output
-    assert (folder.results / "clip/overlay/motion-model/overlay.mp4").exists()
-    folder.submit("-n")
-    assert "Nothing to be done" in folder.succeeded().output
 
 
 def test_a_training_that_runs_out_of_time_goes_on_without_a_retry(workspace):
@@ -40,13 +28,16 @@ def test_a_training_that_runs_out_of_time_goes_on_without_a_retry(workspace):
         folder.wait()
 
 
-def test_a_fit_gets_its_gpu_by_gres_within_the_time_limit_and_fails_once_if_it_is_unusable(workspace):
+def test_a_fit_gets_its_gpu_by_gres_within_the_time_limit_and_names_each_node_where_it_is_unusable(workspace):
     folder = workspace(methods=["motion-model"], overrides=overrides(10**9))  # a fit of months
     add_scene(folder.videos, "alpha", frames=4, truth=False)
     folder.finished("--until", "matches", "queries")
     folder.submit("--default-resources", "gres='gpu:h200:1'", modules=None)
     run = folder.wait()
-    (number,) = folder.submissions("optimize alpha motion-model")
+    number, _, _ = folder.submissions("optimize alpha motion-model")
+    assert sorted(re.findall(r"avoid the node (\w+)", run.output.rpartition(" done in ")[2])) == sorted(NODES), (
+        run.output
+    )
     assert {"Partition=gpu", "TimeLimit=1-00:00:00", "TresPerNode=gres:gpu:h200:1"} <= set(
         folder.cluster.shown(number).split()
     )

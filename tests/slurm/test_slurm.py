@@ -62,7 +62,7 @@ def test_concurrent_jobs_see_different_gpus(three):
 
 
 def test_nothing_is_left_to_do(three):
-    three.submit("-n")
+    three.submit("-n", modules=None)
     assert three.succeeded().jobs == []
 
 
@@ -153,7 +153,7 @@ def test_on_the_cpu_nothing_asks_for_a_gpu(storm):
 
 def test_without_the_bad_video_only_the_report_is_missing(storm):
     (storm.videos / "text.mp4").unlink()
-    assert storm.on_slurm().jobs == ["report"]
+    assert storm.on_slurm(modules=None).jobs == ["report"]
 
 
 # ------------------------------------------------------------------------------------------ nodes and drivers
@@ -202,7 +202,8 @@ def test_preempted_and_then_its_node_dies(alone, expected):
 def test_the_controller_is_away_for_a_while(alone, expected):
     """Jobs run on without it, and the driver asks until it is back."""
     cluster = alone.cluster
-    alone.submit()
+    alone.configure(**alone.config, device="cpu")
+    alone.submit(modules=None)
     number = alone.job("optimize alpha motion-model")
     alone.until(lambda: alone.is_optimising("alpha"), "the optimisation to be at work")
     cluster.kill_controller()
@@ -256,7 +257,8 @@ def test_interrupt_cancels_and_terminate_lets_finish(alone, expected):
     assert run.jobs == ["optimize alpha motion-model"]
     assert (alone.results / "alpha" / "optimize" / "motion-model" / "model.pt").exists()
 
-    assert alone.on_slurm().jobs == ["report", "tracks alpha motion-model"]
+    alone.configure(**alone.config, device="cpu")
+    assert alone.on_slurm(modules=None).jobs == ["report", "tracks alpha motion-model"]
     assert sha256(alone.tracks("alpha", "motion-model")) == expected["alpha"]
 
 

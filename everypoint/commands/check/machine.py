@@ -32,15 +32,15 @@ def software() -> Finding:
     return Finding("ok", "software", text, "\n".join(details))
 
 
-def check_weights(stages: Sequence[str], *, chosen: bool) -> Generator[Finding, None, list[str]]:
+def check_weights(stages: Sequence[str], *, chosen: bool, common: bool = False) -> Generator[Finding, None, list[str]]:
     """Fetch and verify the weights of these stages; returns the stages that have all they need.
 
-    Large or rarely used weights are only downloaded if the user has ``chosen`` their stages.
+    Weights are downloaded if the user has ``chosen`` their stages. With ``common``, the small and usual ones are too.
     """
     ready, verified, absent = [], [], []
     for stage in stages:
         name = NETWORKS[stage].weights if stage in NETWORKS else None
-        if name and not (chosen or NETWORKS[stage].common or is_at_hand(asset(name))):
+        if name and not (chosen or (common and NETWORKS[stage].common) or is_at_hand(asset(name))):
             absent.append(stage)
             continue
         try:

@@ -7,7 +7,7 @@ machine. What happens to which job is told beforehand, in ``fates.json`` of the 
 
 A job's fates are those of its tries, one after the other; a try without any runs to its end.
 
-* ``TIMEOUT``, ``OUT_OF_MEMORY``: the job ends so, without having done anything.
+* ``FAILED``, ``TIMEOUT``, ``OUT_OF_MEMORY``: the job ends so, without having done anything.
 * ``BUSY``: ``sbatch`` fails, as that of a busy controller does.
 * ``NODE_FAIL``, ``PREEMPTED``: the job ends so, and is started again under its old number, as ``--requeue`` asks.
 * ``LATE``: what the job wrote is not to be seen until some seconds after it has ended, as on a network file system.

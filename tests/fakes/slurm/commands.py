@@ -149,6 +149,12 @@ def scontrol(_: list[str]) -> int:
     return 0
 
 
+def sinfo(arguments: list[str]) -> int:
+    if "--format=%R|%a|%G" in arguments:
+        sys.stdout.write("cpu|up|(null)\ngpu|up|gpu:4\n")
+    return 0
+
+
 def sacct(_: list[str]) -> int:
     sys.stderr.write("Slurm accounting storage is disabled\n")
     return 1

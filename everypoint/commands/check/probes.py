@@ -1,0 +1,75 @@
+"""Chooses the test jobs: one per kind of request of the user's run, and one for each other partition."""
+
+from __future__ import annotations
+
+from collections.abc import Generator, Mapping, Sequence
+from typing import NamedTuple
+
+from everypoint.commands.check.findings import Finding
+from everypoint.commands.check.profile import Profile
+from everypoint.commands.check.survey import Request, Survey
+from everypoint.errors import ResourceError, nearest, some
+from everypoint.plan.cluster.clients import run_client
+from everypoint.plan.cluster.messages import cure_for, one_line
+
+RULE = "check"  # of a job that stands for none of the run
+GPU_JOB_MB, CPU_JOB_MB = 8000, 2000  # what the checks themselves need
+GPU_JOB_MINUTES, CPU_JOB_MINUTES = 30, 10
+
+
+class Probe(NamedTuple):
+    """A test job. If it is not ``needed``, the run has no such job, and its failures are only warnings."""
+
+    name: str
+    request: Request
+    needed: bool
+
+
+def offered_partitions() -> dict[str, bool]:
+    """The partitions that are up, and whether each has GPUs."""
+    listed = run_client("sinfo", "--all", "--noheader", "--format=%R|%a|%G")
+    rows = [line.split("|") for line in listed.stdout.splitlines() if line.count("|") == 2]
+    found: dict[str, bool] = {}
+    for name, state, resources in rows:  # one row per kind of node
+        if state == "up":
+            found[name] = found.get(name, False) or "gpu" in resources
+    if not found:
+        why = one_line(listed.stderr)
+        raise ResourceError("sinfo lists no partition", why, cure_for(why, "run this on a login node"))
+    return found
+
+
+def choose_probes(
+    names: Sequence[str], offered: Mapping[str, bool], profile: Profile, run: Survey | None
+) -> Generator[Finding, None, list[Probe]]:
+    """Yield what is wrong with the partitions; returns the jobs for the named ones, or else for the profile's."""
+    requests, is_known = (run.requests, run.is_complete) if run else ([], False)
+    used, file = {request.partition for request in requests}, profile.partitions_file
+    if unknown := [name for name in profile.max_gpus if name not in offered]:
+        text = f"SLURM offers no partition {some(unknown, 4)}; write yours into {file}: {', '.join(offered)}"
+        yield Finding("warning" if is_known and used.isdisjoint(unknown) else "failed", "partitions", text)
+    wants_gpu = not is_known or any(request.gpus for request in requests)
+    if wants_gpu and any(offered.values()) and profile.max_gpus and not any(profile.max_gpus.values()):
+        yield Finding("warning", "partitions", f"no job gets a GPU until a partition has a max_gpu in {file}")
+    for name in names:
+        if name not in offered:
+            yield Finding("failed", "submission", f"no such partition is up; {nearest(name, offered)}", "", name)
+
+    requests = [one for one in requests if one.partition not in unknown and (not names or one.partition in names)]
+    probes = [_probe(one, needed=True, among=requests) for one in requests]
+    is_unedited = (unknown or not profile.max_gpus) and not requests
+    for name in dict.fromkeys(names or (offered if is_unedited else profile.max_gpus)):
+        gpus = int(bool(profile.max_gpus.get(name, offered.get(name))))
+        if name in offered and name not in used:
+            probes.append(_probe(Request(RULE, name, gpus), needed=bool(names) or not is_known))
+    return probes
+
+
+def _probe(request: Request, *, needed: bool, among: Sequence[Request] = ()) -> Probe:
+    """A job with this request and enough for the checks. It is named by its rule too if others share its partition."""
+    name = request.partition or "default"
+    if sum(other.partition == request.partition for other in among) > 1:
+        name = f"{name}, {request.rule}"
+    megabytes, minutes = (GPU_JOB_MB, GPU_JOB_MINUTES) if request.gpus else (CPU_JOB_MB, CPU_JOB_MINUTES)
+    enough = request._replace(megabytes=max(request.megabytes, megabytes), minutes=max(request.minutes, minutes))
+    return Probe(name, enough, needed)
