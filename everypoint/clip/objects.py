@@ -125,6 +125,7 @@ def checked_objects(objects: Objects | None, footage: Footage) -> Objects | None
 
 def _same_pictures(objects: Objects, footage: Footage) -> bool:
     """A file, a copy in another format and an array of its frames have different hashes, so frames are compared."""
+    from everypoint.video.identity import hashes_conflict
     from everypoint.video.lazy import LazyFrames
     from everypoint.video.pixels import resize_frame
 
@@ -132,7 +133,7 @@ def _same_pictures(objects: Objects, footage: Footage) -> bool:
     if objects.meta.source_hash in ("", meta.source_hash) or not meta.source_hash:
         return True
     if objects.source is None:
-        return False
+        return not hashes_conflict(objects.meta.source_hash, meta.source_hash)
     theirs = LazyFrames(objects.source, objects.meta) if isinstance(objects.source, Entry) else objects.source
     for t in (0, meta.frames // 2, meta.frames - 1):
         a, b = (resize_frame(resize_frame(frames[t], meta.size), THUMBNAIL) for frames in (theirs, footage.frames))

@@ -140,7 +140,7 @@ def _source_tracks(arguments: argparse.Namespace) -> Tracks:
         return load_tracks(arguments.source)
     from everypoint.dataset.dataset import open_dataset
 
-    return open_dataset(arguments.source, arguments.preset)[arguments.clip]
+    return open_dataset(arguments.source, arguments.preset)[arguments.clip].unrolled()
 
 
 def _export_tracks(arguments: argparse.Namespace) -> str:

@@ -41,17 +41,21 @@ def summary_lines(results: Path, totals: Mapping[str, int]) -> list[str]:
     """What a run has made, for the terminal. ``totals`` are the numbers of its clips by preset."""
     lines = []
     for preset, total in totals.items():
-        table = read_tables(Layout(results, preset), ["name", "status", "cause", "source"])
+        table = read_tables(Layout(results, preset), ["name", "status", "cause", "source", "warnings"])
         counts = collections.Counter(table["status"].to_pylist())
         others = [f", {counts[status]:,} {status}" for status in (FAILED, UNFINISHED) if counts[status]]
         lines.append(f"{preset}: {counts[DONE]:,} of {total:,} clips have tracks{''.join(others)}.")
         lines += _cause_lines(by_cause(table.filter(pc.field("status") != DONE).to_pylist()))
+        if warned := table.filter(pc.field("warnings").is_valid()).to_pylist():
+            lines += ["Warnings:", *_cause_lines(by_cause(warned, "warnings"))]
     places = {"report": "report.html", "failures": "failures.csv", "clips": "clips", "tracks": "tracks"}
     return lines + [f"  {name:<8} {results / file}" for name, file in places.items() if (results / file).exists()]
 
 
 def _cause_lines(causes: Sequence[tuple[str, list[str]]]) -> list[str]:
-    lines = [f"  {some(names)}: {message}" for message, names in causes[:CAUSES_IN_TERMINAL]]
+    lines = [
+        f"  {some(names)}: {message.removeprefix(names[0] + ': ')}" for message, names in causes[:CAUSES_IN_TERMINAL]
+    ]
     if len(causes) > CAUSES_IN_TERMINAL:
         lines.append(f"  and {len(causes) - CAUSES_IN_TERMINAL} other causes")
     return lines

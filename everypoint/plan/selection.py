@@ -35,6 +35,7 @@ from everypoint.video.paths import VIDEO_SUFFIXES
 from everypoint.video.tiff import is_stack
 
 _RANGE = re.compile(r"-(?:f\d+-(?:\d+|end)|t[\d.]+-(?:[\d.]+|end)|row\d+)$")  # at the end of a name
+_ByEpisode = dict[str | None, list[Entry]]  # the clips of a folder or container; all of them under None
 
 logger = logging.getLogger(__name__)
 
@@ -224,14 +225,16 @@ def _single_clip(row: Row, beside: Callable[[Path], Beside]) -> Source | None:
     return Source("", path.name, "images", frames, sidecars=beside(named.parent).of(named.name, named.name) | own)
 
 
-def _search(config: Config, path: str) -> list[Entry]:
+def _search(config: Config, path: str) -> _ByEpisode:
     results = Path(os.path.expanduser(config.results))
-    return discover(Path(path), None, None, results, hints=False, containers=config.containers)
+    found: _ByEpisode = {None: discover(Path(path), None, None, results, hints=False, containers=config.containers)}
+    for entry in found[None]:
+        if "episode" in entry.listing.columns:
+            found.setdefault(str(entry.listing.columns["episode"]), []).append(entry)
+    return found
 
 
-def _found_in(
-    row: Row, prefix: str, search: Callable[[str], list[Entry]], known: Mapping[str, str]
-) -> list[_Candidate]:
+def _found_in(row: Row, prefix: str, search: Callable[[str], _ByEpisode], known: Mapping[str, str]) -> list[_Candidate]:
     """The clips of a row that needs a search, such as a folder of videos or a container."""
     try:
         entries = _matching(search(row.path), row)
@@ -250,13 +253,17 @@ def _found_in(
     return [_Candidate(row, with_prefix(entry) if prefix else entry) for entry in entries]
 
 
-def _matching(entries: list[Entry], row: Row) -> list[Entry]:
+def _matching(found: _ByEpisode, row: Row) -> list[Entry]:
     """The clips of a folder or container, or those of them that the columns ``episode`` and ``camera`` name."""
-    for column in ("episode", "camera"):
-        if (wanted := row.listing.columns.get(column)) is not None and column in entries[0].listing.columns:
-            entries = [entry for entry in entries if entry.listing.columns.get(column) == wanted]
-            if not entries:
-                raise InputError(f"{shown(row.path)} has no {column} {shown(wanted)}")
+    entries, episode, camera = found[None], row.listing.columns.get("episode"), row.listing.columns.get("camera")
+    if episode is not None and len(found) > 1:
+        entries = found.get(str(episode).removesuffix(".0"), [])
+        if not entries:
+            raise InputError(f"{shown(row.path)} has no episode {shown(episode)}")
+    if camera is not None and "camera" in entries[0].listing.columns:
+        entries = [entry for entry in entries if f".{entry.listing.columns.get('camera')}".endswith(f".{camera}")]
+        if not entries:
+            raise InputError(f"{shown(row.path)} has no camera {shown(camera)}")
     if len(entries) > 1 and (row.name or row.queries):
         what = f"{shown(row.path)} contains {len(entries)} videos"
         raise InputError(what, cure="a name or queries need a row of one video")

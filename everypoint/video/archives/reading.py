@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import fnmatch
+import functools
 import logging
 import os
 import re
@@ -13,6 +14,7 @@ from everypoint.config.sources import ContainerOptions
 from everypoint.errors import InputError, nearest, shown, some
 from everypoint.video.archives import hdf5, lerobot, webdataset
 from everypoint.video.archives.base import Member, Pictures, check_count
+from everypoint.video.beside import Beside
 from everypoint.video.image_kinds import DEPTH_WORD
 from everypoint.video.listing import Listing
 from everypoint.video.names import Source
@@ -59,11 +61,14 @@ def clips_in(containers: Mapping[Path, tuple[str, ...]], options: ContainerOptio
         logger.warning("The frames of %s are upside down; set containers.flip to vertical, or to none.", shown(in_hdf5))
     if not in_hdf5 and (options.flip in ("vertical", "both") or options.colours != "rgb"):
         logger.warning("containers.flip and containers.colours apply only to HDF5 files.")
-    return [
-        Source("-".join((*above, stem)), "/".join((*above, stem, key.partition("?")[0])), kind, path, key, {}, listing)
-        for above, (stem, kind, path, key, listing, _) in found
-        if "camera" not in listing.columns or str(listing.columns["camera"]) in cameras
-    ]
+    sources, beside = [], functools.cache(Beside)
+    for above, (stem, kind, path, key, listing, _) in found:
+        if "camera" not in listing.columns or str(listing.columns["camera"]) in cameras:
+            is_whole_file = not key and listing.episode_start is None
+            sidecars = beside(path.parent).of(path.stem, path.name) if is_whole_file else {}
+            names = "-".join((*above, stem)), "/".join((*above, stem, key.partition("?")[0]))
+            sources.append(Source(*names, kind, path, key, sidecars, listing))
+    return sources
 
 
 def _members(path: Path, options: ContainerOptions) -> Iterator[Member]:

@@ -11,6 +11,7 @@ import pytest
 import everypoint
 from everypoint.__main__ import main
 from everypoint.dataset import clip_tables, parquet, track_files
+from everypoint.dataset.layout import Layout
 from everypoint.dataset.summary import by_cause
 from everypoint.errors import ArtifactError, InputError
 from tests.shared import ROOT
@@ -130,3 +131,31 @@ def test_causes_that_differ_in_names_and_numbers_are_one():
         for name, cause in causes.items()
     ]
     assert by_cause(rows) == [(causes["b"], ["b", "has", "e"]), (causes["a"], ["a", "d"])]
+
+
+def test_files_of_schema_1_open_and_get_the_new_columns_beside_newer_ones(results):
+    layout = Layout(results, "draft")
+    for path, last in (layout.table(0), "version"), (layout.tracks(0, 0), "query_y"):
+        with parquet.reading(path) as (file, about):
+            names = file.schema_arrow.names[: file.schema_arrow.names.index(last) + 1]
+            groups = [file.read_row_group(group, names) for group in range(file.num_row_groups)]
+        with parquet.writing(path, groups[0].schema, about | {"schema_version": 1}, compression="none") as writer:
+            for group in groups:
+                writer.write_table(group)
+    for _ in range(2):
+        dataset = everypoint.open_dataset(results)
+        assert dataset.table["given_name"].to_pylist() == dataset.names
+        assert all(npz_bytes(dataset[name]) == npz_bytes(CLIPS[name]) for name in "abc")
+        clip_tables.unify_tables(layout)
+        track_files.unify_tracks(layout)
+    assert pq.read_schema(layout.table(0)) == pq.read_schema(layout.table(1))
+    assert pq.read_schema(layout.tracks(0, 0)) == pq.read_schema(layout.tracks(1, 0))
+
+
+def test_listed_columns_get_one_type_in_all_shards(tmp_path):
+    layout = Layout(tmp_path, "draft")
+    for shard, listed in enumerate(['{"a": 1, "b": 1, "c": [], "FPS": {}}', '{"a": 0.5, "b": "x", "c": ["y"]}']):
+        clip_tables.write_table(layout.table(shard), [{"name": "clip", "listed": listed}])
+    clip_tables.unify_tables(layout)
+    expected = {"a": [1.0, 0.5], "b": ["1", "x"], "c": [[], ["y"]], "list_FPS": ["{}", None]}
+    assert pq.read_table(tmp_path / "clips/draft", columns=list(expected)).to_pydict() == expected
