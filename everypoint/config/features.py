@@ -9,6 +9,7 @@ from pydantic import Field, PositiveInt
 
 from everypoint.config.base import Added, Method, Weights, choice
 from everypoint.config.cost import NOTES, TORCH_MB, Cost, Size
+from everypoint.config.precision import PRECISION, Precision
 
 _PATCH = re.compile(r"vit(?P<kind>[sb])(?P<patch>\d+)")
 _SECONDS = {"dino-vits16": 6.0, "dino-vits8": 50.0, "dinov2-vits14": 4.0, "dinov2-vits14-reg": 4.0}  # per megapixel
@@ -56,6 +57,7 @@ class ResNet(FeatureMethod):
         le=1,
         description="Frames are shrunk by this factor for the network, but not below the area of 640x360 pixels.",
     )
+    precision: Added[Precision] = Field("auto", description=PRECISION)
 
     def map_size(self, size: Size) -> tuple[int, int, int]:
         scale = self._scale_for(size)

@@ -8,6 +8,7 @@ from pydantic import Field, PositiveInt
 
 from everypoint.config.base import Added, Options, Weights
 from everypoint.config.cost import TORCH_MB, Cost, Size
+from everypoint.config.precision import PRECISION, Precision
 
 
 class Segmentation(Options):
@@ -20,9 +21,7 @@ class Segmentation(Options):
         448, description="Side of the network's input in pixels. It shows a crop around the object."
     )
     max_gap: PositiveInt = Field(8, description="Most frames from one key frame to the next. 1: segment every frame.")
-    precision: Literal["auto", "float32", "bfloat16"] = Field(
-        "auto", description="Arithmetic of the network. auto: bfloat16 on a CPU that has it, else float32."
-    )
+    precision: Precision = Field("auto", description=PRECISION)
     cutouts: bool = Field(True, description="Also write a soft matte per object, and an RGBA cut-out of all.")
     videos: Added[tuple[Literal["prores", "webm"], ...]] = Field(
         (), description="Also write the cut-out as videos with alpha: ProRes 4444 for editors, WebM for browsers."

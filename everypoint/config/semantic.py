@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from pydantic import Field
 
-from everypoint.config.base import Options, Weights
+from everypoint.config.base import Added, Options, Weights
 from everypoint.config.cost import Size
+from everypoint.config.precision import PRECISION, Precision
 from everypoint.errors import AssetError
 
 DEFAULT_WEIGHTS = "dinov2-vits14"
@@ -25,6 +26,7 @@ class SemanticOptions(Options):
     )
     every: int = Field(3, ge=1, le=8, description="Frames from one key frame to the next.")
     cells: int = Field(700, ge=16, le=10_000, description="Patches per key frame. They are smallest on what moves.")
+    precision: Added[Precision] = Field("auto", description=PRECISION)
 
     def seconds(self, size: Size) -> float:
         """The time of one core for a video in which points are lost throughout."""

@@ -14,7 +14,7 @@ from torch import Tensor
 
 from everypoint.artifacts.weights import check_fit, load_tensors
 from everypoint.features.vit_weights import ARCHITECTURES, IMAGENET_MEAN, MLP_RATIO, backbone, position_table
-from everypoint.numerics.reproducible import linear, linear_gelu
+from everypoint.numerics.reproducible import dtype_for, linear, linear_gelu
 
 MODEL = "dinov2-vits14"
 NETWORK = ARCHITECTURES[MODEL]
@@ -37,13 +37,20 @@ def weight_shapes() -> dict[str, tuple[int, ...]]:
 
 
 class Dinov2:
-    """The network with the weights of a file. Raises :class:`AssetError` if they are another network's."""
+    """The network with the weights of a file. Raises :class:`AssetError` if they are another network's.
 
-    def __init__(self, weights: Path, device: torch.device | str) -> None:
+    ``precision`` applies to the products of its blocks. Their sums and norms stay in float32.
+    """
+
+    def __init__(self, weights: Path, device: torch.device | str, precision: str = "float32") -> None:
         state = backbone(load_tensors(weights))
         state.pop("mask_token", None)
         check_fit(state, weight_shapes(), str(weights), MODEL)
-        self._state = {key: tensor.float().to(device) for key, tensor in state.items()}
+        self._dtype = dtype_for(precision, device)
+        self._state = {
+            key: tensor.to(device, self._dtype if ".attn." in key or ".mlp." in key else torch.float32)
+            for key, tensor in state.items()
+        }
         self._colours = torch.tensor([IMAGENET_MEAN, NETWORK.std], dtype=torch.float32, device=device)
         self._device = device
 
@@ -61,11 +68,11 @@ class Dinov2:
         return self._norm(x, "norm")[0, 1:].view(h, w, -1).cpu().numpy()
 
     def _block(self, x: Tensor, name: str) -> Tensor:
-        heads = linear(self._norm(x, f"{name}.norm1"), *self._layer(f"{name}.attn.qkv"))
+        heads = linear(self._norm(x, f"{name}.norm1").to(self._dtype), *self._layer(f"{name}.attn.qkv"))
         query, key, value = heads.unflatten(2, (3, -1, HEAD_CHANNELS)).permute(2, 0, 3, 1, 4)
         attended = F.scaled_dot_product_attention(query, key, value).transpose(1, 2).flatten(2)
         x = x.addcmul(linear(attended, *self._layer(f"{name}.attn.proj")), self._state[f"{name}.ls1.gamma"])
-        hidden = linear_gelu(self._norm(x, f"{name}.norm2"), *self._layer(f"{name}.mlp.fc1"))
+        hidden = linear_gelu(self._norm(x, f"{name}.norm2").to(self._dtype), *self._layer(f"{name}.mlp.fc1"))
         return x.addcmul(linear(hidden, *self._layer(f"{name}.mlp.fc2")), self._state[f"{name}.ls2.gamma"])
 
     def _norm(self, x: Tensor, name: str) -> Tensor:

@@ -127,7 +127,7 @@ class LiveKeyFrames(KeyFrames):
     def provide(self, keys: Iterable[int]) -> bool:
         from everypoint.numerics.reproducible import AT_ONCE, side_by_side  # torch is needed for networks only
 
-        if (network := open_network(self._options.weights, str(self._device))) is None:
+        if (network := open_network(self._options.weights, str(self._device), self._options.precision)) is None:
             self._without_weights()
             return False
         missing = sorted(set(keys) - self.known.keys())
@@ -161,7 +161,7 @@ class LiveKeyFrames(KeyFrames):
 
 
 @functools.lru_cache(1)
-def open_network(weights: str, device: str) -> Network | None:
+def open_network(weights: str, device: str, precision: str = "float32") -> Network | None:
     """DINOv2; None, with one warning, if the default weights are not available. Others raise :class:`AssetError`."""
     from everypoint.features.dinov2 import Dinov2
 
@@ -172,4 +172,4 @@ def open_network(weights: str, device: str) -> Network | None:
             raise
         logger.warning("%s", without_weights(error))
         return None
-    return Dinov2(path, device)
+    return Dinov2(path, device, precision)

@@ -22,7 +22,7 @@ from everypoint.features.base import FeatureBackend
 from everypoint.host.progress import Progress
 from everypoint.networks.reuse import reused
 from everypoint.networks.winograd import Winograd
-from everypoint.numerics.reproducible import full_precision, replace_layers, replace_pointwise, side_by_side
+from everypoint.numerics.reproducible import dtype_for, full_precision, replace_layers, replace_pointwise, side_by_side
 
 CELL = 8
 MEAN, DEVIATION = np.array([[0.485, 0.456, 0.406], [0.229, 0.224, 0.225]])  # of ImageNet's colours
@@ -99,12 +99,16 @@ class ResNetFeatures(FeatureBackend):
     @functools.cached_property
     def trunk(self) -> nn.Module:
         """The network on its device, created on first use."""
-        return reused((Trunk, self.weights, self.deep, self._device), self._loaded)
+        return reused((Trunk, self.weights, self.deep, self._device, self._dtype), self._loaded)
+
+    @property
+    def _dtype(self) -> torch.dtype:
+        return dtype_for(self._options.precision, self._device)
 
     def _loaded(self) -> nn.Module:
         trunk = Trunk(load_tensors(self.weights), str(self.weights), deep=self.deep)
-        trunk.to(self._device).to(memory_format=torch.channels_last)  # type: ignore[call-overload]
-        if self._device.type == "cpu":
+        trunk.to(self._device, self._dtype).to(memory_format=torch.channels_last)  # type: ignore[call-overload]
+        if self._device.type == "cpu" and self._dtype == torch.float32:
             replace_layers(trunk, Winograd.suits, Winograd)
         return trunk
 
@@ -116,8 +120,9 @@ class ResNetFeatures(FeatureBackend):
         self, frames: np.ndarray, h: int, w: int, convert: Callable[[Tensor], Tensor]
     ) -> Iterator[np.ndarray]:
         def encode(t: int) -> np.ndarray:
-            image = torch.from_numpy(_image(frames[t], h, w)).to(self._device).permute(2, 0, 1)
-            return convert(self._cells(*trunk(image[None])).half()).cpu().numpy()
+            image = torch.from_numpy(_image(frames[t], h, w)).to(self._device, self._dtype).permute(2, 0, 1)
+            stages = [stage.float() for stage in trunk(image[None])]
+            return convert(self._cells(*stages).half()).cpu().numpy()
 
         trunk = self.trunk
         return side_by_side(encode, range(len(frames)), self._device)

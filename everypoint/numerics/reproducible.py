@@ -100,6 +100,13 @@ def _is_x86() -> bool:
     return platform.machine().lower() in ("x86_64", "amd64")
 
 
+def dtype_for(precision: str, device: torch.device | str) -> torch.dtype:
+    """The data type of a network with the option ``precision``. ``auto`` is bfloat16 on a CPU that computes in it."""
+    native = torch.backends.mkldnn.enabled and getattr(torch.cpu, "_is_avx512_bf16_supported", bool)()
+    automatic = precision == "auto" and native and torch.device(device).type == "cpu"
+    return torch.bfloat16 if automatic or precision == "bfloat16" else torch.float32
+
+
 def fast(x: Tensor) -> bool:
     """Whether products of ``x`` go through oneDNN: float32 on an x86 processor.
 

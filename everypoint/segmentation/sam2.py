@@ -23,7 +23,7 @@ from everypoint.errors import require
 from everypoint.features.resnet import DEVIATION, MEAN
 from everypoint.flow.warps import resized
 from everypoint.networks.reuse import reused
-from everypoint.numerics.reproducible import replace_linear, replace_pointwise
+from everypoint.numerics.reproducible import dtype_for, replace_linear, replace_pointwise
 
 USER = "segmenting objects"
 RECENT, POINTERS = 3, 15  # earlier key frames whose features, and whose object pointers, the network attends to
@@ -81,9 +81,7 @@ class Sam2(Pretrained):
         network.load_state_dict({key: of.clone() for key, of in state.items()}, assign=True)
         replace_linear(network)
         replace_pointwise(network.vision_encoder)
-        capable = self._device.type == "cpu" and getattr(torch.cpu, "_is_avx512_bf16_supported", bool)()
-        halved = self.options.precision == "bfloat16" or (self.options.precision == "auto" and capable)
-        return network.requires_grad_(False).eval().to(self._device, torch.bfloat16 if halved else torch.float32)
+        return network.requires_grad_(False).eval().to(self._device, dtype_for(self.options.precision, self._device))
 
     def encode(self, image: np.ndarray, *, keep: bool = False) -> Features:
         """The features of an image uint8 [H, W, 3] RGB, stretched to a square. ``keep``: it may come again soon."""
