@@ -29,6 +29,18 @@ LARGEST = 3.0  # factor by which their sides grow; more adds nothing but blur
 SMALLEST = 1.25  # factor that is worth its time
 
 
+def enlarged_size(size: tuple[int, int]) -> tuple[int, int]:
+    """The size (H, W) at which our own trackers and models see frames of ``size``.
+
+    Their cells of features, templates and thresholds are in pixels, and too coarse for small frames.
+
+    >>> [enlarged_size(size) for size in ((480, 854), (256, 256), (100, 120))]
+    [(480, 854), (512, 512), (300, 360)]
+    """
+    factor = min(LARGEST, math.sqrt(PIXELS / (size[0] * size[1])))
+    return size if factor < SMALLEST else (round(factor * size[0]), round(factor * size[1]))
+
+
 class Preset(Options):
     """A named method: what tracks, and from what.
 
@@ -167,15 +179,8 @@ class WalkPreset(FlowPreset):
         return self.needs_device or self.features is not None
 
     def tracked_size(self, size: tuple[int, int]) -> tuple[int, int]:
-        """Small frames are enlarged, see :mod:`everypoint.video.enlarged`.
-
-        >>> [WalkPreset().tracked_size(size) for size in ((480, 854), (256, 256), (100, 120))]
-        [(480, 854), (512, 512), (300, 360)]
-        """
-        factor = min(LARGEST, math.sqrt(PIXELS / (size[0] * size[1])))
-        if factor < SMALLEST or self.live_flow is None:
-            return size
-        return round(factor * size[0]), round(factor * size[1])
+        """Small frames are enlarged, unless the flows are stored."""
+        return size if self.live_flow is None else enlarged_size(size)
 
 
 class ModelPreset(Preset):
@@ -261,6 +266,10 @@ class ModelPreset(Preset):
         """Whether it has no temporal windows: the user's files and the flows that refine tracks cover all frames."""
         files = self.sparse.tracks or isinstance(self.depth, DepthFiles)
         return bool(files or (self.refine and not self.long_tracks))
+
+    def fitted_size(self, size: tuple[int, int]) -> tuple[int, int]:
+        """The size (H, W) at which a new model sees frames of ``size``. Only long tracks of DIS enlarge them."""
+        return enlarged_size(size) if self.long_tracks and isinstance(self.flow, Dis) else size
 
     def in_windows(self, frames: int) -> bool:
         """Whether a video of so many frames is fitted in temporal windows."""

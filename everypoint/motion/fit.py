@@ -20,6 +20,7 @@ from everypoint.errors import ArtifactError, InputError
 from everypoint.motion.files import load_model, save_model
 from everypoint.motion.inputs.depth.prior import load_depth
 from everypoint.motion.inputs.long_tracks.layers import with_objects
+from everypoint.motion.model import covers
 from everypoint.motion.training.loop import Fitting
 from everypoint.motion.training.pictures import Pictures
 from everypoint.motion.training.setup import Prior, Setup
@@ -27,6 +28,7 @@ from everypoint.motion.training.snapshots import Annotations, Snapshots
 from everypoint.motion.training.trainer import Trainer
 from everypoint.motion.windows import WindowedModel
 from everypoint.numerics.reproducible import products_in
+from everypoint.video.views import enlarged
 
 LEAST_MATCHES = 64
 CHECKPOINTS = "0.1.0"  # the release that last changed what a checkpoint holds; others continue each other's fits
@@ -72,7 +74,7 @@ def optimize(
         | ({"rays": "guided"} if preset.long_tracks and preset.model.has_rays else {})
         | ({"start_from": sha256_of(start)} if start else {})
     )
-    images = load_frames(frames_folder)
+    images = enlarged(load_frames(frames_folder), data.size)
     checkpoints = Checkpoints(out_folder / "checkpoints", fingerprint)
     with products_in(preset.optimize.matmul, device):
         trainer = prepare(data, preset, device, seed, images, load_depth(depth_path) if depth_path else None)
@@ -119,7 +121,7 @@ def _matches(path: Path, video: str) -> Matches:
 
 def _tracks(path: Path, video: VideoMeta) -> LongTracks:
     tracks = load_long_tracks(path)
-    if (tracks.frames, tracks.size) != (video.frames, video.size):
+    if not covers(tracks.frames, tracks.size, (video.frames, *video.size)):
         own = f"{tracks.frames} frames of {tracks.size[1]}x{tracks.size[0]}"
         why = f"they cover {own}, and {video.name} has {video.frames} of {video.width}x{video.height}"
         raise ArtifactError(f"{path} contains the long tracks of another video", why, "delete it and run again")

@@ -10,6 +10,13 @@ from torch import Tensor, nn
 
 from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.artifacts.video import VideoMeta
+from everypoint.config.trackers import enlarged_size
+
+
+def covers(frames: int, size: tuple[int, int], video: tuple[int, ...]) -> bool:
+    """Whether a model of so many frames of ``size`` (H, W) can be that of a video (T, H, W), which it may enlarge."""
+    own = video[1], video[2]
+    return frames == video[0] and size in (own, enlarged_size(own))
 
 
 class Anchor(NamedTuple):

@@ -14,9 +14,9 @@ import numpy as np
 from everypoint.artifacts.stored_tracks import Tracks
 from everypoint.artifacts.window_models import load_index, read_window
 from everypoint.errors import ArtifactError
-from everypoint.geometry import queries_to_index, raster_to_index, scale_raster
+from everypoint.geometry import queries_to_index, raster_to_index, scale_index, scale_raster
 from everypoint.motion.inference.readout import Nearness, model_depths
-from everypoint.motion.model import VideoModel
+from everypoint.motion.model import VideoModel, covers
 from everypoint.windows.ranges import Windows
 
 LOADED = 2  # windows that stay in memory
@@ -43,7 +43,7 @@ class WindowedModel:
 
     def _window(self, number: int) -> VideoModel:
         model = self._load(read_window(self.path, self._index, number))
-        if (model.frames, model.frame_size) != (len(self.windows[number]), self.frame_size):
+        if not covers(model.frames, model.frame_size, (len(self.windows[number]), *self.frame_size)):
             raise ArtifactError(f"{self.path} is damaged", "a window has other frames", "delete it and run again")
         return model
 
@@ -61,7 +61,9 @@ class WindowedModel:
                 continue
             away = np.abs(np.array(window)[:, None] - queries[rows, 0])
             t = np.where(seen[:, rows], away, np.inf).argmin(0)
-            depths = model_depths(self.window(number), np.column_stack([t, tracks[window.start + t, rows]]))
+            model = self.window(number)
+            xy = scale_index(tracks[window.start + t, rows], self.frame_size, model.frame_size)
+            depths = model_depths(model, np.column_stack([t, xy]))
             found[own.start : own.stop, rows] = depths[own.start - window.start : own.stop - window.start]
         return found
 

@@ -14,8 +14,9 @@ from everypoint.motion.inference.excerpt import Excerpt
 from everypoint.motion.inference.fusion import RefinedModelTracker
 from everypoint.motion.inference.legacy import Refinement
 from everypoint.motion.inference.readout import model_tracks
+from everypoint.motion.inference.resized import at_size
 from everypoint.motion.inputs.long_tracks.layers import with_objects
-from everypoint.motion.model import VideoModel
+from everypoint.motion.model import VideoModel, covers
 from everypoint.motion.windows import WindowedModel
 from everypoint.numerics.reproducible import products_in
 from everypoint.redetection.at_seam import SeamSearch
@@ -31,21 +32,28 @@ def open_tracker(preset: ModelPreset, inputs: TrackInputs, device: torch.device 
     model = needed(inputs.model, "the optimised model")
     model = model if isinstance(model, (VideoModel, WindowedModel)) else load_model(model, device)
     video = inputs.frames.shape[:3]
-    if (model.frames, *model.frame_size) != video:
+    if not covers(model.frames, model.frame_size, video):
         raise ArtifactError(
             f"{inputs.model} is the model of another video",
             f"it has {model.frames} frames of {model.frame_size}, the video {video[0]} of {video[1:]}",
             "delete it and run again",
         )
     if isinstance(model, WindowedModel):
-        return _in_windows(model, preset, inputs, device)
-    return OneModel(model, preset, inputs)
+        return at_size(model.window(0).frame_size, inputs, lambda resized: _in_windows(model, preset, resized, device))
+    return _single(model, preset, inputs)
+
+
+def _single(model: VideoModel, preset: ModelPreset, inputs: TrackInputs) -> Follow:
+    def open_resized(resized: TrackInputs) -> Follow:
+        return OneModel(model, preset, resized.of_frames(resized.frames[:], 0) if preset.refine else resized)
+
+    return at_size(model.frame_size, inputs, open_resized)
 
 
 def _in_windows(model: WindowedModel, preset: ModelPreset, inputs: TrackInputs, device: torch.device | str) -> Follow:
     def open_window(frames: np.ndarray, first: int) -> Follow:
         single = model.window([of.start for of in model.windows].index(first))
-        return OneModel(single, preset, inputs.of_frames(frames[:] if preset.refine else frames, first))
+        return _single(single, preset, inputs.of_frames(frames, first))
 
     search = SeamSearch(inputs.frames, preset.features, device) if preset.windows.align else None
     return WindowedTracker(inputs.frames, model.windows, open_window, search, undo_drift=True)

@@ -14,6 +14,7 @@ from everypoint.errors import InputError
 from everypoint.features.compact import compact
 from everypoint.features.resnet import LAYER2
 from everypoint.features.taught import taught_features
+from everypoint.geometry import scale_index
 from everypoint.host.progress import within
 from everypoint.motion.inputs.long_tracks.chained import chained_tracks
 from everypoint.motion.inputs.long_tracks.given import given_tracks
@@ -29,7 +30,7 @@ def long_tracks_of(
     networks: Networks, store: FlowStore | None, features: np.ndarray | None, seed: int, threads: int
 ) -> LongTracks:
     """The tracks of the networks' video. ``store`` and ``features`` are what earlier stages have computed."""
-    images, cuts = networks.video.frames, networks.video.meta.cuts
+    images, cuts = networks.images, networks.video.meta.cuts
     tracks, chained = _from_sources(networks, store, features, seed, threads)
     tracks = rejoined(tracks, chained, cuts)
     if tracks.appearance.size and (keys := networks.key_frames()):
@@ -43,7 +44,7 @@ def _from_sources(
 ) -> tuple[LongTracks, int]:
     """All tracks with their features, and how many of the first are chained. The others know their own occlusions."""
     video, preset, options = networks.video, networks.preset, networks.options
-    checked = maps
+    checked, size = maps, networks.images.shape[1:3]
     with within(0, FEATURES):
         if (stages := networks.resnet()) is not None:
             maps, checked = stages, stages[..., LAYER2]
@@ -51,14 +52,17 @@ def _from_sources(
     if maps is not None:
         atomic.release(maps)
     xy = np.zeros((0, min(options.span, video.meta.frames), 2), np.float32)
-    chained = LongTracks(xy, np.zeros(xy.shape[:2], bool), np.zeros(0, int), appearance, video.meta.size)
+    chained = LongTracks(xy, np.zeros(xy.shape[:2], bool), np.zeros(0, int), appearance, size)
     if preset.flow is not None:
         flow: Any = store or preset.flow
         with within(FEATURES, CHAINED):
             chained = chained_tracks(
-                video.frames, flow, appearance, options, seed, threads, networks.device, networks.folder
+                networks.images, flow, appearance, options, seed, threads, networks.device, networks.folder
             )
-    given = [given_tracks(*group, chained, preset.sparse.appearance_threshold) for group in networks.tracks()]
+    given = [
+        given_tracks(scale_index(xy, video.meta.size, size), visible, chained, preset.sparse.appearance_threshold)
+        for xy, visible in networks.tracks()
+    ]
     tracks = joined([chained, *given])
     if preset.flow is None and not (tracks.visible.sum(1) > 1).any():
         sources = preset.track_sources

@@ -20,7 +20,7 @@ from everypoint.config.long_tracks import LongTrackOptions
 from everypoint.features.compact import as_features
 from everypoint.flow.live import LiveFlows
 from everypoint.flow.loaded import LoadedFlows
-from everypoint.geometry import inside_index, scale_index
+from everypoint.geometry import inside_index
 from everypoint.host.progress import Progress
 from everypoint.motion.inputs.long_tracks.consensus import Consensus, consensus
 from everypoint.motion.inputs.long_tracks.flows import WindowFlows
@@ -68,7 +68,7 @@ def chained_tracks(
                 times = [t - followed.start for t in starting if t % EVERY == 1] or [starting.start - followed.start]
                 queries = np.concatenate([_starts(evidence, t, len(followed), options, random) for t in times])
                 found = _followed(evidence, queries, len(followed), threads)
-                xy = scale_index(found.tracks.swapaxes(0, 1), store.size, size)
+                xy = found.tracks.swapaxes(0, 1)
                 visible, first = found.visible.T & inside_index(xy, *size), np.full(len(xy), followed.start)
                 tracks = LongTracks(xy.astype(np.float32, "C"), visible.copy(), first, appearance, size)
                 parts.append(corrected(tracks, queries[:, 0].astype(int), threads))

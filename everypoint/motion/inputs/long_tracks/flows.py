@@ -12,17 +12,15 @@ import torch
 from everypoint.artifacts import atomic
 from everypoint.config.flow import Dis, Gaps, gaps_within
 from everypoint.config.long_tracks import LongTrackOptions
-from everypoint.config.trackers import WalkPreset
 from everypoint.flow.live import LiveFlows
 from everypoint.flow.pairs import plan_pairs
 from everypoint.flow.raft.composed import ComposedRaft
 from everypoint.flow.raft.frames import EncodedFrames
-from everypoint.video.views import enlarged
 
 
 @dataclass
 class WindowFlows:
-    """Those of DIS and of composed RAFT, which runs on ``device``. Small ``frames`` uint8 [T, H, W, 3] are enlarged."""
+    """Those of DIS and of composed RAFT, which runs on ``device``. ``frames`` are uint8 [T, H, W, 3]."""
 
     frames: np.ndarray
     flow: Dis
@@ -55,10 +53,9 @@ class WindowFlows:
 
     def _in_turn(self, windows: Sequence[range], gaps: Gaps) -> Iterator[tuple[range, LiveFlows, np.ndarray]]:
         """Each window starts with the flows that it shares with the one before."""
-        size = WalkPreset().tracked_size((self.frames.shape[1], self.frames.shape[2]))
         before = None
         for k, window in enumerate(windows):
-            images = enlarged(self.frames, size)[window.start : window.stop]
+            images = self.frames[window.start : window.stop]
             flows = self._open(images, gaps)
             if before is not None:
                 flows.adopt(before, window.start - windows[k - 1].start)

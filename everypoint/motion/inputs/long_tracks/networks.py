@@ -20,6 +20,7 @@ from everypoint.flow.agreement import Agreement, FlowReference
 from everypoint.motion.inputs.long_tracks.flows import WindowFlows
 from everypoint.motion.inputs.sources.base import SparseVideo
 from everypoint.motion.inputs.sources.validation import warn_if_wrong
+from everypoint.video.views import enlarged
 from everypoint.windows.ranges import sliding_windows
 
 RESNET, KEY_FRAMES, NOTES = "resnet.npy", "key_frames.npz", "notes.json"
@@ -32,6 +33,7 @@ class Networks:
 
     def __init__(self, video: SparseVideo, preset: ModelPreset, seed: int, device: torch.device | str) -> None:
         self.video = video
+        self.images = enlarged(video.frames, preset.fitted_size(video.meta.size))  # as the model sees them
         self.preset = preset
         self.options = preset.long_tracks or LongTrackOptions()
         self.device = device
@@ -42,13 +44,13 @@ class Networks:
         """The features uint8 [T, h, w, C] of ResNet's three stages, if the preset uses them."""
         if not isinstance(self.preset.features, ResNet):
             return None
-        return ThreeStages(self.preset.features, self.device).in_bytes(self.video.frames)
+        return ThreeStages(self.preset.features, self.device).in_bytes(self.images)
 
     def key_frames(self) -> KeyFrames | None:
         """DINOv2's, if lost points are searched."""
         if not self.preset.semantic_search or min(self.video.meta.size) < MIN_SIDE_PX:
             return None
-        return LiveKeyFrames(self.video.frames, self.preset.semantic_search, self.device)
+        return LiveKeyFrames(self.images, self.preset.semantic_search, self.device)
 
     def tracks(self) -> Iterator[tuple[np.ndarray, np.ndarray]]:
         """Groups of index points [T, N, 2] and their visibility [T, N], from the sources besides the flows."""
@@ -73,7 +75,7 @@ class Networks:
             atomic.save_npz(folder / f"tracks-{number:06d}.npz", xy=xy, visible=visible)
         atomic.write_json(folder / NOTES, self.notes)
         if self.options.raft and isinstance(self.preset.flow, Dis):
-            flows = WindowFlows(self.video.frames, self.preset.flow, self.options, threads, self.device)
+            flows = WindowFlows(self.images, self.preset.flow, self.options, threads, self.device)
             flows.write_short(sliding_windows(len(self.video.frames), self.options.span), folder)
 
 
