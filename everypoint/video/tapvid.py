@@ -21,6 +21,7 @@ from everypoint.video.image_header import image_size
 from everypoint.video.paths import shown
 
 FARTHEST = 2.0  # of a visible point; some data sets have a few just outside the frame
+MARGIN, MAX_OUTSIDE_SHARE = 0.1, 0.05  # share of the frame around it, and of the visible points that may lie beyond
 
 
 class EncodedFrames(Sequence):
@@ -160,4 +161,10 @@ def check_annotations(name: str, points: Any, occluded: Any) -> tuple[np.ndarray
     if (largest := points[~occluded].max(initial=0.0)) > FARTHEST:
         why = f"visible points go up to {largest:g}, but positions are shares of the frame, from 0 to 1"
         raise InputError(f"{name} cannot be used", why, "divide x by the frame's width and y by its height")
+    outside = (np.abs(points[~occluded] - 0.5) > 0.5 + MARGIN).any(-1)
+    if outside.sum() > MAX_OUTSIDE_SHARE * len(outside):
+        span = f"they range from {points[~occluded].min():.2f} to {largest:.2f}"
+        why = f"{outside.mean():.0%} of its visible points lie far outside the frame: {span}, instead of from 0 to 1"
+        cure = "convert positions from -1 to 1 by (p + 1) / 2, and mark points outside the frame as occluded"
+        raise InputError(f"{name} cannot be used", why, cure)
     return points, occluded

@@ -14,6 +14,7 @@ from everypoint.errors import InputError
 from everypoint.evaluate.files import load_ground_truth
 from everypoint.video.discover import Entry
 from everypoint.video.sidecars import read_annotations, read_mask
+from everypoint.video.tapvid import check_annotations
 from tests.unit.video.clips import pattern
 
 META = VideoMeta(
@@ -149,6 +150,15 @@ def test_the_noise_of_a_jpeg_is_no_mask(tmp_path, sequence):
     image[4:20, 5:21] = 255
     entry = dataclasses.replace(sequence, mask=save_image(tmp_path / "walk.mask.jpg", image))
     assert (read_mask(entry, 0, (24, 32)) == (image[..., 0] > 0)).all()
+
+
+@pytest.mark.parametrize(("low", "high"), [(-1, 1), (-0.5, 0.5), (0, 1.78), (-1, 0)])
+def test_ground_truth_far_outside_the_frame_is_refused(low, high):
+    shares, occluded = np.random.default_rng(0).random((20, 10, 2)), np.zeros((20, 10), bool)
+    with pytest.raises(InputError, match=r"far outside the frame.*from 0 to 1"):
+        check_annotations("a.npz", low + (high - low) * shares, occluded)
+    shares[0, :3], shares[1], shares[2], occluded[2] = -0.3, 1.05, -9, True  # a few strays, the margin, occluded ones
+    np.testing.assert_array_equal(check_annotations("a.npz", shares, occluded)[0], np.float32(shares))
 
 
 def test_ground_truth_in_pixels_is_refused_with_the_cure(tmp_path, sequence):
