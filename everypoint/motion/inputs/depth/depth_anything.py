@@ -33,6 +33,7 @@ from everypoint.errors import require
 from everypoint.motion.inputs.depth.base import DepthBackend
 from everypoint.motion.inputs.depth.network import ATTENTION, input_size, to_unit
 from everypoint.networks.raft_encoder import loaded
+from everypoint.networks.reuse import reused
 from everypoint.numerics.reproducible import full_precision
 
 PATCH = 14
@@ -135,7 +136,7 @@ class DepthAnything(Pretrained, DepthBackend):
     def network(self) -> nn.Module:
         """The network on its device, created on first use."""
         require("transformers", "the depth prior depth-anything")  # check for the package before the download
-        return load_network(self.weights).to(self._device)
+        return reused((load_network, self.weights, self._device), lambda: load_network(self.weights).to(self._device))
 
     def maps(self, frames: np.ndarray, meta: VideoMeta, place: Path | None) -> Iterator[np.ndarray]:
         """Yield the disparity of each frame at the size of the network's input (shorter side 518)."""

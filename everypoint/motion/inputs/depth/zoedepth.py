@@ -32,6 +32,7 @@ from everypoint.geometry import pixel_grid, sample_resized
 from everypoint.motion.inputs.depth.base import DepthBackend
 from everypoint.motion.inputs.depth.network import ATTENTION, input_size, to_unit
 from everypoint.networks.raft_encoder import loaded
+from everypoint.networks.reuse import reused
 from everypoint.numerics.reproducible import full_precision
 
 MULTIPLE = 32
@@ -127,7 +128,7 @@ class ZoeDepth(Pretrained, DepthBackend):
     def loaded(self) -> tuple[nn.Module, str]:
         """The network on its device and the kind of its weights, created on first use."""
         require("transformers", "the depth prior zoedepth")  # check for the package before the download
-        model, kind = load_network(self.weights)
+        model, kind = reused((load_network, self.weights, self._device), lambda: load_network(self.weights))
         return model.to(self._device), kind
 
     def maps(self, frames: np.ndarray, meta: VideoMeta, place: Path | None) -> Iterator[np.ndarray]:

@@ -27,6 +27,7 @@ from everypoint.motion.inputs.match.rows import long_range_rows
 from everypoint.motion.inputs.sources.base import SparseSource, SparseVideo
 from everypoint.motion.inputs.sources.mutual import mutual_nearest, pairs_apart
 from everypoint.motion.inputs.sources.xfeat_network import MULTIPLE, XFeatNetwork, heatmap, load_network
+from everypoint.networks.reuse import reused
 from everypoint.numerics.reproducible import full_precision
 
 logger = logging.getLogger(__name__)
@@ -107,7 +108,9 @@ class XFeatSource(SparseSource):
     @functools.cached_property
     def network(self) -> XFeatNetwork:
         """The network on its device, created on first use."""
-        return load_network(locate(self._options.weights)).to(self._device, memory_format=torch.channels_last)
+        return reused(
+            (load_network, self._options.weights, self._device), lambda: load_network(locate(self._options.weights))
+        ).to(self._device, memory_format=torch.channels_last)
 
     def describe(self) -> dict[str, Any]:
         chosen = self._options.model_dump(mode="json", exclude={"weights"})
