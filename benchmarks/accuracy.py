@@ -2,8 +2,9 @@
 
     python benchmarks/accuracy.py [COMMIT]
 
-Rendered scenes, one with a long occlusion, and short real clips where the shared data exists. The motion model is
-fitted with fewer steps than by default. Fails if a mean AJ falls by more than 0.5, or PCK-T on a horse by more than 3.
+Rendered scenes, one with a long occlusion, and short real clips where the shared data exists, one also at 256x256.
+The motion model is fitted with fewer steps than by default.
+Fails if a mean AJ falls by more than 0.5, or PCK-T on a horse by more than 3.
 """
 
 import io
@@ -23,6 +24,7 @@ from speed import raft_pair
 from tracking import CLIPS
 
 from everypoint.evaluate.joints import joint_scores
+from everypoint.evaluate.tapvid import SCORED_SIZE
 from everypoint.scenes.presets import PRESETS as SCENES
 
 TRACKERS, MODEL = ("draft", "quick", "chain"), "motion-model"
@@ -75,6 +77,8 @@ def compare(folder: Path, commit: str) -> list[str]:
     if CLIPS.exists():
         groups["real clips"] = {name: cases.real(name, FRAMES) for name in REAL}
         groups["real clip"] = {"fitted": groups["real clips"]["horsejump-high"]}
+        groups["small frames"] = {"small": cases.shrunk(groups["real clips"]["horsejump-high"], SCORED_SIZE)}
+        presets["small frames"] = ("quick", MODEL)
     for title, group in groups.items():
         for name, case in group.items():
             np.savez(folder / f"{name}.case.npz", frames=case.frames, queries=case.queries, presets=presets[title])

@@ -19,6 +19,7 @@ from everypoint.scenes.presets import preset
 from everypoint.scenes.render import render
 from everypoint.scenes.scene import Camera
 from everypoint.video.images import read_image
+from everypoint.video.pixels import resize_frame
 
 POINTS = 72  # of a scene, equally many on each object
 FURTHER = ("motocross-jump", "judo", "bike-packing", "gold-fish", "drift-chicane", "dance-twirl", "india", "kite-surf")
@@ -53,6 +54,13 @@ def real(name: str, count: int = 32) -> Case:
     points, occluded = (np.asarray(known[key])[:, :count] for key in ("points", "occluded"))
     asked = sample_queries(points * size, occluded.astype(bool), "strided")
     return Case(frames, asked.query_points[:, [0, 2, 1]], asked.gt_tracks.swapaxes(0, 1), ~asked.gt_occluded.T)
+
+
+def shrunk(case: Case, size: tuple[int, int]) -> Case:
+    """The same case in frames of ``size`` (H, W)."""
+    frames = np.stack([resize_frame(frame, size) for frame in case.frames])
+    starts, xy = (scale_raster(of, case.frames.shape[1:3], size) for of in (case.queries[:, 1:], case.xy))
+    return Case(frames, np.column_stack([case.queries[:, 0], starts]), xy, case.visible)
 
 
 def rendered(name: str, size: tuple[int, int], frames: int, seed: int = 0) -> Case:

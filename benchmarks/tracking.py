@@ -91,22 +91,6 @@ def _details(scores: dict[str, float]) -> list[str]:
     return [*percent(scores), *shares, f"{scores['temporal_coherence']:.2f}"]
 
 
-def long_accuracy(work: Path, methods: list[str], names: list[str], overrides: dict[str, Any], cores: int) -> Table:
-    """Scores of the full-length clips."""
-    long_clips.prepare(work / "videos", names)
-    config = {"videos": str(work / "videos"), "methods": methods, "overrides": overrides}
-    results = run_workflow(work, config, cores).results
-    table: Table = {}
-    for method in methods:
-        scores, near = long_clips.score(results, method, names)
-        table[method] = {
-            "long clips: last position within 8 px, %": f"{100 * near:.1f}",
-            "AJ of their first 32 frames": f"{100 * scores['average_jaccard']:.1f}",
-            "joints within 16 px, %": f"{100 * long_clips.joints_within(results, method, names):.1f}",
-        }
-    return table
-
-
 # --------------------------------------------------------------------------------------------------- speed
 
 
@@ -157,8 +141,6 @@ def measure(arguments: argparse.Namespace, work: Path) -> str:
     means, details = accuracy(run_workflow(folder, config, cores, arguments.snakemake).results, methods, scored)
     parts, notes = [means], [f"Accuracy: mean of {len(scored)} clips, 32 frames, shorter side {arguments.size}."]
     sections = [details]
-    if arguments.long:
-        parts.append(long_accuracy(work / "long", methods, names, overrides, cores))
     if arguments.scenes:
         sections.append(scenes.measure(work / "scenes", methods, overrides, cores))
     if not arguments.no_speed:
@@ -176,7 +158,7 @@ def main() -> None:
     parser.add_argument("--videos", nargs="+", default=list(NAMES), choices=NAMES, metavar="NAME", help="default: all")
     parser.add_argument("--size", type=int, choices=(256, 480), default=480, help="shorter side, for accuracy")
     parser.add_argument("--more", action="store_true", help="score the 8 further clips instead")
-    parser.add_argument("--long", action="store_true", help="also the clips in full length")
+    parser.add_argument("--long", action="store_true", help="also time a clip in full length")
     parser.add_argument("--scenes", action="store_true", help="also the rendered scenes")
     parser.add_argument("--no-speed", action="store_true", help="accuracy only")
     parser.add_argument("--clip", default="goat", choices=NAMES, metavar="NAME", help="for speed (default: goat)")

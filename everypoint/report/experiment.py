@@ -110,7 +110,8 @@ def _comparison(videos: Sequence[VideoReport], experiment: Experiment, mode: str
         table.notes.append(f"The training collapsed at some step: {some(collapsed, 5)}.")
     runs = {method: [run for run in own if run in finished] for method, own in experiment.runs.items()}
     table.rows.extend(_rows(table, runs))
-    for paper in map(PublishedScores.model_validate, experiment.published):
+    papers = list(map(PublishedScores.model_validate, experiment.published))
+    for paper in [of for of in papers if of.dataset == experiment.dataset] or papers:
         if why := _other_protocol(paper, table, experiment.dataset):
             table.notes.append(f"The figures of {paper.source} are not shown: {why}.")
         else:

@@ -77,7 +77,7 @@ def benchmark(workspace):
 @pytest.mark.slow
 @pytest.mark.parametrize("name", READY)
 def test_a_ready_experiment_runs(name, benchmark):
-    variants = list(READY[name]["variants"])
+    variants = list(READY[name].get("variants") or READY[name]["methods"])
     own = {"full": {"optimize": {"steps": 6}, "model": {"losses": {"ramp_steps": 6}}}, "raft-chained": {"flow": DIS}}
     on_tracks = {key: TINY[key] for key in ("flow", "features", "long_tracks", "optimize")}
     own |= {"omnimotion-long-tracks": on_tracks, "cadex-long-tracks": on_tracks | {"depth": benchmark.cadex["depth"]}}
@@ -87,7 +87,8 @@ def test_a_ready_experiment_runs(name, benchmark):
     keys |= {"methods": variants, "seeds": None, "overrides": overrides, "table": {"published": papers}}
     benchmark.configure(**READY[name] | keys)
     benchmark.finished()
-    rows = table_of(benchmark)
+    rows = [row for row in table_of(benchmark) if row["mode"] == "strided"]
+    papers = [paper for paper in papers if paper["dataset"] == "tapvid-davis"]
     assert [row["method"] for row in rows] == variants + [row for paper in papers for row in sorted(paper["rows"])]
     assert len({row["temporal_coherence_mean"] for row in rows[: len(variants)]}) == len(variants)
 

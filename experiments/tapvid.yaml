@@ -1,0 +1,34 @@
+# Our presets by the papers' protocol, beside the published rows. They need no GPU. See docs/experiments.md.
+#   everypoint run --config experiments/tapvid.yaml
+#   everypoint run --config experiments/tapvid.yaml --dataset tapvid-rgb-stacking --results results-rgb-stacking
+dataset: tapvid-davis
+videos: null
+results: results-tapvid
+frames: {resize: [256, 256]}
+evaluate: {query_modes: [strided, first]}
+overlay: {enabled: false}
+methods: [quick, motion-model, cadex-fast, omnimotion-fast]
+table:
+  published: # AJ, delta avg, OA, TC
+    - source: Wang et al., ICCV 2023, table 1
+      dataset: tapvid-davis
+      videos: 30
+      size: [256, 256]
+      query_mode: strided
+      rows:
+        RAFT, chained: [30.7, 46.6, 80.2, 0.93]
+        RAFT, direct: [34.1, 48.9, 76.1, 9.83]
+        TAP-Net: [38.4, 53.4, 81.4, 10.82]
+        PIPs: [39.9, 56.0, 81.3, 1.78]
+        OmniMotion: [51.7, 67.5, 85.3, 0.74]
+    - source: Wang et al., ICCV 2023, table 1
+      dataset: tapvid-rgb-stacking
+      videos: 50
+      size: [256, 256]
+      query_mode: strided
+      rows:
+        RAFT, chained: [42.0, 56.4, 91.5, 0.18]
+        RAFT, direct: [72.1, 85.1, 92.1, 1.04]
+        TAP-Net: [61.3, 73.7, 91.5, 1.52]
+        PIPs: [37.3, 50.6, 89.7, 0.84]
+        OmniMotion: [77.5, 87.0, 93.5, 0.13]
