@@ -10,6 +10,7 @@ import numpy as np
 from everypoint.artifacts.flows import FlowStore
 from everypoint.artifacts.long_tracks import Labels, labels_from
 from everypoint.errors import ArtifactError
+from everypoint.video.views import picked
 
 if TYPE_CHECKING:
     from everypoint.features.key_frames import KeyFrames
@@ -48,6 +49,19 @@ class TrackInputs:
             labels=labels_from(self.labels, first),
             cuts=tuple(cut - first for cut in self.cuts),
             originals=read and (lambda at: read([first + t for t in at])),
+        )
+
+    def of_times(self, times: np.ndarray) -> TrackInputs:
+        """The inputs of the frames with the rising numbers ``times`` alone, as a video of their own."""
+        if len(times) == len(self.frames):
+            return self
+        numbers, read, labels = times.tolist(), self.originals, self.labels
+        return replace(
+            self,
+            frames=picked(self.frames, numbers),
+            labels=labels and (lambda at: np.concatenate([labels(range(numbers[k], numbers[k] + 1)) for k in at])),
+            cuts=tuple(np.searchsorted(times, self.cuts).tolist()),
+            originals=read and (lambda at: read([numbers[k] for k in at])),
         )
 
 

@@ -42,6 +42,8 @@ class LongTracks:
         key_times, key_edges, key_cells: DINOv2's key frames, see :mod:`everypoint.features.key_frames`. Their numbers
             int64 [K], the ends int32 [K, 2, n] of their columns and rows, and their cells int8 [K, m, C]; padded with
             zeros. None if no points were searched.
+        luma: uint8 [T, h, w], small grey frames that tell the two sides of an edge apart; None in older files.
+        tracked_times: int64 [K], the frames in which flows were chained, if not all. Files of models have none.
     """
 
     xy: np.ndarray
@@ -55,11 +57,18 @@ class LongTracks:
     key_times: np.ndarray | None = None
     key_edges: np.ndarray | None = None
     key_cells: np.ndarray | None = None
+    luma: np.ndarray | None = None
+    tracked_times: np.ndarray | None = None
 
     @property
     def frames(self) -> int:
         """Frames of the video."""
         return len(self.appearance)
+
+    @property
+    def tracked_frames(self) -> int:
+        """Frames in which flows were chained. The work of a fit follows their number."""
+        return self.frames if self.tracked_times is None else len(self.tracked_times)
 
     @property
     def span(self) -> int:
@@ -126,6 +135,9 @@ def checked(tracks: LongTracks, frames: int) -> LongTracks:
     taught = tracks.appearance if tracks.taught is None else tracks.taught
     if (taught.dtype, taught.ndim, taught.shape[:3]) != (np.int8, 4, tracks.appearance.shape[:3]):
         raise ValueError("its features do not fit each other")
+    luma = tracks.luma
+    if luma is not None and ((luma.dtype, luma.shape[:-2]) != (np.uint8, (frames,)) or not luma.size):
+        raise ValueError("its grey frames do not fit the video")
     shape = len(tracks.first), tracks.span
     if (tracks.xy.shape, tracks.visible.shape, tracks.frames) != ((*shape, 2), shape, frames):
         raise ValueError("its arrays do not fit each other")

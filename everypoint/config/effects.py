@@ -12,6 +12,7 @@ from typing import Any
 
 from everypoint.config.base import Options
 from everypoint.config.features import Vit
+from everypoint.config.flow import Dis
 from everypoint.config.models import Cadex, Lattice, Pixels, Planes, RayField
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.walk import WalkOptions
@@ -80,6 +81,8 @@ def _of_inputs(preset: ModelPreset) -> Rules:
     if preset.long_tracks:
         yield ["matches", "sparse.mutual", "sparse.xfeat", "sparse.per_pair", "sparse.tracks.gap"], ON_TRACKS
         yield from _of_chaining(preset, "long_tracks.chaining", preset.long_tracks.chaining)
+    if preset.track_sources or not isinstance(preset.flow, Dis):
+        yield ["long_tracks.every_frame"], "only the tracks of DIS alone use key frames"
     if not (preset.track_sources if preset.long_tracks else preset.sparse.sources):
         yield ["sparse.per_pair", "sparse.appearance_threshold"], "it uses no source in sparse"
     if not preset.flow:

@@ -43,6 +43,11 @@ class LongTrackOptions(Options):
     moving_share: float = Field(0.6, ge=0, le=1, description="Share of them on things that move against the camera.")
     span: int = Field(96, ge=4, description="Frames of one track, at most.")
     raft: Added[ComposedRaftOptions | None] = Field(None, description="Better flows, for a GPU. Null: DIS alone.")
+    every_frame: Added[bool] = Field(
+        False,
+        description="Chain the flows through every frame. False: `per_frame` and `span` count key frames, which are "
+        "chosen by motion, if DIS gives all tracks.",
+    )
     chaining: WalkOptions = WalkOptions(
         cycle_threshold=4.0, appearance_threshold=0.3, step_appearance_threshold=0.5, slip_fall=0.3, refuse_leaps=True
     )

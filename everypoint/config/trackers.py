@@ -92,6 +92,11 @@ class Preset(Options):
         """The option ``semantic``, if the other options give it an effect."""
         return None
 
+    @property
+    def uses_key_frames(self) -> bool:
+        """Whether its expensive steps run on key frames alone, so that its time depends on how much moves."""
+        return False
+
     def weights_used(self) -> Iterator[tuple[str, str]]:
         return (used for used in super().weights_used() if used[0] != "semantic" or self.semantic_search)
 
@@ -158,6 +163,9 @@ class WalkPreset(FlowPreset):
         description="Track only the region in which the frames change if that is small, and in long videos skip the "
         "windows in which template alignment alone is certain. Needs `flow.kind: dis`, and `features` or `points`.",
     )
+    every_frame: Added[bool] = Field(
+        False, description="With `focus`: run all steps on every frame, instead of on key frames chosen by motion."
+    )
     walk: WalkOptions = WalkOptions()
     readout: ReadoutOptions = ReadoutOptions()
 
@@ -168,6 +176,10 @@ class WalkPreset(FlowPreset):
     @property
     def semantic_search(self) -> SemanticOptions | None:
         return self.semantic if self.patches and (self.features or self.points) else None
+
+    @property
+    def uses_key_frames(self) -> bool:
+        return bool(self.live_flow and self.focus and (self.features or self.points)) and not self.every_frame
 
     @property
     def needs_device(self) -> bool:
@@ -255,6 +267,12 @@ class ModelPreset(Preset):
     def track_sources(self) -> dict[str, MatchSource]:
         """The sources of long tracks besides the flows."""
         return {name: of for name, of in self.sparse.sources.items() if self.long_tracks and of.whole_tracks}
+
+    @property
+    def uses_key_frames(self) -> bool:
+        """Whether its long tracks are chained through key frames. Stored flows and other sources have all frames."""
+        wanted = self.long_tracks is not None and not self.long_tracks.every_frame
+        return wanted and isinstance(self.flow, Dis) and not self.track_sources
 
     @property
     def window_frames(self) -> int:

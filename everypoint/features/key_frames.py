@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 import logging
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import cv2
@@ -14,6 +14,7 @@ from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.assets.fetch import locate
 from everypoint.config.semantic import DEFAULT_WEIGHTS, SemanticOptions, without_weights
 from everypoint.errors import AssetError
+from everypoint.features.cache import FeatureCache
 from everypoint.features.zoom import Grid, grid_for, own_motion
 from everypoint.host.progress import Progress
 
@@ -108,6 +109,8 @@ class LiveKeyFrames(KeyFrames):
     """Key frames of ``images`` uint8 [T, H, W, 3], at even steps and at both ends.
 
     ``without_weights`` is called when key frames are needed and the default weights are not available.
+    Temporal windows share a ``cache``, in which each image has one of the ``names``. Their steps coincide if they begin
+    at the right ``offset``.
     """
 
     def __init__(
@@ -116,8 +119,13 @@ class LiveKeyFrames(KeyFrames):
         options: SemanticOptions,
         device: torch.device | str,
         without_weights: Callable[[], None] = lambda: None,
+        cache: FeatureCache[KeyFrame] | None = None,
+        names: Sequence[Hashable] | None = None,
+        offset: int = 0,
     ) -> None:
-        super().__init__(np.unique([*range(0, len(images), options.every), len(images) - 1]), {})
+        super().__init__(np.unique([0, *range(offset, len(images), options.every), len(images) - 1]), {})
+        self._cache = cache or FeatureCache(0)
+        self._names = names or range(len(images))
         self._without_weights = without_weights
         self._images = images
         self._options = options
@@ -125,23 +133,32 @@ class LiveKeyFrames(KeyFrames):
         self._motion: dict[int, np.ndarray] = {}
 
     def provide(self, keys: Iterable[int]) -> bool:
-        from everypoint.numerics.reproducible import AT_ONCE, side_by_side  # torch is needed for networks only
-
         if (network := open_network(self._options.weights, str(self._device), self._options.precision)) is None:
             self._without_weights()
             return False
         missing = sorted(set(keys) - self.known.keys())
-        if not missing:
-            return True
+        names = [self._cache_key(key) for key in missing]
+        found = self._cache.get(names, lambda indices: self._encode(network, [missing[index] for index in indices]))
+        self.known.update(zip(missing, found, strict=True))
+        return True
+
+    def _cache_key(self, key: int) -> Hashable:
+        """A key frame depends on the motion in those around it, and that of the last image is measured backwards."""
+        around = self._around(key)
+        return *(self._names[t] for t in self.times[[key, *around]]), around.stop == len(self.times)
+
+    def _encode(self, network: Network, missing: list[int]) -> list[KeyFrame]:
+        from everypoint.numerics.reproducible import AT_ONCE, side_by_side  # torch is needed for networks only
+
+        encoded: list[KeyFrame] = []
         with Progress(len(missing), "search for lost points", unit="frames") as progress:
             for first in range(0, len(missing), AT_ONCE):
                 some = missing[first : first + AT_ONCE]
                 self._measure_motion({k for key in some for k in self._around(key)})
                 images = [(key, self._images[int(self.times[key])]) for key in some]
-                encoded = side_by_side(lambda given: self._encoded(network, *given), images, self._device)
-                self.known.update(zip(some, encoded, strict=True))
+                encoded += side_by_side(lambda given: self._encoded(network, *given), images, self._device)
                 progress.advance(len(some))
-        return True
+        return encoded
 
     def _around(self, key: int) -> range:
         return range(len(self.times))[max(key - SMOOTH_KEYS, 0) : key + SMOOTH_KEYS + 1]

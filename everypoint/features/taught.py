@@ -27,20 +27,26 @@ RIDGE = 0.02  # of the mean variance along tracks, added to that of every direct
 Maps = Callable[[np.ndarray], np.ndarray]  # frame numbers [n] -> their features, of any type and scale, [n, h, w, C]
 
 
-def taught_features(tracks: LongTracks, maps_of: Maps, channels: int = CHANNELS) -> np.ndarray | None:
-    """Features int8 [T, h, w, channels] of length ``LENGTH``; None if too few tracks are visible twice."""
+def taught_features(
+    tracks: LongTracks, maps_of: Maps, channels: int = CHANNELS, times: np.ndarray | None = None
+) -> np.ndarray | None:
+    """Features int8 [T, h, w, channels] of length ``LENGTH``; None if too few tracks are visible twice.
+
+    ``times`` are the numbers of the tracks' frames, if these are only the key frames of the video.
+    """
+    times = np.arange(tracks.frames) if times is None else times
     teaching = np.unique(np.linspace(0, tracks.frames - 1, FRAMES).round().astype(int))
-    maps = [*_encoded(maps_of, teaching)]
+    maps = [*_encoded(maps_of, times[teaching])]
     rows, ends = _pairs(tracks, teaching)
     if len(rows) < 2 * maps[0].shape[2]:
         return None
-    found = np.zeros((tracks.frames, *maps[0].shape[:2], min(channels, maps[0].shape[2])), np.int8)
-    others = np.setdiff1d(np.arange(tracks.frames), teaching)
+    found = np.zeros((times[-1] + 1, *maps[0].shape[:2], min(channels, maps[0].shape[2])), np.int8)
+    others = np.setdiff1d(np.arange(len(found)), times[teaching])
     with one_thread(maps[0]):  # the last bits depend on their number
         a, b = (_at(maps, k, tracks.xy[rows, teaching[k] - tracks.first[rows]], tracks.size) for k in ends)
         basis = _directions(a, b).T[-channels:].contiguous()
         offset = -basis @ a.mean(0)
-    for t, cells in zip([*teaching, *others], itertools.chain(maps, _encoded(maps_of, others)), strict=True):
+    for t, cells in zip([*times[teaching], *others], itertools.chain(maps, _encoded(maps_of, others)), strict=True):
         with one_thread(cells):
             found[t] = (LENGTH * F.normalize(linear(cells.float(), basis, offset), dim=-1)).round().numpy()
     return found

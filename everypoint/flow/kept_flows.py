@@ -11,7 +11,7 @@ from everypoint.artifacts.folder import fingerprint_of
 from everypoint.errors import ArtifactError, ResourceError
 from everypoint.flow.live import LiveFlows
 
-VERSION = 2  # of the flows: raise it when their code gives other ones
+VERSION = 3  # of the flows: raise it when their code gives other ones
 
 logger = logging.getLogger(__name__)
 

@@ -3,7 +3,7 @@
 The methods of flow, features and depth state their own cost (:mod:`everypoint.config`). The rest is here. Seconds are
 those of one core of a Xeon at 2 GHz; ``benchmarks/costs.py`` compares them with the records of any run. The part that
 stays on the host comes from ``benchmarks/host.py``.
-On a GPU the rest is divided by ``GPU_SPEED``, a careful guess until it is measured.
+On a GPU the rest is divided by the stage's ``gpu_speed``, a careful guess until it is measured.
 
 Jobs request a multiple of the estimate, since a job that is killed for its time or memory costs more than one that
 requested too much. Each new try requests more.
@@ -39,22 +39,8 @@ from everypoint.windows.ranges import windows_of
 
 TIME_SLACK, MEMORY_SLACK = 3.0, 1.5
 LEAST_MINUTES, LEAST_MB = 10, 500
-GPU_SPEED = {  # cores of the reference machine that one GPU replaces; not measured
-    "flow": 60.0,
-    "features": 60.0,
-    "depth": 60.0,
-    "objects": 30.0,
-    "geometry": 60.0,
-    "sparse": 30.0,
-    "matches": 15.0,
-    "networks": 30.0,
-    "optimize": 60.0,
-    "window": 60.0,
-    "pseudo_depth": 60.0,
-    "tracks": 8.0,
-}
-# The same by kind of model, such that the published schedules take their authors' times: 8.5 hours for OmniMotion on an
-# A100, and under one hour for CaDeX++ on an RTX 2080 Ti. The slack covers OmniMotion's 13 hours on an RTX 4090.
+# Cores that one GPU replaces, such that the published schedules take their authors' times: 8.5 hours for OmniMotion on
+# an A100, and under one hour for CaDeX++ on an RTX 2080 Ti. The slack covers OmniMotion's 13 hours on an RTX 4090.
 PUBLISHED_SPEED, PUBLISHED_SLACK = {"field": 117.0, "cadex": 7.0}, 1.55
 GPU_PAYS = 600.0  # core seconds from which a job of a fast preset waits for a GPU
 TRAINED, TRAINED_MB = 60.0, 2500  # core seconds per frame of a megapixel, and memory of a trained tracker
@@ -172,6 +158,11 @@ def table_bytes(size: Size, preset: ModelPreset) -> float:
     return min(rows, preset.matches.budget_mb * 1e6)
 
 
+def _fitted(size: Size, preset: ModelPreset) -> Size:
+    """The size at which a model sees the video. Every frame is assumed to be a key frame."""
+    return Size(size.frames, *preset.fitted_size((size.height, size.width)))
+
+
 def long_tracks(size: Size, preset: ModelPreset) -> Cost:
     """Their networks and their chaining in one job."""
     first, then = networks(size, preset), chaining(size, preset)
@@ -180,7 +171,8 @@ def long_tracks(size: Size, preset: ModelPreset) -> Cost:
 
 def networks(size: Size, preset: ModelPreset) -> Cost:
     """ResNet, DINOv2, RAFT and the trained trackers of long tracks."""
-    pixels, seconds, memory, disk = size.frames * size.megapixels, 0.0, 0.0, 0.0
+    megapixels = _fitted(size, preset).megapixels
+    pixels, seconds, memory, disk = size.frames * megapixels, 0.0, 0.0, 0.0
     for name in preset.track_sources.keys() - {"tracks"}:
         own = _source(size, preset.track_sources[name], TRAINED_MB)
         seconds += own.seconds
@@ -191,7 +183,7 @@ def networks(size: Size, preset: ModelPreset) -> Cost:
         disk += 7e6 * pixels
     if preset.long_tracks.raft:
         seconds += 26 * pixels  # four flows per frame, and its encoding
-        memory += 400 + 30 * min(size.frames, preset.long_tracks.span) * size.megapixels
+        memory += 400 + 30 * min(size.frames, preset.long_tracks.span) * megapixels
         disk += 12e6 * pixels
     if search := preset.semantic_search:
         seconds += search.seconds(size)
@@ -203,11 +195,10 @@ def networks(size: Size, preset: ModelPreset) -> Cost:
 
 def chaining(size: Size, preset: ModelPreset) -> Cost:
     """The rest of long tracks. Two windows of flows are in memory at a time."""
+    disk, size = _long_tracks_bytes(size, preset), _fitted(size, preset)
     span, seconds, memory = min(size.frames, preset.long_tracks.span), 0.0, 0.0
     if isinstance(preset.flow, Dis):
-        walk = WalkPreset(flow=preset.flow)
-        window = Size(span, *walk.tracked_size((size.height, size.width)))
-        seconds, memory = _live_flows(window, walk)
+        seconds, memory = _live_flows(size._replace(frames=span), WalkPreset(flow=preset.flow))
         seconds *= size.frames / span
     elif preset.flow:
         memory = min(HELD_MB, 4 * size.megapixels * count_pairs(span, preset.long_tracks.chaining.intervals))
@@ -216,16 +207,14 @@ def chaining(size: Size, preset: ModelPreset) -> Cost:
     if preset.features is not None:  # the discriminant features, and the searches for lost tracks
         single = (0.06 * size.frames + 1e-5 * positions * (size.frames > JOINED_ABOVE)) * size.megapixels
         memory += 7 * (size.frames + min(size.frames, 32)) * size.megapixels
-    disk = _long_tracks_bytes(size, preset)
     return Cost(seconds + 2e-5 * positions, TORCH_MB + 300 + memory + 3 * disk / 1e6, single=single, disk=disk)
 
 
 def _long_tracks_bytes(size: Size, preset: ModelPreset) -> float:
-    """Of the tracks and their compact and taught features, and of DINOv2's key frames."""
-    options = preset.long_tracks
+    """Of the tracks, their compact and taught features and their luma, and of DINOv2's key frames."""
+    options, images = preset.long_tracks, _fitted(size, preset).pixels * (1.25 if preset.features else 0.75)
     return (
-        size.frames
-        * (options.per_frame * (9 * min(size.frames, options.span) + 8) + size.pixels / (1 if preset.features else 2))
+        size.frames * (options.per_frame * (9 * min(size.frames, options.span) + 8) + images)
         + (preset.semantic_search.disk(size) if preset.semantic_search else 0)
         + NOTES
     )
@@ -239,6 +228,7 @@ def optimize(size: Size, preset: ModelPreset) -> Cost:
     step, chosen = preset.model.step_cost(size), preset.optimize
     if preset.long_tracks:
         (steps, batch), tracks = preset.work(size.frames), _long_tracks_bytes(size, preset)
+        size = _fitted(size, preset)
         more = batch / preset.model.batch * (0.6 if preset.model.has_rays else 1)  # few of its steps trace rays
         seconds = min(steps * more * (0.004 + step.seconds), chosen.max_seconds or math.inf)
         memory = TORCH_MB + 200 + step.megabytes + 4 * tracks / 1e6 + 5 * size.frames * size.megapixels
@@ -266,6 +256,7 @@ def tracks_in_windows(size: Size, preset: ModelPreset, points: int) -> Cost:
 
 def pseudo_depth(size: Size, preset: ModelPreset) -> Cost:
     """Small pictures of a model's depth; see :mod:`everypoint.motion.inference.readout`."""
+    size = _fitted(size, preset)
     rays = preset.model.has_rays and not preset.long_tracks  # else it has depth maps
     cells = size.frames * size.pixels * min(1.0, (96 if rays else 256) / max(size.height, size.width)) ** 2
     each = preset.model.step_cost(size).seconds / preset.model.batch / 8 if rays else 2e-7
@@ -300,6 +291,7 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
     video, (flows, memory) = 4 * size.frames * size.megapixels, _live_flows(size, preset)
     carried = size.frames * points
     if isinstance(preset, ModelPreset) and preset.long_tracks:
+        video = 4 * size.frames * _fitted(size, preset).megapixels
         return Cost(
             (3.5e-4 if preset.refine else 1e-4) * carried,
             TORCH_MB + 400 + video + 3 * _long_tracks_bytes(size, preset) / 1e6 + 1e-4 * carried,

@@ -22,7 +22,8 @@ from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel
 
 SCHEMA_VERSION = 1  # of the file
-ARRAYS = ("xy", "visible", "first", "appearance", "taught", "key_times", "key_edges", "key_cells")  # of long tracks
+# The arrays of long tracks that a model keeps.
+ARRAYS = ("xy", "visible", "first", "appearance", "taught", "key_times", "key_edges", "key_cells", "luma")
 
 
 def save_model(path: str | os.PathLike[str], model: VideoModel | WindowedModel) -> None:

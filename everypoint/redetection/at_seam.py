@@ -19,7 +19,6 @@ from everypoint.track_arrays import batches
 if TYPE_CHECKING:
     import torch
 
-    from everypoint.features.base import FeatureBackend
 
 QUERY_FRAMES_AT_ONCE = 32  # that are encoded together
 MAX_QUERY_FRAMES = 128  # with the most queries; those of others are not compared, since each frame takes a second
@@ -36,7 +35,7 @@ class SeamSearch:
         features: in which points are compared. None: only templates are tried, unless there are ``points``.
         device: where the networks run.
         points: the network that compares and matches points instead of ``features``, or None.
-        open_backend: returns the network of ``features``, if the caller shares its own.
+        maps_of: returns the maps [n, h, w, C] of ``features`` in some frames, if the caller shares its own.
     """
 
     def __init__(
@@ -45,18 +44,19 @@ class SeamSearch:
         features: FeatureMethod | None,
         device: torch.device | str,
         points: PointOptions | None = None,
-        open_backend: Callable[[FeatureMethod], FeatureBackend] | None = None,
+        maps_of: Callable[[Sequence[int]], np.ndarray] | None = None,
     ) -> None:
         self._images, self._device, self._points, self._compares = images, device, points, bool(features or points)
-        backend = open_backend or functools.cache(lambda method: method.open(device))
-        self._map = functools.lru_cache(CACHED_FRAMES)(lambda t: backend(features).features(images[[t]]))  # type: ignore[arg-type]
+        backend = functools.cache(lambda method: method.open(device))
+        one = functools.lru_cache(CACHED_FRAMES)(lambda t: backend(features).features(images[[t]]))  # type: ignore[arg-type]
+        self._maps = maps_of or (lambda numbers: np.concatenate([one(t) for t in numbers]))
 
-    def __call__(self, window: range, queries: np.ndarray, tracked: np.ndarray) -> np.ndarray:
+    def __call__(self, window: Sequence[int], queries: np.ndarray, tracked: np.ndarray) -> np.ndarray:
         """See :func:`redetect_at_seam`."""
         open_redetector = functools.partial(self._redetector, window) if self._compares else None
         return redetect_at_seam(open_redetector, self._images, window, queries, tracked)
 
-    def _redetector(self, window: range, numbers: list[int]) -> Redetector:
+    def _redetector(self, window: Sequence[int], numbers: list[int]) -> Redetector:
         """Features are whitened by the window alone, since the other frames depend on which points are tracked."""
         from everypoint.features.compact import whitened  # torch is needed for networks only
 
@@ -65,13 +65,13 @@ class SeamSearch:
 
             encoded = EncodedFrames(self._images[numbers], points.weights, self._device, points.resolution)
             return Redetector.by_network(encoded, points)
-        maps, sample = (np.concatenate([self._map(t) for t in of]) for of in (numbers, searched_frames(window)))
+        maps, sample = self._maps(numbers), self._maps(searched_frames(window))
         if sample[..., 0].size < MIN_CELLS_PER_CHANNEL * sample.shape[-1]:  # small frames, which cost little
-            sample = np.concatenate([self._map(t) for t in window])
+            sample = self._maps(window)
         return Redetector.by_correlation(FeatureVolume(whitened(maps, sample), self._images.shape[1:3]))
 
 
-def searched_frames(window: range) -> Sequence[int]:
+def searched_frames(window: Sequence[int]) -> Sequence[int]:
     """The frames of a window in which lost points are searched. Even a short shot has one."""
     return window[SEARCH_EVERY_FRAMES // 2 :: SEARCH_EVERY_FRAMES] or [window[len(window) // 2]]
 
@@ -79,7 +79,7 @@ def searched_frames(window: range) -> Sequence[int]:
 def redetect_at_seam(
     open_redetector: Callable[[list[int]], Redetector] | None,
     images: np.ndarray,
-    window: range,
+    window: Sequence[int],
     queries: np.ndarray,
     tracked: np.ndarray,
 ) -> np.ndarray:
@@ -91,7 +91,7 @@ def redetect_at_seam(
     Args:
         open_redetector: of the frames with these numbers. None: only templates are tried.
         images: uint8 [T, H, W, 3].
-        window: its frames.
+        window: its frames, or its key frames.
         queries: [N, 3].
         tracked: [N, 3], where the tracks have led; NaN for lost points.
     """

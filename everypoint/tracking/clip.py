@@ -293,7 +293,8 @@ class ClipTracker:
     @functools.cached_property
     def _windowed(self) -> WindowedTracker:
         """The tracker of a preset that grows. A short video is one window."""
-        video, windows = self.preparation, tracked_windows(len(self.frames))
+        video = self.preparation
+        windows = tracked_windows(len(video.counted)).in_frames(video.counted)
         objects = labels_key(self._inputs.labels, self.meta) if self._unfinished else []
         key = fingerprint_of(self.made | {"frames": len(self.frames), "seams": windows.seams, "objects": objects})
         checkpoint = Checkpoint(self._unfinished, key) if self._unfinished else None

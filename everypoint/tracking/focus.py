@@ -26,6 +26,7 @@ from everypoint.geometry import index_to_raster, raster_to_index
 from everypoint.track_arrays import Follow, TracksWithError
 from everypoint.track_inputs import TrackInputs
 from everypoint.tracking import draft
+from everypoint.tracking.between_keys import WindowKeys
 from everypoint.windows.tracker import open_and_follow
 
 CERTAIN = 0.9  # confidence of template alignment
@@ -115,9 +116,18 @@ class Focused:
         open_region: opens the tracker of a region.
         whole: opens that of the whole frames.
         skip: whether template alignment alone may finish a point that moves.
+        keys: the key frames, if both trackers see only these. Template alignment needs small steps, so it sees all.
     """
 
-    def __init__(self, inputs: TrackInputs, open_region: Open, whole: Callable[[], Follow], skip: bool) -> None:
+    def __init__(
+        self,
+        inputs: TrackInputs,
+        open_region: Open,
+        whole: Callable[[], Follow],
+        skip: bool,
+        keys: WindowKeys | None = None,
+    ) -> None:
+        self._keys = keys or WindowKeys(np.arange(len(inputs.frames)), [])
         self._inputs, self._open_region, self._open_whole, self._skip = inputs, open_region, whole, skip
         self._sides = np.array(inputs.frames.shape[2:0:-1])
 
@@ -164,17 +174,17 @@ class Focused:
 
     @functools.cached_property
     def _in_whole_frames(self) -> Follow:
-        return self._open_whole()
+        return self._keys.extend(self._open_whole(), self._inputs)
 
     @functools.cached_property
     def _in_region(self) -> Follow:
         region = cast(Changes, self._changes).region.grown(MARGIN_PX, self._sides)
         share = region.share(self._sides)
         gc.collect()  # loading compiled loops leaves cycles, which hold the flows of the window before
-        cut = None
+        cut, keys = None, self._inputs.of_times(self._keys.times)
         with unless_moved():
-            cut = _cut(self._inputs, region, share)
-        inputs, per_pixel, corner = cut or _cut(replace(self._inputs, originals=None), region, share)
+            cut = _cut(keys, region, share)
+        inputs, per_pixel, corner = cut or _cut(replace(keys, originals=None), region, share)
         follow = self._open_region(inputs, share)
 
         def in_region(queries: np.ndarray) -> TracksWithError:
@@ -184,7 +194,7 @@ class Focused:
             xy = raster_to_index(index_to_raster(found.tracks) * per_pixel + corner)
             return found._replace(tracks=xy, error=found.error * per_pixel.max())
 
-        return in_region
+        return self._keys.extend(in_region, self._inputs)
 
 
 def _cut(inputs: TrackInputs, region: Region, share: float) -> tuple[TrackInputs, np.ndarray, np.ndarray]:

@@ -4,28 +4,32 @@ from __future__ import annotations
 
 import functools
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 import numpy as np
 
 from everypoint.artifacts import atomic
+from everypoint.config.cost import OVERLAP_FRAMES, WINDOW_FRAMES
 from everypoint.config.features import FeatureMethod
 from everypoint.config.semantic import KEPT_WINDOWS, MIN_SIDE_PX
 from everypoint.config.trackers import FlowPreset, WalkPreset
+from everypoint.features.cache import FeatureCache
 from everypoint.features.key_frames import KeyFrame, LiveKeyFrames
+from everypoint.flow.key_motion import KeyMotion
 from everypoint.flow.live import LiveFlows
 from everypoint.flow.pairs import plan_pairs
 from everypoint.host import progress
-from everypoint.redetection.at_seam import SeamSearch
+from everypoint.redetection.at_seam import CACHED_FRAMES, SeamSearch
 from everypoint.track_arrays import Follow
 from everypoint.track_inputs import TrackInputs
 from everypoint.tracking.base import open_tracker
+from everypoint.tracking.between_keys import WindowKeys
 from everypoint.tracking.focus import Focused
 from everypoint.video.cuts import find_cuts
-from everypoint.video.views import enlarged
-from everypoint.windows.tracker import in_blocks
+from everypoint.video.views import enlarged, picked
+from everypoint.windows.tracker import Search, in_blocks
 
 if TYPE_CHECKING:
     import torch
@@ -33,6 +37,9 @@ if TYPE_CHECKING:
     from everypoint.features.base import FeatureBackend
     from everypoint.flow.kept_flows import KeptFlows
     from everypoint.flow.raft.composed import ComposedRaft
+
+Times = np.ndarray  # int [n], the numbers that some frames have in the whole video
+SCANNED_FRAMES = 1000  # of a video whose motion is measured before its first window opens
 
 
 class FlowPreparation:
@@ -52,21 +59,21 @@ class FlowPreparation:
         self.images = enlarged(inputs.frames, size)
         self.kept_flows: KeptFlows | None = None  # where flows are kept for the next time
         self.cut_threshold: float | None = None  # by which each window finds its cuts, if the video's are unknown
-        self._opened: weakref.WeakKeyDictionary[LiveFlows, int] = weakref.WeakKeyDictionary()  # first frames of windows
+        self._opened = weakref.WeakKeyDictionary[LiveFlows, Times]()
         self._flows, self._ready = 0.55, 0.91  # of the time until points are followed
 
     def open(self, frames: np.ndarray, first: int) -> Follow:
         """The tracker of the successive ``frames`` of ``images`` that begin with the number ``first``."""
-        return self._open_uncropped(self._inputs_of(frames, first), first)
+        return self._open_uncropped(self._inputs_of(frames, first), first + np.arange(len(frames)))
 
     @functools.cached_property
     def whole(self) -> TrackInputs:
         """What the tracker reads of the whole video."""
-        return self._prepared(self._all, 0)
+        return self._prepared(self._all, np.arange(len(self.images)))
 
     @functools.cached_property
     def _all(self) -> TrackInputs:
-        return self._with_cuts(self._stored.of_frames(self.images[:], 0))
+        return self._with_cuts(self._stored.of_frames(self.images, 0))
 
     def _inputs_of(self, frames: np.ndarray, first: int) -> TrackInputs:
         return self._with_cuts(self._stored.of_frames(frames, first)) if len(frames) < len(self.images) else self._all
@@ -77,21 +84,21 @@ class FlowPreparation:
             return inputs
         return replace(inputs, cuts=tuple(find_cuts(inputs.frames, self.cut_threshold)))
 
-    def _open_uncropped(self, inputs: TrackInputs, first: int) -> Follow:
+    def _open_uncropped(self, inputs: TrackInputs, times: Times) -> Follow:
         """Prepare all frames or a temporal window without cropping them to a region, and open their tracker."""
-        prepared = self._prepared(inputs, first) if len(inputs.frames) < len(self.images) else self.whole
+        prepared = self._prepared(inputs, times) if len(inputs.frames) < len(self.images) else self.whole
         with progress.within(self._ready, 1.0):
             return open_tracker(self._preset, prepared, self._device)
 
-    def _prepared(self, inputs: TrackInputs, first: int, *, cropped: bool = False) -> TrackInputs:
-        """The inputs of the frames from ``first`` on, with their flows. Only uncropped frames share and keep them."""
+    def _prepared(self, inputs: TrackInputs, times: Times, *, cropped: bool = False) -> TrackInputs:
+        """The inputs of the frames ``times``, with their flows. Only uncropped frames share and keep them."""
         inputs = replace(inputs, frames=inputs.frames[:])
         if (live := self._live_flows(inputs)) is not None:
             with progress.within(0.0, self._flows):
                 if cropped:
                     live.prepare(inputs.threads)
                 else:
-                    self._complete(live, first, inputs.threads)
+                    self._complete(live, times, inputs.threads)
         return replace(inputs, flows=inputs.flows or live)
 
     def _live_flows(self, inputs: TrackInputs) -> LiveFlows | None:
@@ -105,11 +112,13 @@ class FlowPreparation:
         """The network that computes the composed flows instead of DIS, if any."""
         return None
 
-    def _complete(self, live: LiveFlows, first: int, threads: int) -> None:
+    def _complete(self, live: LiveFlows, times: Times, threads: int) -> None:
         """Compute those flows of a window that no open window has, and that were not kept the last time."""
-        for flows, start in list(self._opened.items()):
-            live.adopt(flows, first - start)
-        self._opened[live] = first
+        for flows, theirs in list(self._opened.items()):
+            _, here, there = np.intersect1d(times, theirs, return_indices=True)
+            if len(here) and np.ptp(here) == np.ptp(there) == len(here) - 1:  # neither has further frames between
+                live.adopt(flows, int(there[0] - here[0]))
+        self._opened[live], first = times, int(times[0])
         if self.kept_flows is not None:
             self.kept_flows.load(live, first)
         live.prepare(threads)
@@ -131,42 +140,53 @@ class Preparation(FlowPreparation):
         self.in_advance = False  # whether a window is prepared when it opens, and not when a point needs it
         self.at_once = False  # whether what only some points need is computed before the first of them is followed
         self._backend: Callable[[FeatureMethod], FeatureBackend] = functools.cache(lambda method: method.open(device))
-        # The key frames of the latest windows, by their first frame and their shape, which tells a region apart.
-        self._key_frames_of = functools.lru_cache(KEPT_WINDOWS)(lambda first, shape: dict[int, KeyFrame]())
+        self.motion = KeyMotion(self.images, preset.uses_key_frames)
+        self._shared_maps = FeatureCache[np.ndarray](OVERLAP_FRAMES + CACHED_FRAMES)
+        every = preset.semantic.every if preset.semantic else 1
+        self._semantic_frames = FeatureCache[KeyFrame](KEPT_WINDOWS * WINDOW_FRAMES // every)
         if preset.points is not None and preset.points.flows:
             self._flows, self._ready = 0.07, 0.19
 
     def open(self, frames: np.ndarray, first: int) -> Follow:
         if not self.focuses:
             return in_blocks(super().open(frames, first))
-        inputs = self._inputs_of(frames, first)
-        uncropped = functools.partial(self._open_uncropped, inputs, first)
-        region = functools.partial(self._open_region, first)
-        focused = Focused(inputs, region, uncropped, skip=len(frames) < len(self.images))
+        inputs, keys = self._inputs_of(frames, first), WindowKeys.of(self.motion, range(first, first + len(frames)))
+        uncropped = functools.partial(self._open_uncropped, inputs.of_times(keys.times), first + keys.times)
+        region = functools.partial(self._open_region, first + keys.times)
+        focused = Focused(inputs, region, uncropped, skip=len(frames) < len(self.images), keys=keys)
         if self.in_advance:
             focused.prepare()
         return focused
 
-    def search(self) -> SeamSearch:
-        """Compares the points of a long video with their queries, where they enter a temporal window."""
-        return SeamSearch(self.images, self._preset.features, self._device, self._preset.points, self._backend)
+    @functools.cached_property
+    def counted(self) -> Times:
+        """The frames that temporal windows count: the key frames, unless scanning for them would delay the start."""
+        frames = range(len(self.images))
+        return self.motion.times(frames) if len(frames) <= SCANNED_FRAMES else np.array(frames)
 
-    def _open_region(self, first: int, inputs: TrackInputs, share: float) -> Follow:
+    def search(self) -> Search:
+        """Compares the points of a long video with their queries, where they enter a temporal window."""
+        features = self._preset.features
+        maps_of = features and functools.partial(self._cached_maps, features)
+        search = SeamSearch(self.images, features, self._device, self._preset.points, maps_of)
+        return lambda window, queries, tracked: search(self.motion.times(window).tolist(), queries, tracked)
+
+    def _open_region(self, times: Times, inputs: TrackInputs, share: float) -> Follow:
         """The tracker of a region that is this share of the frame. Its support points lie as densely as ever."""
         readout, options = self._preset.readout, self._preset.readout.companions
         fewer = {"points": max(1, round(options.points * share)), "radius": options.radius / share**0.5}
         readout = readout.model_copy(update={"companions": options.model_copy(update=fewer)})
-        prepared = self._prepared(inputs, first, cropped=True)
+        prepared = self._prepared(inputs, times, cropped=True)
         return open_tracker(self._preset.model_copy(update={"readout": readout}), prepared, self._device)
 
-    def _prepared(self, inputs: TrackInputs, first: int, *, cropped: bool = False) -> TrackInputs:
+    def _prepared(self, inputs: TrackInputs, times: Times, *, cropped: bool = False) -> TrackInputs:
         """The inputs with flows, features and key frames."""
         inputs = replace(inputs, frames=inputs.frames[:], at_once=self.at_once)
-        inputs = super()._prepared(self._encoded(inputs), first, cropped=cropped)
+        inputs = super()._prepared(self._encoded(inputs), times, cropped=cropped)
         with progress.within(self._flows, self._ready):
-            features = self._features(inputs)
+            features = self._features(inputs, None if cropped or np.ptp(times) + 1 == len(self.images) else times)
         atomic.release(inputs.frames)  # what follows reads few of them
-        return self._with_key_frames(replace(inputs, features=features), first)
+        return self._with_key_frames(replace(inputs, features=features), times, cropped)
 
     def _encoded(self, inputs: TrackInputs) -> TrackInputs:
         """The inputs with the frames as the network of ``points`` sees them, if there is one."""
@@ -184,17 +204,22 @@ class Preparation(FlowPreparation):
 
         return ComposedRaft(inputs.encoded, points.iterations)
 
-    def _features(self, inputs: TrackInputs) -> np.ndarray | None:
+    def _features(self, inputs: TrackInputs, shared: Times | None) -> np.ndarray | None:
         """The appearance features of ``preset.features``, or else of RAFT's encoder, joined with ``preset.looks``.
 
-        Returns None if there are none, or if RAFT's are the only ones and are encoded on demand.
+        Returns None if there are none, or if RAFT's are the only ones and are encoded on demand. ``shared`` numbers
+        the frames if other windows may need them too.
         """
         own, looks = inputs.features, self._preset.looks
         with progress.within(0.0, 0.3 if looks else 1.0):
-            if self._preset.features is not None:
+            if (method := self._preset.features) is not None:
                 from everypoint.features.compact import whitened  # torch is needed for networks only
 
-                own = whitened(self._maps(self._preset.features, inputs.frames))
+                own = whitened(
+                    self._maps(method, inputs.frames)
+                    if shared is None
+                    else self._cached_maps(method, shared.tolist(), inputs.frames)
+                )
             elif inputs.encoded is not None and (inputs.at_once or looks):
                 own = inputs.encoded.features
         if looks is None:
@@ -209,15 +234,31 @@ class Preparation(FlowPreparation):
         with progress.Progress(len(frames), "features", unit="frames") as bar:
             return self._backend(method).features(frames, bar.advance)
 
-    def _with_key_frames(self, inputs: TrackInputs, first: int) -> TrackInputs:
+    def _cached_maps(self, method: FeatureMethod, times: Sequence[int], frames: np.ndarray | None = None) -> np.ndarray:
+        """The maps of the uncropped frames ``times``. A window passes its ``frames``, and reports its progress."""
+
+        def compute(missing: list[int]) -> list[np.ndarray]:
+            if frames is None:
+                maps = self._backend(method).features(self.images[[times[index] for index in missing]])
+            else:
+                maps = self._maps(method, picked(frames, missing))
+            return [one.copy() for one in maps]  # a view would keep all of them in memory
+
+        return np.stack(self._shared_maps.get(times, compute))
+
+    def _with_key_frames(self, inputs: TrackInputs, times: Times, cropped: bool) -> TrackInputs:
         """The inputs with all that the semantic search needs. Key frames are encoded when a lost point needs them.
 
         They outlast their window, since points that are tracked backwards, such as corrections, open it again.
         """
         if (options := self._preset.semantic_search) is None or min(self._stored.frames.shape[1:3]) < MIN_SIDE_PX:
             return inputs
-        keys = LiveKeyFrames(inputs.frames, options, self._device, self._note_missing_weights)
-        keys.known = self._key_frames_of(first, inputs.frames.shape)
+        region = times[0] if cropped else None  # each window has its own
+        names = [(region, t) for t in times]
+        offset = -int(np.searchsorted(self.counted, times[0])) % options.every
+        keys = LiveKeyFrames(
+            inputs.frames, options, self._device, self._note_missing_weights, self._semantic_frames, names, offset
+        )
         return replace(inputs, key_frames=keys)
 
     def _note_missing_weights(self) -> None:

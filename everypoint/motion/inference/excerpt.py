@@ -24,6 +24,8 @@ class Excerpt(VideoModel):
         if (of := whole.long_tracks) is not None:
             taught = None if of.taught is None else of.taught[part]
             self.long_tracks = replace(of, first=of.first - frames.start, appearance=of.appearance[part], taught=taught)
+            if of.luma is not None:
+                self.long_tracks = replace(self.long_tracks, luma=of.luma[part])
             if of.key_times is not None:
                 self.long_tracks = replace(self.long_tracks, key_times=of.key_times - frames.start)
 

@@ -198,7 +198,7 @@ class FieldTrackTrainer(TrackTrainer):
 def trainer_for(tracks: LongTracks, setup: Setup) -> FieldTrackTrainer:
     """The trainer of ``omnimotion-fast``."""
     model, surface, losses, options = started(tracks, setup)
-    count = setup.preset.work(tracks.frames)[1] * POINTS_PER_RAY
+    count = setup.preset.work(tracks.tracked_frames)[1] * POINTS_PER_RAY
     run = setup.run(max(1, int(SHARES[0] * options.steps)))
     draws = model.options.sampler
     mines = draws.mining and draws.hard_share

@@ -169,12 +169,12 @@ def started(tracks: LongTracks, setup: Setup) -> tuple[Any, Surface, TrackLosses
     model.start_without_prior()
     if model.steady.maps is not None:  # else the model has no such compensation
         model.set_paths(depth_paths(tracks, first.numpy(), model.steady.maps[0].view(-1, 2, 3).numpy()))
-    options = preset.optimize.model_copy(update={"steps": preset.work(tracks.frames)[0]})
+    options = preset.optimize.model_copy(update={"steps": preset.work(tracks.tracked_frames)[0]})
     return model.to(setup.device), Surface(first, tracks.size, torch.device(setup.device)), losses, options
 
 
 def trainer_for(tracks: LongTracks, setup: Setup) -> TrackTrainer:
     """The trainer of any model that has ``carry`` and depth maps. Some track must be visible in two frames."""
     model, surface, losses, options = started(tracks, setup)
-    sampler = TrackSampler(tracks, setup.preset.work(tracks.frames)[1], setup.run(options.steps))
+    sampler = TrackSampler(tracks, setup.preset.work(tracks.tracked_frames)[1], setup.run(options.steps))
     return TrackTrainer(model, sampler, surface, losses, options)

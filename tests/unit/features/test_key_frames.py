@@ -18,6 +18,7 @@ def test_the_network_agrees_with_timm_on_both_devices(tmp_path):
     frames = shifted_texture(1, (42, 70), (0, 0))
     expected = Vit(model=MODEL, weights=weights, resize="omnitrackfast").open().features(frames)[0]
     np.testing.assert_allclose(unit(Dinov2(weights, "cpu")(frames[0])), expected, atol=2e-4)  # float16
+    assert np.vecdot(unit(Dinov2(weights, "cpu", "bfloat16")(frames[0])), expected).min() > 0.999
     with fake_cuda():
         np.testing.assert_allclose(unit(Dinov2(weights, "cuda")(frames[0])), expected, atol=2e-4)
 

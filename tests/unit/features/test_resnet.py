@@ -31,9 +31,16 @@ def test_features_are_those_of_timm_half_a_cell_on(tmp_path):
     mean, deviation = (torch.tensor(network.pretrained_cfg[name]).view(3, 1, 1) for name in ("mean", "std"))
     with torch.no_grad():
         expected = network.forward_intermediates((image - mean) / deviation, [2], intermediates_only=True)[0][0]
-    found = ResNet(weights=path).open().features(frame[None])[0]
+    found = ResNet(weights=path, precision="float32").open().features(frame[None])[0]
     assert found.shape == (8, 12, 128)
     np.testing.assert_allclose(found, F.normalize(expected, dim=0).permute(1, 2, 0), atol=0.01)  # pixels are rounded
+
+
+def test_bfloat16_gives_nearly_the_same_features(tmp_path):
+    path, frames = random_resnet(tmp_path)[1], np.random.default_rng(0).integers(0, 255, (1, 32, 32, 3), np.uint8)
+    full, half = (ResNet(weights=path, precision=of).open().features(frames) for of in ("float32", "bfloat16"))
+    assert (full != half).any()
+    assert np.vecdot(full, half, dtype=float).min() > 0.999
 
 
 def test_another_network_is_refused(tmp_path):
@@ -50,7 +57,7 @@ def test_three_stages_are_those_of_timm_in_the_cells_of_the_second(tmp_path):
         fine, middle, coarse = (
             of[0] for of in network.forward_intermediates(image, [1, 2, 3], intermediates_only=True)
         )
-    found = np.split(ThreeStages(ResNet(weights=path)).features(frame[None])[0, 2, 4], [64, 192])
+    found = np.split(ThreeStages(ResNet(weights=path, precision="float32")).features(frame[None])[0, 2, 4], [64, 192])
     for ours, theirs in zip(found, (fine[:, 3:6, 7:10].mean((1, 2)), middle[:, 2, 4], coarse[:, 1, 2])):
         np.testing.assert_allclose(ours, F.normalize(theirs, dim=0), atol=1e-3)  # float16
 

@@ -44,7 +44,7 @@ def tracker(monkeypatch, windows, drift=0.0, align=True, **options):
 
         return follow
 
-    monkeypatch.setattr(model_tracker, "OneModel", open_window)
+    monkeypatch.setattr(model_tracker, "_single", open_window)
     model = SimpleNamespace(windows=Windows(windows), frame_size=made.SIZE, window=lambda number: number)
     preset = load_preset("cadex-fast", {"cadex-fast": {"windows": {"align": align}} | options})
     images = made.images([made.BACKGROUND], windows[-1].stop)

@@ -45,10 +45,11 @@ def chained_tracks(
     threads: int,
     device: torch.device | str = "cpu",
     stored: Path | None = None,
+    luma: np.ndarray | None = None,
 ) -> LongTracks:
     """Long tracks of frames uint8 [T, H, W, 3], from stored flows or from those of DIS, which are computed here.
 
-    ``appearance`` is as in :class:`LongTracks`. ``device`` is that of RAFT, unless its flows are ``stored``.
+    ``appearance`` and ``luma`` are as in :class:`LongTracks`. RAFT runs on ``device``, unless its flows are ``stored``.
     """
     size, parts, random = (frames.shape[1], frames.shape[2]), [], np.random.default_rng(seed)
     windows = sliding_windows(len(frames), options.span)
@@ -70,7 +71,7 @@ def chained_tracks(
                 found = _followed(evidence, queries, len(followed), threads)
                 xy = found.tracks.swapaxes(0, 1)
                 visible, first = found.visible.T & inside_index(xy, *size), np.full(len(xy), followed.start)
-                tracks = LongTracks(xy.astype(np.float32, "C"), visible.copy(), first, appearance, size)
+                tracks = LongTracks(xy.astype(np.float32, "C"), visible.copy(), first, appearance, size, luma=luma)
                 parts.append(corrected(tracks, queries[:, 0].astype(int), threads))
     return joined(parts)
 

@@ -3,6 +3,7 @@
 Each neighbour proposes that the point moves as it does. A proposal counts more if the neighbour is near, and if its
 places look like the point: in all frames, so that a point keeps to one surface, and in the frame at hand. The weighted
 geometric median is the result. One chain of flows drifts or stays on an occluder, but most of its neighbours do not.
+At an edge, :mod:`.surfaces` prefers the neighbours on the point's own side.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ import numpy as np
 from scipy.spatial import cKDTree
 
 from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.motion.inputs.long_tracks.surfaces import surface_weights
 from everypoint.numerics.compiled import compiled
 from everypoint.numerics.lookups import between
 
@@ -47,6 +49,7 @@ def consensus(tracks: LongTracks, queries: np.ndarray, first: np.ndarray, span: 
                 own = asked[some]
                 distance, k = cKDTree(xy).query(queries[own, 1:], neighbours)  # infinite where there are too few
                 near[own], weight[own] = rows[np.minimum(k, len(rows) - 1)], (distance + SOFTENING) ** -2
+    weight *= surface_weights(tracks, queries, near)
     shape = len(queries), span
     out = Consensus(np.full((*shape, 2), np.nan, np.float32), *np.zeros((2, *shape), np.float32))
     cells = np.divide(tracks.appearance.shape[1:3], tracks.size)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -17,13 +18,14 @@ from everypoint.config.trackers import ModelPreset
 from everypoint.features.key_frames import KeyFrames, LiveKeyFrames
 from everypoint.features.resnet import ThreeStages
 from everypoint.flow.agreement import Agreement, FlowReference
+from everypoint.flow.key_motion import KeyMotion
 from everypoint.motion.inputs.long_tracks.flows import WindowFlows
 from everypoint.motion.inputs.sources.base import SparseVideo
 from everypoint.motion.inputs.sources.validation import warn_if_wrong
-from everypoint.video.views import enlarged
+from everypoint.video.views import enlarged, picked
 from everypoint.windows.ranges import sliding_windows
 
-RESNET, KEY_FRAMES, NOTES = "resnet.npy", "key_frames.npz", "notes.json"
+RESNET, KEY_FRAMES, NOTES, MOTION = "resnet.npy", "key_frames.npz", "notes.json", "motion.npz"
 
 
 class Networks:
@@ -34,11 +36,22 @@ class Networks:
     def __init__(self, video: SparseVideo, preset: ModelPreset, seed: int, device: torch.device | str) -> None:
         self.video = video
         self.images = enlarged(video.frames, preset.fitted_size(video.meta.size))  # as the model sees them
+        self.motion = KeyMotion(self.images, preset.uses_key_frames)
         self.preset = preset
         self.options = preset.long_tracks or LongTrackOptions()
         self.device = device
         self.notes: dict[str, list[str]] = {}  # the warnings about each source, once :meth:`tracks` has ended
         self._seed = seed
+
+    @functools.cached_property
+    def times(self) -> np.ndarray:
+        """The numbers int [K] of the frames through which flows are chained."""
+        return self.motion.times(range(len(self.images)))
+
+    @property
+    def chained_images(self) -> np.ndarray:
+        """The images of those frames."""
+        return self.images if len(self.times) == len(self.images) else picked(self.images, self.times.tolist())
 
     def resnet(self) -> np.ndarray | None:
         """The features uint8 [T, h, w, C] of ResNet's three stages, if the preset uses them."""
@@ -50,7 +63,7 @@ class Networks:
         """DINOv2's, if lost points are searched."""
         if not self.preset.semantic_search or min(self.video.meta.size) < MIN_SIDE_PX:
             return None
-        return LiveKeyFrames(self.images, self.preset.semantic_search, self.device)
+        return LiveKeyFrames(self.chained_images, self.preset.semantic_search, self.device)
 
     def tracks(self) -> Iterator[tuple[np.ndarray, np.ndarray]]:
         """Groups of index points [T, N, 2] and their visibility [T, N], from the sources besides the flows."""
@@ -66,6 +79,7 @@ class Networks:
     def write_all(self, folder: Path, threads: int) -> None:
         """Write what :class:`StoredNetworks` reads."""
         folder.mkdir(parents=True, exist_ok=True)
+        atomic.save_npz(folder / MOTION, times=self.times)
         if (maps := self.resnet()) is not None:
             atomic.save_npy(folder / RESNET, maps)
         del maps
@@ -75,8 +89,8 @@ class Networks:
             atomic.save_npz(folder / f"tracks-{number:06d}.npz", xy=xy, visible=visible)
         atomic.write_json(folder / NOTES, self.notes)
         if self.options.raft and isinstance(self.preset.flow, Dis):
-            flows = WindowFlows(self.images, self.preset.flow, self.options, threads, self.device)
-            flows.write_short(sliding_windows(len(self.video.frames), self.options.span), folder)
+            flows = WindowFlows(self.chained_images, self.preset.flow, self.options, threads, self.device)
+            flows.write_short(sliding_windows(len(self.times), self.options.span), folder)
 
 
 class StoredNetworks(Networks):
@@ -88,13 +102,22 @@ class StoredNetworks(Networks):
         super().__init__(video, preset, 0, "cpu")
         self.folder = folder
         self.notes = atomic.read_json(folder / NOTES) if (folder / NOTES).exists() else {}
+        if (folder / MOTION).exists():  # another processor might choose other key frames
+            self.motion = KeyMotion(self.images, self.motion.enabled, atomic.load_npz(folder / MOTION)["times"])
+        else:  # earlier releases ran the networks on all frames
+            self.motion = KeyMotion(self.images, enabled=False)
 
     def resnet(self) -> np.ndarray | None:
         return atomic.load_npy(self.folder / RESNET) if isinstance(self.preset.features, ResNet) else None
 
     def key_frames(self) -> KeyFrames | None:
         path = self.folder / KEY_FRAMES
-        return KeyFrames.from_arrays(**atomic.load_npz(path)) if path.exists() else None
+        if not path.exists():
+            return None
+        arrays = atomic.load_npz(path)
+        edges = arrays["key_edges"]  # earlier releases did not enlarge the frames
+        edges = edges * np.array(self.images.shape[2:0:-1], np.int32)[:, None] // edges.max(2, keepdims=True)
+        return KeyFrames.from_arrays(**arrays | {"key_edges": edges})
 
     def tracks(self) -> Iterator[tuple[np.ndarray, np.ndarray]]:
         for group in map(atomic.load_npz, sorted(self.folder.glob("tracks-*.npz"))):

@@ -1,0 +1,189 @@
+"""Extends a tracker of key frames to all frames.
+
+A position between two key frames is measured from each of them: the flow predicts it, and the point's template in that
+key frame refines it. So a vibration or a bounce survives, and a template that does not fit reveals an occlusion.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+import numpy as np
+
+from everypoint.alignment.full_resolution import unless_moved
+from everypoint.alignment.patch_loops import align, sample
+from everypoint.alignment.patches import cut, warps
+from everypoint.flow.key_motion import Interval, KeyMotion
+from everypoint.geometry import inside_index, length, scale_index
+from everypoint.track_arrays import Follow, TracksWithError, batches
+from everypoint.track_inputs import TrackInputs
+
+RADIUS_SAMPLES = 8  # of a template
+SPACING_PX, WORKING_SPACING_PX = 1.5, 0.6  # between its samples, at least: in the image, and in the working frame
+STIFFNESS = 20.0  # resists changes of its shape, which are small over so few frames
+PREDICTION_PX = 0.5  # deviation of an alignment at which it counts as much as the prediction
+MAX_MISFIT = 0.65  # of a template that confirms a position
+OCCLUDED_MISFIT = 1.0  # by which templates must fit worse than in each other's key frames to reveal an occlusion
+SAME_PX = 8.0  # up to which the measurements from both key frames mean the same point
+UNCONFIRMED_CONFIDENCE = 0.5  # at most, of a point that one of its key frames does not show
+POINTS_AT_ONCE = 512
+
+
+class Measurement(NamedTuple):
+    """Of N points in one frame."""
+
+    xy: np.ndarray  # [N, 2]
+    misfit: np.ndarray  # [N], see Patches.misfit
+
+
+class Templates:
+    """The templates of index points [N, 2] of a frame of ``size`` (H, W). The ``image`` may be its larger original."""
+
+    def __init__(self, image: np.ndarray, xy: np.ndarray, size: tuple[int, int]) -> None:
+        self._size, self._image_size = size, (image.shape[0], image.shape[1])
+        self._spacing = max(SPACING_PX, WORKING_SPACING_PX * image.shape[1] / size[1])
+        self._patches = cut(image, self._warps(xy), RADIUS_SAMPLES)
+
+    def misfit(self, image: np.ndarray, xy: np.ndarray) -> np.ndarray:
+        """Their misfits [N] at points [N, 2] of another image."""
+        return self._patches.misfit(sample(image, self._warps(xy), RADIUS_SAMPLES))
+
+    def measure(self, image: np.ndarray, *predictions: np.ndarray) -> Measurement:
+        """Align each in another image, from the prediction [N, 2] that fits best. Without texture, that one stays."""
+        misfits = np.array([self.misfit(image, xy) for xy in predictions])
+        start = np.array(predictions)[misfits.argmin(0), np.arange(misfits.shape[1])]
+        found = align(self._patches, image, self._warps(start), STIFFNESS)
+        step = scale_index(found.xy, self._image_size, self._size) - start
+        holds = (found.relit < MAX_MISFIT) & (length(step) < RADIUS_SAMPLES / 2)
+        trust = 1 / (1 + (found.deviation / PREDICTION_PX) ** 4)
+        xy = np.where(holds[:, None], start + trust[:, None] * step, start)
+        return Measurement(xy, np.where(holds, np.minimum(found.misfit, misfits.min(0)), misfits.min(0)))
+
+    def _warps(self, xy: np.ndarray) -> np.ndarray:
+        return warps(scale_index(xy, self._size, self._image_size), self._spacing * np.eye(2))
+
+
+class WindowKeys(NamedTuple):
+    """The key frames of a temporal window, whose frames are counted from 0."""
+
+    times: np.ndarray  # int [K]
+    intervals: list[Interval]  # with frames between their key frames; the first and the last may leave the window
+
+    @classmethod
+    def of(cls, motion: KeyMotion, window: range) -> WindowKeys:
+        """Those among some frames of a video."""
+        intervals = [of._replace(first=of.first - window.start) for of in motion.intervals(window)]
+        return cls(motion.times(window) - window.start, intervals)
+
+    def extend(self, follow: Follow, inputs: TrackInputs) -> Follow:
+        """The tracker of all frames of ``inputs``, given that of the key frames."""
+        return BetweenKeys(follow, self, inputs) if self.intervals else follow
+
+
+class BetweenKeys:
+    """Tracks through all frames of ``inputs``, of which ``follow`` sees only the ``keys``."""
+
+    def __init__(self, follow: Follow, keys: WindowKeys, inputs: TrackInputs) -> None:
+        self._follow, self._inputs = follow, inputs
+        self._times, self._intervals = keys
+
+    def __call__(self, queries: np.ndarray) -> TracksWithError:
+        """Follow queries [N, 3] (t, x, y index), which may lie in any frame."""
+        out = TracksWithError.empty(len(self._inputs.frames), queries)
+        if not len(queries):
+            return out
+        on_keys, misfit = self._on_key_frames(queries)
+        for whole, part in zip(out, self._follow(on_keys), strict=False):
+            whole[self._times] = part
+        for interval, images in self._with_images(self._intervals):
+            for rows in batches(len(queries), POINTS_AT_ONCE):
+                _fill(out.columns(rows), interval, images)
+        np.minimum(out.confidence, np.where(misfit > MAX_MISFIT, UNCONFIRMED_CONFIDENCE, 1), out=out.confidence)
+        own = queries[:, 0].astype(int), np.arange(len(queries))
+        out.tracks[own], out.visible[own], out.confidence[own], out.error[own] = queries[:, 1:], True, 1, 0
+        return out
+
+    def _on_key_frames(self, queries: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        """Each query in the adjacent key frame where its template fits better, as (k, x, y), and that misfit [N]."""
+        moved, own = queries.astype(np.float32), queries[:, 0].astype(int)
+        misfit = np.where(np.isin(own, self._times), 0, np.inf)
+        asked = [of for of in self._intervals if ((own > of.first) & (own < of.last)).any()]
+        for interval, images in self._with_images(asked):
+            for t in np.intersect1d(own, range(interval.first + 1, interval.last)).tolist():
+                rows = np.flatnonzero(own == t)
+                xy = queries[rows, 1:]
+                templates = Templates(images[t], xy, interval.size)
+                for key in _key_frames(interval, images):
+                    found = templates.measure(images[key], interval.carry(xy, t, key), xy)
+                    cost = found.misfit + ~inside_index(found.xy, *interval.size)
+                    better = cost < misfit[rows]
+                    moved[rows[better], 0] = key
+                    moved[rows[better], 1:] = found.xy[better].clip(-0.5, np.subtract(interval.size[::-1], 0.5))
+                    misfit[rows[better]] = cost[better]
+        moved[:, 0] = np.searchsorted(self._times, moved[:, 0])
+        return moved, misfit
+
+    def _with_images(self, intervals: Sequence[Interval]) -> Iterator[tuple[Interval, dict[int, np.ndarray]]]:
+        """Yield each interval with its frames by number, at their original size if the video can still be read."""
+        frames = self._inputs.frames
+        spans = [range(max(of.first, 0), min(of.last + 1, len(frames))) for of in intervals]
+        done, images = 0, dict[int, np.ndarray]()
+        if self._inputs.originals and intervals:
+            with unless_moved():
+                originals = self._inputs.originals(sorted({t for span in spans for t in span}))
+                for interval, span in zip(intervals, spans, strict=True):
+                    images = {t: images[t] if t in images else next(originals).copy() for t in span}
+                    yield interval, images
+                    done += 1
+        for interval, span in zip(intervals[done:], spans[done:], strict=True):
+            yield interval, {t: frames[t] for t in span}
+
+
+def _key_frames(interval: Interval, images: dict[int, np.ndarray]) -> tuple[int, int]:
+    """The two key frames of an interval. One that lies beyond the temporal window is replaced by the other."""
+    keys = [t for t in (interval.first, interval.last) if t in images]
+    return keys[0], keys[-1]
+
+
+def _fill(out: TracksWithError, interval: Interval, images: dict[int, np.ndarray]) -> None:
+    """Write the frames between two key frames into tracks [T, N] that have these key frames."""
+    keys = list(_key_frames(interval, images))
+    ends = TracksWithError(*(of[keys] for of in out))  # [2, N]
+    templates = [Templates(images[key], out.tracks[key], interval.size) for key in keys]
+    across = np.array([of.misfit(images[key], out.tracks[key]) for of, key in zip(templates, keys[::-1], strict=True)])
+    for t in images.keys() - keys:
+        progress = interval.progress[t - interval.first]
+        nearness = np.array([[1 - progress], [progress]])
+        straight = (nearness[..., None] * ends.tracks).sum(0)
+        found = [
+            of.measure(images[t], straight, interval.carry(out.tracks[key], key, t))
+            for of, key in zip(templates, keys, strict=True)
+        ]
+        xy, misfit = map(np.array, zip(*found, strict=True))
+        shares = _shares(xy, nearness * ends.visible / (misfit + 0.2))
+        measured = (shares[..., None] * xy).sum(0)
+        visible = _is_visible(ends.visible, nearness, misfit, across) & inside_index(measured, *interval.size)
+        confidence = (nearness * ends.confidence).sum(0)
+        out.tracks[t] = np.where(visible[:, None], measured, straight)
+        out.visible[t] = visible
+        out.confidence[t] = np.where(visible, confidence, np.where(ends.visible, 0, ends.confidence).max(0))
+        out.error[t] = np.fmax(*np.where(ends.visible, ends.error, np.nan))
+
+
+def _shares(xy: np.ndarray, weights: np.ndarray) -> np.ndarray:
+    """Normalised weights [2, N] of two measurements [2, N, 2]. Where these disagree, the heavier one counts alone."""
+    weights = weights + 1e-9
+    heavier = np.arange(2)[:, None] == weights.argmax(0)
+    return np.where(length(xy[0] - xy[1]) > SAME_PX, heavier, weights / weights.sum(0))
+
+
+def _is_visible(shown: np.ndarray, nearness: np.ndarray, misfit: np.ndarray, across: np.ndarray) -> np.ndarray:
+    """Whether N points are visible between two key frames. Each argument has one row per key frame.
+
+    A point that both have ``shown`` is visible unless its templates fit far worse than ``across``, in each other's key
+    frame. Any other point is as in the key frame that it resembles more, or else in the nearer one.
+    """
+    covered = (misfit > across + OCCLUDED_MISFIT).all(0)
+    resembled = (nearness / (misfit + 0.2) ** 2).argmax(0)
+    return shown[resembled, np.arange(shown.shape[1])] & ~covered

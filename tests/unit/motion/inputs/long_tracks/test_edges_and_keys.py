@@ -1,0 +1,72 @@
+"""Long tracks at the edge of an occluder, and between key frames."""
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+from scipy.ndimage import map_coordinates
+
+from everypoint.artifacts.long_tracks import LongTracks, checked
+from everypoint.flow.key_motion import KeyMotion, half_size_luma
+from everypoint.motion.inputs.long_tracks import surfaces
+from everypoint.motion.inputs.long_tracks.consensus import consensus
+from everypoint.motion.inputs.long_tracks.filled import filled
+from tests.unit.flow.test_key_motion import SIZE, panned
+from tests.unit.motion.inputs.long_tracks.made import BACKGROUND, FRAMES, exact_tracks, images, random_queries, truth
+
+
+@pytest.fixture(scope="module")
+def dragged():
+    """As with real flows, the tracks up to 4 px behind the square leave with it. Features do not tell."""
+    tracks = exact_tracks((BACKGROUND, (10, 18, 30, 26, 4.0, 0.0)), count=600)
+    return replace(tracks, appearance=tracks.appearance[..., :0], luma=np.stack(list(map(half_size_luma, images()))))
+
+
+def test_a_query_that_has_just_come_out_stays_on_its_surface(dragged):
+    queries = np.float32([(t, 11.5 + 4 * t, y) for t in (1, 2, 3) for y in range(22, 40, 2)])
+
+    def share_right(tracks):
+        found = consensus(tracks, queries, np.zeros(len(queries), int), FRAMES, 16)
+        return np.mean(np.linalg.norm(found.xy - truth(queries)[0], axis=-1)[:, -1] < 2)
+
+    assert share_right(replace(dragged, luma=None)) < 0.5
+    assert share_right(dragged) > 0.85
+
+
+def test_surface_weights_are_those_of_plain_numpy(dragged):
+    queries, near = random_queries(30), np.random.default_rng(0).integers(600, size=(30, 5))
+    offsets, differences = np.mgrid[-2:3, -2:3].reshape(2, -1), np.full(near.shape, 255.0)
+
+    def patch(t, xy):
+        return map_coordinates(dragged.luma[t], xy[::-1, None] / 2 - 0.25 + offsets, float, 1, "nearest")
+
+    for (n, k), track in np.ndenumerate(near):
+        t, xy = int(queries[n, 0]), queries[n, 1:]
+        own, path = patch(t, xy), xy + dragged.xy[track] - dragged.xy[track, t]
+        spread = (offsets**2).sum(0) / surfaces.SIGMA_CELLS**2 + ((own - own[12]) / surfaces.SIGMA_LEVELS) ** 2
+        for times in t + np.outer((1, -1), surfaces.GAPS_FRAMES):
+            if 0 <= times[-1] < FRAMES:
+                apart = np.mean([np.abs(patch(s, path[s]) - own) for s in times], 0)
+                differences[n, k] = min(differences[n, k], np.average(apart, weights=np.exp(-spread / 2)))
+    weights = (differences + surfaces.NOISE_LEVELS) ** -surfaces.POWER
+    expected = weights / weights.max(1, keepdims=True)
+    np.testing.assert_allclose(surfaces.surface_weights(dragged, queries, near), expected, rtol=1e-3)
+
+
+def test_luma_of_another_video_is_refused(dragged):
+    with pytest.raises(ValueError, match="grey frames"):
+        checked(replace(dragged, luma=dragged.luma[1:]), FRAMES)
+
+
+def test_tracks_of_unequal_windows_are_measured_in_all_frames():
+    times, keys = np.arange(31), np.array([0, 3, 6, 9, 15, 22, 30])
+    shifts, first = 0.3 * times + np.sin(2 * times), np.repeat([0, 3], 60)
+    starts = np.random.default_rng(0).uniform(30, 100, (120, 1, 2))
+    xy = np.float32(starts + shifts[keys[first[:, None] + np.arange(4)], None] * (1, 0))
+    appearance = np.zeros((31, 1, 1, 0), np.int8)
+    tracks = LongTracks(xy, np.ones((120, 4), bool), first, appearance[keys], SIZE)
+    found = checked(filled(tracks, KeyMotion(panned(shifts), chosen=keys), appearance), 31)
+    assert (len(found.xy), found.span, found.tracked_frames) == (120, 10, 7)
+    for t in times[1:]:
+        _, before, here = found.shown(t - 1, t)
+        np.testing.assert_allclose(np.median(here - before, 0), (shifts[t] - shifts[t - 1], 0), atol=0.15)

@@ -1,0 +1,103 @@
+"""The frames between key frames are measured, and not interpolated."""
+
+import cv2
+import numpy as np
+import pytest
+
+import everypoint
+from everypoint.artifacts.points import Corrections
+from everypoint.features.resnet import Trunk
+from everypoint.flow.key_motion import KeyMotion
+from everypoint.track_arrays import TracksWithError
+from everypoint.track_inputs import TrackInputs
+from everypoint.tracking.between_keys import WindowKeys
+from tests.unit.features.test_resnet import random_resnet
+from tests.unit.flow.test_key_motion import panned
+from tests.unit.tracking.test_independence import CHEAP, TOLERANCE_PX
+
+TIMES, KEYS = np.arange(25), np.arange(0, 25, 6)
+SWING = 0.5 * np.sin(2 * np.pi * TIMES / 3)  # at rest in all key frames
+QUERIES = np.float32([(0, 40, 40), (7, 80, 64), (16, 110, 90), (23, 60, 95)])
+
+
+def truth(shifts, queries):
+    return queries[:, 1:] + (shifts[:, None] - shifts[queries[:, 0].astype(int)])[..., None] * (1, 0)
+
+
+def tracked(frames, shifts, hidden_from=99, originals=None):
+    """The tracks of the queries, given exact ones in the key frames."""
+
+    def exact(queries):
+        visible = np.tile(hidden_from > KEYS[:, None], len(queries))
+        return TracksWithError(truth(shifts[KEYS], queries), visible, 0.9 * visible, 0.5 * visible)
+
+    keys = WindowKeys.of(KeyMotion(frames, chosen=KEYS), range(len(frames)))
+    return keys.extend(exact, TrackInputs(frames, originals=originals))(QUERIES)
+
+
+@pytest.mark.parametrize("shifts", [SWING, 2.0 * np.abs(TIMES % 6 - 3)], ids=["swing", "bounce"])
+def test_motion_that_no_key_frame_shows_is_measured(shifts):
+    found = tracked(panned(shifts), shifts)
+    np.testing.assert_allclose(found.tracks, truth(shifts, QUERIES), atol=0.06)  # an alignment ends below 0.04 px
+    assert found.visible.all()
+
+
+def test_the_original_frames_are_measured_if_there_are_any():
+    large = panned(2 * SWING, (256, 320))
+    still = np.stack([cv2.resize(large[0], (160, 128), interpolation=cv2.INTER_AREA)] * len(large))
+    found = tracked(still, SWING, originals=lambda numbers: (large[t] for t in numbers))
+    np.testing.assert_allclose(found.tracks, truth(SWING, QUERIES), atol=0.06)
+
+
+def test_an_occlusion_of_one_frame_is_found():
+    frames = panned(SWING)
+    frames[9, 30:50, 30:50] = (200, 40, 40)
+    found = tracked(frames, SWING)
+    assert np.argwhere(~found.visible).tolist() == [[9, 0]]
+    assert found.confidence[9, 0] == 0
+
+
+@pytest.mark.parametrize("first", [7, 11])
+def test_an_occlusion_begins_in_its_own_frame(first):
+    frames = panned(SWING)
+    frames[first:, 30:50, 30:50] = (200, 40, 40)
+    np.testing.assert_array_equal(tracked(frames, SWING, first).visible[:, 0], first > TIMES)
+
+
+@pytest.fixture
+def options(tmp_path):
+    return CHEAP | {"features": {"weights": random_resnet(tmp_path)[1]}, "semantic": None}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("window", "scanned"), [(96, 99), (6, 99), (20, 0)], ids=["whole", "windows", "long"])
+def test_quick_keeps_a_swing_and_tracks_points_independently(options, monkeypatch, window, scanned):
+    monkeypatch.setattr("everypoint.tracking.clip.WINDOW_FRAMES", window)
+    monkeypatch.setattr("everypoint.tracking.clip.OVERLAP_FRAMES", window // 3)
+    monkeypatch.setattr("everypoint.tracking.preparation.SCANNED_FRAMES", scanned)
+    monkeypatch.setattr("everypoint.tracking.focus.CERTAIN", 2)  # template alignment finishes no point alone
+    wave = np.sin(2 * np.pi * np.arange(48) / 3)
+    shifts = 0.5 * wave + 0.1 * np.arange(48)
+    clip = everypoint.open_clip(panned(shifts), options=options)
+    assert len(clip.preparation.motion.times(range(48))) < 20
+    found = clip.track(QUERIES)
+    np.testing.assert_allclose(wave @ (found.xy - truth(shifts, QUERIES))[..., 0] / (wave @ wave), 0, atol=0.025)  # 5 %
+    for rows in ([1], [3, 0]):
+        np.testing.assert_allclose(clip.track(QUERIES[rows]).xy, found.xy[:, rows], atol=TOLERANCE_PX)
+    np.testing.assert_allclose(list(clip.follow(QUERIES))[-1].xy, found.xy, atol=TOLERANCE_PX)
+    place = np.float32([(35, 70, 50)])
+    corrected = clip.track(QUERIES[:1], corrections=Corrections(np.zeros(1, int), place, np.ones(1, bool)))
+    np.testing.assert_allclose(corrected.xy[35:], truth(shifts, place)[35:], atol=0.2)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("every_frame", [False, True])
+def test_overlapping_windows_encode_each_key_frame_once(options, monkeypatch, every_frame):
+    monkeypatch.setattr("everypoint.tracking.clip.WINDOW_FRAMES", 8)
+    monkeypatch.setattr("everypoint.tracking.clip.OVERLAP_FRAMES", 3)
+    monkeypatch.setattr("everypoint.tracking.focus.CERTAIN", 2)  # no window is skipped
+    calls, forward = [], Trunk.forward
+    monkeypatch.setattr(Trunk, "forward", lambda *given: calls.append(1) or forward(*given))
+    frames = panned(2 * np.arange(13), (64, 80)).repeat(2, 0)
+    everypoint.track(frames, [(0, 20, 30)], options=options | {"every_frame": every_frame})
+    assert len(calls) == (26 if every_frame else 14)
