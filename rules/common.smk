@@ -3,6 +3,7 @@
 
 import re
 
+from everypoint.jobs.expected_files import ExpectedFiles
 from everypoint.plan.partial import partial as partial_report
 from everypoint.plan.placement import Placement
 from everypoint.plan.plan import stage_module
@@ -38,6 +39,12 @@ def inputs_of(stage):
 def params_of(stage):
     """The parameters of a stage's rule: its options, a digest of the user's files, and its version."""
     params = plan.params(stage)
+    if stage_module(stage).STAGE.files:
+        params["expected"] = lambda wildcards: (
+            ExpectedFiles()
+            if workflow.dryrun
+            else plan.expected_files(stage, wildcards)
+        )
     return params | ({"source": source_of} if "source" in params else {})
 
 

@@ -4,6 +4,7 @@
 import re
 
 from everypoint.plan.weights import every_stage, packages_of
+from everypoint.stages.registry import all_stages
 
 PACKAGES = packages_of(plan, every_stage(plan))
 
@@ -46,6 +47,15 @@ rule report:
         report=needs.report_options(),
     script:
         "../scripts/shard.py"
+
+
+# The other stages run inside the rule tracks. These empty rules let --forcerun name them, as without shards.
+for stage in sorted(all_stages().keys() - {"tracks"}):
+
+    rule:
+        name:
+            stage
+        localrule: True
 
 
 onsuccess:

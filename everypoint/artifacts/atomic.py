@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import io
 import json
 import mmap
 import os
@@ -18,7 +19,7 @@ import time
 import tokenize
 import zipfile
 import zlib
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 from pathlib import Path
 from typing import Any, BinaryIO
 
@@ -269,6 +270,12 @@ def save_npz(final: str | os.PathLike[str], *, compressed: bool = False, **array
             raise TypeError(f"array {name!r} contains Python objects, which are not allowed in an npz")
     save = np.savez_compressed if compressed else np.savez
     write_with(final, lambda file: save(file, **arrays))
+
+
+def npz_bytes(arrays: Mapping[str, Any]) -> bytes:
+    """The content of an npz with these arrays."""
+    np.savez(file := io.BytesIO(), **arrays)
+    return file.getvalue()
 
 
 @retried

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from everypoint.artifacts.atomic import disk_error, plain
+from everypoint.artifacts.atomic import atomic_path, disk_error, plain
 
 PREFIX = struct.Struct("<IQI")  # bytes of the header, bytes of the payload, CRC-32 of both
 
@@ -74,6 +74,17 @@ class Journal:
         with open(self.path, "rb") as file:
             file.seek(record.start)
             return file.read(record.end - record.start)
+
+    def keep_only(self, records: list[Record]) -> None:
+        """Replace the file with one that has only these of its records."""
+        if not records:
+            self.clear()
+        elif len(records) < len(self.records):
+            with atomic_path(self.path) as temporary:
+                kept = Journal(temporary)
+                for record in records:
+                    kept.append(record.header, self.payload(record), sync=False)
+            self.records = kept.records
 
     def clear(self) -> None:
         """Delete the file and forget its records."""

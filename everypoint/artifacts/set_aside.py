@@ -14,9 +14,10 @@ DEPTH = 3  # of the deepest folder of a result: VIDEO/STAGE/KEY
 FREEING = "`everypoint clean` frees that space"
 
 
-def set_aside_damaged(path: Path) -> Path:
-    """Move a damaged file or folder out of the way, and return its new path. No pattern such as *.parquet finds it."""
-    target = path.parent / FOLDER / f"{path.name}.damaged"
+def set_aside_damaged(path: Path, known_as: Path | None = None) -> Path:
+    """Move a damaged file or folder into the hidden folder beside it, or beside ``known_as``. Returns its path."""
+    known_as = known_as or path
+    target = known_as.parent / FOLDER / f"{known_as.name}.damaged"
     target.parent.mkdir(exist_ok=True)
     remove(target)
     system.patiently(os.replace, path, target)

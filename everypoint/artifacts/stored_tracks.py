@@ -167,8 +167,12 @@ def describe(meta: VideoMeta, name: str, preset: Preset, seed: int) -> dict[str,
 
 def save_tracks(path: str | os.PathLike[str], tracks: Tracks) -> None:
     """Write ``tracks.npz``. Equal tracks give equal bytes."""
-    atomic.save_npz(
-        path,
+    atomic.save_npz(path, **stored_arrays(tracks))
+
+
+def stored_arrays(tracks: Tracks) -> dict[str, Any]:
+    """The arrays of ``tracks.npz``, by name."""
+    return dict(
         tracks=tracks.xy.astype(np.float32),
         visibility=tracks.visible.astype(bool),
         confidence=tracks.confidence.astype(np.float32),

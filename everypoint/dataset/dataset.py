@@ -20,6 +20,8 @@ from everypoint.artifacts.run_options import load_run_options
 from everypoint.dataset import sources
 from everypoint.dataset.clip_tables import read_tables
 from everypoint.dataset.layout import DONE, Layout, is_dataset, presets_in
+from everypoint.dataset.stage_tables import read_columns, stages_in
+from everypoint.dataset.superseded import warn_of_mixed_options
 from everypoint.dataset.track_files import read_tracks
 from everypoint.errors import InputError, nearest, shown
 from everypoint.results import Tracks
@@ -115,6 +117,16 @@ class Dataset:
             raise UnknownClipError(f"the data set has {len(numbers)} clips with {shown(columns)}", cure=cure)
         return self[numbers[0]]
 
+    def cameras(self, name: str) -> dict[str, np.ndarray]:
+        """The cameras of a clip that was tracked with geometry, with one item per frame; see docs/scale.md.
+
+        Among them are ``camera_to_world`` [T, 4, 4] and ``intrinsics`` [T, 3, 3].
+        """
+        row = self.table.slice(self.index(name), 1).to_pylist()[0]
+        if "geometry" not in stages_in(row["version"]):
+            raise InputError(f"{shown(name)} has no cameras", cure="run again with --geometry")
+        return read_columns(self._layout, "geometry", row)
+
     def filter(self, condition: pc.Expression | ArrayLike) -> Dataset:
         """The clips whose rows of ``table`` meet a condition.
 
@@ -160,6 +172,7 @@ def open_dataset(results: str | os.PathLike[str], preset: str | None = None, *, 
     layout = Layout(folder, _chosen_preset(folder, preset))
     rows: Any = read_tables(layout)
     done = pc.equal(rows["status"], DONE)
+    warn_of_mixed_options(layout, rows.select(["name", "options", "version"]).filter(done))
     return Dataset(layout, rows.filter(done), rows.filter(pc.invert(done)), frames=frames)
 
 

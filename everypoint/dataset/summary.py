@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+import pyarrow as pa
 import pyarrow.compute as pc
 
 from everypoint.dataset.clip_tables import read_tables
@@ -37,15 +38,25 @@ def _without_particulars(message: str, row: Mapping[str, Any]) -> str:
     return re.sub(r"\S*[./\\]\w\S*|\d[\d, ]*", "", " ".join(words))
 
 
+def further_shots(table: pa.Table) -> int:
+    """How many rows the split videos of a table have besides their first ones."""
+    names = table["name"].filter(table["shots"].is_valid()).to_pylist()
+    return sum(not name.endswith("-shot01") for name in names)
+
+
 def summary_lines(results: Path, totals: Mapping[str, int]) -> list[str]:
     """What a run has made, for the terminal. ``totals`` are the numbers of its clips by preset."""
     lines = []
     for preset, total in totals.items():
-        table = read_tables(Layout(results, preset), ["name", "status", "cause", "source", "warnings"])
+        columns = ["name", "status", "cause", "source", "warnings", "attempt", "shots"]
+        table = read_tables(Layout(results, preset), columns)
+        total += further_shots(table)
         counts = collections.Counter(table["status"].to_pylist())
         others = [f", {counts[status]:,} {status}" for status in (FAILED, UNFINISHED) if counts[status]]
+        if spared := pc.count(table["attempt"]).as_py():
+            others.insert(0, f" ({spared:,} of them keep earlier tracks, because new ones could not be made)")
         lines.append(f"{preset}: {counts[DONE]:,} of {total:,} clips have tracks{''.join(others)}.")
-        lines += _cause_lines(by_cause(table.filter(pc.field("status") != DONE).to_pylist()))
+        lines += _cause_lines(by_cause(table.filter(pc.field("cause").is_valid()).to_pylist()))
         if warned := table.filter(pc.field("warnings").is_valid()).to_pylist():
             lines += ["Warnings:", *_cause_lines(by_cause(warned, "warnings"))]
     places = {"report": "report.html", "failures": "failures.csv", "clips": "clips", "tracks": "tracks"}

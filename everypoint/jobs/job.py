@@ -117,6 +117,8 @@ def _failure_of(snakemake: Any, stage: Callable[..., None], arguments: dict[str,
     submitted = snakemake.config.get("runtime", {}).get("submitted", False)
     try:
         with slurm.back_into_the_queue(submitted=submitted), _cleaning(snakemake):
+            if expected_files := snakemake.params.get("expected"):
+                expected_files.check()
             retried(stage)(**arguments)
     except KeyboardInterrupt:
         logger.warning("interrupted")

@@ -14,6 +14,7 @@ from everypoint.errors import shown, some
 
 OF_NO_RESULT = {"methods", "device", "overlay", "report", "table", "exports", *run_options.OF_THE_MACHINE}
 OPTIONS_SHOWN = 3
+OPTIONS = "options have changed"
 FILES, FORCED, UPDATED = "their files have changed", "that was requested", "everypoint has been updated"
 WEIGHTS, DAMAGED = "DINOv2's weights were missing then", "their stored files are missing or damaged"
 
@@ -29,7 +30,7 @@ def changed_options(results: Path, config: Config) -> str:
         for path in then | now
         if then.get(path, {}) != now.get(path, {}) and (then.get(path), now.get(path)) != (None, None)
     ]
-    return "options have changed" + (f" ({shown(some(changes, OPTIONS_SHOWN))})" if changes else "")
+    return OPTIONS + (f" ({shown(some(changes, OPTIONS_SHOWN))})" if changes else "")
 
 
 def tell(sentences: Iterable[str]) -> None:

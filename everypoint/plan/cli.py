@@ -41,6 +41,10 @@ def register(subparsers: argparse._SubParsersAction) -> None:
     demo.add_argument("--cores", type=core_count, metavar="N", help="CPU cores to use (default: all)")
     demo.add_argument("-v", "--verbose", action="store_true", help="show everything that Snakemake prints")
     demo.set_defaults(run=run_demo)
+    clean = subparsers.add_parser("clean", help="delete the tracks and models that runs have replaced and set aside")
+    clean.add_argument("results", nargs="?", metavar="RESULTS", help="the folder of results (default: as configured)")
+    clean.add_argument("-n", "--dry-run", action="store_true", help="only show how much space that frees")
+    clean.set_defaults(run=run_clean)
     _register_estimate(subparsers)
     _register_config(subparsers)
     workflow = subparsers.add_parser("workflow", help="print the path of the Snakefile, for Snakemake's own command")
@@ -162,6 +166,14 @@ def run_keys(keys: dict[str, Any], *, cores: int | None = None, dry_run: bool = 
         return snakemake(file, cores=cores, extra=extra, verbose=verbose or dry_run, sharded=sharded)
 
 
+def run_clean(arguments: argparse.Namespace) -> None:
+    """Delete what has been set aside in a folder of results."""
+    from everypoint.plan.clean import clean
+
+    results = arguments.results or _base(None).get("results", "results")
+    print(clean(Path(results).expanduser(), dry_run=arguments.dry_run))
+
+
 def run_estimate(arguments: argparse.Namespace) -> None:
     """Print what a run will take."""
     from everypoint.assets.datasets import downloads_allowed
@@ -173,7 +185,8 @@ def run_estimate(arguments: argparse.Namespace) -> None:
 
     keys, source = keys_of(arguments), "the configuration"
     if has_shards(keys):
-        print(*_estimate_of_shards(keys, source), sep="\n")
+        with downloads_allowed(False):
+            print(*_estimate_of_shards(keys, source), sep="\n")
         return
     with downloads_allowed(False):
         plan = make_plan(keys, source, CACHE)

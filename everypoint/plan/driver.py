@@ -19,6 +19,7 @@ from everypoint.host import system
 from everypoint.jobs import memory
 from everypoint.plan.make import make_plan
 from everypoint.plan.plan import Plan
+from everypoint.video.discover import Entry
 
 SNAKEMAKES = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 DEFAULT_LIMIT = (100, 1)  # Snakemake's --max-jobs-per-timespan: jobs, seconds
@@ -42,9 +43,14 @@ def check_yaml(files: Iterable[str | os.PathLike[str]]) -> list[str]:
 
 
 @ends_with_a_sentence()
-def checked_plan(value: Mapping[str, Any], source: str, cache: str | os.PathLike[str] | None = None) -> Plan:
+def checked_plan(
+    value: Mapping[str, Any],
+    source: str,
+    cache: str | os.PathLike[str] | None = None,
+    entries: list[Entry] | None = None,
+) -> Plan:
     """:func:`make_plan` with folders that Snakemake can work with, or the end of the process."""
-    plan = make_plan(value, source, cache)
+    plan = make_plan(value, source, cache, entries)
     check_folder("results", plan.config.results, source)
     check_length(plan.results, plan.videos.entries)
     return plan

@@ -12,37 +12,41 @@ from everypoint.config.presets import former_preset
 from everypoint.config.user import Config
 from everypoint.config.variants import depth_folders, runs_of
 from everypoint.errors import ConfigError, nearest
+from everypoint.plan.combinations import check_combinations
+from everypoint.plan.moves import KnownSource, moved_sources
 from everypoint.plan.plan import Plan, expanded
-from everypoint.plan.selection import is_selection, selected_videos, with_ranges
+from everypoint.plan.results import sources_of
+from everypoint.plan.selection import is_selection, select, with_ranges
 from everypoint.plan.videos import SHOT, Videos
 from everypoint.video import badja
-from everypoint.video.discover import discover, without_priors
+from everypoint.video.discover import Entry, discover, without_priors
 from everypoint.video.paths import VIDEO_SUFFIXES, is_image_name
 
 CACHE = ".snakemake/everypoint"  # in the working directory: what plans remember
 OF_SHOTS = {"max_side", "resize"}  # options of frames that a shot may have for itself
 
 
-def make_plan(value: Mapping[str, Any], source: str, cache: str | os.PathLike[str] | None = None) -> Plan:
+def make_plan(
+    value: Mapping[str, Any],
+    source: str,
+    cache: str | os.PathLike[str] | None = None,
+    entries: list[Entry] | None = None,
+) -> Plan:
     """The plan of a user's keys; raises :class:`ConfigError` or :class:`InputError` with one sentence.
 
     Args:
         value: the keys as read from YAML.
         source: the name of the file they come from, for messages.
         cache: folder that remembers data sets' entries, sizes and names of videos, and what folders of images held.
+        entries: the videos, if they have been found already.
     """
     config = parse_config(value, source)
     runs = runs_of(config, source)
-    if config.queries.horizon or any(own.queries.get("horizon") for own in config.per_video.values()):
-        raise ConfigError(f"{source}: queries.horizon needs shards", cure="set shards.size, or pass --shard-size")
+    check_combinations(config, runs, source)
     cache = None if cache is None else Path(cache)
-    if is_selection(config):
-        found, config = selected_videos(config)
-    else:
-        found = discover(
-            *_sources(config), cache, Path(os.path.expanduser(config.results)), containers=config.containers
-        )
-        config = with_ranges(config, found)
+    if entries is None:
+        entries = _listed_entries(config, cache) if is_selection(config) else _found_entries(config, cache)
+    found, config = entries, with_ranges(config, entries)
     found = without_priors(found, depth_folders(runs))
     videos = Videos(config, {entry.name: entry for entry in found}, cache)
     if others := set(config.paint.methods or ()) - set(config.methods):
@@ -56,6 +60,29 @@ def make_plan(value: Mapping[str, Any], source: str, cache: str | os.PathLike[st
             raise ConfigError(what, cure="rename one of the two")
     former = {name: former_preset(name, config.overrides) for name in runs}
     return Plan(config, videos, runs, {name: of for name, of in former.items() if of and of != runs[name].preset})
+
+
+def _found_entries(config: Config, cache: Path | None) -> list[Entry]:
+    return discover(*_sources(config), cache, Path(os.path.expanduser(config.results)), containers=config.containers)
+
+
+def dataset_entries(config: Config) -> list[Entry]:
+    """The clips of the configuration's data set, and the videos beside it."""
+    return _found_entries(config, Path(CACHE))
+
+
+def _listed_entries(config: Config, cache: Path | None) -> list[Entry]:
+    """The clips of lists. Those with results keep their names in another folder; a renamed file is a new video."""
+    recorded = sources_of(Path(os.path.expanduser(config.results)))
+    known = {name: source.path for name, source in recorded.items()}
+    clips = select(config, known)
+    videos = Videos(
+        with_ranges(config, [clip.entry for clip in clips]), {of.entry.name: of.entry for of in clips}, cache
+    )
+    tracked = {name: KnownSource(source.path, source.content) for name, source in recorded.items()}
+    moved = moved_sources(tracked, clips, lambda clip: [videos.source_content(clip.entry.name)])
+    moved = {name: path for name, path in moved.items() if Path(path).name == Path(known[name]).name}
+    return [clip.entry for clip in (select(config, known | moved) if moved else clips)]
 
 
 def _parent(videos: Videos, name: str) -> str | None:

@@ -17,6 +17,7 @@ from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.user import Config
 from everypoint.config.variants import Run
 from everypoint.jobs import costs
+from everypoint.jobs.expected_files import ExpectedFiles
 from everypoint.plan.legacy import has_former_model, whole_frames
 from everypoint.plan.preset_jobs import jobs_of, recipe_of
 from everypoint.plan.videos import Videos
@@ -65,12 +66,15 @@ class Rules:
     """The rules of one configuration over the videos that were found.
 
     Methods that take ``wildcards`` are input and parameter functions of rules; they return paths or plain values.
+
+    ``digests`` are those that the user's files had when the driver planned each job, by job.
     """
 
     config: Config
     videos: Videos
     runs: Mapping[str, Run]  # by the wildcard preset
     former: Mapping[str, Preset] = field(default_factory=dict)  # recipes that finished models keep, by preset
+    digests: dict[str, str] = field(default_factory=dict, init=False, compare=False)
     _kept: dict[tuple[str, str], bool] = field(default_factory=dict, init=False, compare=False)
     _planned: dict[str, Video] = field(default_factory=dict, init=False, compare=False)
     _windows: dict[tuple[str, str], int] = field(default_factory=dict, init=False, compare=False)
@@ -200,6 +204,15 @@ class Rules:
 
         declared = stage_named(stage)
         return {name: of_wildcards(of) for name, of in declared.parameters.items()} | {"version": declared.version}
+
+    def expected_files(self, stage: str, wildcards: Any) -> ExpectedFiles:
+        """The user's files that a job reads, with the content for which its result will be recorded."""
+        step = self.step(stage, wildcards)
+        is_shared = step.stage.role is Role.DECODING and step.entry.is_part  # other clips may be added to its file
+        files = [] if is_shared else step.files()
+        if (job := f"{wildcards.video}/{stage}/{step.key}") not in self.digests:
+            self.digests[job] = step.video.content(*files)
+        return ExpectedFiles(files, self.digests[job], self.videos.cache)
 
     def inputs_of(self, stage: str, wildcards: Any) -> dict[str, Any]:
         """The input files of a job, by the arguments of its stage."""

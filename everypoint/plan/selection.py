@@ -20,17 +20,16 @@ from typing import Any, NamedTuple
 from everypoint.config.load import parse_config
 from everypoint.config.sources import ListOptions
 from everypoint.config.user import Config, VideoOptions
-from everypoint.errors import ConfigError, InputError, shown, some
+from everypoint.errors import InputError, shown, some
 from everypoint.plan.clip_lists import Row, is_list, read_list
 from everypoint.video.archives.reading import is_container
 from everypoint.video.beside import Beside
-from everypoint.video.cache import recall
 from everypoint.video.discover import Entry, discover
 from everypoint.video.folders import Found, Search, is_sequence, videos_of_images
 from everypoint.video.listed_clip import ListedClip
 from everypoint.video.listing import UNLISTED, Listing
 from everypoint.video.mask_folders import with_masks
-from everypoint.video.names import NAME_LENGTH, SOURCES, Source, safe_name
+from everypoint.video.names import NAME_LENGTH, Source, safe_name
 from everypoint.video.paths import VIDEO_SUFFIXES
 from everypoint.video.tiff import is_stack
 
@@ -65,17 +64,6 @@ class _Candidate(NamedTuple):
 def is_selection(config: Config) -> bool:
     """Whether ``videos`` is more than one folder or video."""
     return isinstance(config.videos, tuple) or (config.videos is not None and is_list(config.videos))
-
-
-def selected_videos(config: Config) -> tuple[list[Entry], Config]:
-    """The clips of a run without shards, and its configuration with their ranges under ``per_video``."""
-    if config.dataset:
-        raise ConfigError("a list of videos cannot be used beside a data set", cure="set videos or dataset to null")
-    results = Path(os.path.expanduser(config.results))
-    known = recall(results / SOURCES, dict[str, tuple[str, str, str]]) or {}
-    clips = select(config, {name: path for name, (path, _, _) in known.items()})
-    entries = [clip.entry for clip in clips]
-    return entries, with_ranges(config, entries)
 
 
 def with_ranges(config: Config, entries: Sequence[Entry]) -> Config:

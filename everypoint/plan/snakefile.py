@@ -7,7 +7,7 @@ from typing import Any
 from everypoint.plan.patches.records import keep_records_in  # isort: skip - first: it checks Snakemake's version
 from everypoint.assets.datasets import downloads_allowed
 from everypoint.config.shards import has_shards
-from everypoint.plan import announce, changes, driver, settings
+from everypoint.plan import announce, changes, driver, frozen, settings
 from everypoint.plan.advice import advise, recommend_shards
 from everypoint.plan.closing import closing_summary
 from everypoint.plan.estimate import warn_of_disk
@@ -37,30 +37,43 @@ def load_plan(workflow: Any) -> tuple[Plan, Needs]:
     fit_requests()
     closing_summary.listen()
     driver.share_memory(workflow)
-    keys, source = settings.read_keys(workflow)
+    run = frozen.frozen_run(workflow)
+    keys, source = (run.keys, run.source) if run else settings.read_keys(workflow)
+    rules = register_rules((*STAGES, "features_part"), workflow.modifier.avail_rulename)
     announce.announce_warnings()
     sharded = has_shards(keys)
     with downloads_allowed(not is_dry_run()):
-        plan = checked_plan_of_shards(keys, source) if sharded else driver.checked_plan(keys, source, cache=CACHE)
+        entries = run.entries if run else None
+        plan = checked_plan_of_shards(keys, source) if sharded else driver.checked_plan(keys, source, CACHE, entries)
+    plan.digests.update(run.digests if run else {})
     workflow.register_pathvars(results=plan.results)
     settings.check_paths(workflow, plan.results)
     is_first = settings.is_first_import(workflow, keys)
-    needs = needs_of(workflow, plan, source) if sharded else Needs(plan, here=lambda: not is_for_a_cluster(workflow))
+    with downloads_allowed(not is_dry_run()):
+        needs = needs_of(workflow, plan, source) if sharded else Needs(plan, lambda: not is_for_a_cluster(workflow))
     if is_first and not sharded:
         if workflow.is_main_process:
             recommend_shards(plan)  # now, because Snakemake will take minutes to plan so many
         keep_records_in(plan)
         announce.announce_jobs(workflow, needs)
     if workflow.is_main_process:
-        before_the_first_job(workflow, lambda: start_run(workflow, needs))
-    rules = register_rules((*STAGES, "features_part"), workflow.modifier.avail_rulename)
+        frozen.pass_on_to_jobs(workflow)
+        before_the_first_job(workflow, lambda: _start_and_freeze(workflow, needs, keys, source))
     runtime = plan.runtime() | {"rules": rules, "submitted": workflow.remote_exec}
     workflow.globals["config"] = keys | {"runtime": runtime}  # a module's may be shared
     return plan, needs
 
 
+def _start_and_freeze(workflow: Any, needs: Needs, keys: dict[str, Any], source: str) -> None:
+    start_run(workflow, needs)
+    frozen.freeze(needs.plan, keys, source)
+
+
 def start_run(workflow: Any, needs: Needs) -> None:
-    """Before the first job: lock the results, fetch weights, and warn of what will be slow or large."""
+    """Before the first job: lock the results, fetch weights, and warn of what will be slow or large.
+
+    A second call does nothing.
+    """
     if any(workflow is other for other in _started):
         return
     _started.append(workflow)

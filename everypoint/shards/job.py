@@ -3,21 +3,25 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import itertools
 import logging
+import os
 import time
+from collections.abc import Mapping
 from pathlib import Path
-from typing import cast
+from typing import Any, cast
 
 from everypoint.artifacts import atomic
 from everypoint.dataset.clip_tables import Row, listed_columns
-from everypoint.dataset.layout import DONE, UNFINISHED, Layout
+from everypoint.dataset.layout import DONE, FAILED, UNFINISHED, Layout
 from everypoint.errors import ResourceError, some
 from everypoint.host import progress
 from everypoint.plan.selection import source_text
 from everypoint.plan.shards.orders import Order
+from everypoint.plan.shards.stored import last_try
 from everypoint.plan.shards.tasks import Task, source_bytes
-from everypoint.shards.store import ShardStore
+from everypoint.shards.store import SPARES, ShardStore
 from everypoint.shards.supervisor import Supervisor
 
 INTERRUPTED = "its job ended while it was being tracked, for example for lack of memory or time"
@@ -41,47 +45,97 @@ def track_shard(order: Order, store: ShardStore, supervisor: Supervisor) -> None
     A clip that was unfinished before may kill the whole job again. So these come last, the longest waiting first, and
     the other clips are published before them.
     """
-    names = [task.entry.name for task in order.tasks]
-    unfinished = {name: row["finished"] for name, row in store.rows.items() if row["status"] == UNFINISHED}
-    outdated = (task for task in order.tasks if task.entry.name not in unfinished and not _keep(order, task, store))
-    for task, upcoming in itertools.pairwise(itertools.chain(outdated, [None])):
-        _track(cast(Task, task), upcoming, store, supervisor)
-    store.publish(names)
-    if retries := [task for task in order.tasks if task.entry.name in unfinished]:
-        for task in sorted(retries, key=lambda task: unfinished[task.entry.name]):
-            _track(task, None, store, supervisor)
-        store.publish(names)
-    if remaining := [name for name in names if store.rows[name]["status"] == UNFINISHED]:
+    tasks = _with_shots(order, store)
+    is_unchanged = [_keep(order, task, store) for task in tasks]
+    if not all(is_unchanged) or len(store.rows) > len(tasks):  # then clips are copied from the files
+        store.verify()
+    tries = {name: last_try(row) for name, row in store.rows.items()}
+    unfinished = {name: row["finished"] for name, row in tries.items() if row["status"] == UNFINISHED}
+    tried = set(unfinished)
+    _update_all(order, store, supervisor, tried)
+    if retries := [task for task in _with_shots(order, store) if task.name in unfinished]:
+        for task in sorted(retries, key=lambda task: unfinished[task.name]):
+            if _is_outdated(order, task, store):
+                _track(task, None, store, supervisor)
+        _update_all(order, store, supervisor, tried)
+    if remaining := [row for row in map(last_try, store.rows.values()) if row["status"] == UNFINISHED]:
         # Report a memory failure first, because the driver then retries the job with more memory.
-        remaining.sort(key=lambda name: "memory" not in store.rows[name]["cause"])
-        raise ResourceError(f"{some(remaining, 2)} could not be finished", store.rows[remaining[0]]["cause"])
+        remaining.sort(key=lambda row: "memory" not in row["cause"])
+        names = some([row["name"] for row in remaining], 2)
+        raise ResourceError(f"{names} could not be finished", remaining[0]["cause"])
+
+
+def _with_shots(order: Order, store: ShardStore) -> list[Task]:
+    return [shot for task in order.tasks for shot in task.shots(store.rows.get(task.name))]
+
+
+def _update_all(order: Order, store: ShardStore, supervisor: Supervisor, tried: set[str]) -> None:
+    """Track the outdated clips that are not yet among those ``tried``, and publish all.
+
+    The first shot of a video tells how many it has, so the others follow in a second pass.
+    """
+    for is_first_pass in (True, False):
+        tasks = [
+            task for task in (order.tasks if is_first_pass else _with_shots(order, store)) if task.name not in tried
+        ]
+        tried.update(task.name for task in tasks)
+        outdated = (task for task in tasks if _is_outdated(order, task, store))
+        for task, upcoming in itertools.pairwise(itertools.chain(outdated, [None])):
+            _track(cast(Task, task), upcoming, store, supervisor)
+    store.publish([task.name for task in _with_shots(order, store)])
+
+
+def _is_outdated(order: Order, task: Task, store: ShardStore) -> bool:
+    """Whether a clip must be tracked. If a result that was set aside is valid again, it is restored instead."""
+    if _keep(order, task, store):
+        return False
+    return not (store.restore(task.name, functools.partial(_is_valid, order, task)) and _keep(order, task, store))
+
+
+def _is_valid(order: Order, task: Task, row: Mapping[str, Any]) -> bool:
+    return order.policy.keeps(row, task) and _has_same_files(task, row)
+
+
+def _has_same_files(task: Task, row: Mapping[str, Any]) -> bool:
+    return row["stamp"] == task.stamp or row["content"] in task.contents()
 
 
 def _keep(order: Order, task: Task, store: ShardStore) -> bool:
-    """Whether a clip's row is valid. If so, it gets the present stamp and the columns of its list."""
-    old = store.rows.get(task.entry.name)
-    if not old or not order.policy.keeps(old, task):
+    """Whether a clip's row is valid, or its last try would fail again. If so, the row gets the present stamp."""
+    if (old := store.rows.get(task.name)) is None:
         return False
-    if old["stamp"] != task.stamp and old["content"] not in task.contents():
-        return False
-    store.rows[task.entry.name] = old | _identity(task)
-    return True
+    if _is_valid(order, task, old):
+        store.rows[task.name] = old | _identity(task) | ({"attempt": None, "cause": None} if old.get("attempt") else {})
+        return True
+    if old.get("attempt") and last_try(old)["stamp"] == task.stamp and order.policy.keeps(last_try(old), task):
+        store.rows[task.name] = old | listed_columns(task.entry)
+        return True
+    return False
 
 
 def _track(task: Task, upcoming: Task | None, store: ShardStore, supervisor: Supervisor) -> None:
     """Track a clip and journal its result. The ``upcoming`` one is decoded meanwhile."""
-    name, row, started = task.entry.name, _identity(task) | {"content": next(task.contents())}, time.time()
-    row |= {"version": task.options.version, "finished": started}
+    row, started = _identity(task) | {"content": next(task.contents())}, time.time()
+    row |= {"version": task.options.version, "finished": started, "shots": 0 if task.shot else None}
     store.add(row | {"status": UNFINISHED, "cause": INTERRUPTED})  # the next record replaces it
     outcome, tracks = supervisor.track(task, upcoming)
     row = row | {"seconds": time.time() - started} | outcome | {"finished": time.time()}
+    if row["status"] == FAILED:
+        row[SPARES] = _is_same_clip(task, store.rows[task.name])
     store.add(row, tracks)
     progress.saved.set()  # from now on, the job may go back into the queue at its time limit
-    logger.info("%s: %s", name, f"done in {row['seconds']:.1f} s" if row["status"] == DONE else row["cause"])
+    logger.info("%s: %s", task.name, f"done in {row['seconds']:.1f} s" if row["status"] == DONE else row["cause"])
+
+
+def _is_same_clip(task: Task, row: Row) -> bool:
+    """Whether earlier tracks may still be those of a clip: its files are unchanged, or out of reach for now."""
+    entry = task.entry
+    is_readable = all(os.access(path, os.R_OK) for path in (entry.path, entry.queries) if path)
+    return not is_readable or bool(entry.listing.problem) or _has_same_files(task, row)
 
 
 def _identity(task: Task) -> Row:
     """The columns that tell which files and options a row belongs to."""
     path = task.entry.path
-    about = {"name": task.entry.name, "source": source_text(path), "source_bytes": source_bytes(path)}
+    about = {"name": task.name, "source": source_text(path), "source_bytes": source_bytes(path)}
     return about | {"stamp": task.stamp, "options": task.options.digest} | listed_columns(task.entry)

@@ -28,7 +28,7 @@ from everypoint.config.sections import OverlayOptions
 from everypoint.dataset import sources
 from everypoint.dataset.clip_tables import Row, read_tables, unify_tables
 from everypoint.dataset.layout import DONE, FAILED, UNFINISHED, Layout
-from everypoint.dataset.summary import by_cause
+from everypoint.dataset.summary import by_cause, further_shots
 from everypoint.dataset.track_files import read_tracks, unify_tracks
 from everypoint.errors import EverypointError
 from everypoint.host.progress import duration
@@ -54,8 +54,8 @@ logger = logging.getLogger(__name__)
 def run(*, results: str, report: Mapping[str, Any], output: str) -> None:
     """Write the report, and then the marker ``output``."""
     for preset in report["totals"]:
-        unify_tables(Layout(Path(results), preset))
         unify_tracks(Layout(Path(results), preset))
+        unify_tables(Layout(Path(results), preset))
     write_report(Path(results), dict(report))
     atomic.write_text(output, "")
 
@@ -66,7 +66,7 @@ def write_report(results: Path, options: dict[str, Any]) -> None:
     for slot, (preset, total) in enumerate(options["totals"].items()):
         layout = Layout(results, preset)
         table = read_tables(layout)
-        failed = table.filter(pc.field("status") != DONE).select(FAILURE_COLUMNS[1:]).to_pylist()
+        failed = table.filter(pc.field("cause").is_valid()).select(FAILURE_COLUMNS[1:]).to_pylist()
         failures += [row | {"preset": preset} for row in failed]
         done = table.filter(pc.field("status") == DONE)
         warned = done.filter(pc.field("warnings").is_valid()).select(["name", "source", "warnings"]).to_pylist()
@@ -97,7 +97,7 @@ def _totals(layout: Layout, table: pa.Table, done: pa.Table, total: int) -> dict
     counts = collections.Counter(table["status"].to_pylist())
     frames, points, seconds = (done[name].to_numpy().astype(float) for name in ("frames", "points", "seconds"))
     return {
-        "clips": total,
+        "clips": total + further_shots(table),
         **{status: counts[status] for status in (DONE, FAILED, UNFINISHED)},
         "frames": int(frames.sum()),
         "tracks": int(points.sum()),

@@ -11,18 +11,21 @@ from typing import Any, NamedTuple
 
 from everypoint.artifacts import atomic
 from everypoint.artifacts.read_errors import retried
-from everypoint.artifacts.stored_tracks import load_tracks
+from everypoint.artifacts.stored_tracks import load_tracks, stored_arrays
 from everypoint.clip.footage import Footage
 from everypoint.clip.opening import open_footage
 from everypoint.config.load import parse_config
 from everypoint.config.trackers import ModelPreset
 from everypoint.config.variants import runs_of
 from everypoint.dataset.clip_tables import columns_of
-from everypoint.errors import InputError, shown
+from everypoint.dataset.layout import FAILED
+from everypoint.errors import InputError, TrainingError, shown
 from everypoint.jobs import devices
 from everypoint.jobs.device import prepare
 from everypoint.plan.preset_jobs import recipe_of
 from everypoint.plan.shards.tasks import Task
+from everypoint.stages import shots
+from everypoint.stages.frames import shot_options
 from everypoint.stages.registry import shard_steps
 from everypoint.stages.runner import Runner
 from everypoint.stages.video import Video
@@ -35,6 +38,7 @@ class OpenedClip(NamedTuple):
 
     task: Task
     footage: Footage
+    shots: int | None = None  # of its video, if that is split
 
 
 class ClipRunner:
@@ -55,8 +59,19 @@ class ClipRunner:
         for path in (entry.path, entry.queries):
             if path and not os.path.exists(path):
                 raise InputError(f"{shown(path)} does not exist")
-        footage = open_footage(entry, STILL_FPS, task.options.frames, entry.name, self._preset)
-        return OpenedClip(task, replace(footage, config=task.options.applied(self._config)))
+        config, options, count = task.options.applied(self._config), task.options.frames, None
+        if task.shot:
+            listing = self._shots_of(task)
+            options = shot_options(config.frames, listing, task.shot).model_dump()
+            count = len(atomic.read_json(listing)["shots"])
+        footage = open_footage(replace(entry, name=task.name), STILL_FPS, options, task.name, self._preset)
+        return OpenedClip(task, replace(footage, config=config), count)
+
+    def _shots_of(self, task: Task) -> Path:
+        """The file that lists the shots of a video. They are searched once for all of them."""
+        if not (path := self._output.with_name("shots") / f"{task.entry.name}.json").exists():
+            shots.run(entry=task.entry, options=task.options.frames, output=str(path))
+        return path
 
     def track(self, opened: OpenedClip) -> dict[str, Any]:
         """Run the stages of a clip, and return its columns of the table."""
@@ -66,7 +81,9 @@ class ClipRunner:
                 from everypoint.plan.in_process import warn_of_fit
 
                 warn_of_fit(footage, self._recipe.name, self._preset)
-            return self._run_stages(opened)
+            return self._run_stages(opened) | {"shots": opened.shots}
+        except (InputError, TrainingError) as error:  # the other shots of its video are still to be tracked
+            return {"status": FAILED, "cause": shown(error), "shots": opened.shots}
         except SystemExit:  # a training has caught a signal
             raise KeyboardInterrupt from None
         finally:
@@ -79,8 +96,11 @@ class ClipRunner:
         runner = Runner(opened.footage, self._folder, self._threads, table=None)
         steps = shard_steps(Video.of(opened.footage, opened.task.shot), self._recipe)
         paths = {step.stage.name: runner.made(step) for step in steps}
-        columns = columns_of(load_tracks(paths["tracks"]))
+        tracks = load_tracks(paths["tracks"])
+        columns, arrays = columns_of(tracks), stored_arrays(tracks)
         for step in steps:
-            columns |= step.stage.columns(step, paths[step.stage.name]) if step.stage.columns else {}
-        atomic.save_npz(self._output, compressed=False, **atomic.load_npz(paths["tracks"]))
+            stage, path = step.stage, paths[step.stage.name]
+            columns |= stage.columns(step, path) if stage.columns else {}
+            arrays |= {f"{stage.name}/{name}": of for name, of in stage.table(path).items()} if stage.table else {}
+        atomic.save_npz(self._output, **arrays)
         return columns

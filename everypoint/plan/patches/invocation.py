@@ -15,8 +15,12 @@ from everypoint.plan.patches.slurm import PLUG_IN
 
 def is_dry_run() -> bool:
     """Whether the command line asks for a dry run."""
-    namespaces = (value for value in _callers_values("args") if isinstance(value, argparse.Namespace))
-    return any(getattr(arguments, "dryrun", False) for arguments in namespaces)
+    return getattr(command_line(), "dryrun", False)
+
+
+def command_line() -> argparse.Namespace | None:
+    """Snakemake's parsed arguments; None if it was called from Python."""
+    return next((value for value in _callers_values("args") if isinstance(value, argparse.Namespace)), None)
 
 
 def slurm_settings() -> Any:

@@ -16,8 +16,6 @@ from everypoint.plan.plan import Plan
 from everypoint.plan.rule_names import rule_of
 from everypoint.plan.view import count
 
-OPTIONS = "options"  # stands for the sentence that names them
-
 
 def replaced_results(workflow: Any, plan: Plan) -> list[str]:
     """Sentences about what a run replaces and restores; none if it only adds results."""
@@ -25,8 +23,8 @@ def replaced_results(workflow: Any, plan: Plan) -> list[str]:
     running = [job for job in workflow.dag.needrun_jobs() if rule_of(job) and job.wildcards.get("video")]
     if jobs := [job for job in running if all(map(os.path.exists, job.output))]:
         causes = {cause for job in jobs for cause in _causes(job, records)} or {"their inputs have changed"}
-        options = changes.changed_options(Path(plan.results), plan.config) if OPTIONS in causes else ""
-        why = " and ".join(options if cause == OPTIONS else cause for cause in sorted(causes))
+        options = changes.changed_options(Path(plan.results), plan.config) if changes.OPTIONS in causes else ""
+        why = " and ".join(options if cause == changes.OPTIONS else cause for cause in sorted(causes))
         sentences.append(f"This run replaces {_described(jobs)}, because {why}.")
         if any(rule_of(job) in EXPENSIVE for job in jobs):
             sentences[0] += f" Replaced models and their inputs are set aside; {FREEING}."
@@ -51,4 +49,4 @@ def _causes(job: Job, records: Any) -> Iterator[str]:
     elif record := records.metadata(job.output[0]):
         new = set(records.parameters(job)) - set(record.params or ())
         by_parameter = {"version": changes.UPDATED, "content": changes.FILES, "source": changes.FILES}
-        yield from (by_parameter.get(name, OPTIONS) for name, value in job.params.items() if repr(value) in new)
+        yield from (by_parameter.get(name, changes.OPTIONS) for name, value in job.params.items() if repr(value) in new)

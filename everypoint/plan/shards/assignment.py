@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import collections
 from collections.abc import Container, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from everypoint.artifacts import atomic
@@ -18,6 +18,7 @@ class Assignment:
 
     size: int
     clips: dict[str, tuple[int, str]]
+    removed: dict[str, tuple[int, str]] = field(default_factory=dict)  # whose tracks may have been set aside there
 
     @classmethod
     def load(cls, results: Path) -> Assignment:
@@ -26,17 +27,18 @@ class Assignment:
 
     def save(self, results: Path) -> None:
         """Write it into the folder of results."""
-        atomic.write_json(results / ASSIGNMENT, {"size": self.size, "clips": self.clips})
+        atomic.write_json(results / ASSIGNMENT, vars(self))
 
     def updated(self, sources: Mapping[str, str], size: int, started: Container[int]) -> Assignment:
         """The assignment of these clips. New ones fill up the last shard and then open further ones.
 
         If the size has changed, the shards that have not ``started`` are divided again.
         """
+        known = self.removed | self.clips
         kept = {
             name: shard
-            for name, (shard, _) in self.clips.items()
-            if name in sources and (size == self.size or shard in started)
+            for name, (shard, _) in known.items()
+            if name in sources and (size == self.size or shard in started or name in self.removed)
         }
         counts = collections.Counter(kept.values())
         last, clips = max(counts, default=0), {}
@@ -45,4 +47,4 @@ class Assignment:
                 last += counts[last] >= size
                 counts[last] += 1
             clips[name] = kept.get(name, last), source
-        return Assignment(size, clips)
+        return Assignment(size, clips, {name: place for name, place in known.items() if name not in clips})

@@ -8,6 +8,7 @@ import heapq
 import os
 import statistics
 from collections.abc import Callable
+from pathlib import Path
 from typing import NamedTuple
 
 from everypoint.artifacts.atomic import free_bytes
@@ -18,6 +19,7 @@ from everypoint.errors import some
 from everypoint.host.progress import duration
 from everypoint.host.system import processors
 from everypoint.plan.estimate import Work, amount, hours, with_inputs
+from everypoint.plan.make import CACHE
 from everypoint.plan.needs import Needs
 from everypoint.plan.plan import Plan
 from everypoint.plan.points import count_points
@@ -71,7 +73,9 @@ class Estimator:
             for task in sample
         }
         config = self.plan.config.model_copy(update={"per_video": own})
-        videos = Videos(config, {task.entry.name: task.entry for task in sample})
+        videos = Videos(
+            config, {task.entry.name: task.entry for task in sample}, Path(CACHE) if config.dataset else None
+        )
         return Needs(Plan(config, videos, runs_of(config)), self._here)
 
     def _readable(self, names: list[str]) -> list[str]:

@@ -1,39 +1,41 @@
-"""Finds the shards that a run must compute. It opens no video and writes nothing."""
+"""Finds the shards that a run must compute. It decodes no video and writes nothing."""
 
 from __future__ import annotations
 
-import collections
+import itertools
 import logging
 import os
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+import time
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 from everypoint.artifacts.journal import read_records
-from everypoint.config.trackers import ModelPreset
+from everypoint.artifacts.read_errors import retried
+from everypoint.artifacts.run_options import save_run_options
+from everypoint.clip.runs import parent_of
 from everypoint.config.user import Config
 from everypoint.config.variants import Run, depth_folders, runs_of
-from everypoint.dataset.clip_tables import listed_columns, read_tables
+from everypoint.dataset.clip_tables import Row
 from everypoint.dataset.layout import DONE, Layout, presets_in
+from everypoint.dataset.superseded import Superseded
 from everypoint.errors import ConfigError, InputError, some
+from everypoint.plan.changes import changed_options
+from everypoint.plan.combinations import check_combinations
+from everypoint.plan.make import dataset_entries
+from everypoint.plan.moves import KnownSource, moved_sources
 from everypoint.plan.preset_jobs import recipe_of
 from everypoint.plan.selection import Chosen, select, source_text
 from everypoint.plan.shards.assignment import Assignment
+from everypoint.plan.shards.comparison import Comparison, Pending, stored_rows
 from everypoint.plan.shards.tasks import Policy, Task, TaskMaker, source_bytes
-from everypoint.video.discover import Entry, without_priors
+from everypoint.plan.weights import gains_from_weights
+from everypoint.video.discover import without_priors
 
-COMPARED = ("name", "status", "source", "source_bytes", "shard", "part", "stamp", "options", "version", "listed")
-Rows = Sequence[Mapping[str, Any]]  # of all tables of a preset
+Rows = Sequence[Row]  # of all tables of a preset
 
 logger = logging.getLogger(__name__)
-
-
-class Pending(NamedTuple):
-    """An outdated shard: all its clips, and those of them that are new or may have changed."""
-
-    tasks: list[Task]
-    outdated: list[Task]
 
 
 @dataclass(frozen=True)
@@ -48,38 +50,86 @@ class ShardPlan:
         policies: by preset.
         pending: the outdated shards, by preset and number.
         stages: of the presets with outdated clips, each with its key.
+        superseded: by preset, the clips that have tracks of other options.
+        notices: sentences about the finished tracks that the run replaces or removes.
     """
 
     config: Config
     results: Path
     assignment: Assignment
-    totals: dict[str, int]
-    policies: dict[str, Policy]
-    pending: dict[tuple[str, int], Pending]
-    stages: set[tuple[str, str]]
+    totals: dict[str, int] = field(default_factory=dict)
+    policies: dict[str, Policy] = field(default_factory=dict)
+    pending: dict[tuple[str, int], Pending] = field(default_factory=dict)
+    stages: set[tuple[str, str]] = field(default_factory=set)
+    superseded: dict[str, Superseded] = field(default_factory=dict)
+    notices: list[str] = field(default_factory=list)
+
+    def save(self) -> None:
+        """Write what later runs and readers need to know of this one. Call it before the first job."""
+        self.assignment.save(self.results)
+        for preset, superseded in self.superseded.items():
+            superseded.save(Layout(self.results, preset))
+        save_run_options(self.results, self.config)
 
 
-def plan_shards(config: Config, source: str) -> ShardPlan:
-    """The plan of a configuration with shards. ``source`` names its file in messages."""
+@retried
+def plan_shards(config: Config, source: str, forced: Collection[str] = ()) -> ShardPlan:
+    """The plan of a configuration with shards. ``source`` names its file, and ``forced`` the stages to run again."""
     runs, results = runs_of(config, source), Path(os.path.normpath(os.path.expanduser(config.results)))
-    _check_options(config, runs, source)
+    check_combinations(config, runs, source)
     layouts = {name: Layout(results, name) for name in (*runs, *presets_in(results))}
-    rows = {name: read_tables(layout, COMPARED).to_pylist() for name, layout in layouts.items()}
+    weights = {name for name, run in runs.items() if gains_from_weights(config, run.preset)}
+    rows = {name: stored_rows(layout, with_weights=name in weights) for name, layout in layouts.items()}
+    makers = {name: TaskMaker(config, recipe_of(name, runs)) for name in runs}
     stored = Assignment.load(results)
-    recorded = {row["name"]: (row["shard"], row["source"]) for table in rows.values() for row in table}
-    before = Assignment(stored.size, recorded | stored.clips)
-    clips = select(config, {name: path for name, (_, path) in before.clips.items()}, missing_ok=True)
-    clips = _without_depth(clips, runs)
-    sources = {clip.entry.name: source_text(clip.entry.path) for clip in clips}
+    recorded = {_clip_of(row): (row["shard"], row["source"]) for table in rows.values() for row in table}
+    before = Assignment(stored.size, recorded | stored.clips, stored.removed)
+    clips, sources = _chosen_clips(config, runs, before, rows, makers)
     if unknown := sorted(config.per_video.keys() - sources.keys()):
         raise ConfigError(f"{source}: per_video has the unknown video {some(unknown, 3)}", cure="check its name")
     started = {shard for layout in layouts.values() for shard in (*layout.shards(), *layout.journals())}
-    plan = ShardPlan(config, results, before.updated(sources, config.shards.size or 0, started), {}, {}, {}, set())
+    plan = ShardPlan(config, results, before.updated(sources, config.shards.size or 0, started))
     for name, run in runs.items():
-        own = [clip for clip in clips if _runs_on(config, run, clip)]
-        _check_removed(config, layouts[name], rows[name], own)
-        _add_preset(plan, layouts[name], TaskMaker(config, recipe_of(name, runs)), own, rows[name])
+        tasks = [makers[name].task(clip) for clip in clips if _runs_on(config, run, clip)]
+        _check_shot_names(tasks, source)
+        _check_removed(config, layouts[name], rows[name], tasks, sources)
+        forced_at = time.time() if any(stage in forced for stage, _ in makers[name].stages) else 0.0
+        plan.policies[name] = Policy(config.recompute_outdated, config.shards.retry_failed, forced_at, name in weights)
+        if _add_preset(plan, layouts[name], tasks, rows[name]):
+            plan.stages.update(makers[name].stages)
     return plan
+
+
+def _clip_of(row: Mapping[str, Any]) -> str:
+    """The name of the chosen clip that a row belongs to. That of a shot belongs to its video."""
+    return row["name"] if row.get("shots") is None else parent_of(row["name"])
+
+
+def _chosen_clips(
+    config: Config,
+    runs: Mapping[str, Run],
+    before: Assignment,
+    rows: Mapping[str, Rows],
+    makers: Mapping[str, TaskMaker],
+) -> tuple[list[Chosen], dict[str, str]]:
+    """The clips of a run, and their sources by name. Those with results keep their names, wherever they are now."""
+
+    def named(known: Mapping[str, str]) -> tuple[list[Chosen], dict[str, str]]:
+        found = list(map(Chosen, dataset_entries(config))) if config.dataset else select(config, known, missing_ok=True)
+        clips = _without_depth(found, runs)
+        return clips, {clip.entry.name: source_text(clip.entry.path) for clip in clips}
+
+    known = {name: path for name, (_, path) in (before.removed | before.clips).items()}
+    clips, sources = named(known)
+    if config.dataset or set(sources.values()) <= set(known.values()):
+        return clips, sources
+    preset = max(rows, key=lambda name: len(rows[name]))
+    tracked = {
+        _clip_of(row): KnownSource(known[_clip_of(row)], row["content"], row["source_bytes"]) for row in rows[preset]
+    }
+    maker = makers[preset] if preset in makers else next(iter(makers.values()))
+    moved = moved_sources(tracked, clips, lambda clip: maker.task(clip).contents(), source_bytes)
+    return (clips, sources) if moved.items() <= sources.items() else named(known | moved)
 
 
 def _without_depth(clips: list[Chosen], runs: Mapping[str, Run]) -> list[Chosen]:
@@ -93,77 +143,48 @@ def _runs_on(config: Config, run: Run, clip: Chosen) -> bool:
     return own is None or own.methods is None or run.method in own.methods
 
 
-def _add_preset(plan: ShardPlan, layout: Layout, maker: TaskMaker, clips: list[Chosen], rows: Rows) -> None:
-    """Add the shards of a preset that have a new, changed or removed clip, a missing file or a journal."""
-    policy = Policy(plan.config.recompute_outdated, plan.config.shards.retry_failed)
-    shards = collections.defaultdict[int, Pending](lambda: Pending([], []))
-    files = {(row["shard"], row["part"]) for row in rows if row["status"] == DONE}
-    lost = {file for file in files if not layout.tracks(*file).exists()}
-    intact = {(row["shard"], row["name"]): row for row in rows if (row["shard"], row["part"]) not in lost}
-    valid_rows, older = collections.Counter[int](), 0
-    for task in map(maker.task, clips):
-        shard = plan.assignment.clips[task.entry.name][0]
-        shards[shard].tasks.append(task)
-        row = intact.get((shard, task.entry.name))
-        if row and row["stamp"] == task.stamp and policy.keeps(row, task):
-            valid_rows[shard] += row["listed"] == listed_columns(task.entry)["listed"]  # else only the table changes
-            older += row["version"] != task.options.version
-        else:
-            shards[shard].outdated.append(task)
-    stored_rows, journals = collections.Counter(row["shard"] for row in rows), layout.journals()
-    for shard in sorted({*shards, *layout.shards(), *journals}):
-        is_table_current = stored_rows[shard] > 0 and stored_rows[shard] == valid_rows[shard]
-        if shards[shard].outdated or not is_table_current or shard in journals:
-            plan.pending[layout.preset, shard] = shards[shard]
-    plan.totals[layout.preset], plan.policies[layout.preset] = len(clips), policy
-    if any(shard.outdated for shard in shards.values()):
-        plan.stages.update(maker.stages)
-    if older:
+def _add_preset(plan: ShardPlan, layout: Layout, tasks: list[Task], rows: Rows) -> bool:
+    """Add the outdated shards of a preset to the plan; returns whether any clip may have to be tracked."""
+    preset = layout.preset
+    comparison = Comparison(layout, rows, plan.policies[preset], changed_options(plan.results, plan.config))
+    for task in tasks:
+        comparison.add(task, plan.assignment.clips[task.entry.name][0])
+    pending = comparison.pending()
+    plan.pending.update({(preset, shard): clips for shard, clips in pending.items()})
+    plan.totals[preset], plan.superseded[preset] = len(tasks), comparison.superseded
+    plan.notices.extend(sentence for sentence in comparison.sentences() if sentence not in plan.notices)
+    if comparison.older:
         logger.warning(
             "An update has changed %s. The tracks of %d clips are kept; --recompute-outdated computes them again.",
-            layout.preset,
-            older,
+            preset,
+            comparison.older,
         )
+    return any(shard.outdated for shard in pending.values())
 
 
-def _check_removed(config: Config, layout: Layout, rows: Rows, clips: list[Chosen]) -> None:
-    """Refuse to delete the tracks of many clips, as a wrong list or a disk that is not mounted would."""
-    latest = {row["name"]: row for row in rows}
-    for shard in layout.journals():
-        records = read_records(layout.journal(shard), verify=False)
-        latest |= {record.header["name"]: record.header for record in records}
-    entries = {clip.entry.name: clip.entry for clip in clips}
-    lost = [name for name, row in latest.items() if row["status"] == DONE and _is_gone(row, entries.get(name))]
+def _check_shot_names(tasks: list[Task], source: str) -> None:
+    split = {task.entry.name for task in tasks if task.shot}
+    for name in (task.entry.name for task in tasks) if split else ():
+        if name != parent_of(name) and parent_of(name) in split:
+            what = f"{source}: a shot of {parent_of(name)} would have the name of the video {name}"
+            raise ConfigError(what, cure="rename one of the two")
+
+
+def _check_removed(config: Config, layout: Layout, rows: Rows, tasks: list[Task], sources: Mapping[str, str]) -> None:
+    """Refuse to remove the tracks of many clips, as a wrong list or a disk that is not mounted would."""
+    journals = (read_records(layout.journal(shard), verify=False) for shard in layout.journals())
+    every = itertools.chain(rows, (record.header for records in journals for record in records))
+    finished = {_clip_of(row): row for row in every if row["status"] == DONE}
+    paths = {task.entry.name: task.entry.path for task in tasks}
+    lost = [name for name, row in finished.items() if name not in paths or _is_other(row, sources[name], paths[name])]
     if len(lost) > config.shards.max_removed:
         raise InputError(
             f"this run would delete the tracks of {len(lost)} clips in {config.results}",
-            f"{some(lost, 2)} are no longer chosen, lack a readable file, or have given their names to other clips",
+            f"{some(lost, 2)} are no longer chosen, or have given their names to other clips",
             f"name another folder for the results, or set shards.max_removed to {len(lost)} if that is intended",
         )
 
 
-def _is_gone(row: Mapping[str, Any], entry: Entry | None) -> bool:
-    """Whether a clip is no longer chosen, its video or queries cannot be read, or its name now means another video.
-
-    A video at another path counts as the same one if it has the same size.
-    """
-    if entry is None or not all(os.access(path, os.R_OK) for path in (entry.path, entry.queries) if path):
-        return True
-    return source_text(entry.path) != row["source"] and source_bytes(entry.path) != row["source_bytes"]
-
-
-def _check_options(config: Config, runs: Mapping[str, Run], source: str) -> None:
-    """Refuse the options that need results per video, and warn of those that have no effect."""
-    own_frames: Iterable[Mapping[str, Any]] = (own.frames for own in config.per_video.values())
-    refused = {
-        "dataset": config.dataset,
-        "geometry": config.geometry.enabled,
-        "frames.on_cut: split": "split" in (config.frames.on_cut, *(frames.get("on_cut") for frames in own_frames)),
-        "seeds": config.seeds and any(isinstance(run.preset, ModelPreset) for run in runs.values()),
-        "start_from": any(run.start for run in runs.values()),
-        "the preset imported": any(run.preset.tracker == "imported" for run in runs.values()),
-    }
-    if option := next(filter(refused.get, refused), None):
-        raise ConfigError(f"{source}: {option} cannot be used with shards", cure="leave it out, or run without shards")
-    if config.exports:
-        logger.warning("exports has no effect with shards; `everypoint export --clip NAME` writes those of one clip.")
+def _is_other(row: Row, source: str, path: Path) -> bool:
+    """Whether a clip's name now means another video. One of the same size counts as the same one."""
+    return source != row["source"] and source_bytes(path) not in (None, row["source_bytes"])

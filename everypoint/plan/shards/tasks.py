@@ -19,6 +19,7 @@ from everypoint.config.user import Config, VideoOptions
 from everypoint.dataset.layout import FAILED, UNFINISHED
 from everypoint.plan.selection import Chosen
 from everypoint.plan.shards import legacy
+from everypoint.plan.weights import WITHOUT_WEIGHTS
 from everypoint.stages.declaration import Step, stage_named
 from everypoint.stages.job import Recipe
 from everypoint.stages.registry import shard_steps
@@ -60,6 +61,11 @@ class Task(NamedTuple):
         """That of its row."""
         return f"{self.entry.name}-shot{self.shot:02d}" if self.shot else self.entry.name
 
+    def shots(self, row: Mapping[str, Any] | None) -> list[Task]:
+        """This task, and those of the further shots that its row tells of."""
+        count = (row["shots"] or 0) if self.shot and row else 0
+        return [self, *(self._replace(shot=shot) for shot in range(2, count + 1))]
+
     def contents(self) -> Iterator[str]:
         """The digest of its files, and then those that earlier releases gave the same files. This reads them."""
         from everypoint.video.identity import part_content  # which loads the decoders
@@ -81,13 +87,21 @@ class Policy(NamedTuple):
 
     recompute_outdated: bool = False
     retry_failed: bool = False
+    forced_at: float = 0.0  # the start of a run with --forcerun: earlier rows are invalid
+    has_weights: bool = False  # which the preset can also do without
 
     def keeps(self, row: Mapping[str, Any], task: Task) -> bool:
         """Whether a row is valid for a task, provided that the clip's files have the same content."""
         if row["status"] == UNFINISHED or (row["status"] == FAILED and self.retry_failed):
             return False
+        if (self.forced_at and row["finished"] < self.forced_at) or self.finds_weights(row):
+            return False
         is_current = row["version"] == task.options.version or not self.recompute_outdated
         return row["options"] == task.options.digest and is_current
+
+    def finds_weights(self, row: Mapping[str, Any]) -> bool:
+        """Whether a clip was tracked without weights that are there now."""
+        return self.has_weights and WITHOUT_WEIGHTS in (row.get("meta") or "")
 
 
 class _Resolved(NamedTuple):

@@ -19,22 +19,25 @@ from typing import TYPE_CHECKING, Any
 from everypoint.artifacts import atomic, events
 from everypoint.artifacts.folder import fingerprint_of
 from everypoint.artifacts.result import record_path
-from everypoint.artifacts.run_options import save_run_options
 from everypoint.config.cost import PLAIN_MB, Cost
 from everypoint.config.load import parse_config
 from everypoint.config.variants import runs_of
 from everypoint.dataset.layout import Layout, work_folder
 from everypoint.errors import ArtifactError, ends_with_a_sentence
+from everypoint.plan import changes
 from everypoint.plan.driver import check_folder
 from everypoint.plan.needs import Needs
+from everypoint.plan.patches.invocation import command_line
 from everypoint.plan.placement import is_for_a_cluster
 from everypoint.plan.plan import Plan
 from everypoint.plan.results import check_results, lock_results
+from everypoint.plan.rule_names import our_name
 from everypoint.plan.shards.orders import Order, Request
 from everypoint.plan.shards.progress import ClipCounter, WatchedJob
 from everypoint.plan.videos import Videos
 from everypoint.plan.view import count
 from everypoint.plan.weights import downloads, fetch_weights
+from everypoint.stages.registry import all_stages
 from everypoint.video.cache import recall, stamp_of
 
 if TYPE_CHECKING:
@@ -60,7 +63,7 @@ checked_plan_of_shards = ends_with_a_sentence()(plan_without_videos)
 
 def forecast(plan: Plan, estimator: Estimator) -> list[str]:
     """What a run will take and download."""
-    return [*estimator.lines(), *downloads(plan, estimator.plan.stages)]
+    return [*estimator.plan.notices, *estimator.lines(), *downloads(plan, estimator.plan.stages)]
 
 
 class ShardNeeds(Needs):
@@ -109,7 +112,7 @@ class ShardRun(ShardNeeds):
         super().__init__(plan, secrets.token_hex(4), here=lambda: not is_for_a_cluster(workflow))
         os.environ[RUN] = self.folder.name
         check_results(self.results, sharded=True)
-        self.shards = plan_shards(plan.config, source)
+        self.shards = plan_shards(plan.config, source, _forced_stages())
         self._estimator = Estimator(self.shards, self._here)
         self._request = functools.cache(self._estimator.request)
         self._counter: ClipCounter | None = None
@@ -156,11 +159,11 @@ class ShardRun(ShardNeeds):
         """Before the first job: lock the results, fetch weights, and replace the orders of earlier runs."""
         config, shards = self.plan.config, self.shards
         lock_results(self.results)
+        changes.tell(shards.notices)
         fetch_weights(self.plan, shards.stages)
         for sentence in self._estimator.disk_warnings():
             logger.warning("%s", sentence)
-        shards.assignment.save(self.results)
-        save_run_options(self.results, config)
+        shards.save()
         self._remove_orders()
         keys = config.model_dump(mode="json", exclude={"videos", "per_video"}, exclude_defaults=True)
         keys["methods"] = list(config.methods)  # whose default depends on variants
@@ -168,7 +171,7 @@ class ShardRun(ShardNeeds):
         for (preset, number), shard in shards.pending.items():
             path, request = self.order_path(preset, number), self._request(preset, number)
             Order(preset, number, keys, shards.policies[preset], request, shard.tasks).save(path)
-            names = {task.entry.name for task in shard.outdated}
+            names = {task.name for task in shard.outdated}
             watched.append(WatchedJob(Layout(self.results, preset).journal(number), path.with_suffix(".done"), names))
         self._counter = ClipCounter(watched, sum(shards.totals.values()))
         self._counter.start()
@@ -208,6 +211,13 @@ class ShardRun(ShardNeeds):
             *lines[:FAILURES_SHOWN],
             "The run is incomplete. Finished clips are kept; repeat the command to resume.",
         ]
+
+
+def _forced_stages() -> set[str]:
+    """The stages that Snakemake's ``--forcerun`` or ``--forceall`` names. A part stands for its whole stage."""
+    stages, arguments = all_stages(), command_line()
+    names = stages if getattr(arguments, "forceall", False) else map(our_name, getattr(arguments, "forcerun", ()) or ())
+    return {stages[name].whole for name in names if name in stages}
 
 
 def report_state(results: Path, options: dict[str, Any]) -> str:

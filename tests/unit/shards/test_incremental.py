@@ -17,7 +17,9 @@ from everypoint.artifacts.journal import Journal
 from everypoint.config.load import parse_config
 from everypoint.dataset.layout import Layout
 from everypoint.dataset.sources import entry_of
+from everypoint.dataset.summary import summary_lines
 from everypoint.errors import EverypointError, InputError, ResourceError
+from everypoint.plan.clean import clean
 from everypoint.plan.shards.orders import Order
 from everypoint.plan.shards.planner import plan_shards
 from everypoint.plan.shards.progress import ClipCounter, WatchedJob, progress_line
@@ -45,7 +47,8 @@ class MockSupervisor:
 
     def track(self, task, upcoming=None):
         self.tracked.append(task.entry.name)
-        text = task.entry.path.read_text()
+        is_usable = task.entry.path.exists() and task.options.frames["start"] < 100
+        text = task.entry.path.read_text() if is_usable else "failed"
         if text == "kills":
             raise Kill
         if text in ("failed", "unfinished"):
@@ -65,18 +68,18 @@ def write(**texts):
         Path(f"videos/{name}.mp4").write_text(text)
 
 
-def plan_of(**keys):
-    return plan_shards(parse_config(KEYS | keys), "x")
+def plan_of(forced=(), **keys):
+    return plan_shards(parse_config(KEYS | keys), "x", forced)
 
 
 def run(mock=None, **keys):
     """Carry out a plan; returns the clips that were tracked."""
     plan, mock = plan_of(**keys), mock or MockSupervisor()
-    plan.assignment.save(plan.results)
+    plan.save()
     for (preset, shard), pending in plan.pending.items():
         Order(preset, shard, KEYS, plan.policies[preset], NO_REQUEST, pending.tasks).save(Path("order.json"))
         track_shard(Order.load(Path("order.json")), store.ShardStore(Layout(plan.results, preset), shard), mock)
-    assert not plan_of(**keys | {"shards": KEYS["shards"]}).pending
+    assert not plan_of(**keys | {"shards": KEYS["shards"], "forced": ()}).pending
     return mock.tracked
 
 
@@ -169,8 +172,8 @@ def test_an_option_affects_the_clips_that_depend_on_it(monkeypatch, caplog):
     Path("videos/b.queries.csv").write_text("t,x,y\n")
     run()
     assert run(overlay={"trail": 3}, evaluate={"query_stride": 2}, jobs={"speed": 2}, device="cpu") == []
-    assert run(queries={"grid": 3}) == run() == ["a"]
-    assert run(per_video={"b": {"frames": {"start": 1}}}) == run() == ["b"]
+    assert (run(queries={"grid": 3}), run()) == (["a"], [])
+    assert (run(per_video={"b": {"frames": {"start": 1}}}), run()) == (["b"], [])
     assert run(methods=["draft", "chain"]) == ["a", "b"]
     Path("videos/b.queries.csv").write_text("t,x,y\n0,1,1\n")
     assert run() == ["b"]
@@ -178,6 +181,7 @@ def test_an_option_affects_the_clips_that_depend_on_it(monkeypatch, caplog):
     assert run() == []
     assert "The tracks of 2 clips are kept" in caplog.text
     assert run(recompute_outdated=True) == ["a", "b"]
+    assert (run(forced={"flow"}), run(forced={"queries"}), run()) == ([], ["a", "b"], [])
 
 
 def test_moved_clips_and_lost_files():
@@ -191,7 +195,7 @@ def test_moved_clips_and_lost_files():
     assert everypoint.open_dataset("results").table["shard"].to_pylist() == [0, 0, 0, 1]
 
 
-def test_the_limit_on_removed_clips_counts_journals_and_missing_queries():
+def test_the_limit_on_removed_clips_counts_journals():
     write(a="a", b="b", c="kills")
     Path("q.csv").write_text("t,x,y")
     rows, strict = [{"path": f"videos/{name}.mp4", "queries": "q.csv"} for name in "abc"], {"size": 3, "max_removed": 1}
@@ -199,9 +203,6 @@ def test_the_limit_on_removed_clips_counts_journals_and_missing_queries():
         run(videos=rows)
     with pytest.raises(InputError, match="tracks of 2 clips"):
         plan_of(videos=rows[2:], shards=strict)
-    os.unlink("q.csv")
-    with pytest.raises(InputError, match="tracks of 2 clips"):
-        plan_of(videos=rows, shards=strict)
 
 
 def test_other_images_under_the_same_name_count_as_removed_but_a_copy_does_not(monkeypatch):
@@ -232,12 +233,83 @@ def test_a_wrong_list_does_not_delete_many_clips():
         plan_of(videos=["videos/a.mp4"], shards={"size": 3, "max_removed": 1})
 
 
-@pytest.mark.parametrize(
-    "keys", [{"frames": {"on_cut": "split"}}, {"dataset": "tapvid-davis"}, {"methods": ["imported"]}]
-)
-def test_what_needs_results_per_video_is_refused(keys):
+def test_an_imported_model_is_refused():
     with pytest.raises(EverypointError, match="cannot be used with shards"):
-        plan_of(**keys)
+        plan_of(methods=["imported"])
+
+
+def test_tracks_stay_when_their_replacement_fails_and_the_reader_is_warned(caplog):
+    write(a="a", b="b")
+    run()
+    told = (
+        "draft: this run replaces the tracks of 2 clips (a, b), because options have changed (frames.start: 0 -> 100)."
+    )
+    assert plan_of(frames={"start": 100}).notices[0] == told
+    assert run(frames={"start": 100}) == ["a", "b"]
+    check_equals_the_folder()
+    assert "2 of 2 clips (a, b) still have the tracks of earlier options" in caplog.text
+    assert "2 of them keep earlier tracks" in summary_lines(Path("results"), {"draft": 2})[0]
+    caplog.clear()
+    assert run() == []
+    check_equals_the_folder()
+    assert not caplog.text
+
+
+def test_one_generation_is_kept_until_it_is_cleaned():
+    write(a="a", b="b", c="c", d="d")
+    run()
+    assert "removes the tracks of 3 clips (a, b and 1 more)" in plan_of(videos=["videos/d.mp4"]).notices[0]
+    assert run(videos=["videos/d.mp4"]) == run() == []
+    assert [len(run(seed=seed)) for seed in (1, 0, 1, 2, 1, 0)] == [4, 0, 0, 4, 0, 4]
+    assert "are set aside" in clean(Path("results"), dry_run=True)
+    assert clean(Path("results")).startswith("Freed")
+    check_equals_the_folder()
+    assert (run(), len(run(seed=1))) == ([], 4)
+
+
+def test_names_and_tracks_survive_what_happens_to_paths():
+    write(a="a", b="b", c="c")
+    run()
+    os.renames("videos/a.mp4", "videos/deeper/a.mp4")
+    os.rename("videos/b.mp4", "videos/renamed.mp4")
+    assert run() == []
+    os.rename("videos/c.mp4", "away")
+    assert run(videos=["videos/deeper/a.mp4", "videos/renamed.mp4", "videos/c.mp4"]) == ["c"]  # which fails
+    assert sorted(everypoint.open_dataset("results").names) == ["a", "b", "c"]
+    os.rename("away", "videos/c.mp4")
+    shutil.copy("videos/c.mp4", "videos/twin.mp4")
+    assert run() == ["twin"]
+
+
+@pytest.mark.parametrize(
+    ("file", "is_cut", "again"),
+    [("tracks/draft/00000-0", True, "ab"), ("tracks/draft/00000-0", False, "a"), ("clips/draft/00000", True, "abc")],
+)
+def test_a_damaged_file_is_set_aside_and_made_again(file, is_cut, again):
+    write(a="a", b="b", c="c", d="d")
+    run()
+    content = bytearray((path := Path(f"results/{file}.parquet")).read_bytes())
+    column = pq.read_metadata(path).row_group(0).column(3)
+    content[column.data_page_offset + column.total_compressed_size - 1] ^= 1
+    path.write_bytes(content[:500] if is_cut else content)
+    os.utime(path, (path.stat().st_mtime + 1,) * 2)
+    assert run() == list(again)
+    check_equals_the_folder()
+    assert len(list(Path("results/.previous").glob("*.damaged"))) == 1
+
+
+def test_tracks_without_dinov2_are_made_again_once_its_weights_are_there(monkeypatch):
+    write(a="a")
+    tracks, mock, at_hand = random_tracks("a"), MockSupervisor(), "everypoint.plan.weights.is_at_hand"
+    tracks.meta["semantic"] = "not searched"
+    monkeypatch.setattr(mock, "track", lambda *_: (columns_of(tracks) | {"status": "done"}, npz_bytes(tracks)))
+    monkeypatch.setattr(at_hand, lambda *_: False)
+    run(mock, methods=["quick"])
+    monkeypatch.setattr(at_hand, lambda *_: True)
+    assert "DINOv2's weights were missing" in plan_of(methods=["quick"]).notices[0]
+    assert run(methods=["quick"]) == ["a"]
+    monkeypatch.setattr(at_hand, lambda *_: False)
+    assert run(methods=["quick"]) == []
 
 
 def test_the_driver_counts_clips_in_journals_and_tells_the_time_left():

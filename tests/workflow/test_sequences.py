@@ -1,0 +1,215 @@
+"""After any sequence of ordinary actions, the results equal a fresh run's, and nothing valid was computed twice.
+
+``EVERYPOINT_SEQUENCES=0:200`` runs the seeds 0 to 199 instead of the first few.
+"""
+
+import collections
+import contextlib
+import copy
+import itertools
+import os
+import random
+import shutil
+from pathlib import Path
+
+import cv2
+import numpy as np
+import pytest
+
+import everypoint
+from everypoint.artifacts import atomic
+from everypoint.artifacts.journal import Journal
+from everypoint.errors import EverypointError
+from everypoint.plan.in_process import run_stage
+from everypoint.shards import store
+from tests.unit.shards.in_process import run_shards
+from tests.workflow.conftest import ROOT, TINY, Run, Workflow, frames_of, kill
+from tests.workflow.failing_reads import fail_reads
+
+
+def seeds(count):
+    return range(*map(int, os.environ.get("EVERYPOINT_SEQUENCES", str(count)).split(":")))
+
+
+class Project:
+    """A user's list of clips, the files beside them, and the options. Each public method is one ordinary action."""
+
+    ACTIONS = ("add", "change", "remove", "move", "label", "option", "option", "go_back", "go_back", "go_back")
+
+    def __init__(self, chance, names):
+        self._chance, self._names, self._place = chance, names, 0
+        self.state = {"clips": dict.fromkeys(names[:-1], 0), "labels": {}, "max_frames": None, "seed": 0, "grid": 2}
+        self._before = copy.deepcopy(self.state)
+        self._write()
+
+    def act(self):
+        before, action = copy.deepcopy(self.state), self._chance.choice(self.ACTIONS)
+        getattr(self, action)(self._chance.choice(sorted(self.state["clips"])))
+        self._before = before
+        self._write()
+        return action
+
+    def add(self, _):
+        self.state["clips"] = dict.fromkeys(self._names, 0) | self.state["clips"]
+
+    def change(self, name):
+        self.state["clips"][name] = (self.state["clips"][name] + 1) % 3
+
+    def remove(self, name):
+        if len(self.state["clips"]) > 1:
+            del self.state["clips"][name]
+
+    def move(self, _):
+        self.folder.rename(f"place{self._place + 1}")
+        self._place += 1
+
+    def label(self, name):
+        """Add, change or remove the file of points."""
+        self.state["labels"][name] = (self.state["labels"].get(name, 0) + 1) % 3
+
+    def option(self, _):
+        key, values = self._chance.choice([("max_frames", [None, 3]), ("seed", [0, 1, 2]), ("grid", [2, 3])])
+        self.state[key] = self._chance.choice([value for value in values if value != self.state[key]])
+
+    def go_back(self, _):
+        self.state = self._before
+
+    @property
+    def folder(self):
+        return Path(f"place{self._place}")
+
+    def keys(self, start=0):
+        frames, grid = {"max_frames": self.state["max_frames"], "start": start}, self.state["grid"]
+        return {"videos": str(self.folder), "frames": frames, "seed": self.state["seed"], "queries": {"grid": grid}}
+
+    def made_from(self, name, *, with_points):
+        """What the tracks or the model of a clip depend on; None if there is no such clip."""
+        if name not in (state := self.state)["clips"]:
+            return None
+        points = state["labels"].get(name) or f"grid {state['grid']}"
+        return state["clips"][name], state["max_frames"], state["seed"], points if with_points else None
+
+    def _write(self):
+        """Bring the files into line with the state, and leave the unchanged ones untouched."""
+        wanted = {}
+        for name, edition in self.state["clips"].items():
+            for t, frame in enumerate(frames_of("two_planes", 4)):
+                image = np.roll(frame, (5 * self._names.index(name), 7 * edition), (0, 1))
+                wanted[self.folder / name / f"{t}.png"] = cv2.imencode(".png", image)[1].tobytes()
+            if label := self.state["labels"].get(name):
+                wanted[self.folder / f"{name}.queries.csv"] = f"t,x,y\n0,{20 * label},30\n".encode()
+        for path in self.folder.glob("*"):
+            if path not in wanted and path.name not in self.state["clips"]:
+                shutil.rmtree(path) if path.is_dir() else path.unlink()
+        for path, content in wanted.items():
+            if not path.exists() or path.read_bytes() != content:
+                atomic.write_bytes(path, content)
+
+
+class Kill(BaseException):
+    pass
+
+
+class WithShards:
+    """``run`` returns the clips that it has tracked."""
+
+    names, steps, with_points, keys = "abcd", 8, True, {"methods": ["draft"], "shards": {"size": 3}}
+
+    def run(self, keys, trouble, chance):
+        tracked, writes, last = [], itertools.count(), chance.randrange(12)
+
+        def killing(function):
+            def call(*arguments, **named):
+                if "results" in str(getattr(arguments[0], "path", arguments[0])) and next(writes) == last:
+                    raise Kill
+                return function(*arguments, **named)
+
+            return call
+
+        expected = {"kill": Kill, "read error": (EverypointError, OSError)}.get(trouble, ())
+        with pytest.MonkeyPatch.context() as patch, contextlib.suppress(expected):
+            patch.setattr(store, "CLIPS_PER_FILE", 2)
+            if trouble == "kill":
+                for owner, name in ((atomic, "_replace"), (Journal, "append"), (Journal, "clear")):
+                    patch.setattr(owner, name, killing(getattr(owner, name)))
+            if trouble == "read error":
+                fail_reads(range(first := chance.randrange(50), first + chance.choice([1, 30])), patch.setattr)
+            run_shards(self.keys | keys, tracked)
+        return tracked
+
+    def results(self, names):
+        dataset = everypoint.open_dataset("results")
+        assert dataset.table["cause"].null_count == len(dataset)
+        return {name: dataset[name] for name in dataset.names}
+
+
+class PerVideo:
+    """``run`` starts Snakemake, and returns the videos of which it has computed flows, matches or a model."""
+
+    names, steps, with_points = "ab", 4, False
+    keys = TINY | {"methods": ["motion-model"]}
+
+    def run(self, keys, trouble, chance):
+        work = Workflow(Path.cwd(), **self.keys | keys)
+        if trouble == "read error":
+            failing = range(first := chance.randrange(8), first + chance.choice([1, 30]))
+            function = chance.choice(["fail_reads", "fail_reads_of_jobs", "fail_reads_of_jobs"])
+            lines = [f"from tests.workflow.failing_reads import {function}", f"{function}({failing})"]
+            lines += [f"include: {str(ROOT / 'Snakefile')!r}", "workflow.default_target = 'all'", ""]
+            work.snakefile = Path("failing.smk")
+            work.snakefile.write_text("\n".join(lines))
+        output, last = "", chance.randrange(1, 7) if trouble == "kill" else 1000
+        with work.start(
+            None, "--workflow-profile", str(ROOT / "profiles/default"), environment={"PYTHONPATH": str(ROOT)}
+        ) as process:
+            for line in process.stdout:  # which ends with the last job
+                output += line.decode()
+                if output.count("    wildcards:") >= last:
+                    kill(process)
+        assert trouble or process.returncode == 0, output
+        jobs = map(str.split, Run(process.returncode, output).jobs)
+        return [job[1] for job in jobs if job[0] in ("flow", "matches", "optimize") and job[1:]]
+
+    def results(self, names):
+        return {name: everypoint.load_tracks(f"results/{name}/tracks/motion-model/tracks.npz") for name in names}
+
+
+def check_sequence(mode, seed):
+    chance, story = random.Random(seed), []
+    project = Project(chance, mode.names)
+    generations = collections.defaultdict(dict)  # by clip: its last two states, each with whether a run finished it
+
+    def run(trouble):
+        story.append(trouble or "run")
+        computed = mode.run(project.keys(start=100 if trouble == "mistake" else 0), trouble, chance)
+        for name in mode.names:
+            state = project.made_from(name, with_points=mode.with_points)
+            was_finished = generations[name].pop(state, False)
+            assert not (was_finished and name in computed), f"{name} was computed twice: {story}"
+            generations[name] = dict([*generations[name].items()][-1:]) | {state: was_finished or not trouble}
+
+    run("")
+    for step in range(mode.steps):
+        story.append(project.act())
+        run(chance.choice(["", "", "", "kill", "read error", "mistake"]) if step < mode.steps - 1 else "")
+    results = mode.results(project.state["clips"])
+    assert results.keys() == project.state["clips"].keys(), story
+    assert not list(Path("results").rglob("*.damaged")), story
+    for name, tracks in results.items():
+        fresh = everypoint.load_tracks(
+            run_stage("tracks", project.folder / name, "fresh", **mode.keys | project.keys())
+        )
+        assert (tracks.xy.tobytes(), tracks.meta) == (fresh.xy.tobytes(), fresh.meta), (name, story)
+
+
+@pytest.mark.parametrize("seed", seeds(3))
+def test_with_shards(seed, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    check_sequence(WithShards(), seed)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", seeds(1))
+def test_per_video(seed, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    check_sequence(PerVideo(), seed)
