@@ -15,6 +15,7 @@ from everypoint.artifacts import atomic
 PAGE = Path(__file__).with_name("python.md")
 FIRST = ("track", "open_clip", "segment", "fit", "load_model", "load_tracks", "load_dense", "Clip", "Model", "Tracks")
 FOR_ENTRY_POINTS = {"Clip.of", "Clip.of_model", "Clip.answer", "Clip.carry", "Clip.grown"}
+FOR_ENTRY_POINTS |= {"Clip.answer_in_parts", "Clip.tracker_with"}
 HEAD = """# Python interface
 
 <!-- Made from the docstrings by `python docs/python_page.py`. -->

@@ -23,6 +23,7 @@ from everypoint.clip.footage import Footage
 from everypoint.clip.geometry import geometry_for, reconstructed, settled
 from everypoint.clip.horizons import track_ahead
 from everypoint.clip.objects import checked_objects, segmented, segmented_masks
+from everypoint.clip.parts import Answer, WholeAnswer, WindowedAnswer
 from everypoint.clip.queries import Request
 from everypoint.config.cost import Size
 from everypoint.config.load import checked
@@ -276,7 +277,18 @@ class Clip:
                 raise InputError("tracks with a horizon cannot use geometry", cure="leave one of them out")
             ahead = track_ahead(self.tracker, self.footage, request, has_model=self.model is not None)
             return self._finished(objects.label(ahead) if objects else ahead, request, None)
-        tracker = self._tracker_with(objects)
+        return self._finished(self._tracked(request, objects, geometry), request, objects)
+
+    def answer_in_parts(self, request: Request, objects: Objects | None, geometry: StoredGeometry | None) -> Answer:
+        """The same tracks as they become final. The caller constrains them to its objects, which it may still edit."""
+        if self.grows and geometry is None:
+            return WindowedAnswer(self.tracker_with(objects), request)
+        return WholeAnswer(lambda: self._tracked(request, objects, geometry))
+
+    def _tracked(
+        self, request: Request, objects: Objects | None, geometry: StoredGeometry | None
+    ) -> stored_tracks.Tracks:
+        tracker = self.tracker_with(objects)
         found = tracker.track(request.queries, request.ids, request.corrections)
         if request.refill:
             found = refilled(found, request.refill, tracker.track)
@@ -286,9 +298,9 @@ class Clip:
             found = with_depth(found, self.model)
         if geometry is not None:
             found = settled(found, request, geometry, self.footage, objects)
-        return self._finished(found, request, objects)
+        return found
 
-    def _tracker_with(self, objects: Objects | None) -> ClipTracker:
+    def tracker_with(self, objects: Objects | None) -> ClipTracker:
         """The tracker that uses the masks of these objects. The most recent one is cached."""
         if objects is None:
             return self.tracker
@@ -419,7 +431,7 @@ class Clip:
         yield self._finished(draft, request, objects, np.zeros(len(self.frames), bool))
         geometry = geometry_for(self.footage, None, objects)  # which needs whole tracks
         if self.grows and len(request.queries) and geometry is None:
-            growing = self._tracker_with(objects).grow(request.queries, request.corrections)
+            growing = self.tracker_with(objects).grow(request.queries, request.corrections)
             for found, final in self.grown(draft, growing, request.corrections):
                 yield self._finished(found, request, objects, final)
         else:

@@ -29,6 +29,7 @@ from everypoint.motion.files import load_model
 from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel
 from everypoint.video.decode import STILL_FPS
+from everypoint.video.identity import hashes_conflict
 
 RESIZED = "resized"  # beside the options of inference: the frames had an exact size
 
@@ -95,7 +96,7 @@ def footage_for(saved: Saved, video: Video, fps: float, frames: Mapping[str, Any
     own = {} if is_results(video) else frames_options(saved.meta, resized=saved.resized)
     footage = open_footage(video, fps, own | changed(frames), "open_clip", saved.preset)
     check_frames(saved, footage.meta)
-    if saved.meta.source_hash not in ("", footage.meta.source_hash):
+    if hashes_conflict(saved.meta.source_hash, footage.meta.source_hash):
         names = saved.path, saved.meta.name, footage.meta.name
         logger.warning("%s was fitted to %s, whose content differs from that of %s", *names)
     elif saved.model.inference and not changed(frames):  # the fit may have had another threshold for cuts

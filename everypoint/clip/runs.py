@@ -6,13 +6,16 @@ import os
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from everypoint.artifacts.video import VideoMeta
 from everypoint.errors import InputError
 from everypoint.video.cache import recall
 from everypoint.video.discover import Entry, discover
 from everypoint.video.names import SHOT, SOURCES
+
+if TYPE_CHECKING:
+    from everypoint.config.user import Config
 
 META = "frames/video.json"
 
@@ -34,6 +37,13 @@ def finished_model(video: Any, name: str) -> Path | None:
         return None
     path = Path(video, "optimize", name, "model.pt")
     return path if path.is_file() else None
+
+
+def run_inputs(video: Path | None, config: Config) -> dict[str, str]:
+    """The files of ``objects`` and ``geometry`` that a run has tracked with, in a video's folder of results."""
+    names = {"objects": "objects.json"} | ({"geometry": "geometry.npz"} if config.geometry.enabled else {})
+    paths = {stage: video / stage / name for stage, name in names.items()} if video else {}
+    return {stage: str(path) for stage, path in paths.items() if path.is_file()}
 
 
 def sources_in(results: Path) -> dict[str, Path]:

@@ -24,9 +24,9 @@ from everypoint.config.matches import CotrackerOptions
 from everypoint.config.packages import COTRACKER, TINY_CUDA_NN, Package
 from everypoint.config.segmentation import Segmentation
 from everypoint.config.semantic import DEFAULT_WEIGHTS, SemanticOptions, without_weights
-from everypoint.config.trackers import ModelPreset, Preset
+from everypoint.config.trackers import Preset
 from everypoint.config.user import Config
-from everypoint.errors import AssetError, EverypointError, ends_with_a_sentence
+from everypoint.errors import AssetError, EverypointError, ends_with_a_sentence, some
 from everypoint.plan.plan import Plan, expanded
 from everypoint.stages.registry import all_stages
 from everypoint.trained.cotracker.install import CURE
@@ -80,11 +80,19 @@ def _parts(plan: Plan, name: str, key: str) -> Iterable[Options]:
 
 
 def gains_from_weights(config: Config, preset: Preset) -> bool:
-    """Whether a tracker can run without DINOv2's weights, but finds them now. A model would have to be fitted again."""
+    """Whether a preset can run without DINOv2's weights, but finds them now."""
     search = preset.semantic_search
-    if isinstance(preset, ModelPreset) or search is None or search.weights != DEFAULT_WEIGHTS:
+    if search is None or search.weights != DEFAULT_WEIGHTS:
         return False
     return is_at_hand(registry()[DEFAULT_WEIGHTS], expanded(config.assets))
+
+
+def fitted_without_weights(videos: list[str]) -> str:
+    """The sentence about models that are kept although DINOv2's weights have arrived since."""
+    return (
+        f"The models of {some(videos, 2)} were fitted without DINOv2, whose weights are there now. "
+        "`snakemake --forcerun long_tracks` fits them again."
+    )
 
 
 def made_without_weights(tracks: str) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import os
 import shutil
 from collections.abc import Mapping
@@ -29,8 +30,13 @@ from everypoint.stages.frames import shot_options
 from everypoint.stages.registry import shard_steps
 from everypoint.stages.runner import Runner
 from everypoint.stages.video import Video
+from everypoint.video.content import content_of
 from everypoint.video.decode import STILL_FPS
 from everypoint.video.lazy import LazyFrames
+
+READ_ERRORS = ("Input/output error", "I/O error", "Stale file handle")  # of ffmpeg; a broken file may cause them too
+
+logger = logging.getLogger(__name__)
 
 
 class OpenedClip(NamedTuple):
@@ -55,6 +61,15 @@ class ClipRunner:
     @retried
     def open(self, task: Task) -> OpenedClip:
         """Decode a clip; raises :class:`InputError` if it is missing or broken."""
+        try:
+            return self._decode(task)
+        except InputError as error:
+            if not any(text in str(error) for text in READ_ERRORS):
+                raise
+        content_of(task.inputs)  # waits for the file system, or raises its error
+        return self._decode(task)
+
+    def _decode(self, task: Task) -> OpenedClip:
         entry = task.entry
         for path in (entry.path, entry.queries):
             if path and not os.path.exists(path):
@@ -97,6 +112,8 @@ class ClipRunner:
         steps = shard_steps(Video.of(opened.footage, opened.task.shot), self._recipe)
         paths = {step.stage.name: runner.made(step) for step in steps}
         tracks = load_tracks(paths["tracks"])
+        if tracks.meta.get("semantic") == "not searched":  # the tracker itself warns only once per process
+            logger.warning("DINOv2 had no weights, so lost points were not searched.")
         columns, arrays = columns_of(tracks), stored_arrays(tracks)
         for step in steps:
             stage, path = step.stage, paths[step.stage.name]

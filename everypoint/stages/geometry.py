@@ -72,6 +72,7 @@ def _cameras(path: str) -> dict[str, np.ndarray]:
 
     geometry = load_geometry(path)
     shots = geometry.shots
+    count = max([5, *(len(shot.camera.lens.distortion) for shot in shots if shot.camera.lens)])
     number = np.repeat(np.arange(len(shots), dtype=np.int32), [shot.stop - shot.start for shot in shots])
     return {
         "t": np.arange(len(number), dtype=np.int32),
@@ -80,6 +81,7 @@ def _cameras(path: str) -> dict[str, np.ndarray]:
         "unit": np.array([shot.unit for shot in shots])[number],
         "camera_to_world": geometry.camera_to_world,
         "intrinsics": geometry.intrinsics,
+        "distortion": np.array([shot.camera.distortion(count, "Parquet") for shot in shots])[number],
     }
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -10,6 +11,7 @@ from everypoint.artifacts import atomic
 from everypoint.artifacts.notes import noted
 from everypoint.clip.footage import Footage
 from everypoint.clip.objects import marked_objects, segmented
+from everypoint.errors import shown
 from everypoint.jobs.device import prepare
 from everypoint.stages.declaration import (
     ENTRY,
@@ -21,6 +23,8 @@ from everypoint.stages.video import job_footage
 from everypoint.video.discover import Entry
 
 VERSION = 6
+
+logger = logging.getLogger(__name__)
 
 
 def run(
@@ -43,6 +47,9 @@ def run(
     footage = job_footage(footage, meta, frames, entry, device=device, objects=options)
     video, folder, chosen = footage.meta, Path(output).parent, footage.config.objects
     with noted(folder):
+        if entry.drawn_objects and entry.drawn_objects.is_file() and entry.listing.is_range and video.start:
+            name = shown(entry.drawn_objects.name)
+            logger.warning("%s is taken for frame %d, where this range starts, and not for frame 0", name, video.start)
         marks = read_marks(entry.objects, video, entry) if entry.objects else []
         marked = marked_objects(marks, entry.drawn_objects, video, entry, some=not shot)
     found = segmented(footage, marked, folder / "stored")

@@ -12,21 +12,29 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import CancelledError
 from multiprocessing.connection import Connection
 from pathlib import Path
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from everypoint.artifacts.stored_dense import Dense, save_dense
 from everypoint.clip.clip import Clip
+from everypoint.clip.geometry import geometry_for
+from everypoint.clip.objects import objects_in
+from everypoint.clip.parts import Answer
+from everypoint.clip.queries import Request
+from everypoint.clip.runs import run_inputs
 from everypoint.errors import EverypointError, ResourceError
 from everypoint.flow.kept_flows import KeptFlows
 from everypoint.host import progress
 from everypoint.live import Rank
 from everypoint.points.queries_csv import arrays_of
-from everypoint.tracking.growing import GrowingPoints
 from everypoint.viewer.frames import open_frames
 from everypoint.viewer.kept import PRESET
 from everypoint.viewer.messages import DenseShare, Failed, Left, Tracked, TrackedDense, Wanted, WantedDense
 from everypoint.viewer.scan import footage_of
 from everypoint.viewer.videos import Video
+
+if TYPE_CHECKING:
+    from everypoint.reconstruction.result import Geometry
+    from everypoint.segmentation.objects import Objects
 
 TELL = 0.5  # s between two notes of how long it will take
 
@@ -47,8 +55,10 @@ class Improver:
         self._tracking: WantedDense | None = None  # the first of these, while it is tracked
         self._changed = threading.Condition()
         self._ended = False
-        self._growing: dict[tuple[str, ...], GrowingPoints] = {}  # points that were asked for together
+        self._growing: dict[tuple[str, ...], Answer] = {}  # points that were asked for together
         self._started = self._told = 0.0  # of the present part
+        self._objects: Objects | None = None  # of the run whose results are open
+        self._geometry: Geometry | None = None
         self._parts = 0  # that are left
 
     def run(self) -> None:
@@ -61,7 +71,9 @@ class Improver:
                 not self._video.results and self._video.frames.on_cut != "ignore"
             ):  # a scan of all frames can take minutes
                 clip.preparation.cut_threshold = self._video.frames.cut_threshold
-            clip.preparation.kept_flows = KeptFlows(*self._video.cache) if self._video.cache else None
+            self._load_results(clip)
+            flows = KeptFlows(*self._video.cache) if self._video.cache else None
+            clip.preparation.kept_flows = clip.tracker_with(self._objects).preparation.kept_flows = flows
         except EverypointError as error:
             self._tell(Failed(str(error)))
             return
@@ -78,6 +90,12 @@ class Improver:
             else:
                 frames.look(wanted.look)
                 self._track(clip, wanted)
+
+    def _load_results(self, clip: Clip) -> None:
+        """Load the objects and cameras with which the run has tracked, so that a click gives the same track."""
+        files = run_inputs(self._video.results, clip.footage.config)
+        self._objects = objects_in(files.get("objects"), clip.meta)
+        self._geometry = geometry_for(clip.footage, "geometry" in files, self._objects)
 
     def _listen(self) -> None:
         """Take what the page's process says."""
@@ -118,13 +136,15 @@ class Improver:
         new = self._new(wanted)
         try:
             if new:
-                self._growing[tuple(new)] = clip.grow(*arrays_of([wanted.points[key] for key in new]))
+                queries, corrections = arrays_of([wanted.points[key] for key in new])
+                request = Request(queries, new, corrections)
+                self._growing[tuple(new)] = clip.answer_in_parts(request, self._objects, self._geometry)
             keys = min(self._unfinished(wanted))[1]
             self._started = time.monotonic()
             self._parts = self._growing[keys].windows_left(wanted.within)
             for columns, first, tracks, final in self._growing[keys].extend(wanted.look, wanted.within):
                 rank = Rank.FINAL if final else Rank.BETTER
-                self._tell(Tracked([keys[n] for n in columns], first, clip.in_original(tracks), rank))
+                self._tell(Tracked([keys[n] for n in columns], first, tracks, rank))
         except EverypointError as error:
             self._tell(Failed(str(error)))
             with self._changed:  # try again when something else is wanted

@@ -12,7 +12,7 @@ import logging
 import os
 import shutil
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -41,12 +41,17 @@ class Kept:
         source: what identifies the video, its content and the options with which it is read.
         gigabytes: of all videos together. 0: nothing is kept.
         overrides: gives those of presets that are in force, on which kept tracks depend.
+        inputs: gives the files of a run on which they depend too.
     """
 
     def __init__(
-        self, source: Sequence[object], gigabytes: float = GIGABYTES, overrides: Callable[[], Any] = dict
+        self,
+        source: Sequence[object],
+        gigabytes: float = GIGABYTES,
+        overrides: Callable[[], Any] = dict,
+        inputs: Callable[[], Iterable[str]] = tuple,
     ) -> None:
-        self._overrides = overrides
+        self._overrides, self._inputs = overrides, inputs
         self._limit = gigabytes * 1e9
         self.folder = cache_entry("view") / digest_of(source)
         self._writing = threading.Lock()
@@ -101,7 +106,10 @@ class Kept:
             return
         try:
             data = atomic.load_npz(path)
-            if str(data["made"]) != _tracker_cache_key(self._overrides()) or data["rank"].shape[0] != board.frames:
+            if (
+                str(data["made"]) != _tracker_cache_key(self._overrides(), self._inputs())
+                or data["rank"].shape[0] != board.frames
+            ):
                 return
             unknown = np.nan * data["confidence"]  # earlier releases kept no errors
             rows = TracksWithError(data["xy"], data["visible"], data["confidence"], data.get("error", unknown))
@@ -116,7 +124,7 @@ class Kept:
                 return
             arrays = fields_of(concatenate_tracks(one.rows for one in found.values()))
             arrays |= {"rank": np.hstack([one.rank for one in found.values()]), "keys": np.array(list(found))}
-        made = np.array(_tracker_cache_key(self._overrides()))
+        made = np.array(_tracker_cache_key(self._overrides(), self._inputs()))
         self.write(lambda: atomic.save_npz(self.folder / TRACKS, compressed=False, **arrays, made=made))
 
     def write(self, write: Any) -> None:
@@ -147,12 +155,12 @@ def identity(path: Path) -> list[object]:
     return [os.path.abspath(path), stats]
 
 
-def _tracker_cache_key(overrides: Any) -> str:
-    """The version and the options of the exact tracker, on which cached tracks depend."""
+def _tracker_cache_key(overrides: Any, inputs: Iterable[str]) -> str:
+    """The version, the options and the inputs of the exact tracker, on which cached tracks depend."""
     from everypoint.config.presets import load_preset  # takes longer to load than people wait for their first track
     from everypoint.stages.tracks import VERSION
 
-    return json.dumps([VERSION, load_preset(PRESET, overrides).depends()])
+    return json.dumps([VERSION, load_preset(PRESET, overrides).depends(), *(identity(Path(file)) for file in inputs)])
 
 
 def _drop_old(root: Path, present: Path, limit: float) -> None:

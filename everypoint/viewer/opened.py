@@ -15,6 +15,7 @@ import numpy as np
 from everypoint.artifacts.stored_tracks import Tracks
 from everypoint.artifacts.video import VideoMeta
 from everypoint.clip.queries import grid_queries
+from everypoint.clip.runs import run_inputs
 from everypoint.errors import EverypointError, InputError
 from everypoint.points.queries_csv import queries_file
 from everypoint.video.frame_cache import FrameCache
@@ -181,7 +182,12 @@ class Opened:
     def kept(self) -> Kept:
         """What is kept of this video in the cache folder."""
         source = [*identity(Path(self.video.results or self.video.entry.path)), self.video.frames.model_dump_json()]
-        return Kept(source, self._gigabytes, lambda: self.config.overrides)
+        return Kept(
+            source,
+            self._gigabytes,
+            lambda: self.config.overrides,
+            lambda: run_inputs(self.video.results, self.config).values(),
+        )
 
     @_Once
     def run(self) -> RunResults:

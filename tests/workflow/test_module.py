@@ -3,6 +3,7 @@
 import pytest
 import yaml
 
+import everypoint
 from tests.unit.motion.inputs.long_tracks.made import small
 from tests.workflow.conftest import ROOT, TINY, add_scene
 
@@ -68,3 +69,12 @@ def test_what_cannot_work_is_refused(workflow, text, sentence):
     run = workflow.run("-n")
     assert run.code == 1
     assert sentence in run.output.splitlines()[-1]
+
+
+def test_shards_need_no_onstart_and_obey_forcerun(workflow):
+    keys = {"methods": ["draft"], "results": "set", "shards": {"size": 2, "overlays": 0}, "queries": {"grid": 2}}
+    workflow.snakefile.write_text(MODULE.replace('config["everypoint"]', repr(keys)) + "use rule * from ep as ep_*\n")
+    workflow.finished()
+    assert everypoint.open_dataset(workflow.folder / "set").names == ["scene"]
+    forced = workflow.finished("-n", "--forcerun", "ep_long_tracks", "ep_queries")
+    assert "replaces the tracks of 1 clip (scene), because that was requested" in forced.output

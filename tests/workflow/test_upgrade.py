@@ -14,6 +14,7 @@ from everypoint.config.load import deep_merge
 from everypoint.plan.patches.keeper import PREVIOUS
 from everypoint.plan.patches.origins import DECODING, EXPENSIVE
 from tests.shared import shared
+from tests.unit.shards.in_process import run_shards
 from tests.workflow.conftest import ROOT, Workflow, add_scene, sha256
 
 pytestmark = pytest.mark.slow  # the tests share one finished run
@@ -197,8 +198,8 @@ def upgraded(release, tmp_path):
     return old, work
 
 
-@pytest.mark.parametrize("release", ["d4aa83e", "7f844f5"])
-def test_models_that_were_fitted_with_stored_features_are_kept(release, tmp_path):
+@pytest.mark.parametrize("release", ["d4aa83e", "7f844f5", "7c0debe", "37b3825", "7dd0fc7"])
+def test_models_of_long_tracks_are_kept(release, tmp_path):
     planned = upgraded(release, tmp_path)[1].finished("-n")
     assert "tracks" in planned.rules
     assert not {"features", "long_tracks", "window", "optimize"} & set(planned.rules)
@@ -222,3 +223,12 @@ def test_results_of_a_release_keep_their_models(release, limit, tmp_path):
         assert (moved < 0.01).mean() > 0.98, name
         assert moved.max() < limit, name
     assert work.finished("-n").jobs == []
+
+
+def test_the_data_set_of_a_release_tracks_nothing_again(tmp_path, monkeypatch):
+    old, _ = upgraded("7dd0fc7", tmp_path)
+    monkeypatch.chdir(tmp_path)
+    assert run_shards(yaml.safe_load((old / "shards.yaml").read_text())) == []
+    for preset in ("quick", "motion-model"):
+        then, now = (everypoint.open_dataset(folder / "dataset", preset) for folder in (old, tmp_path))
+        assert [tracks.xy.tobytes() for tracks in now] == [tracks.xy.tobytes() for tracks in then]

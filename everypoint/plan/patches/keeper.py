@@ -19,7 +19,7 @@ from everypoint.plan.patches.previous import PreviousResults
 from everypoint.plan.plan import Plan
 from everypoint.plan.results import check_free
 from everypoint.plan.rule_names import rule_of
-from everypoint.plan.weights import gains_from_weights, made_without_weights
+from everypoint.plan.weights import fitted_without_weights, gains_from_weights, made_without_weights
 
 PREVIOUS = "model.previous.pt"  # a model that is being replaced, until its successor is complete
 logger = logging.getLogger(__name__)
@@ -42,7 +42,7 @@ class Keeper:
         self._recompute, self._previous = plan.config.recompute_outdated, PreviousResults(origins)
         self.restored: set[Job] = set()
         self._unrestored: set[Job] = set()  # those of them whose files are not yet in place
-        self.lacked_weights = functools.cache(self._lacked_weights)
+        self._finds_weights = functools.cache(self._read_lack_of_weights)
         self._incomplete: set[Job] = set()
         self._requested: dict[Job, bool] = {}  # to be made again on the user's wish
         self._kept: set[Job] = set()
@@ -98,8 +98,11 @@ class Keeper:
             return False
         return self.is_requested(job) or not self._origins.is_valid(job)
 
-    def _lacked_weights(self, job: Job) -> bool:
-        """Whether tracks were made without optional weights that are there now. Models are fitted only on request."""
+    def lacked_weights(self, job: Job) -> bool:
+        """Whether tracks are made again because optional weights have arrived. Models are fitted only on request."""
+        return self._finds_weights(job) and job.wildcards.preset not in self._plan.jobs["optimize"]
+
+    def _read_lack_of_weights(self, job: Job) -> bool:
         if rule_of(job) != "tracks" or not os.path.exists(job.output[0]):
             return False
         preset = self._plan.presets[job.wildcards.preset]
@@ -149,16 +152,20 @@ class Keeper:
     # ------------------------------------------------------------------------------------------------ the run
 
     def notice(self, *, again: bool = True) -> list[str]:
-        """A sentence about results that are kept although their stage has changed; ``again`` also for known ones."""
+        """Sentences about results that are kept although they could be better; ``again`` also for known ones."""
+        tracks = [job for job in self._dag.jobs if self._finds_weights(job) and not self.lacked_weights(job)]
+        unmended = {job.wildcards.video for job in tracks if not self._is_renewed(job)}
+        weights = [fitted_without_weights(sorted(unmended))] if unmended else []
         jobs = [job for job in self._outdated() if again or not self._origins.was_told(job)]
         if not jobs:
-            return []
+            return weights
         stages = " and ".join(sorted({stage_of(job) for job in jobs}))
         videos = some(sorted({job.wildcards.video for job in jobs}), 2)
         return [
             f"An update has corrected the stage {stages}. The earlier results of {videos} are kept, with the flows and "
             "models that were made from them. `everypoint run --recompute-outdated` applies the correction; after new "
-            "frames it computes flows and models again only where the pixels differ."
+            "frames it computes flows and models again only where the pixels differ.",
+            *weights,
         ]
 
     def _outdated(self) -> list[Job]:

@@ -34,7 +34,7 @@ SAMPLED, LARGEST = 96, 16  # clips whose headers are read: evenly spaced ones fo
 GPU_THREADS = 4
 SUPERVISOR_MB, WORKER_MB = 300, 400  # with pyarrow while it publishes; at least, while numba compiles
 DECODER_SECONDS = 0.1  # to start ffmpeg for a clip
-BYTES_PER_POSITION, BYTES_PER_CLIP = 17.5, 1500
+BYTES_PER_POSITION, BYTES_PER_CLIP = 11.5, 1500
 
 
 class ClipCost(NamedTuple):
@@ -105,9 +105,9 @@ class Estimator:
         seconds = sum(cost._replace(start=0).elapsed(needs.cores(job.stage, job, 1)) for cost, job, _ in jobs)
         size = videos.size(name)
         frames_mb = min(3e-6 * size.frames * size.pixels, videos.config.jobs.frames_mb)
-        return ClipCost(
+        return ClipCost(  # the next clip is decoded meanwhile
             seconds=DECODER_SECONDS + seconds,
-            megabytes=frames_mb + max(WORKER_MB, *(cost.megabytes for cost, _, _ in jobs)),
+            megabytes=2 * frames_mb + max(WORKER_MB, *(cost.megabytes for cost, _, _ in jobs)),
             bytes=BYTES_PER_CLIP + BYTES_PER_POSITION * size.frames * count_points(videos, name),
             on_gpu=any(gpu for _, _, gpu in jobs),
         )

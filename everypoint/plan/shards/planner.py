@@ -15,6 +15,7 @@ from everypoint.artifacts.journal import read_records
 from everypoint.artifacts.read_errors import retried
 from everypoint.artifacts.run_options import save_run_options
 from everypoint.clip.runs import parent_of
+from everypoint.config.trackers import ModelPreset
 from everypoint.config.user import Config
 from everypoint.config.variants import Run, depth_folders, runs_of
 from everypoint.dataset.clip_tables import Row
@@ -30,7 +31,7 @@ from everypoint.plan.selection import Chosen, select, source_text
 from everypoint.plan.shards.assignment import Assignment
 from everypoint.plan.shards.comparison import Comparison, Pending, stored_rows
 from everypoint.plan.shards.tasks import Policy, Task, TaskMaker, source_bytes
-from everypoint.plan.weights import gains_from_weights
+from everypoint.plan.weights import fitted_without_weights, gains_from_weights
 from everypoint.video.discover import without_priors
 
 Rows = Sequence[Row]  # of all tables of a preset
@@ -94,7 +95,12 @@ def plan_shards(config: Config, source: str, forced: Collection[str] = ()) -> Sh
         _check_shot_names(tasks, source)
         _check_removed(config, layouts[name], rows[name], tasks, sources)
         forced_at = time.time() if any(stage in forced for stage, _ in makers[name].stages) else 0.0
-        plan.policies[name] = Policy(config.recompute_outdated, config.shards.retry_failed, forced_at, name in weights)
+        is_model = isinstance(run.preset, ModelPreset)  # which is fitted again only on request
+        plan.policies[name] = Policy(
+            config.recompute_outdated, config.shards.retry_failed, forced_at, name in weights and not is_model
+        )
+        if is_model and not forced_at and (unmended := [row["name"] for row in rows[name] if row.get("meta")]):
+            logger.warning("%s", fitted_without_weights(unmended))
         if _add_preset(plan, layouts[name], tasks, rows[name]):
             plan.stages.update(makers[name].stages)
     return plan
