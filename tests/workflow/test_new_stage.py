@@ -1,6 +1,7 @@
 """A stage that is added with one module and one rule runs per video, in a shard and from Python."""
 
 import os
+import shutil
 import subprocess
 import sys
 
@@ -68,7 +69,11 @@ def test_one_module_and_one_rule(workspace):
     (added := work.folder / "added").mkdir()  # whose modules count as those of everypoint/stages
     (added / "travel.py").write_text(MODULE)
     (added / "sitecustomize.py").write_text(f"import everypoint.stages as s\ns.__path__.append({str(added)!r})")
-    (added / "Snakefile").write_text(f"include: {str(ROOT / 'Snakefile')!r}\n{RULE}")
+    for name in ("rules", "scripts", "envs", "report", "profiles"):
+        shutil.copytree(ROOT / name, added / name)
+    work.snakefile = shutil.copy(ROOT / "Snakefile", added)
+    with open(added / "rules" / "track.smk", "a") as rules:
+        rules.write(RULE)
 
     def python(*arguments):
         environment = os.environ | {"PYTHONPATH": str(added)}
@@ -79,8 +84,8 @@ def test_one_module_and_one_rule(workspace):
         return done.stdout
 
     (work.videos / "clip.scale").write_text("2")
-    snakemake, shards = ["-m", "snakemake", "all", *work.arguments()], ["--config", "results=set", "shards={size: 2}"]
-    python(*snakemake, "-s", "added/Snakefile")
+    snakemake, shards = ["-m", "snakemake", *work.arguments()], ["--config", "results=set", "shards={size: 2}"]
+    python(*snakemake)
     python(*snakemake, *shards)
     xy = everypoint.load_tracks(work.tracks("clip", "draft")).xy
     expected = (2 * np.linalg.norm(np.diff(xy, axis=0), axis=-1).sum(axis=0)).tolist()
