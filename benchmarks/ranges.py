@@ -71,7 +71,8 @@ def grids(preset: str, video: str) -> None:
     """Compare with three separate clips, whose time is scaled to the same number of positions."""
     frames = everypoint.open_clip(video, "draft", resize=(128, 128), max_frames=64).frames
     everypoint.track(frames[:4], grid=20, preset=preset)  # loads the networks
-    separate = {t: timed(everypoint.track, frames[t : t + HORIZON], grid=20, preset=preset) for t in (10, 25, 45)}
+    starts = [(len(frames) - HORIZON) * sixth // 6 for sixth in (1, 3, 5)]
+    separate = {t: timed(everypoint.track, frames[t : t + HORIZON], grid=20, preset=preset) for t in starts}
     total = np.mean([seconds for seconds, _ in separate.values()]) * (len(frames) - (HORIZON - 1) / 2)
     seconds, tracks = timed(everypoint.track, frames, grid=20, every=1, horizon=HORIZON, preset=preset)
     apart = [

@@ -80,6 +80,8 @@ def track(
     start: int = 0,
     stride: int = 1,
     max_frames: int | None = None,
+    start_time: float | None = None,
+    end_time: float | None = None,
     max_side: int | None = FRAMES.max_side,
     resize: tuple[int, int] | None = None,
     on_cut: str = FRAMES.on_cut,
@@ -95,7 +97,7 @@ def track(
     (5, 12, 2)
     """
     used = {"start": start, "stride": stride, "max_frames": max_frames, "max_side": max_side, "resize": resize}
-    used |= {"on_cut": on_cut, "cut_threshold": cut_threshold}
+    used |= {"on_cut": on_cut, "cut_threshold": cut_threshold, "start_time": start_time, "end_time": end_time}
     used |= {"fps": fps, "checkpoint": checkpoint, "published": published, "options": options, "objects": objects}
     clip = open_clip(video, preset, device, reuse=False, **used, **misspelt)
     where: dict[str, Any] = {"grid": grid, "mask": mask, "query_frame": query_frame, "refill": refill}

@@ -178,8 +178,9 @@ def _table_rows(table: ListTable, file: Path, options: ListOptions) -> Iterator[
         raise _without_paths(table.name, table.header)
 
     def cell(record: Record, column: str | None, template: str | None) -> str:
-        values = {field: record.text(written) for field, written in fields.items()}
-        return fill_template(template, values) if template else record.text(column)
+        if not template:
+            return record.text(column)
+        return fill_template(template, {field: record.text(written) for field, written in fields.items()})
 
     def duration_of(record: Record) -> float | None:
         from everypoint.video.ffmpeg import probe
@@ -195,14 +196,16 @@ def _table_rows(table: ListTable, file: Path, options: ListOptions) -> Iterator[
     others = {column: table.values(column) for column in table.header if column not in own}
     for number, record in enumerate(table.records):
         columns = {column: values[number] for column, values in others.items()}
-        row = Row(record.where, str(file.absolute()), None, Listing(columns=columns), record.text(queries) or None)
+        written = given = ""
         try:
             if record.problem or not (written := cell(record, path, options.path)) or "\0" in written:
                 raise InputError(record.problem or "it has no path")
-            row = row._replace(path=written, name=cell(record, name, options.name) or None)
-            yield row._replace(listing=range_of(record, ranges)._replace(columns=columns)) if ranges else row
+            given = cell(record, name, options.name)
+            listing = Listing(*range_of(record, ranges), columns=columns)
+            yield Row(record.where, written, given or None, listing, record.text(queries) or None)
         except InputError as error:
-            yield row.failed(str(error))
+            source = written if written and "\0" not in written else str(file.absolute())
+            yield Row(record.where, source, given or None, Listing(columns=columns)).failed(str(error))
 
 
 def _plain_rows(sheet: Sheet) -> Iterator[Row]:

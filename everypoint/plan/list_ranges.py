@@ -10,7 +10,6 @@ from typing import Any, NamedTuple
 from everypoint.config.sources import ListOptions
 from everypoint.errors import InputError, nearest, shown, some
 from everypoint.plan.list_tables import ListTable, Record
-from everypoint.video.listing import UNLISTED, Listing
 
 FRAMES, SECONDS, MILLISECONDS = "frames", "seconds", "milliseconds"
 ROLES = {"start": "start|begin|first|from|onset", "end": "end|stop|to", "last": "last", "duration": "duration"}
@@ -20,13 +19,16 @@ UNITS = {
     MILLISECONDS: "(?:time(?:stamp)?)?(?:in)?(?:milliseconds?|msecs?|ms)",
 }
 MIN_FRACTION_SHARE = 0.2  # of the values of columns without a unit; fewer fractions are mistakes among frames
+MAX_TIME = 1e9  # larger values are dates, in seconds since 1970
 _ONLY_WITH_UNIT = ("from", "to", "begin", "onset")
 _SUSPECT_WORD = re.compile(
     r"(start|end|stop|begin|quer).*|.*start|first|last|from|to|until|in|out|(on|off)set|[tf][012]"
     r"|(segment|range|span|interval|window|time|timestamp|timecode)s?"
 )
 _FRAME = re.compile(r"([0-9]{1,9})(?:[.,]0{0,2})?")  # pandas writes 10.0 in columns with gaps; 1.000 may be a thousand
-_TIME = re.compile(r"(?:(?:([0-9]{1,3}):)?([0-9]{1,4}):)?([0-9]{1,9}(?:[.,][0-9]*)?(?:e-[0-9]+)?|[.,][0-9]+) ?s?")
+_TIME = re.compile(
+    r"(?:(?:([0-9]{1,3}):)?([0-9]{1,4}):)?([0-9]{1,9}(?:[.,][0-9]*)?(?:[eE][-+]?0?[0-9])?|[.,][0-9]+) ?s?"
+)
 _THOUSANDS = re.compile(r"[1-9][0-9]{0,2}[.,][0-9]{3}")
 
 logger = logging.getLogger(__name__)
@@ -43,7 +45,7 @@ class RangeColumn(NamedTuple):
 def range_columns(
     table: ListTable, options: ListOptions, taken: Collection[str], duration_of: Callable[[Record], float | None]
 ) -> list[RangeColumn]:
-    """The columns from which ranges are read, each with its unit. Others that look like ranges get a warning.
+    """The columns from which ranges are read, those in frames first. Others that look like ranges get a warning.
 
     Args:
         table: the list.
@@ -60,7 +62,10 @@ def range_columns(
     if options.unit != "auto":
         columns = [column._replace(unit=column.unit or options.unit) for column in found]
         fitting = [column for column in columns if (column.unit == FRAMES) == (options.unit == FRAMES)]
-        columns = [column._replace(unit=options.unit) for column in fitting or columns]
+        columns = [
+            column if fitting and column.unit == MILLISECONDS else column._replace(unit=options.unit)
+            for column in fitting or columns
+        ]
     elif bare := [column for column in found if not column.unit and column.role != "duration"]:
         unit = _inferred_unit(table, bare, duration_of)
         columns = [column._replace(unit=unit) if column in bare else column for column in found]
@@ -71,7 +76,7 @@ def range_columns(
     if unread and not (options.start and options.end):
         cure = "name the columns of ranges with lists.start and lists.end, and call that of points queries"
         logger.warning("%s: the column %s is not read as a range; %s.", table.name, shown(some(unread, 4)), cure)
-    return columns
+    return sorted(columns, key=lambda column: column.unit != FRAMES)
 
 
 def _configured(table: ListTable, options: ListOptions) -> list[RangeColumn]:
@@ -122,6 +127,8 @@ def _one_per_end(columns: Sequence[RangeColumn]) -> list[RangeColumn]:
 
 def _inferred_unit(table: ListTable, bare: Sequence[RangeColumn], duration_of: Callable[[Record], float | None]) -> str:
     """The unit of columns whose names have none. Whole numbers are frames."""
+    if all(record.text(column.name).isdigit() for record in table.records for column in bare):
+        return FRAMES
     cells = [(record.text(column.name), record) for record in table.records if not record.problem for column in bare]
     valid = [(text, record) for text, record in cells if _TIME.fullmatch(text)]
     fractions = [text for text, _ in valid if not _FRAME.fullmatch(text)]
@@ -150,11 +157,13 @@ def _seconds(text: str) -> float:
     return sum(float(part) * 60**power for power, part in enumerate(reversed(parts)))
 
 
-def range_of(record: Record, columns: Sequence[RangeColumn]) -> Listing:
-    """The range of a row; raises :class:`InputError` for a wrong cell."""
+def range_of(
+    record: Record, columns: Sequence[RangeColumn]
+) -> tuple[int | None, int | None, float | None, float | None]:
+    """The start and end of a row in frames, and in seconds; raises :class:`InputError` for a wrong cell."""
     frames: dict[str, Any] = {}
     times: dict[str, Any] = {}
-    for name, role, unit in sorted(columns, key=lambda column: column.unit != FRAMES):
+    for name, role, unit in columns:
         if not (text := record.text(name)):
             continue
         if unit == FRAMES and (match := _FRAME.fullmatch(text)):
@@ -162,13 +171,13 @@ def range_of(record: Record, columns: Sequence[RangeColumn]) -> Listing:
         elif unit == FRAMES:
             cure = "write a frame's number, from 0 and in digits alone, or set lists.unit"
             raise InputError(f"{shown(name)} is {shown(text)!r}", cure=cure)
-        elif _TIME.fullmatch(text):
+        elif unit == MILLISECONDS and _THOUSANDS.fullmatch(text):
+            raise InputError(f"{shown(name)} is {text!r}", cure="write milliseconds in digits alone")
+        elif _TIME.fullmatch(text) and _seconds(text) <= MAX_TIME:
             times[role] = _seconds(text) / (1000 if unit == MILLISECONDS and ":" not in text else 1)
         elif not frames:  # beside frames, it may be the date of the recording
             raise InputError(f"{shown(name)} is {shown(text)!r}", cure="write seconds, or a time such as 00:01:15.5")
-    if not frames and not times:
-        return UNLISTED
-    return Listing(frames.get("start"), _end(frames, 1), times.get("start"), _end(times, 0))
+    return frames.get("start"), _end(frames, 1), times.get("start"), _end(times, 0)
 
 
 def _end(values: dict[str, Any], step: int) -> Any:

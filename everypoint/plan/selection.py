@@ -99,7 +99,9 @@ def select(config: Config, known: Mapping[str, str], *, missing_ok: bool = False
     """
     rows = _checked(list(_rows(config)), missing_ok)
     paths = [os.path.abspath(row.path) for row in rows]
-    stem_of = _stems([path for path in paths if not is_list(path)] or paths)  # a row without a path names its list
+    stem_of = _stems(
+        [path for path, row in zip(paths, rows, strict=True) if not (row.listing.problem and is_list(path))] or paths
+    )  # a row without a path names its list
     search = functools.cache(functools.partial(_search, config))
     beside = functools.cache(Beside)  # a folder is listed once, however many rows it has
     # Each source carries the number of its row as its key, so that it can be found again among those with masks.
@@ -113,7 +115,7 @@ def select(config: Config, known: Mapping[str, str], *, missing_ok: bool = False
     candidates = []
     for number, row in enumerate(rows):
         if source := source_by_row.get(number):
-            entry = Entry(source.stem, source.kind, source.path, "", listing=UNLISTED, **source.sidecars)
+            entry = Entry(source.stem, source.kind, source.path, "", listing=row.listing, **source.sidecars)
             candidates.append(_Candidate(row, entry))
         elif number not in single_rows:
             prefix = f"{stem_of(paths[number])}-" if len(rows) > 1 else ""
@@ -163,7 +165,7 @@ def _why_empty(listing: Listing) -> str:
     start, end, start_time, end_time = listing.start or 0, listing.end, listing.start_time or 0, listing.end_time
     if end is not None and end < start + 2:
         return f"frames {start} up to {end} are fewer than two; end is the number of the frame after the last one"
-    if not listing.has_frames and end_time is not None and not start_time < end_time <= 1e9:
+    if not listing.has_frames and end_time is not None and end_time <= start_time:
         return f"it starts at {start_time:g} s and ends at {end_time:g} s"
     return ""
 
@@ -339,7 +341,7 @@ def _chosen(clip: _Candidate, name: str) -> Chosen:
 
 def _merged(row: Listing, member: Listing) -> Listing:
     """The listing of a container's member that a row names. The row's range counts from the start of the episode."""
-    if member == UNLISTED:
+    if member in (UNLISTED, row):
         return row
     columns, first = {**row.columns, **member.columns}, member.episode_start
     if member.problem or not (row.is_range or row.problem):
