@@ -15,10 +15,10 @@ from everypoint.config.load import read_yaml
 from everypoint.plan.plan import Plan
 from everypoint.plan.shards.workflow import plan_without_videos
 from everypoint.plan.weights import every_stage, fetch_weights, missing_packages, weights_of
+from everypoint.stages.registry import all_stages
 
 DEFAULT_CONFIG = Path("workflow_config.yaml")
 SUBJECT = "weights of the run"
-OF_VIDEOS = ("objects", "propagate")  # stages that only some videos have
 
 
 def configured_plan(file: Path | None) -> Plan | None:
@@ -39,7 +39,8 @@ def check_requirements(
     plan: Plan, planned: Iterable[tuple[str, str]] = (), *, uses_conda: bool = False
 ) -> Generator[Finding, None, list[str]]:
     """Fetch the weights as the driver would; returns their names. ``planned`` are the stages of a dry run's jobs."""
-    stages = [*every_stage(plan), *(stage for stage in planned if stage[0] in OF_VIDEOS)]
+    of_videos = {name for name, stage in all_stages().items() if stage.per != "key"}  # only some videos may have these
+    stages = [*every_stage(plan), *((name, key) for name, key in planned if name in of_videos)]
     stages += [("geometry", "")] if plan.config.geometry.enabled else []
     missing = list(missing_packages(plan, stages))
     if uses_conda:

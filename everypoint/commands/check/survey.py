@@ -52,12 +52,13 @@ def survey(profile: Profile, config_file: Path | None, folder: Path) -> Survey:
     return Survey(keys, [(stage, key) for stage, key in stages], [Request(*row) for row in requests], is_complete)
 
 
-def save_survey(workflow: Any, plan: Any) -> None:
+def save_survey(workflow: Any, needs: Any) -> None:
     """In the dry run: write the survey when Snakemake has planned all jobs."""
     from everypoint.plan.announce import SNAKEMAKE, stages_to_run
+    from everypoint.plan.shards.workflow import ShardRun
 
     partitions = partitions_of_run() or Partitions(None)
-    keys = plan.config.model_dump(mode="json", exclude_unset=True)
+    keys = needs.plan.config.model_dump(mode="json", exclude_unset=True)
 
     def save_jobs(record: logging.LogRecord) -> bool:
         if getattr(record, "event", None) == "run_info":
@@ -65,7 +66,8 @@ def save_survey(workflow: Any, plan: Any) -> None:
             jobs = [job for job in workflow.dag.needrun_jobs() if job.rule.name not in workflow._localrules]
             is_complete = bool(jobs) and not any(job.is_checkpoint for job in jobs)
             requests = _largest_requests(workflow, jobs, partitions)
-            atomic.write_json(file, Survey(keys, sorted(stages_to_run(workflow)), requests, is_complete))
+            stages = needs.shards.stages if isinstance(needs, ShardRun) else stages_to_run(workflow)
+            atomic.write_json(file, Survey(keys, sorted(stages), requests, is_complete))
         return True
 
     file = os.environ[VARIABLE]

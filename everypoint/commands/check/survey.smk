@@ -8,4 +8,4 @@ include: workflow_folder() / "Snakefile"
 
 
 workflow.default_target = "all"  # that of an included file does not count
-save_survey(workflow, plan)
+save_survey(workflow, needs)

@@ -24,6 +24,7 @@ from everypoint.plan.patches.partitions import Partitions
 from everypoint.plan.patches.requests import NEEDED_GPUS, fitted, fitted_group
 from everypoint.plan.patches.slurm import patch_slurm_plugin
 from everypoint.plan.preset_jobs import jobs_of
+from everypoint.stages.registry import all_stages
 from tests.fakes.datasets import tapvid_davis
 
 SINFO = "cpu* 2-00:00:00\ngpu 1-00:00:00\ndebug 30:00\nendless infinite\n"  # as `sinfo -h -o "%P %l"` prints it
@@ -46,7 +47,6 @@ SITES = {  # what a profile sets, and the argument of sbatch that a job with a G
     "memory per core": ({"mem_mb_per_cpu": 1500}, "--gpus=1"),
 }
 WITHOUT_GPU = {"chain", "draft", "quick"}  # as docs/slurm.md promises
-CPU_RULES = {"frames", "overlay", "long_tracks"}
 
 
 class Resources(dict):
@@ -71,28 +71,30 @@ def dataset(tmp_path_factory):
 
 
 def submitted_jobs(plan, preset: str, video: str = "cows"):
-    """The rule and the wildcards of each job that a preset submits for the longest video of TAP-Vid-DAVIS."""
-    own = {"video": video, "preset": preset}
-    jobs = [("frames", {"video": video}), ("overlay", own), ("propagate", own)]
-    for job in jobs_of(preset, plan.presets[preset]):
-        wildcards = own if job.stage in ("optimize", "tracks") else {"video": video, "key": job.key}
-        jobs.append((job.stage, wildcards | ({"shard": "1of1"} if job.stage == "flow" else {})))
-        jobs += [("networks", wildcards)] if job.stage == "long_tracks" else []
-        jobs += [("pseudo_depth", own)] if job.stage == "optimize" else []
-        jobs += (
-            [("window", own | {"shard": "1of2"})] if job.stage == "optimize" and plan.window_jobs(video, preset) else []
-        )
-    return [(rule, Wildcards(fromdict=wildcards)) for rule, wildcards in jobs]
+    """The rule and the wildcards of a preset's job of each declared stage, for the longest video of TAP-Vid-DAVIS."""
+    jobs = list(jobs_of(preset, plan.presets[preset]))
+    has_model = any(job.stage == "optimize" for job in jobs)
+    for name, stage in all_stages().items():
+        needs_model = stage.whole == "optimize" or name == "pseudo_depth"
+        if (needs_model and not has_model) or (name == "window" and not plan.window_jobs(video, preset)):
+            continue
+        keys = [{"key": job.key} for job in jobs if job.stage == stage.whole]
+        shard = {"shard": "1of2"} if name in ("flow", "window") else {}
+        for own in {"video": [{}], "preset": [{"preset": preset}], "key": keys}[stage.per]:
+            yield name, Wildcards(fromdict={"video": video} | own | shard)
 
 
 @pytest.mark.parametrize("device", ["auto", "cpu", "cuda"])
 def test_every_request_holds(device, dataset, partitions, tmp_path):
     keys = {"dataset": str(dataset), "videos": None, "results": str(tmp_path), "methods": preset_names()}
+    keys["geometry"] = {"enabled": True, "depth": {"kind": "depth-anything"}}
+    keys["overrides"] = {"best-model": {"windows": {"frames": 64}}}
     needs, quiet = (
         Needs(make_plan(keys | {"device": device}, "c.yaml")),
         SimpleNamespace(debug=str, info=str, warning=str),
     )
     jobs = [(preset, *job) for preset in needs.plan.presets for job in submitted_jobs(needs.plan, preset)]
+    assert {rule for _, rule, _ in jobs} == set(all_stages())
     with_gpu = set()
     for (preset, rule, wildcards), attempt in itertools.product(jobs, (1, 3)):
         functions, uses_gpu = needs.of(rule), needs.on_gpu(rule, wildcards)
@@ -110,7 +112,9 @@ def test_every_request_holds(device, dataset, partitions, tmp_path):
             assert device_of_job(device, request, submitted=False) == (device if uses_gpu else "cpu"), case
             if per_core := profile.get("mem_mb_per_cpu"):
                 assert 0 <= request["cpus_per_task"] * per_core - own["mem_mb"] < per_core, case
-    assert not any(preset in WITHOUT_GPU or rule in CPU_RULES for preset, rule in with_gpu)
+    assert not any(preset in WITHOUT_GPU and all_stages()[rule].per != "video" for preset, rule in with_gpu)
+    if device == "cuda":
+        assert {rule for _, rule in with_gpu} == {name for name, stage in all_stages().items() if stage.gpu_speed}
     wanted = {("omnimotion", "flow"), ("omnimotion", "optimize"), ("motion-model", "optimize"), ("best", "tracks")}
     assert not with_gpu if device == "cpu" else wanted <= with_gpu
 
