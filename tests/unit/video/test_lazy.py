@@ -81,6 +81,7 @@ def test_stepping_forwards_starts_one_decoder_even_with_overlapping_windows(clip
 @pytest.mark.parametrize("keys", ["1", "50", "999"])
 def test_stepping_backwards_starts_one_decoder_per_block(tmp_path, started, keys):
     entry, frames, meta = made(tmp_path, keys=keys)
+    started.clear()  # that of read_frames
     lazy = LazyFrames(entry, meta, FORTY)
     np.testing.assert_array_equal([lazy[t] for t in range(len(frames))[::-1]], frames[::-1])
     assert len(started) <= 2 + len(frames) // 30
@@ -98,6 +99,7 @@ def test_stepping_backwards_starts_one_decoder_per_block(tmp_path, started, keys
 )
 def test_files_without_times_of_showing_are_not_decoded_from_their_start(tmp_path, started, name, codec, rate):
     entry, frames, meta = made(tmp_path, name, "24", "-c:v", codec, "-bf", "3", rate=rate)
+    started.clear()  # that of read_frames
     for t in (*range(57, 63), len(frames) - 1):  # around a keyframe
         np.testing.assert_array_equal(LazyFrames(entry, meta)[t], frames[t])
     with contextlib.closing(Reader(entry, OPTIONS, FORTY, meta)) as reader:
