@@ -24,6 +24,7 @@ SIDE_PX = 854  # in frames with a longer side than this, all lengths grow in pro
 AROUND_PX = np.array([(r * np.cos(a), r * np.sin(a)) for r in (8, 20) for a in np.arange(8) * np.pi / 4])
 AGREE_PX = 4.0  # between a track and its neighbours' consensus at which they half agree
 MIN_AGREEMENT_GAIN = 0.04  # by which another depth must beat a query's own
+ANCHOR_FRAMES = 8  # from a query to the other frames in which it may enter the model
 RING_PX = 16 * np.array([(1, 0), (0, 1), (-1, 0), (0, -1)])  # places from which a point should stand out
 NEIGHBOURS = 16  # long tracks that vote
 POSITIONS_AT_ONCE = 2**17  # whose predictors are in memory
@@ -59,16 +60,44 @@ class ConfidenceEstimator:
         """The positions [T, N, 2] and depths [T, N] of queries.
 
         Depth maps are blurred at edges. So a query also tries the depths around it, and takes the one whose track
-        agrees best with its neighbours.
+        agrees best with its neighbours. If none does, it may enter the model in another frame.
         """
         own, xy, columns = queries[:, 0].astype(int), queries[:, 1:], np.arange(len(queries))
         depths = depths_around(self._model, xy, own, self._px * AROUND_PX)
         frames = np.arange(self._tracks.frames)[:, None, None]
         places, z = map_points(self._model, xy, depths, own, frames)  # [T, K, N, ...]
-        apart = np.nan_to_num(length(votes.xy.swapaxes(0, 1)[:, None] - places)) / (AGREE_PX * self._px)
-        score = (votes.support.T[:, None] / (1 + apart**2)).mean(0)
+        score = self._agreement(places.swapaxes(0, 1), votes)
         best = (score + MIN_AGREEMENT_GAIN * (np.arange(len(depths)) == 0)[:, None]).argmax(0)
-        return places[:, best, columns], z[:, best, columns]
+        places, z = places[:, best, columns], z[:, best, columns]
+        if self._tracks.luma is not None:  # else the consensus is as blurred at edges as the model
+            self._anchor_elsewhere(queries, votes, places, z)
+        return places, z
+
+    def _anchor_elsewhere(self, queries: np.ndarray, votes: Consensus, xy: np.ndarray, z: np.ndarray) -> None:
+        """Replace tracks in ``xy`` and ``z`` by those through a place of the consensus, if these agree with it better.
+
+        A model may not separate a point from an occluder beside it. Some frames later, the occluder has moved on.
+        """
+        own, frames = queries[:, 0].astype(int), np.arange(len(xy))[:, None]
+        to_beat = self._agreement(xy, votes) + MIN_AGREEMENT_GAIN
+        for gap in (ANCHOR_FRAMES, -ANCHOR_FRAMES):
+            t = (own + gap).clip(0, len(xy) - 1)
+            shown = votes.support[np.arange(len(t)), t] > 0.5
+            if not len(rows := np.flatnonzero(shown & (votes.support.mean(1) > to_beat))):
+                continue
+            anchors = votes.xy[rows, t[rows]]
+            places, depths = map_points(self._model, anchors, depths_at(self._model, anchors, t[rows]), t[rows], frames)
+            missed = queries[rows, 1:] - places[own[rows], np.arange(len(rows))]
+            places += (1 - np.abs(frames - own[rows]) / ANCHOR_FRAMES).clip(0)[..., None] * missed
+            score = self._agreement(places, Consensus(*(of[rows] for of in votes)))
+            better = score > to_beat[rows]
+            rows = rows[better]
+            xy[:, rows], z[:, rows], to_beat[rows] = places[:, better], depths[:, better], score[better]
+
+    def _agreement(self, xy: np.ndarray, votes: Consensus) -> np.ndarray:
+        """How well [..., N] tracks [..., T, N, 2] agree with the consensus; at most its mean support."""
+        apart = np.nan_to_num(length(votes.xy.swapaxes(0, 1) - xy)) / (AGREE_PX * self._px)
+        return (votes.support.T / (1 + apart**2)).mean(-2)
 
     def predictors(self, queries: np.ndarray, xy: np.ndarray, z: np.ndarray, votes: Consensus) -> Predictors:
         """The predictors [T, N] of queries [N, 3] at positions [T, N, 2] and depths [T, N]."""
