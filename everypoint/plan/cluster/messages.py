@@ -37,7 +37,9 @@ CURES = {  # by a pattern in the message; the first match counts
     r"account|project": f"set slurm_account {IN_PROFILE}; `sacctmgr show assoc user=$USER` lists yours",
     r"feature|constraint": f"set constraint {IN_PROFILE}, as `sinfo -o %f` shows them",
     r"reservation": "correct slurm-reservation in the profile",
-    r"node configuration": "compare gres, gpu_model and partitions.yaml with `sinfo -o '%P %c %m %G'`",
+    r"node configuration|PartitionConfig": (
+        "fit gres, gpu_model, max-threads and partitions.yaml in the profile to `scontrol show partition`"
+    ),
     r"partition": "write the partitions that you may use into partitions.yaml; `sinfo -s` lists them",
     r"unrecognized option|invalid option|licen[sc]e|dependency": "correct slurm_extra in the profile",
 }
