@@ -8,9 +8,9 @@ import logging
 import os
 import time
 from collections.abc import Callable, Iterator
-from typing import ParamSpec, TypeVar
+from typing import Any, ParamSpec, TypeVar
 
-from everypoint.errors import EverypointError, ResourceError, shown
+from everypoint.errors import ArtifactError, EverypointError, ResourceError, shown
 
 PAUSES_SECONDS = (0.2, 1.0, 4.0)  # before each further try
 _NAMES = (
@@ -81,6 +81,16 @@ def retried(function: Callable[Arguments, Value]) -> Callable[Arguments, Value]:
             time.sleep(pauses.pop(0))
 
     return call
+
+
+def unless_damaged(read: Callable[..., Value], *arguments: Any) -> Value | None:
+    """What ``read`` returns; None if its file is damaged or missing. Errors of the system are retried, then raised."""
+    try:
+        return retried(read)(*arguments)
+    except ArtifactError as error:
+        if error.__cause__ is None or not is_damage(error):  # a newer schema, for example
+            raise
+        return None
 
 
 def _explained(error: Exception, cause: OSError) -> FileSystemError:

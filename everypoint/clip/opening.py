@@ -20,7 +20,6 @@ from everypoint.artifacts.video import VideoMeta, load_frames, load_meta, stored
 from everypoint.clip.footage import Footage
 from everypoint.clip.runs import is_results, moved_source, parent_of, source_of, sources_in
 from everypoint.config.checking import checked, deep_merge
-from everypoint.config.long_tracks import too_long
 from everypoint.config.sections import FramesOptions
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.user import Config
@@ -98,8 +97,6 @@ def _read(entry: Entry, options: FramesOptions, preset: Preset) -> tuple[Any, Vi
     in_windows = reads_windows(preset)
     if isinstance(preset, ModelPreset) and (size := size_of(entry)):
         count = working(size, options).frames
-        if refusal := preset.refusal(count):  # before it fills the memory
-            raise too_long(entry.name, refusal)
         in_windows = preset.in_windows(count)
     return open_video(entry, options) if in_windows else read_frames(entry, options)
 

@@ -280,10 +280,14 @@ class ModelPreset(Preset):
         return self.windows.frames or (FAST if self.long_tracks else PUBLISHED)
 
     @property
+    def reads_user_files(self) -> bool:
+        """Whether it learns from the user's own tracks or depth."""
+        return bool(self.sparse.tracks or isinstance(self.depth, DepthFiles))
+
+    @property
     def needs_whole_video(self) -> bool:
-        """Whether it has no temporal windows: the user's files and the flows that refine tracks cover all frames."""
-        files = self.sparse.tracks or isinstance(self.depth, DepthFiles)
-        return bool(files or (self.refine and not self.long_tracks))
+        """Whether it has no temporal windows, because the flows that refine its tracks cover all frames."""
+        return self.refine and not self.long_tracks
 
     def fitted_size(self, size: tuple[int, int]) -> tuple[int, int]:
         """The size (H, W) at which a new model sees frames of ``size``. Only long tracks of DIS enlarge them."""
@@ -292,15 +296,11 @@ class ModelPreset(Preset):
     def in_windows(self, frames: int) -> bool:
         """Whether a video of so many frames is fitted in temporal windows."""
         most, above = MOST_FRAMES if self.long_tracks else math.inf, self.windows.above
+        if above is None and not (self.windows.frames or self.long_tracks) and self.reads_user_files:
+            return False  # a table of matches cannot be divided
         if above is None:
             above = self.windows.frames or (MOST_FRAMES if self.long_tracks else PUBLISHED)
         return frames > min(above, most) and not self.needs_whole_video
-
-    def refusal(self, frames: int) -> str:
-        """Why a video of so many frames gets no model; empty if it gets one."""
-        too_long = self.long_tracks and frames > MOST_FRAMES and self.needs_whole_video
-        why = f"it has {frames} frames, and a model that reads your files of tracks or depth covers {MOST_FRAMES}"
-        return why if too_long else ""
 
     def work(self, frames: int) -> tuple[int, int]:
         """Steps and matches per step for a video of so many frames."""

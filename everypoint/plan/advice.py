@@ -10,7 +10,6 @@ from pathlib import Path
 from everypoint.artifacts.result import Result, record_path
 from everypoint.config.depth import ZoeDepth
 from everypoint.config.legacy import FORMER
-from everypoint.config.long_tracks import MOST_FRAMES
 from everypoint.config.models import Cadex, CadexLosses
 from everypoint.config.shards import USUAL_SIZE
 from everypoint.config.trackers import ModelPreset
@@ -110,12 +109,6 @@ def refusals(plan: Plan) -> Iterator[str]:
         yield f"Fewer than 2 frames of {some(few, 2)} are in use. Check --start, --stride and --max-frames."
     if many := [name for name, count in used.items() if count > MAX_FRAMES]:
         yield f"More than {MAX_FRAMES} frames of {some(many, 2)} are in use. Add --max-frames {MAX_FRAMES} or --stride."
-    for name in plan.presets:
-        if long := [video for video in plan.videos.all_parts() if plan.refused(video, name)]:
-            yield (
-                f"{name} reads your files of tracks or depth, so it covers {MOST_FRAMES} frames, too few for "
-                f"{some(long, 2)}. Add --max-frames {MOST_FRAMES}; --start and --stride choose which."
-            )
 
 
 def too_many_videos(plan: Plan) -> Iterator[str]:

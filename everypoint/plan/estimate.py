@@ -26,6 +26,10 @@ from everypoint.stages.declaration import stage_named
 SHOWN = 10  # videos that are listed
 UNREADABLE_SHOWN = 100
 LOGS = 700  # bytes of the log and the benchmark of one job
+KEY_FRAMES_NOTE = (
+    "times assume fast motion in every frame; slow videos need fewer key frames, and as little as a quarter of the time"
+)
+
 logger = logging.getLogger(__name__)
 
 
@@ -62,8 +66,7 @@ def jobs_of(needs: Needs, video: str, outdated: Container[str] = ()) -> list[Job
     """
     plan = needs.plan
     products = plan.products(plan.videos.parts(video))
-    wanted = [of for of in products if not (of.key in plan.presets and plan.refused(of.video, of.key))]
-    return [_job(needs, result, done=_is_done(plan, result, outdated)) for result in with_inputs(needs, wanted)]
+    return [_job(needs, result, done=_is_done(plan, result, outdated)) for result in with_inputs(needs, products)]
 
 
 def with_inputs(needs: Needs, results: Iterable[Result]) -> list[Result]:
@@ -135,6 +138,8 @@ def estimate(plan: Plan, outdated: Container[str] = (), *, cluster: bool = False
         )
     if whole.gpu_seconds:
         lines.append("GPU hours are a guess that has not been measured on any GPU: time one video first")
+    if any(preset.uses_key_frames for preset in plan.presets.values()):
+        lines.append(KEY_FRAMES_NOTE)
     lines.append(f"on disk: {_by_stage(every)}; report {amount(page)}")
     if scratch:
         lines.append(f"each window that is being fitted needs up to {amount(scratch)} more")

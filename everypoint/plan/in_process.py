@@ -23,7 +23,6 @@ from everypoint.clip.models import stored_options
 from everypoint.clip.objects import checked_objects
 from everypoint.clip.opening import open_footage
 from everypoint.config.load import parse_config
-from everypoint.config.long_tracks import too_long
 from everypoint.config.trackers import ModelPreset
 from everypoint.config.variants import runs_of
 from everypoint.errors import ConfigError, nearest
@@ -61,8 +60,6 @@ def fit(
         frames = window(frames, range(meta.frames))
     objects = checked_objects(objects, footage)
     labels = objects.coarse if objects else None
-    if refusal := preset.refusal(len(frames)):
-        raise too_long(meta.name, refusal)
     warn_of_fit(footage, name, preset)
     tracks = Step(stage_named("tracks"), Video.of(footage), Recipe(jobs_of(name, preset)))
     work = Path(tempfile.mkdtemp(prefix="everypoint-")) if folder is None else folder

@@ -52,7 +52,7 @@ class Needs:
 
     def networks(self, wildcards: Any) -> dict[str, Result]:
         """The input of the rule long_tracks with the outputs of its networks; empty unless these get a GPU."""
-        if not self.on_gpu("networks", wildcards) or self.plan.refusal(wildcards):
+        if not self.on_gpu("networks", wildcards):
             return {}
         return {"networks": self.plan.videos.path(wildcards.video, "networks", wildcards.key)}
 

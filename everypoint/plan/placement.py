@@ -85,7 +85,7 @@ class Placement:
         """The frames, with the first long tracks that need nothing else."""
         plan = self._plan
         for run in plan.runs_of(video):
-            if run not in plan.jobs["optimize"] or plan.videos.is_streamed(video) or plan.refused(video, run):
+            if run not in plan.jobs["optimize"] or plan.videos.is_streamed(video):
                 continue
             data = plan.inputs(plan.videos.path(video, "optimize", run))[0]
             if data.stage == "long_tracks" and not plan.inputs(data) and not self._needs.networks(data):

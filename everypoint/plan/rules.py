@@ -113,6 +113,7 @@ class Rules:
             preset, count = cast(ModelPreset, self.preset(video, name)), 0
             if self.is_long(video, name):
                 chosen = preset.long_tracks or (preset.windows.frames, preset.windows.above) != (None, None)
+                chosen = chosen and not preset.reads_user_files  # for which earlier releases ignored windows
                 if chosen or whole_frames(self.model_folder(video, name)) <= preset.window_frames:
                     count = costs.windows(self.videos.size(video), preset)[1]
             self._windows[video, name] = count
@@ -270,15 +271,6 @@ class Rules:
         size, method = self.videos.size(video), self.methods[stage][key]
         wanted = costs.pieces(method.cost(size).seconds / (stage_named(stage).gpu_speed or 1), self.config.jobs.minutes)
         return min(wanted, costs.power_of_two(size.frames // 2))
-
-    def refusal(self, wildcards: Any) -> str:
-        """Why a video gets no long tracks; empty if it gets some."""
-        return self.job("long_tracks", wildcards).of.refusal(self.videos.size(wildcards.video).frames)
-
-    def refused(self, video: str, name: str) -> str:
-        """Why a preset refuses a video; empty if it does not."""
-        preset = self.preset(video, name)
-        return preset.refusal(self.videos.size(video).frames) if isinstance(preset, ModelPreset) else ""
 
     def imported(self, video: str) -> Result:
         """The model that ``everypoint import`` writes. No rule makes it."""

@@ -19,13 +19,14 @@ from typing import Any, cast
 
 from everypoint.artifacts import atomic
 from everypoint.artifacts.journal import Journal, Record
+from everypoint.artifacts.read_errors import unless_damaged
 from everypoint.artifacts.set_aside import set_aside_damaged
 from everypoint.artifacts.stored_tracks import Tracks, load_tracks, stored_arrays
 from everypoint.dataset.clip_tables import SCHEMA, Row, read_table, result_key, write_table
 from everypoint.dataset.layout import DONE, UNFINISHED, Layout
 from everypoint.dataset.stage_tables import Columns, read_columns, stage_file, write_columns
 from everypoint.dataset.track_files import CLIPS_PER_FILE, keys_in, read_tracks, write_tracks
-from everypoint.plan.shards.stored import is_modified, previous_path, stored_stages, unless_damaged
+from everypoint.plan.shards.stored import is_modified, previous_path, stored_stages
 from everypoint.stages.registry import all_stages
 
 SPARES = "spares"  # in the row of a try: if that fails, the clip keeps its finished tracks

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from everypoint.artifacts.notes import noted
-from everypoint.artifacts.video import load_frames, load_meta
+from everypoint.artifacts.video import VideoMeta, load_frames, load_meta
 from everypoint.config.base import method_from
 from everypoint.config.depth import DepthMethod
 from everypoint.jobs.device import prepare
@@ -33,17 +33,19 @@ def run(
     threads: int,
     folder: Path | None = None,
     entry: Entry | None = None,
+    whole: VideoMeta | None = None,
 ) -> None:
     """Write ``depth.npy`` float16 [T, h, w], whose cells tile the frame, its outlier mask and what made them.
 
     ``folder`` is the one that the method ``file`` reads, and ``entry`` is the video that its files are paired with.
+    ``whole`` describes that video, if the frames are one of its temporal windows.
     """
     from everypoint.motion.inputs.depth.prior import compute_depth
 
     video, method = Path(frames).parent, method_from(DepthMethod, options)
     images, meta, path = load_frames(video), load_meta(video), Path(output)
     with noted(path.parent):
-        compute_depth(images, meta, method, path, prepare(device, threads), folder, entry)
+        compute_depth(images, meta, method, path, prepare(device, threads), folder, entry, whole)
 
 
 STAGE = Stage(

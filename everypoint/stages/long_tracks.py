@@ -12,7 +12,7 @@ from everypoint.artifacts.notes import write_source_notes
 from everypoint.artifacts.video import load_frames, load_meta
 from everypoint.config.base import Options
 from everypoint.config.features import ResNet
-from everypoint.config.long_tracks import MOST_FRAMES, too_long
+from everypoint.config.long_tracks import MOST_FRAMES
 from everypoint.config.trackers import ModelPreset
 from everypoint.errors import InputError
 from everypoint.jobs import costs
@@ -23,7 +23,6 @@ from everypoint.stages.declaration import (
     SEED,
     Role,
     Stage,
-    Step,
     job_file,
     job_files,
 )
@@ -46,16 +45,15 @@ def run(
     flow: Sequence[str] = (),
     features: str | None = None,
     file: Path | None = None,
-    refusal: str = "",
     networks: str | None = None,
 ) -> None:
     """Write ``long_tracks.npz``.
 
     ``job`` holds the preset. ``flow`` lists the shards of stored flows, and ``file`` is the user's file of tracks.
-    A ``refusal`` is why the video is too long. ``networks`` is the folder of the stage networks, if that has run.
+    ``networks`` is the folder of the stage networks, if that has run.
     """
     preset: ModelPreset = job.of
-    video = open_video(frames, preset, file, refusal)
+    video = open_video(frames, file)
     place = prepare("cpu" if networks else device, threads)
 
     from everypoint.features.stored import load_features
@@ -70,12 +68,10 @@ def run(
     save_long_tracks(output, tracks)
 
 
-def open_video(frames: str, preset: ModelPreset, file: Path | None, refusal: str = "") -> SparseVideo:
+def open_video(frames: str, file: Path | None) -> SparseVideo:
     """The stored frames with the user's file of tracks. Raises :class:`InputError` for a video that is too long."""
     folder = Path(frames).parent
     meta = load_meta(folder)
-    if refusal := refusal or preset.refusal(meta.frames):
-        raise too_long(meta.name, refusal)
     if meta.frames > MOST_FRAMES:  # the plan has relied on the header
         why = f"it has {meta.frames} frames, more than its header states"
         raise InputError(f"{meta.name} is too long for one model", why, "set the preset's windows.above to 0")
@@ -92,20 +88,15 @@ def networks_of(preset: ModelPreset) -> list[Options]:
     return [*preset.track_sources.values(), *filter(None, (raft, preset.semantic_search, resnet))]
 
 
-def _refusal(step: Step) -> str:
-    return step.job.of.refusal(step.video.size.frames)
-
-
 STAGE = Stage(
     __name__,
     per="key",
     role=Role.EXPENSIVE,
     inputs={"flow": "flow", "features": "features"},
-    choose_inputs=lambda step, inputs: {} if _refusal(step) else inputs,
     outputs={"long_tracks": "long_tracks.npz"},
     options=JOB_OPTIONS | SEED,
     files=job_files,
-    arguments=JOB | {"file": job_file, "refusal": _refusal},
+    arguments=JOB | {"file": job_file, "unused": lambda _: ""},  # the origins of finished models include it
     weights=lambda _, job: networks_of(job.of),
     cost=lambda step: costs.long_tracks(step.video.size, step.job.of),
     imports=("everypoint.motion.fit", "everypoint.tracking.clip"),

@@ -31,7 +31,7 @@ def run(
     file: Path | None = None,
 ) -> None:
     """Write the outputs of ResNet, DINOv2, RAFT and trained trackers into the folder ``output``."""
-    video = open_video(frames, job.of, file)
+    video = open_video(frames, file)
     place = prepare(device, threads)
 
     from everypoint.motion.inputs.long_tracks.networks import Networks

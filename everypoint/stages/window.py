@@ -13,16 +13,22 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+import numpy as np
+
 from everypoint.artifacts import atomic
 from everypoint.artifacts.folder import fingerprint_of, sha256_of
 from everypoint.artifacts.long_tracks import Labels, labels_from
+from everypoint.artifacts.stored_tracks import Tracks, save_tracks
 from everypoint.artifacts.video import VideoMeta, load_meta
 from everypoint.artifacts.window_models import name_of
 from everypoint.assets.hub import link_or_copy
 from everypoint.clip.footage import Footage
 from everypoint.clip.opening import frames_for
+from everypoint.clip.runs import parent_of
 from everypoint.config.base import Options
 from everypoint.config.user import Config
+from everypoint.errors import InputError, shown
+from everypoint.geometry import index_to_raster
 from everypoint.host.progress import Progress
 from everypoint.jobs.shards import shard_of
 from everypoint.stages import depth, features, flow, long_tracks, matches, optimize, sparse
@@ -41,6 +47,7 @@ from everypoint.stages.runner import Runner
 from everypoint.stages.video import Video
 from everypoint.stages.video_folder import video_folder
 from everypoint.video.discover import Entry
+from everypoint.video.user_files import user_file
 from everypoint.windows.ranges import windows_of
 
 VERSION = 1 + sum(stage.VERSION for stage in (depth, features, flow, long_tracks, matches, optimize, sparse))
@@ -121,11 +128,31 @@ def _fit(
 
     footage = dataclasses.replace(whole, frames=window(whole.frames, chosen), meta=_meta_of(whole.meta, chosen))
     folder = video_folder(work, footage.frames, footage.meta, footage.config.seed)
-    runner = Runner(footage, folder, threads, objects=None, labels=labels_from(labels, chosen.start), start=start)
+    name = parent_of(whole.meta.name)
+    given = {"objects": None, "labels": labels_from(labels, chosen.start), "start": start, "whole": whole.meta}
+    runner = Runner(footage, folder, threads, file=_own_tracks(job, name, whole, chosen, folder), **given)
     runner.store_frames()
     getattr(whole.frames, "close", lambda: atomic.release(whole.frames))()  # the stages read their own copy
-    video = Video(whole.config, whole.meta.name, whole.entry)  # without a size, so it is not divided again
+    video = Video(whole.config, name, whole.entry)  # without a size, so it is not divided again
     return Path(runner.made(Step(optimize.STAGE, video, Recipe([job]))))
+
+
+def _own_tracks(job: Job, name: str, whole: Footage, chosen: range, folder: Path) -> Path | None:
+    """Write a window's part of the user's tracks as a file of ours. They are checked against the whole video."""
+    from everypoint.motion.inputs.sources.match_file import holds_matches
+    from everypoint.motion.inputs.sources.track_files import read_tracks
+
+    options = job.of.sparse.tracks
+    if options is None or (file := user_file(options.file or "", name, whole.entry, depth=False)) is None:
+        return None
+    if holds_matches(file):
+        why = "it contains matches, which cannot be divided into temporal windows"
+        raise InputError(f"{shown(file)} cannot be used", why, "pass tracks, or use fewer frames")
+    xy, visible, score = (of[chosen.start : chosen.stop] for of in read_tracks(file, whole.meta, options, whole.frames))
+    queries, ids = np.zeros((xy.shape[1], 3)), np.arange(xy.shape[1])
+    tracks = Tracks(index_to_raster(xy), visible, score, queries, ids.astype(str), whole.meta.size, whole.meta.fps)
+    save_tracks(path := folder / "tracks.npz", tracks)
+    return path
 
 
 def _meta_of(video: VideoMeta, window: range) -> VideoMeta:

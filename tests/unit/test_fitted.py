@@ -189,8 +189,6 @@ def test_what_cannot_be_fitted_gets_one_sentence(tmp_path):
             fit(options={"flow": None, "sparse": {"tracks": {"file": str(tmp_path / "none.npz"), "check": check}}})
     with pytest.raises(TrainingError, match="diverged"):
         fit(FRAMES[:3], options={"optimize": {"learning_rate": 1e38}})
-    with pytest.raises(InputError, match="601 frames, and a model that reads your files of tracks or depth covers 600"):
-        fit(np.zeros((601, 16, 16, 3), np.uint8), options={"sparse": {"tracks": {}}})
     with pytest.raises(ConfigError, match="quick has no model"):
         everypoint.fit(FRAMES, "quick")
     with pytest.raises(EverypointError, match="frame"):

@@ -159,6 +159,14 @@ def test_going_back_after_a_trial_computes_nothing_expensive(work):
     assert work.finished("-n").jobs == []
 
 
+def test_tracks_that_are_cut_off_are_made_again(work):
+    whole = (tracks := work.tracks("clip", "motion-model")).read_bytes()
+    tracks.write_bytes(whole[:500])
+    assert "because their stored files are missing or damaged" in work.finished().output
+    assert tracks.read_bytes() == whole
+    assert (tracks.parent / ".previous" / "tracks.npz.damaged").read_bytes() == whole[:500]
+
+
 def test_the_command_decodes_first(work):
     file = work.results / ".records" / "origins" / "clip.json"
     origins = json.loads(file.read_text())

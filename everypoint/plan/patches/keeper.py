@@ -10,9 +10,12 @@ from pathlib import Path
 from typing import Any
 
 from everypoint.artifacts import atomic
+from everypoint.artifacts.read_errors import unless_damaged
 from everypoint.artifacts.result import record_path
+from everypoint.artifacts.set_aside import set_aside_damaged
 from everypoint.assets.hub import link_or_copy
 from everypoint.errors import ends_with_a_sentence, some
+from everypoint.plan.patches.kept_tracks import STAGES as RESULTS
 from everypoint.plan.patches.kept_tracks import KeptTracks
 from everypoint.plan.patches.origins import DECODING, EXPENSIVE, PARTS, Job, Origins, has_origin, stage_of
 from everypoint.plan.patches.previous import PreviousResults
@@ -42,6 +45,7 @@ class Keeper:
         self._recompute, self._previous = plan.config.recompute_outdated, PreviousResults(origins)
         self.restored: set[Job] = set()
         self._unrestored: set[Job] = set()  # those of them whose files are not yet in place
+        self.damaged_outputs = functools.cache(ends_with_a_sentence()(self._find_damage))
         self._finds_weights = functools.cache(self._read_lack_of_weights)
         self._incomplete: set[Job] = set()
         self._requested: dict[Job, bool] = {}  # to be made again on the user's wish
@@ -93,10 +97,20 @@ class Keeper:
     def must_run(self, job: Job) -> bool:
         """Whether a job's outputs are to be replaced, although Snakemake's record of it may fit."""
         if not has_origin(job):
-            return self.lacked_weights(job) or not self.restored.isdisjoint(self._dag.dependencies[job])
+            reads_restored = not self.restored.isdisjoint(self._dag.dependencies[job])
+            return reads_restored or bool(self.damaged_outputs(job)) or self.lacked_weights(job)
         if not self._origins.is_known(job):
             return False
         return self.is_requested(job) or not self._origins.is_valid(job)
+
+    def _find_damage(self, job: Job) -> list[Path]:
+        """The damaged archives among a job's outputs. No later job may read them, so modified ones are checked here."""
+        damaged = []
+        for file in job.output if rule_of(job) in RESULTS else ():
+            record = file.endswith(".npz") and os.path.exists(file) and self._dag.workflow.persistence.metadata(file)
+            if record and os.path.getmtime(file) != record.endtime and unless_damaged(atomic.load_npz, file) is None:
+                damaged.append(Path(file))
+        return damaged
 
     def lacked_weights(self, job: Job) -> bool:
         """Whether tracks are made again because optional weights have arrived. Models are fitted only on request."""
@@ -178,6 +192,8 @@ class Keeper:
     @ends_with_a_sentence()
     def begin(self) -> None:
         """Before jobs start: note what is kept and what is given up, and set aside what will be replaced."""
+        for path in (path for job in self._dag.needrun_jobs() if not self._begun for path in self.damaged_outputs(job)):
+            set_aside_damaged(path)
         self._begun = True
         self._restore()
         for sentence in self.notice(again=False):

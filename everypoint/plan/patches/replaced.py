@@ -42,7 +42,9 @@ def _described(jobs: list[Job]) -> str:
 
 def _causes(job: Job, records: Any) -> Iterator[str]:
     """Why a job runs, unless it only follows its inputs."""
-    if records.keeper.lacked_weights(job):
+    if records.keeper.damaged_outputs(job):
+        yield changes.DAMAGED
+    elif records.keeper.lacked_weights(job):
         yield changes.WEIGHTS
     elif records.keeper.is_requested(job):
         yield changes.FORCED

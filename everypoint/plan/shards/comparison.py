@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 import pyarrow.compute as pc
 
 from everypoint.artifacts.journal import read_records
+from everypoint.artifacts.read_errors import unless_damaged
 from everypoint.artifacts.set_aside import FREEING
 from everypoint.dataset.clip_tables import Row, listed_columns, read_table
 from everypoint.dataset.layout import DONE, Layout
@@ -39,7 +40,7 @@ def stored_rows(layout: Layout, *, with_weights: bool = False) -> list[Row]:
     """The rows of a preset's undamaged tables. ``with_weights`` adds what ``meta`` tells of missing ones."""
     rows = []
     for shard in layout.shards():
-        if table := stored.unless_damaged(read_table, layout.table(shard), [*COMPARED, *["meta"] * with_weights]):
+        if table := unless_damaged(read_table, layout.table(shard), [*COMPARED, *["meta"] * with_weights]):
             if with_weights:
                 marks = pc.if_else(pc.match_substring(table["meta"], WITHOUT_WEIGHTS), WITHOUT_WEIGHTS, "")
                 table = table.drop_columns("meta").append_column("meta", marks)

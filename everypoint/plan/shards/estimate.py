@@ -18,7 +18,7 @@ from everypoint.config.variants import runs_of
 from everypoint.errors import some
 from everypoint.host.progress import duration
 from everypoint.host.system import processors
-from everypoint.plan.estimate import Work, amount, hours, with_inputs
+from everypoint.plan.estimate import KEY_FRAMES_NOTE, Work, amount, hours, with_inputs
 from everypoint.plan.make import CACHE
 from everypoint.plan.needs import Needs
 from everypoint.plan.plan import Plan
@@ -97,9 +97,7 @@ class Estimator:
 
     def _cost_of(self, name: str, preset: str) -> ClipCost:
         needs, videos = self._needs, self._needs.plan.videos
-        wanted = (
-            [] if needs.plan.refused(name, preset) else shard_steps(needs.plan.video(name), needs.plan.recipes[preset])
-        )
+        wanted = shard_steps(needs.plan.video(name), needs.plan.recipes[preset])
         targets = [videos.path(name, "frames"), *(videos.path(name, step.stage.name, step.key) for step in wanted)]
         jobs = [(needs.cost(job.stage, job), job, needs.on_gpu(job.stage, job)) for job in with_inputs(needs, targets)]
         seconds = sum(cost._replace(start=0).elapsed(needs.cores(job.stage, job, 1)) for cost, job, _ in jobs)
@@ -132,6 +130,8 @@ class Estimator:
         if self._outdated:
             videos = self._needs.plan.videos
             lines.append(f"estimated from the headers of {len(videos.entries)} clips")
+            if any(preset.uses_key_frames for preset in self._needs.plan.presets.values()):
+                lines.append(KEY_FRAMES_NOTE)
             lines.append(f"free in {plan.results}: {amount(free_bytes(plan.results))}")
             if unreadable := [name for name in videos.entries if videos.source_size(name) is UNKNOWN]:
                 lines.append(f"The headers of {some(unreadable, 3)} among them cannot be read, or tell no length.")

@@ -1,14 +1,14 @@
-"""Looks at the stored files of a data set, for its plan and its jobs. Only a damaged file counts as missing."""
+"""Looks at the stored files of a data set, for its plan and its jobs."""
 
 from __future__ import annotations
 
 import json
 import os
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
-from everypoint.artifacts.read_errors import is_damage, retried
+from everypoint.artifacts.read_errors import retried
 from everypoint.artifacts.set_aside import FOLDER
 from everypoint.dataset.layout import Layout
 from everypoint.dataset.stage_tables import stages_in
@@ -16,17 +16,6 @@ from everypoint.errors import ArtifactError
 from everypoint.stages.registry import all_stages
 
 PARQUET_END = b"PAR1"
-Value = TypeVar("Value")
-
-
-def unless_damaged(read: Callable[..., Value], *arguments: Any) -> Value | None:
-    """What ``read`` returns; None if its file is damaged or missing. Errors of the system are retried, then raised."""
-    try:
-        return retried(read)(*arguments)
-    except ArtifactError as error:
-        if error.__cause__ is None or not is_damage(error):  # a newer schema, for example
-            raise
-        return None
 
 
 @retried

@@ -126,13 +126,13 @@ def test_a_finished_model_of_a_long_video_stays_whole(lengths):
     assert needs_of("cadex", cadex={"windows": {"frames": 250}}).plan.window_jobs("a", "cadex") == 2
 
 
-def test_what_will_be_refused_is_told_first_and_costs_nothing(lengths):
+def test_what_will_be_refused_is_told_first_and_the_users_tracks_get_windows(lengths):
     lengths |= {"a": 1, "b": 601}
     needs = needs_of("motion-model", **{"motion-model": {"sparse": {"tracks": {}}}})
-    few, long = (line for line in estimate(needs.plan).lines if line.startswith("REFUSED"))
+    (few,) = (line for line in estimate(needs.plan).lines if line.startswith("REFUSED"))
     assert "Fewer than 2 frames of a" in few
-    assert "too few for b. Add --max-frames 600" in long
-    assert stages(needs, "b") == []
+    assert "window" in stages(needs, "b")
+    assert "window" not in stages(needs_of("cadex", cadex={"sparse": {"tracks": {}}}), "b")  # it may be a table
 
 
 @pytest.mark.parametrize("name", ["motion-model", "cadex-fast", "omnimotion-fast"])

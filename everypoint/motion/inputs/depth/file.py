@@ -46,9 +46,11 @@ class FileDepth(DepthBackend):
     """The files of ``depth.folder``.
 
     Set ``source`` to the video, so that the files are checked against the names and the number of all its frames.
+    For a temporal window, set ``whole`` to the description of its video, which the files are paired with.
     """
 
     source: Entry | None = None
+    whole: VideoMeta | None = None
 
     def __init__(self, options: DepthFiles, device: torch.device | str = "cpu") -> None:
         self._options = options
@@ -65,6 +67,8 @@ class FileDepth(DepthBackend):
             ConfigError: no folder is set.
             InputError: a folder or file cannot be used, or does not fit the frames.
         """
+        own, meta = meta, self.whole or meta
+        start = (own.start - meta.start) // meta.stride
         with self._opened(self._path(meta, place), meta) as (files, read):
             first_file, first = read(0)
             _check_shape(first_file, first, meta)
@@ -78,9 +82,9 @@ class FileDepth(DepthBackend):
             samples = np.unique(np.linspace(0, meta.frames - 1, SAMPLES).round().astype(int)).tolist()
             scale = DepthScale(self._options, [reduced(t) for t in samples], shown(first_file))
             self._metric = scale.metric
-            for t in range(meta.frames):
+            for t in range(start, start + own.frames):
                 yield scale.depth(reduced(t))
-        for file in files:
+        for file in files[start : start + own.frames] if len(files) > 1 else files:
             self._digest.update(f"{file.name} {sha256_of(file)}\n".encode("utf-8", "surrogateescape"))
 
     def describe(self) -> dict[str, Any]:

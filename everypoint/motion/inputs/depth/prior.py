@@ -39,6 +39,7 @@ def compute_depth(
     device: torch.device | str = "cpu",
     place: Path | None = None,
     source: Entry | None = None,
+    whole: VideoMeta | None = None,
 ) -> None:
     """Write the depth of frames uint8 [T, H, W, 3] to ``out_path``, float16 [T, h, w].
 
@@ -55,13 +56,14 @@ def compute_depth(
         device: device for a network.
         place: the user's folder for this video, if there is one.
         source: the video, whose frames the user's files are paired with.
+        whole: describes all frames in use, if these are a temporal window.
 
     Raises:
         EverypointError: a folder, weights or a package is missing, or no depth is known at all.
     """
     backend = options.open(device)
     if isinstance(options, DepthFiles):
-        backend.source = source
+        backend.source, backend.whole = source, whole
     out_path, frame_size = Path(out_path), frames.shape[1:3]
     with atomic.mapped_npy(out_path) as allocate, atomic.mapped_npy(mask_path(out_path)) as allocate_mask:
         with Progress(len(frames), f"{options.kind} depth", unit="frames", logger=logger) as progress:
