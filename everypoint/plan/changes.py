@@ -33,6 +33,14 @@ def changed_options(results: Path, config: Config) -> str:
     return OPTIONS + (f" ({shown(some(changes, OPTIONS_SHOWN))})" if changes else "")
 
 
+def dropped_generation(what: str) -> str:
+    """The warning that a run deletes results which an earlier one has set aside."""
+    return (
+        f"WARNING: only one generation is kept, so this run deletes for good what an earlier change has set aside: "
+        f"{what}. To keep that, go back to it first, or name another folder for the results."
+    )
+
+
 def tell(sentences: Iterable[str]) -> None:
     """Show these sentences at the start of a run."""
     for sentence in sentences:

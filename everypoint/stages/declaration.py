@@ -51,7 +51,7 @@ class Input(NamedTuple):
 Inputs = dict[str, Input | list[Input]]  # by the argument of ``run``
 
 
-@dataclass(frozen=True, eq=False)
+@dataclass(eq=False, slots=True)  # not frozen, which is slow for 100,000 clips
 class Step:
     """One stage for one video. The functions of a declaration take it as their argument."""
 

@@ -11,14 +11,7 @@ from everypoint.artifacts.video import VideoMeta, load_frames, load_meta
 from everypoint.config.base import method_from
 from everypoint.config.depth import DepthMethod
 from everypoint.jobs.device import prepare
-from everypoint.stages.declaration import (
-    ENTRY,
-    JOB_OPTIONS,
-    Role,
-    Stage,
-    job_file,
-    job_files,
-)
+from everypoint.stages.declaration import ENTRY, JOB_OPTIONS, Role, Stage, job_file, job_files
 from everypoint.video.discover import Entry
 
 VERSION = 2

@@ -11,11 +11,7 @@ from everypoint.artifacts.fit_log import SCORES
 from everypoint.artifacts.stored_tracks import load_tracks
 from everypoint.artifacts.video import load_meta
 from everypoint.config.sections import EvaluateOptions
-from everypoint.stages.declaration import (
-    Frames,
-    Stage,
-    Step,
-)
+from everypoint.stages.declaration import Frames, Stage, Step
 
 VERSION = 1
 

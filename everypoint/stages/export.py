@@ -9,12 +9,7 @@ from everypoint.artifacts.folder import FolderWriter, sha256_of
 from everypoint.artifacts.stored_tracks import load_tracks
 from everypoint.config.cost import NOTES, Cost
 from everypoint.jobs import costs
-from everypoint.stages.declaration import (
-    Frames,
-    Role,
-    Stage,
-    Step,
-)
+from everypoint.stages.declaration import Frames, Role, Stage, Step
 
 VERSION = 3
 

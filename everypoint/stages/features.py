@@ -11,11 +11,7 @@ from everypoint.config.base import method_from
 from everypoint.config.features import FeatureMethod
 from everypoint.jobs.device import prepare
 from everypoint.jobs.shards import shard_of, shard_range
-from everypoint.stages.declaration import (
-    JOB_OPTIONS,
-    Role,
-    Stage,
-)
+from everypoint.stages.declaration import JOB_OPTIONS, Role, Stage
 
 VERSION = 1
 

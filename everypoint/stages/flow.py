@@ -14,11 +14,7 @@ from everypoint.config.flow import FlowMethod
 from everypoint.jobs.device import prepare
 from everypoint.jobs.shards import shard_of
 from everypoint.stages import frames as frames_stage
-from everypoint.stages.declaration import (
-    JOB_OPTIONS,
-    Role,
-    Stage,
-)
+from everypoint.stages.declaration import JOB_OPTIONS, Role, Stage
 
 VERSION = 1
 

@@ -17,17 +17,12 @@ from everypoint.config.depth import DepthFiles
 from everypoint.config.load import read_measure
 from everypoint.errors import ConfigError
 from everypoint.jobs.device import prepare
-from everypoint.stages.declaration import (
-    ENTRY,
-    Frames,
-    Stage,
-    Step,
-)
+from everypoint.stages.declaration import ENTRY, Frames, Stage, Step
 from everypoint.stages.video import job_footage
 from everypoint.video.discover import Entry
 from everypoint.video.user_files import user_paths
 
-VERSION = 1
+VERSION = 2
 
 
 def run(

@@ -17,15 +17,7 @@ from everypoint.config.trackers import ModelPreset
 from everypoint.errors import InputError
 from everypoint.jobs import costs
 from everypoint.jobs.device import prepare
-from everypoint.stages.declaration import (
-    JOB,
-    JOB_OPTIONS,
-    SEED,
-    Role,
-    Stage,
-    job_file,
-    job_files,
-)
+from everypoint.stages.declaration import JOB, JOB_OPTIONS, SEED, Role, Stage, job_file, job_files
 from everypoint.stages.job import Job
 
 if TYPE_CHECKING:

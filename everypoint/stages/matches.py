@@ -14,12 +14,7 @@ from everypoint.config.matches import MatchOptions
 from everypoint.jobs import costs
 from everypoint.jobs.device import prepare
 from everypoint.motion.inputs.depth.prior import load_depth
-from everypoint.stages.declaration import (
-    JOB_OPTIONS,
-    SEED,
-    Role,
-    Stage,
-)
+from everypoint.stages.declaration import JOB_OPTIONS, SEED, Role, Stage
 
 VERSION = 2
 

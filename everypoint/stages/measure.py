@@ -11,12 +11,7 @@ from everypoint.artifacts.stored_tracks import load_tracks
 from everypoint.config.cost import NOTES
 from everypoint.config.load import read_measure
 from everypoint.jobs import costs
-from everypoint.stages.declaration import (
-    ENTRY,
-    Frames,
-    Role,
-    Stage,
-)
+from everypoint.stages.declaration import ENTRY, Frames, Role, Stage
 from everypoint.video.discover import Entry
 
 VERSION = 2

@@ -6,15 +6,7 @@ from pathlib import Path
 
 from everypoint.jobs import costs
 from everypoint.jobs.device import prepare
-from everypoint.stages.declaration import (
-    JOB,
-    JOB_OPTIONS,
-    SEED,
-    Role,
-    Stage,
-    job_file,
-    job_files,
-)
+from everypoint.stages.declaration import JOB, JOB_OPTIONS, SEED, Role, Stage, job_file, job_files
 from everypoint.stages.job import Job
 from everypoint.stages.long_tracks import VERSION as VERSION
 from everypoint.stages.long_tracks import networks_of, open_video

@@ -13,12 +13,7 @@ from everypoint.clip.footage import Footage
 from everypoint.clip.objects import marked_objects, segmented
 from everypoint.errors import shown
 from everypoint.jobs.device import prepare
-from everypoint.stages.declaration import (
-    ENTRY,
-    SHOT,
-    Frames,
-    Stage,
-)
+from everypoint.stages.declaration import ENTRY, SHOT, Frames, Stage
 from everypoint.stages.video import job_footage
 from everypoint.video.discover import Entry
 

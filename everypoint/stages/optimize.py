@@ -15,17 +15,7 @@ from everypoint.clip.objects import objects_in
 from everypoint.config.trackers import ModelPreset
 from everypoint.jobs import costs
 from everypoint.jobs.device import prepare
-from everypoint.stages.declaration import (
-    ENTRY,
-    JOB,
-    SEED,
-    Frames,
-    Inputs,
-    Role,
-    Stage,
-    Step,
-    stage_named,
-)
+from everypoint.stages.declaration import ENTRY, JOB, SEED, Frames, Inputs, Role, Stage, Step, stage_named
 from everypoint.stages.job import Job, window_options
 from everypoint.video.discover import Entry
 

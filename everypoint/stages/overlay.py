@@ -11,12 +11,7 @@ from everypoint.artifacts.video import load_meta
 from everypoint.clip.opening import frames_for
 from everypoint.config.sections import OverlayOptions
 from everypoint.jobs import costs
-from everypoint.stages.declaration import (
-    ENTRY,
-    Frames,
-    Role,
-    Stage,
-)
+from everypoint.stages.declaration import ENTRY, Frames, Role, Stage
 from everypoint.video.discover import Entry
 
 VERSION = 3

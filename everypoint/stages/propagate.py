@@ -14,14 +14,7 @@ from everypoint.config.cost import Cost
 from everypoint.config.trackers import parse_preset
 from everypoint.jobs import costs
 from everypoint.jobs.device import prepare
-from everypoint.stages.declaration import (
-    ENTRY,
-    JOB_OPTIONS,
-    SHOT,
-    Role,
-    Stage,
-    Step,
-)
+from everypoint.stages.declaration import ENTRY, JOB_OPTIONS, SHOT, Role, Stage, Step
 from everypoint.stages.tracks import TRACKER_INPUTS, frames_of_tracker, original_of
 from everypoint.stages.video import job_footage
 from everypoint.video.beside import has_layers

@@ -7,11 +7,7 @@ import numpy as np
 from everypoint.artifacts import atomic
 from everypoint.jobs import costs
 from everypoint.jobs.device import prepare
-from everypoint.stages.declaration import (
-    Frames,
-    Role,
-    Stage,
-)
+from everypoint.stages.declaration import Frames, Role, Stage
 
 VERSION = 1
 

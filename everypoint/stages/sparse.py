@@ -17,14 +17,7 @@ from everypoint.config.matches import SparseOptions
 from everypoint.jobs import costs
 from everypoint.jobs.device import prepare
 from everypoint.motion.inputs.depth.prior import load_depth
-from everypoint.stages.declaration import (
-    JOB_OPTIONS,
-    SEED,
-    Role,
-    Stage,
-    job_file,
-    job_files,
-)
+from everypoint.stages.declaration import JOB_OPTIONS, SEED, Role, Stage, job_file, job_files
 
 VERSION = 1
 

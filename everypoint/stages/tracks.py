@@ -16,14 +16,7 @@ from everypoint.config.cost import Cost
 from everypoint.config.trackers import ModelPreset, parse_preset
 from everypoint.jobs import costs
 from everypoint.jobs.device import prepare
-from everypoint.stages.declaration import (
-    ENTRY,
-    JOB_OPTIONS,
-    SEED,
-    Frames,
-    Stage,
-    Step,
-)
+from everypoint.stages.declaration import ENTRY, JOB_OPTIONS, SEED, Frames, Stage, Step
 from everypoint.stages.video import job_footage
 from everypoint.video.discover import Entry
 

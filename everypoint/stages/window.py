@@ -32,16 +32,7 @@ from everypoint.geometry import index_to_raster
 from everypoint.host.progress import Progress
 from everypoint.jobs.shards import shard_of
 from everypoint.stages import depth, features, flow, long_tracks, matches, optimize, sparse
-from everypoint.stages.declaration import (
-    ENTRY,
-    JOB,
-    SEED,
-    Frames,
-    Role,
-    Stage,
-    Step,
-    stage_named,
-)
+from everypoint.stages.declaration import ENTRY, JOB, SEED, Frames, Role, Stage, Step, stage_named
 from everypoint.stages.job import Job, Recipe
 from everypoint.stages.runner import Runner
 from everypoint.stages.video import Video

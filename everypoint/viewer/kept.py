@@ -106,10 +106,8 @@ class Kept:
             return
         try:
             data = atomic.load_npz(path)
-            if (
-                str(data["made"]) != _tracker_cache_key(self._overrides(), self._inputs())
-                or data["rank"].shape[0] != board.frames
-            ):
+            is_same_tracker = str(data["made"]) == _tracker_cache_key(self._overrides(), self._inputs())
+            if not is_same_tracker or data["rank"].shape[0] != board.frames:
                 return
             unknown = np.nan * data["confidence"]  # earlier releases kept no errors
             rows = TracksWithError(data["xy"], data["visible"], data["confidence"], data.get("error", unknown))

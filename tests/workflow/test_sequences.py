@@ -3,7 +3,6 @@
 ``EVERYPOINT_SEQUENCES=0:200`` runs the seeds 0 to 199 instead of the first few.
 """
 
-import collections
 import contextlib
 import copy
 import itertools
@@ -177,16 +176,21 @@ class PerVideo:
 def check_sequence(mode, seed):
     chance, story = random.Random(seed), []
     project = Project(chance, mode.names)
-    generations = collections.defaultdict(dict)  # by clip: its last two states, each with whether a run finished it
+    # By clip, the current and the previous result that it may have. After a disturbed run there are several such pairs.
+    possible = {name: {(None, None)} for name in mode.names}
 
     def run(trouble):
         story.append(trouble or "run")
         computed = mode.run(project.keys(start=100 if trouble == "mistake" else 0), trouble, chance)
         for name in mode.names:
             state = project.made_from(name, with_points=mode.with_points)
-            was_finished = generations[name].pop(state, False)
-            assert not (was_finished and name in computed), f"{name} was computed twice: {story}"
-            generations[name] = dict([*generations[name].items()][-1:]) | {state: was_finished or not trouble}
+            pairs = possible[name]
+            assert not (name in computed and all(state in pair for pair in pairs)), (
+                f"{name} was computed twice: {story}"
+            )
+            new = None if trouble == "mistake" else state
+            possible[name] = {pair if pair[0] == new else (new, pair[0]) for pair in pairs}
+            possible[name] |= pairs if trouble else set()
 
     run("")
     for step in range(mode.steps):

@@ -149,7 +149,10 @@ def test_going_back_after_a_trial_computes_nothing_expensive(work):
     for run in (work.finished("-n"), work.finished()):
         assert "This run replaces 6 finished results of clip" in run.output
         assert "because options have changed (frames.max_frames: null -> 3)." in run.output
+        assert "for good" not in run.output
     trial = sha256(files[0])
+    second = work.finished("-n", "--config", "frames={max_frames: 2}")
+    assert "deletes for good what an earlier change has set aside: 3 finished results" in second.output
     work.configure(**config)
     assert not expensive(work.finished("-n"))
     assert sha256(files[0]) == trial

@@ -42,7 +42,7 @@ class Keeper:
 
     def __init__(self, dag: Any, origins: Origins, plan: Plan) -> None:
         self._dag, self._origins, self._plan = dag, origins, plan
-        self._recompute, self._previous = plan.config.recompute_outdated, PreviousResults(origins)
+        self._recompute, self.previous = plan.config.recompute_outdated, PreviousResults(origins)
         self.restored: set[Job] = set()
         self._unrestored: set[Job] = set()  # those of them whose files are not yet in place
         self.damaged_outputs = functools.cache(ends_with_a_sentence()(self._find_damage))
@@ -123,7 +123,7 @@ class Keeper:
         return gains_from_weights(self._plan.config, preset) and made_without_weights(job.output[0])
 
     def _can_be_restored(self, job: Job) -> bool:
-        if rule_of(job) not in EXPENSIVE or not self._previous.has(job) or self._is_renewed(job):
+        if rule_of(job) not in EXPENSIVE or not self.previous.has(job) or self._is_renewed(job):
             return False
         return not (self._can_be_kept(job) and all(map(os.path.exists, job.output)))
 
@@ -216,12 +216,12 @@ class Keeper:
 
     def _set_aside(self, job: Job) -> None:
         if rule_of(job) in EXPENSIVE and not _is_temporary(job) and job not in self._incomplete:
-            self._previous.keep(job)
+            self.previous.keep(job)
 
     def _restore(self) -> None:
         while self._unrestored:
             self._set_aside(job := self._unrestored.pop())
-            self._previous.restore(job)
+            self.previous.restore(job)
             self._incomplete.discard(job)
             Path(job.output[0]).with_name(PREVIOUS).unlink(missing_ok=True)
             record_path(job.log[0]).unlink(missing_ok=True)  # of a failure with the other options
@@ -234,7 +234,7 @@ class Keeper:
             self._origins.note_finished(job, requested=self.is_requested(job))
         if rule_of(job) in EXPENSIVE and all(map(os.path.exists, job.output)):
             Path(job.output[0]).with_name(PREVIOUS).unlink(missing_ok=True)
-            self._previous.prune(job)
+            self.previous.prune(job)
 
 
 def _is_temporary(job: Job) -> bool:

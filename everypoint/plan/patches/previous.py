@@ -33,6 +33,13 @@ class PreviousResults:
             return False
         return all((folder / Path(file).name).exists() for file in job.output) and self._made_in(folder) is not None
 
+    def would_drop(self, job: Job) -> bool:
+        """Whether replacing the present outputs of a job deletes an earlier generation."""
+        made = self._origins.made(job)
+        return made is not None and any(
+            folder != _folder(job, made.origin, made.edition) for folder in _generations(job)
+        )
+
     def keep(self, job: Job) -> None:
         """Set the present outputs of a job aside, if they are complete and their origin is known."""
         made = self._origins.made(job)
@@ -62,8 +69,7 @@ class PreviousResults:
 
     def prune(self, job: Job) -> None:
         """Delete all generations of a job's outputs but the one that was set aside last."""
-        first = Path(job.output[0])
-        for folder in sorted((first.parent / FOLDER).glob(f"{first.stem}-*"), key=os.path.getmtime)[:-1]:
+        for folder in sorted(_generations(job), key=os.path.getmtime)[:-1]:
             shutil.rmtree(folder, ignore_errors=True)
 
     def _wanted(self, job: Job) -> Path | None:
@@ -73,6 +79,11 @@ class PreviousResults:
     @staticmethod
     def _made_in(folder: Path) -> Made | None:
         return recall(folder / DESCRIPTION, Made)
+
+
+def _generations(job: Job) -> list[Path]:
+    first = Path(job.output[0])
+    return list((first.parent / FOLDER).glob(f"{first.stem}-*"))
 
 
 def _folder(job: Job, origin: str, edition: int) -> Path:

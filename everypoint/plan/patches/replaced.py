@@ -28,6 +28,8 @@ def replaced_results(workflow: Any, plan: Plan) -> list[str]:
         sentences.append(f"This run replaces {_described(jobs)}, because {why}.")
         if any(rule_of(job) in EXPENSIVE for job in jobs):
             sentences[0] += f" Replaced models and their inputs are set aside; {FREEING}."
+        if dropped := [job for job in jobs if rule_of(job) in EXPENSIVE and records.keeper.previous.would_drop(job)]:
+            sentences.append(changes.dropped_generation(_described(dropped)))
     if restored := list(records.keeper.restored):
         sentences.append(f"This run restores {_described(restored)} that an earlier one has set aside.")
     return sentences

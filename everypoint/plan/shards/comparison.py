@@ -63,6 +63,7 @@ class Comparison:
         self.superseded = Superseded({}, self._earlier.why if is_resumed else changed_options)
         self._replaced = collections.defaultdict[str, list[str]](list)  # by cause
         self._restored: list[str] = []
+        self._losing_previous: list[str] = []
         self.older = 0  # clips that are kept although an update has changed their stages
 
     def add(self, task: Task, shard: int) -> None:
@@ -70,7 +71,7 @@ class Comparison:
         pending = self._shards[shard]
         pending.tasks.append(task)
         shots = task.shots(self._unseen.get((shard, task.name))) if task.shot else (task,)
-        if sum(self._is_outdated(shot, shard) for shot in shots):
+        if [shot for shot in shots if self._is_outdated(shot, shard)]:
             pending.outdated.append(task)
 
     def _is_outdated(self, task: Task, shard: int) -> bool:
@@ -96,6 +97,8 @@ class Comparison:
         if (previous := self._previous(shard).get(name)) and self._fits(previous, task):
             self._restored.append(name)
             return False
+        if previous and row and row["status"] == DONE:
+            self._losing_previous.append(name)
         return True
 
     def _fits(self, row: Mapping[str, Any], task: Task) -> bool:
@@ -141,6 +144,13 @@ class Comparison:
             yield f"{start} restores the tracks of {_clips(self._restored)} that were set aside."
         if removed or self._replaced.keys() - {changes.DAMAGED, changes.FILES}:
             yield f"The former tracks are set aside until the next change, so going back computes nothing; {FREEING}."
+        gone = [
+            name
+            for (shard, name), row in self._unseen.items()
+            if row["status"] == DONE and name in self._previous(shard)
+        ]
+        if losing := self._losing_previous + gone:
+            yield changes.dropped_generation(f"the {self._layout.preset} tracks of up to {_clips(losing)}")
 
 
 def _clips(names: list[str]) -> str:

@@ -127,7 +127,7 @@ def _chosen_clips(
 
     known = {name: path for name, (_, path) in (before.removed | before.clips).items()}
     clips, sources = named(known)
-    if config.dataset or set(sources.values()) <= set(known.values()):
+    if config.dataset or not known or set(sources.values()) <= set(known.values()):
         return clips, sources
     preset = max(rows, key=lambda name: len(rows[name]))
     tracked = {
@@ -181,7 +181,7 @@ def _check_removed(config: Config, layout: Layout, rows: Rows, tasks: list[Task]
     journals = (read_records(layout.journal(shard), verify=False) for shard in layout.journals())
     every = itertools.chain(rows, (record.header for records in journals for record in records))
     finished = {_clip_of(row): row for row in every if row["status"] == DONE}
-    paths = {task.entry.name: task.entry.path for task in tasks}
+    paths = {task.entry.name: task.entry.path for task in tasks} if finished else {}
     lost = [name for name, row in finished.items() if name not in paths or _is_other(row, sources[name], paths[name])]
     if len(lost) > config.shards.max_removed:
         raise InputError(

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import os
+import stat
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -196,11 +197,18 @@ def stamp_of_all(paths: list[Path]) -> str:
     """A digest of the paths, sizes and times of files, and of the files in folders."""
     stamps = []
     for path in map(os.path.abspath, paths):
-        inside = sorted(names_in(Path(path))) if os.path.isdir(path) else None
-        for file in [path] if inside is None else (os.path.join(path, name) for name in inside):
-            try:
-                status = os.stat(file)
-                stamps.append((file, status.st_size, status.st_mtime_ns, status.st_ctime_ns))
-            except OSError:  # its job explains that
-                stamps.append((file, 0, 0, 0))
+        status = _status(path)
+        files = [(path, status)]
+        if status and stat.S_ISDIR(status.st_mode):
+            files = [
+                (file, _status(file)) for file in (os.path.join(path, name) for name in sorted(names_in(Path(path))))
+            ]
+        stamps += [(file, of.st_size, of.st_mtime_ns, of.st_ctime_ns) if of else (file, 0, 0, 0) for file, of in files]
     return hashlib.sha256(ascii(stamps).encode()).hexdigest()[:16]
+
+
+def _status(path: str) -> os.stat_result | None:
+    try:
+        return os.stat(path)
+    except OSError:  # its job explains that
+        return None

@@ -261,6 +261,8 @@ def test_one_generation_is_kept_until_it_is_cleaned():
     assert "removes the tracks of 3 clips (a, b and 1 more)" in plan_of(videos=["videos/d.mp4"]).notices[0]
     assert run(videos=["videos/d.mp4"]) == run() == []
     assert [len(run(seed=seed)) for seed in (1, 0, 1, 2, 1, 0)] == [4, 0, 0, 4, 0, 4]
+    assert "for good" not in str(plan_of(seed=1).notices)
+    assert "for good what an earlier change has set aside: the draft tracks of up to 4" in plan_of(seed=2).notices[-1]
     assert "are set aside" in clean(Path("results"), dry_run=True)
     assert clean(Path("results")).startswith("Freed")
     check_equals_the_folder()
