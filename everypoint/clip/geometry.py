@@ -16,6 +16,7 @@ from everypoint.config.load import read_measure
 from everypoint.config.measure import Lens, MeasureOptions
 from everypoint.errors import InputError
 from everypoint.jobs.device import torch_device
+from everypoint.video.identity import hashes_conflict
 from everypoint.video.user_files import user_file
 
 if TYPE_CHECKING:
@@ -61,7 +62,8 @@ def geometry_for(footage: Footage, given: Geometry | bool | None, objects: Objec
         meta.stride,
         meta.frames,
     ]
-    if not same_frames or given.frame_size != meta.original_size or given.meta["source_hash"] != meta.source_hash:
+    other_video = hashes_conflict(given.meta["source_hash"], meta.source_hash)
+    if not same_frames or given.frame_size != meta.original_size or other_video:
         cure = "reconstruct the same video, with the same start, stride and max_frames"
         raise InputError(f"this is not the geometry of {meta.name}", cure=cure)
     return given

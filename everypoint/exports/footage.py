@@ -19,6 +19,7 @@ from everypoint.measure.plane import Plane
 from everypoint.measure.units import pixel_aspect
 from everypoint.video.discover import only_entry
 from everypoint.video.encode import write_like_source
+from everypoint.video.identity import as_hashed, hashes_conflict
 from everypoint.video.reader import Reader
 
 
@@ -27,14 +28,19 @@ def footage(video: str | os.PathLike[str], tracks: Tracks) -> Iterator[Reader]:
     """The tracked frames of a video; raises :class:`InputError` if it is not the tracked one."""
     used = {name: tracks.meta[name] for name in ("start", "stride") if name in tracks.meta}
     options = FramesOptions.model_validate(used | {"max_frames": len(tracks.xy), "max_side": None, "on_cut": "ignore"})
-    with contextlib.closing(Reader(only_entry(Path(video)), options, megabytes=200)) as frames:
+    entry = as_hashed(only_entry(Path(video)), tracks.meta.get("source_hash", ""))
+    with contextlib.closing(Reader(entry, options, megabytes=200)) as frames:
         if (len(frames), frames.meta.size) != (len(tracks.xy), tracks.frame_size):
             height, width = tracks.frame_size
             raise InputError(
                 f"{video} is not the video of these tracks", f"they have {len(tracks.xy)} frames of {width}x{height}"
             )
         from_array = tracks.meta.get("video") == "frames" != frames.meta.name  # whose hash is that of its pixels
-        if (known := tracks.meta.get("source_hash")) and not from_array and known != frames.meta.source_hash:
+        if (
+            (known := tracks.meta.get("source_hash"))
+            and not from_array
+            and hashes_conflict(known, frames.meta.source_hash)
+        ):
             why = "it is another video of the same size, or has been changed or converted since"
             raise InputError(f"{video} is not the video of these tracks", why, "name the file that was tracked")
         yield frames
