@@ -29,6 +29,7 @@ DEPTH_MAP_PX = 15.0  # the depth map counts like a frame with this parallax
 MIN_PARALLAX_PX = 5.0  # from which a track alone determines its depth
 # In grey levels:
 MARGIN_LEVELS = 1.0  # by which the tracker's place must match better to be kept
+NOISE_LEVELS, TIE_RATIO = 1.0, 1.15  # two places match equally if their costs, plus the noise, are within this ratio
 CLEARLY_LEVELS = 4.0  # by which it must match better to show that the point has moved
 FOUND_LEVELS = 3.0  # the largest difference at which a lost point is found again
 FOUND_CONTRAST = 0.3  # and this share of its patch's standard deviation besides
@@ -47,6 +48,18 @@ class Rays(NamedTuple):
     def points(self, inverse_depths: np.ndarray) -> np.ndarray:
         """The points [T, N, 3] in each camera's coordinates, times their inverse depths [N]."""
         return self.directions + inverse_depths[:, None] * self.shifts
+
+
+class Candidate(NamedTuple):
+    """The positions that the cameras predict for tracks, and what a selection needs to judge them."""
+
+    xy: np.ndarray  # [T, N, 2]; NaN behind a camera
+    z: np.ndarray  # [T, N]; NaN unless the point is at rest and its depth is determined
+    at_rest: np.ndarray  # bool [N], the tracks that are never seen to move
+    inside: np.ndarray  # bool [T, N], within the frame
+    found: np.ndarray  # bool [T, N], nothing covers the position, and it looks like the query
+    costs: np.ndarray  # [2, T, N], how much its two patches differ from the query's, in grey levels
+    tracker_costs: np.ndarray  # the same at the tracker's position
 
 
 def with_geometry(tracks: Tracks, geometry: Geometry, frames: np.ndarray, free: np.ndarray) -> Tracks:
@@ -84,6 +97,17 @@ class ShotPoints:
 
     def settle(self) -> tuple[np.ndarray, np.ndarray]:
         """Change the tracks that are at rest. Returns which these are, [N], and their depths [T, N] or NaN."""
+        candidate = self.candidate()
+        # So small a difference may be real motion, like a vibration, and the patches are too coarse to refute it.
+        close = length(candidate.xy - self._xy) < TOLERANCE_PX * self._px
+        xy = np.where(close[..., None], self._xy, candidate.xy)
+        self._write(
+            self._chosen(candidate) & ~(close & self._visible), xy, candidate.inside & (self._visible | candidate.found)
+        )
+        return candidate.at_rest, candidate.z
+
+    def candidate(self) -> Candidate:
+        """Where the cameras put the points, with the evidence for it. No track changes."""
         rays = self._rays(self._queries)
         inverse_depths, determined = self._fit(rays)
         points = rays.points(inverse_depths)
@@ -99,10 +123,14 @@ class ShotPoints:
         covered = self._geometry.moving[cells] | (self._geometry.depth[cells] < IN_FRONT * z)
         contrast = templates[:, 0].std(1).mean(1)
         found = ~covered & (predicted_costs[0] < FOUND_LEVELS + FOUND_CONTRAST * contrast)
-        moved = ~self._visible | ~inside | (advantage < MARGIN_LEVELS)
-        moved &= at_rest & np.isfinite(predicted[..., 0]) & (self._gaps > 0)
-        self._write(moved, predicted, inside & (self._visible | found))
-        return at_rest, z
+        return Candidate(predicted, z, at_rest, inside, found, predicted_costs, own_costs)
+
+    def _chosen(self, candidate: Candidate) -> np.ndarray:
+        """Where [T, N] the candidate beats the tracker. It wins a tie, since trackers slide on textureless walls."""
+        ratio = ((candidate.costs + NOISE_LEVELS) / (candidate.tracker_costs + NOISE_LEVELS)).max(0)
+        tie = (ratio < TIE_RATIO) & ((candidate.costs - candidate.tracker_costs).max(0) < MARGIN_LEVELS)
+        chosen = ~self._visible | ~candidate.inside | tie
+        return chosen & candidate.at_rest & np.isfinite(candidate.xy[..., 0]) & (self._gaps > 0)
 
     def _rays(self, queries: np.ndarray) -> Rays:
         """How the cameras see raster positions [N, 2] of the queries' frames."""

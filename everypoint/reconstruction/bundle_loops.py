@@ -4,8 +4,11 @@ A tracker's error grows along a track, so the residual of a frame is its reproje
 of the frame before. A track that slips then spoils one residual instead of all later ones.
 
 A point is homogeneous, (x, y, z, w) with w >= 0, so it may lie at infinity. It moves along three directions: two in the
-image of its first frame, and its inverse depth there. A pose has 3 parameters (rotation), 4 (rotation and the logarithm
-of its own focal length) or 6 (rotation and translation). The focal length of all frames changes by its logarithm too.
+image of its first frame, and its inverse depth there. A pose has a rotation, and may have a translation and a focal
+length of its own. Focal lengths change by their logarithms.
+
+The lens magnifies a position at the distance r from the principal point by 1 + s + shape * s^2, where s = radial * r^2.
+That is OpenCV's model with k2 = shape * k1^2. Unlike k1 alone, a shape of 1 suits wide lenses and never folds back.
 """
 
 from __future__ import annotations
@@ -18,8 +21,12 @@ from everypoint.numerics.compiled import compiled, inlined
 
 DRIFT = 0.8
 NEAREST_Z = 0.02  # relative to the depth in the first frame; a point behind the camera gets a large, finite error
-INVERSE_DEPTH, INTRINSIC, RESIDUAL = 2, 3, 4  # the last columns of a linearised track; the first two are its ray's
-FOCAL, CENTRE_X, CENTRE_Y = 0, 1, 2  # the intrinsic parameters, of which a step changes one
+FOCAL, CENTRE_X, CENTRE_Y, RADIAL, SHAPE = range(5)  # the intrinsic parameters, which all frames share
+INTRINSICS = 5
+# The columns of a linearised track: two of its ray, its inverse depth, the residual, and the intrinsic parameters.
+INVERSE_DEPTH, RESIDUAL, FIRST_INTRINSIC, COLUMNS = 2, 3, 4, 4 + INTRINSICS
+RADIAL_UNIT_PX = 500.0  # of r; the radial term is independent of the focal length
+MAX_BEND = 1.0  # of s, for stray points far outside the frame
 
 
 class Problem(NamedTuple):
@@ -35,11 +42,11 @@ class Problem(NamedTuple):
     translations: np.ndarray  # [T, 3]
     focals: np.ndarray  # [T], px
     centre: np.ndarray  # [2], the principal point
+    radial: np.ndarray  # [2], the radial term and its shape
     points: np.ndarray  # [N, 4]
     priors: np.ndarray  # [N], the inverse depth that a point has as long as there is no parallax
     prior_px: float  # the residual that it costs to double that inverse depth
     weights: np.ndarray  # [M], of the residuals
-    intrinsic: int = FOCAL
 
 
 @inlined
@@ -65,7 +72,13 @@ def _in_camera(of: Problem, t: int, x: float, y: float, z: float, w: float) -> t
     )
 
 
-@compiled
+@inlined
+def _bend(of: Problem, x: float, y: float) -> float:
+    """The lens's s for a pinhole's position in px from the principal point."""
+    return min(max(of.radial[0] * (x * x + y * y) * RADIAL_UNIT_PX**-2, -MAX_BEND), MAX_BEND)
+
+
+@inlined
 def _anchor(of: Problem, row: int, directions: np.ndarray) -> None:
     """Scale a point so that w is its inverse depth in its first frame, and write its three directions [3, 4].
 
@@ -88,36 +101,50 @@ def _anchor(of: Problem, row: int, directions: np.ndarray) -> None:
     directions[0, 3], directions[1, 3], directions[2, 3] = 0.0, 0.0, 1.0
 
 
-@compiled
+@inlined
 def _linearise(
-    of: Problem, row: int, directions: np.ndarray, by_pose: np.ndarray, columns: np.ndarray, weights: np.ndarray
+    of: Problem,
+    row: int,
+    directions: np.ndarray,
+    by_pose: np.ndarray,
+    columns: np.ndarray,
+    weights: np.ndarray,
+    width: int,
 ) -> None:
     """Write the derivatives and the weights [L] of a track's L observations.
 
     ``by_pose`` [L, 2, 7] are those of its reprojection errors by rotation, translation and log focal length.
-    ``columns`` [L, 2, 5] are those of its residuals by the point and the intrinsic parameter, and then the residuals.
+    ``columns`` [L, 2, COLUMNS] are its residuals and their derivatives. Only the first ``width`` become valid.
     """
     start, stop = _frames_of(of, row)
     x, y, z, w = of.points[row, 0], of.points[row, 1], of.points[row, 2], of.points[row, 3]
     for k in range(stop - start):
         t = start + k
         px, py, pz = _in_camera(of, t, x, y, z, w)
-        pz, focal = max(pz, NEAREST_Z), of.focals[t]
-        u, v, gain = px / pz, py / pz, focal / pz
-        for d in range(3):
-            dx, dy, dz = _in_camera(of, t, directions[d, 0], directions[d, 1], directions[d, 2], directions[d, 3])
-            columns[k, 0, d], columns[k, 1, d] = gain * (dx - u * dz), gain * (dy - v * dz)
-        columns[k, 0, INTRINSIC] = focal * u if of.intrinsic == FOCAL else of.intrinsic == CENTRE_X
-        columns[k, 1, INTRINSIC] = focal * v if of.intrinsic == FOCAL else of.intrinsic == CENTRE_Y
-        seen_x, seen_y = _observed(of, row, t)
-        columns[k, 0, RESIDUAL], columns[k, 1, RESIDUAL] = focal * u - seen_x, focal * v - seen_y
-        by_pose[k, 0, 0], by_pose[k, 0, 1], by_pose[k, 0, 2] = -focal * u * v, focal * (1 + u * u), -focal * v
-        by_pose[k, 1, 0], by_pose[k, 1, 1], by_pose[k, 1, 2] = -focal * (1 + v * v), focal * u * v, focal * u
-        by_pose[k, 0, 3], by_pose[k, 0, 4], by_pose[k, 0, 5], by_pose[k, 0, 6] = gain * w, 0.0, -gain * w * u, focal * u
-        by_pose[k, 1, 3], by_pose[k, 1, 4], by_pose[k, 1, 5], by_pose[k, 1, 6] = 0.0, gain * w, -gain * w * v, focal * v
+        near, focal, seen = 1 / max(pz, NEAREST_Z), of.focals[t], _observed(of, row, t)
+        u, v = px * near, py * near
+        bend = _bend(of, focal * u, focal * v)
+        gain = focal * (1 + bend + of.radial[1] * bend * bend)
+        slope = focal**3 * (1 + 2 * of.radial[1] * bend) * RADIAL_UNIT_PX**-2
+        for axis in range(2):
+            ray = v if axis else u
+            by_u = 2 * slope * of.radial[0] * ray * u + (0.0 if axis else gain)
+            by_v = 2 * slope * of.radial[0] * ray * v + (gain if axis else 0.0)
+            outwards = by_u * u + by_v * v
+            for d in range(3):
+                dx, dy, dz = _in_camera(of, t, directions[d, 0], directions[d, 1], directions[d, 2], directions[d, 3])
+                columns[k, axis, d] = near * (by_u * dx + by_v * dy - outwards * dz)
+            columns[k, axis, RESIDUAL] = gain * ray - seen[axis]
+            columns[k, axis, FIRST_INTRINSIC + FOCAL] = by_pose[k, axis, 6] = outwards
+            columns[k, axis, FIRST_INTRINSIC + CENTRE_X], columns[k, axis, FIRST_INTRINSIC + CENTRE_Y] = 1 - axis, axis
+            columns[k, axis, FIRST_INTRINSIC + RADIAL] = slope * ray * (u * u + v * v)
+            columns[k, axis, FIRST_INTRINSIC + SHAPE] = focal * ray * bend * bend
+            by_pose[k, axis, 0], by_pose[k, axis, 1] = -outwards * v - by_v, outwards * u + by_u
+            by_pose[k, axis, 2], by_pose[k, axis, 3] = by_v * u - by_u * v, near * w * by_u
+            by_pose[k, axis, 4], by_pose[k, axis, 5] = near * w * by_v, -near * w * outwards
     for k in range(stop - start - 1, -1, -1):
         for axis in range(2):
-            for c in range(5):
+            for c in range(width):
                 if k:
                     columns[k, axis, c] -= DRIFT * columns[k - 1, axis, c]
                 else:
@@ -125,25 +152,28 @@ def _linearise(
         weights[k] = of.weights[of.offsets[row] + start + k - of.first[row]]
 
 
-@compiled
-def _eliminate(of: Problem, row: int, columns: np.ndarray, weights: np.ndarray, sums: np.ndarray, free: int) -> None:
-    """Write the weighted products [5, 5] of the columns, with the prior, and begin their Cholesky factorisation.
+@inlined
+def _eliminate(
+    of: Problem, row: int, columns: np.ndarray, weights: np.ndarray, sums: np.ndarray, free: int, width: int
+) -> None:
+    """Write the weighted products of ``width`` columns, with the prior, and begin their Cholesky factorisation.
 
     The lower triangle then holds the factor's first ``free`` columns, and behind them the Schur complement.
     """
     start, stop = _frames_of(of, row)
-    sums[:] = 0.0
-    for k in range(stop - start):
-        for i in range(5):
-            for j in range(i + 1):
-                sums[i, j] += weights[k] * (columns[k, 0, i] * columns[k, 0, j] + columns[k, 1, i] * columns[k, 1, j])
+    for i in range(width):
+        for j in range(i + 1):
+            total = 0.0
+            for k in range(stop - start):
+                total += weights[k] * (columns[k, 0, i] * columns[k, 0, j] + columns[k, 1, i] * columns[k, 1, j])
+            sums[i, j] = total
     inverse_depth, pull = of.points[row, 3], (of.prior_px / of.priors[row]) ** 2
     sums[INVERSE_DEPTH, INVERSE_DEPTH] += pull
     sums[RESIDUAL, INVERSE_DEPTH] += pull * (inverse_depth - of.priors[row])
     for j in range(free):
         at_infinity = j == INVERSE_DEPTH and inverse_depth <= 0 and sums[RESIDUAL, j] >= 0  # and pushed further
         sums[j, j] = np.inf if at_infinity else np.sqrt(max(sums[j, j], 1e-9))
-        for i in range(j + 1, 5):
+        for i in range(j + 1, width):
             sums[i, j] /= sums[j, j]
             for c in range(j + 1, i + 1):
                 sums[i, c] -= sums[i, j] * sums[c, j]
@@ -152,13 +182,13 @@ def _eliminate(of: Problem, row: int, columns: np.ndarray, weights: np.ndarray, 
 @compiled
 def triangulate(of: Problem, free: int, steps: int) -> None:
     """Take Gauss-Newton steps of the points alone, along their first ``free`` directions: 3, or 2 at infinity."""
-    longest, directions, sums, change = _longest(of), np.empty((3, 4)), np.empty((5, 5)), np.empty(3)
-    by_pose, columns, weights = np.empty((longest, 2, 7)), np.empty((longest, 2, 5)), np.empty(longest)
+    longest, directions, sums, change = _longest(of), np.empty((3, 4)), np.empty((COLUMNS, COLUMNS)), np.empty(3)
+    by_pose, columns, weights = np.empty((longest, 2, 7)), np.empty((longest, 2, COLUMNS)), np.empty(longest)
     for row in of.rows:
         for _ in range(steps):
             _anchor(of, row, directions)
-            _linearise(of, row, directions, by_pose, columns, weights)
-            _eliminate(of, row, columns, weights, sums, free)
+            _linearise(of, row, directions, by_pose, columns, weights, FIRST_INTRINSIC)
+            _eliminate(of, row, columns, weights, sums, free, FIRST_INTRINSIC)
             for j in range(free - 1, -1, -1):
                 change[j] = -sums[RESIDUAL, j]
                 for i in range(j + 1, free):
@@ -185,6 +215,8 @@ def losses(of: Problem, cauchy_px: float, weighted: np.ndarray, squares: np.ndar
             px, py, pz = _in_camera(of, t, x, y, z, w)
             gain, at = of.focals[t] / max(pz, NEAREST_Z), of.offsets[row] + t - of.first[row]
             seen_x, seen_y = _observed(of, row, t)
+            bend = _bend(of, gain * px, gain * py)
+            gain *= 1 + bend + of.radial[1] * bend * bend
             error_x, error_y = gain * px - seen_x, gain * py - seen_y
             square = (error_x - DRIFT * before_x) ** 2 + (error_y - DRIFT * before_y) ** 2
             square *= 1 - DRIFT**2 if t == start else 1.0
@@ -208,53 +240,62 @@ def reduced_system(
     """Add the normal equations of the poses from ``first_free`` on, with ``free`` directions of the points eliminated.
 
     ``trust`` [N] weighs the tracks, and ``pose`` int64 [D] names the columns of ``by_pose`` that are parameters.
-    ``band`` [P, B] gets the matrix: its element (j + k, j) is band[j, k]. ``border`` [P + 1, 2] gets the column of the
-    intrinsic parameter, and the gradient; its last row is that parameter's own.
+    ``band`` [P, B] gets the matrix: its element (j + k, j) is band[j, k]. ``border`` [P + I, 1 + I] gets the gradient
+    and the columns of the intrinsic parameters, whose own rows come last. I is ``INTRINSICS`` or 0.
     """
-    longest, size, directions, sums = _longest(of), len(pose), np.empty((3, 4)), np.empty((5, 5))
-    by_pose, columns, weights = np.empty((longest, 2, 7)), np.empty((longest, 2, 5)), np.empty(longest)
-    mixed = np.empty((5, longest * size))
+    longest, size, directions, sums = _longest(of), len(pose), np.empty((3, 4)), np.empty((COLUMNS, COLUMNS))
+    by_pose, columns, weights = np.empty((longest, 2, 7)), np.empty((longest, 2, COLUMNS)), np.empty(longest)
+    width = RESIDUAL + border.shape[1]
+    mixed = np.empty((width, longest * size))
     for row in of.rows:
         start, stop = _frames_of(of, row)
         skipped = max(first_free - start, 0)
         at, count = (start + skipped - first_free) * size, (stop - start - skipped) * size
         _anchor(of, row, directions)
-        _linearise(of, row, directions, by_pose, columns, weights)
-        _eliminate(of, row, columns, weights, sums, free)
+        _linearise(of, row, directions, by_pose, columns, weights, width)
+        _eliminate(of, row, columns, weights, sums, free, width)
         _add_poses(by_pose[: stop - start], columns, weights, skipped, pose, trust[row], band[at:], mixed)
         for j in range(free):
             for i in range(count):
                 mixed[j, i] /= sums[j, j]
-                for c in range(j + 1, 5):
+                for c in range(j + 1, width):
                     mixed[c, i] -= sums[c, j] * mixed[j, i]
-        mixed[free:INTRINSIC] = 0.0
+        mixed[free:RESIDUAL] = 0.0
         for i in range(count):
-            border[at + i, 0] += trust[row] * mixed[INTRINSIC, i]
-            border[at + i, 1] += trust[row] * mixed[RESIDUAL, i]
+            for c in range(RESIDUAL, width):
+                border[at + i, c - RESIDUAL] += trust[row] * mixed[c, i]
             _subtract(band[at + i], trust[row], mixed[0, i:count], mixed[1, i:count], mixed[2, i:count])
-        border[-1, 0] += trust[row] * sums[INTRINSIC, INTRINSIC]
-        border[-1, 1] += trust[row] * sums[RESIDUAL, INTRINSIC]
+        for i in range(FIRST_INTRINSIC, width):
+            for c in range(RESIDUAL, width):
+                border[len(band) + i - FIRST_INTRINSIC, c - RESIDUAL] += trust[row] * sums[max(i, c), min(i, c)]
 
 
 @compiled
 def add_accelerations(
-    rotations: np.ndarray, pulls: np.ndarray, weights: np.ndarray, fixed: int, band: np.ndarray, border: np.ndarray
+    rotations: np.ndarray,
+    pulls: np.ndarray,
+    weights: np.ndarray,
+    fixed: int,
+    size: int,
+    band: np.ndarray,
+    border: np.ndarray,
 ) -> None:
     """Add the squared accelerations of moving cameras to the system of :func:`reduced_system`.
 
     Of the cameras with ``rotations`` [n, 3, 3], the first ``fixed`` are no parameters. Each three in a row have one of
-    the ``weights`` [n - 2], and their acceleration times that weight is in ``pulls`` [n - 2, 3].
+    the ``weights`` [n - 2], and their acceleration times that weight is in ``pulls`` [n - 2, 3]. A pose has ``size``
+    parameters.
     """
     for first in range(len(weights)):
         for i in range(max(first, fixed), first + 3):
             factor = -2.0 if i == first + 1 else 1.0
             for p in range(3):
-                at = 6 * (i - fixed) + 3 + p
-                border[at, 1] -= factor * (rotations[i, p] * pulls[first]).sum()
+                at = size * (i - fixed) + 3 + p
+                border[at, 0] -= factor * (rotations[i, p] * pulls[first]).sum()
                 for j in range(i, first + 3):
                     both = weights[first] * factor * (-2.0 if j == first + 1 else 1.0)
                     for q in range(p if i == j else 0, 3):
-                        band[at, 6 * (j - i) + q - p] += both * (rotations[i, p] * rotations[j, q]).sum()
+                        band[at, size * (j - i) + q - p] += both * (rotations[i, p] * rotations[j, q]).sum()
 
 
 @inlined
@@ -265,7 +306,7 @@ def _subtract(target: np.ndarray, trust: float, a: np.ndarray, b: np.ndarray, c:
         target[k] -= of_a * a[k] + of_b * b[k] + of_c * c[k]
 
 
-@compiled
+@inlined
 def _add_poses(
     by_pose: np.ndarray,
     columns: np.ndarray,
@@ -286,7 +327,7 @@ def _add_poses(
         own, later = factor * weights[k], -DRIFT * weights[following] if following > k else 0.0
         for i in range(size):
             at, x, y = (k - skipped) * size + i, by_pose[k, 0, pose[i]], by_pose[k, 1, pose[i]]
-            for c in range(5):
+            for c in range(len(mixed)):
                 mixed[c, at] = own * (x * columns[k, 0, c] + y * columns[k, 1, c])
                 mixed[c, at] += later * (x * columns[following, 0, c] + y * columns[following, 1, c])
             for j in range(i, size):

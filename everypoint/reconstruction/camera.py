@@ -9,14 +9,14 @@ import numpy as np
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.measure import Lens
 from everypoint.errors import InputError
-from everypoint.geometry import index_to_raster, length
+from everypoint.geometry import index_to_raster, length, raster_to_index
 from everypoint.measure.lens import distorted, undistorted, widest_ray
 
 MIN_Z = 1e-3  # a point that is not so far in front of a camera, relative to its ray, has no pixel
 
 
 class Camera(NamedTuple):
-    """Focal lengths and principal point, both (x, y) in raster pixels of the original frames, and a known lens."""
+    """Focal lengths and principal point, both (x, y) in raster pixels of the original frames, and the distortion."""
 
     focal: tuple[float, float]
     centre: tuple[float, float]
@@ -35,6 +35,11 @@ class Camera(NamedTuple):
     def matrix(self) -> np.ndarray:
         """The matrix K [3, 3]."""
         return np.array([[self.focal[0], 0, self.centre[0]], [0, self.focal[1], self.centre[1]], [0, 0, 1]])
+
+    def with_distortion(self, coefficients: tuple[float, ...]) -> Camera:
+        """The same camera with a lens of these coefficients k1, k2, p1, p2 and so on."""
+        x, y = raster_to_index(np.array(self.centre)).tolist()
+        return self._replace(lens=Lens(focal=self.focal, centre=(x, y), distortion=coefficients))
 
     def distortion(self, count: int, program: str) -> tuple[float, ...]:
         """The first coefficients k1, k2, p1, p2, k3 and so on. Raises :class:`InputError` if the lens has more."""

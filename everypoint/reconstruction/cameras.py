@@ -18,13 +18,15 @@ from everypoint.flow.warps import resized
 from everypoint.geometry import index_to_raster, resize_nearest, scale_raster, small_size
 from everypoint.host.progress import Progress, counted
 from everypoint.reconstruction.bundle import Bundle
+from everypoint.reconstruction.bundle_loops import RADIAL_UNIT_PX
 from everypoint.reconstruction.camera import Camera
-from everypoint.reconstruction.corners import MIN_TRACK_FRAMES, CornerTracks, track_corners
+from everypoint.reconstruction.corner_tracking import track_corners
+from everypoint.reconstruction.corners import MIN_TRACK_FRAMES, CornerTracks
+from everypoint.reconstruction.key_frames import breaks_in, solve_on_key_frames
 from everypoint.reconstruction.result import Geometry, Shot
-from everypoint.reconstruction.verdict import FEW_POINTS, Solution, solve_shot
+from everypoint.reconstruction.verdict import FEW_POINTS, Solution
 
 TRACKED_SIDE = 854  # px of the frames in which corners are tracked, at most
-MIN_CONNECTING_TRACKS = 10  # from one frame to the next; with fewer, a shot is solved in two parts
 MAX_SPLITS = 3  # how often a range and its parts may be split again
 BORDER_PX = 4  # around marked objects and black bars, in which no corner is tracked
 AT_REST = 0.1  # the trust from which a track is at rest
@@ -41,10 +43,11 @@ def solve_cameras(
     ``camera`` is a first guess, unless it is ``calibrated``.
     """
     size = small_size(meta.size, TRACKED_SIDE)
-    tracks, focal_px = _corners(frames, meta, size, labels, camera), camera.focal[0] * size[1] / meta.original_width
+    tracks, keys = _corners(frames, meta, size, labels, camera)
+    focal_px = camera.focal[0] * size[1] / meta.original_width
     solutions = []
     with Progress(meta.frames, "cameras", unit="frames", logger=logger) as progress:
-        for start, stop, solution in _solutions(tracks, camera, focal_px, calibrated=calibrated):
+        for start, stop, solution in _solutions(tracks, keys, camera, focal_px, calibrated=calibrated):
             known = calibrated or solution.focal_known
             solutions.append(
                 (Shot(start, stop, solution.verdict, camera, known, reason=solution.reason), solution.bundle)
@@ -74,14 +77,14 @@ def _unknown(frames: np.ndarray, meta: VideoMeta, tracks: CornerTracks) -> Geome
 
 def _corners(
     frames: np.ndarray, meta: VideoMeta, size: tuple[int, int], labels: Labels | None, camera: Camera
-) -> CornerTracks:
-    """Corners in raster pixels of the original frames, tracked at ``size``, as far as the lens can be undone."""
+) -> tuple[CornerTracks, np.ndarray]:
+    """Corners in raster pixels of the original frames, as far as the lens can be undone, and the key frames."""
     times = counted(range(meta.frames), "corners", "frames", logger)
     grey = (resized(cv2.cvtColor(np.asarray(frames[t]), cv2.COLOR_RGB2GRAY), size) for t in times)
-    tracks = track_corners(grey, _free_areas(meta, size, labels), meta.cuts)
+    tracks, keys = track_corners(grey, _free_areas(meta, size, labels), meta.cuts)
     xy = scale_raster(index_to_raster(tracks.xy), size, meta.original_size)
     outside = np.bincount(tracks.ids, np.isnan(camera.rays(xy)[:, 0]), len(tracks))[tracks.ids] > 0
-    return CornerTracks.from_observations(tracks.ids[~outside], tracks.times[~outside], xy[~outside], meta.frames)
+    return CornerTracks.from_observations(tracks.ids[~outside], tracks.times[~outside], xy[~outside], meta.frames), keys
 
 
 def _free_areas(meta: VideoMeta, size: tuple[int, int], labels: Labels | None) -> Iterator[np.ndarray]:
@@ -105,18 +108,19 @@ def _colours(frames: np.ndarray, meta: VideoMeta, tracks: CornerTracks) -> np.nd
 
 
 def _solutions(
-    tracks: CornerTracks, camera: Camera, focal_px: float, *, calibrated: bool
+    tracks: CornerTracks, keys: np.ndarray, camera: Camera, focal_px: float, *, calibrated: bool
 ) -> Iterator[tuple[int, int, Solution]]:
     """The start, stop and solution of each range of frames, in order. Unsolved ranges in a row are one."""
 
     def solved(start: int, stop: int, splits: int) -> Iterator[tuple[int, int, Solution]]:
         own = tracks.part(start, stop)
-        arriving = np.bincount(np.delete(own.times, own.offsets[:-1]), minlength=own.frames)
-        breaks = np.flatnonzero(arriving[1:] < MIN_CONNECTING_TRACKS) + 1  # as at a cut, or behind a covered lens
+        breaks = breaks_in(own)
         solution = Solution("unsolved", reason=FEW_POINTS)
         if own.frames >= MIN_TRACK_FRAMES and not len(breaks):
-            solution = solve_shot(
-                replace(own, xy=camera.rays(own.xy)[:, :2] * focal_px), focal_px, calibrated=calibrated
+            centred = replace(own, xy=camera.rays(own.xy)[:, :2] * focal_px)
+            own_keys = keys[slice(*np.searchsorted(keys, [start, stop]))] - start
+            solution = solve_on_key_frames(
+                centred, own_keys, focal_px, calibrated=calibrated, undistorted=camera.lens is not None
             )
         edges = sorted({0, *breaks.tolist(), *(t + side for t in solution.weak_frames for side in (0, 1)), own.frames})
         if len(edges) == 2 or not splits:
@@ -125,7 +129,8 @@ def _solutions(
         for first, end in itertools.pairwise(edges):
             yield from solved(start + first, start + end, splits - 1)
 
-    for unsolved, group in itertools.groupby(solved(0, tracks.frames, MAX_SPLITS), lambda of: of[2].reason):
+    parts = solved(0, tracks.frames, MAX_SPLITS)
+    for unsolved, group in itertools.groupby(parts, lambda of: of[2].verdict == "unsolved" and of[2].reason):
         if unsolved:
             ranges = list(group)
             yield ranges[0][0], *ranges[-1][1:]
@@ -150,6 +155,7 @@ def _stored(geometry: Geometry, shot: Shot, bundle: Bundle, focal_px: float) -> 
     geometry.points[rows[placed]] = scale * bundle.points[placed, :3] / bundle.points[placed, 3:]
     pixel = np.array(shot.camera.focal) / focal_px  # of the bundle, in those of the original frames
     (fx, fy), (cx, cy) = (pixel * bundle.focals[0]).tolist(), (shot.camera.centre + pixel * bundle.centre).tolist()
-    return shot._replace(
-        camera=Camera((fx, fy), (cx, cy), shot.camera.lens), error_px=bundle.noise_px * pixel[0].item()
-    )
+    camera = Camera((fx, fy), (cx, cy), shot.camera.lens)
+    if k1 := float(bundle.radial[0] * (bundle.focals[0] / RADIAL_UNIT_PX) ** 2):
+        camera = camera.with_distortion((k1, bundle.radial[1].item() * k1**2, 0.0, 0.0))
+    return shot._replace(camera=camera, error_px=bundle.noise_px * pixel[0].item())

@@ -1,26 +1,14 @@
-"""Corners followed by pyramidal Lucas-Kanade: few tracks, but sharp ones, as bundle adjustment needs them."""
+"""Tracks of corners: few, but sharp ones, as bundle adjustment needs them."""
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable
 from dataclasses import dataclass
-from typing import Any
+from functools import cached_property
 
-import cv2
 import numpy as np
 
-from everypoint.geometry import inside_index, length
-
-MAX_TRACK_FRAMES = 64  # bounds the bandwidth of the camera system
+MAX_TRACK_FRAMES = 64  # key frames; bounds the bandwidth of the camera system
 MIN_TRACK_FRAMES = 3
-CORNERS = 500  # per frame, at most
-MIN_PIXELS_PER_CORNER = 80  # in a small frame
-SPACING = 0.6  # between corners, relative to that of an even grid of so many
-MIN_QUALITY = 0.002  # of a corner, relative to the frame's best
-DETECT_EVERY = 2  # frames
-SEARCH_WINDOW_PX, PYRAMID_LEVELS = 21, 4  # a wide window follows fast and blurred motion
-WINDOW_PX = 11  # a narrow one then places the corner
-MAX_CYCLE_PX = 1.0  # of the forward-backward error
 
 
 @dataclass(frozen=True)
@@ -68,9 +56,20 @@ class CornerTracks:
         """The frame of each observation, int64 [M]."""
         return np.arange(len(self.xy)) + np.repeat(self.first - self.offsets[:-1], self.lengths)
 
+    @cached_property
+    def longest(self) -> int:
+        """The frames of the longest track."""
+        return int(self.lengths.max(initial=MIN_TRACK_FRAMES))
+
+    @cached_property
+    def _long_rows(self) -> np.ndarray:
+        """The tracks that exceed ``MAX_TRACK_FRAMES``, because the camera rests meanwhile."""
+        return np.flatnonzero(self.lengths > MAX_TRACK_FRAMES)
+
     def seen_in(self, start: int, stop: int) -> np.ndarray:
         """The tracks int64 [n] that a frame start <= t < stop shows."""
-        rows = np.arange(*np.searchsorted(self.first, [start - MAX_TRACK_FRAMES, stop]))
+        begin, end = np.searchsorted(self.first, [start - MAX_TRACK_FRAMES, stop])
+        rows = np.append(self._long_rows[: np.searchsorted(self._long_rows, begin)], np.arange(begin, end))
         return rows[self.stops(rows) > start]
 
     def seen_in_both(self, a: int, b: int) -> np.ndarray:
@@ -98,6 +97,13 @@ class CornerTracks:
         rows = self.seen_in(start, stop)
         return rows[np.minimum(self.stops(rows), stop) - np.maximum(self.first[rows], start) >= MIN_TRACK_FRAMES]
 
+    def subset(self, rows: np.ndarray, frames: np.ndarray) -> tuple[CornerTracks, np.ndarray]:
+        """Some tracks in some frames, both in ascending order, and those of the ``rows`` that remain long enough."""
+        first, stops = np.searchsorted(frames, [self.first[rows], self.stops(rows)])
+        kept = stops - first >= MIN_TRACK_FRAMES
+        xy = self.xy[np.isin(self.ids, rows[kept]) & np.isin(self.times, frames)]
+        return CornerTracks(first[kept], np.append(0, (stops - first)[kept].cumsum()), xy, len(frames)), rows[kept]
+
     def stops(self, rows: np.ndarray) -> np.ndarray:
         """The frame after the last one of each of the tracks [n]."""
         return self.first[rows] + self.offsets[rows + 1] - self.offsets[rows]
@@ -111,62 +117,3 @@ class CornerTracks:
     def backwards(self) -> CornerTracks:
         """The tracks of the video played backwards."""
         return self.from_observations(self.ids, self.frames - 1 - self.times, self.xy, self.frames)
-
-
-def track_corners(frames: Iterable[np.ndarray], free: Iterable[np.ndarray], cuts: Container[int] = ()) -> CornerTracks:
-    """Tracks in index coordinates through grey frames uint8 [H, W].
-
-    ``free`` has a mask uint8 [H, W] per frame. Tracks start and stay only where it is not 0. They end at ``cuts``.
-    """
-    xy, ids, ages = np.zeros((0, 2), np.float32), np.zeros(0, np.int64), np.zeros(0, np.int64)
-    seen: list[tuple[np.ndarray, np.ndarray]] = []
-    before, started = None, 0
-    for t, (frame, mask) in enumerate(zip(frames, free, strict=False)):
-        if before is not None and len(xy):
-            xy, kept = _followed(before, frame, xy)
-            kept[kept] = mask[*xy[kept].round().astype(int).T[::-1]] > 0
-            kept &= ages < MAX_TRACK_FRAMES - 1 - ids % (MAX_TRACK_FRAMES // 4)  # they must not all end at once
-            kept &= t not in cuts
-            xy, ids, ages = xy[kept], ids[kept], ages[kept] + 1
-        if t % DETECT_EVERY == 0 or len(xy) < _most(frame) / 2:
-            new = _detected(frame, mask, xy)
-            xy, ids = np.concatenate([xy, new]), np.append(ids, started + np.arange(len(new)))
-            ages, started = np.append(ages, np.zeros(len(new), np.int64)), started + len(new)
-        seen.append((ids, xy))
-        before = frame
-    times = np.repeat(np.arange(len(seen)), [len(ids) for ids, _ in seen])
-    ids, xy = (np.concatenate(of) for of in zip(*seen, strict=True))
-    return CornerTracks.from_observations(ids, times, xy, len(seen))
-
-
-def _most(frame: np.ndarray) -> int:
-    """How many corners are tracked in a frame of this size."""
-    return min(CORNERS, frame.size // MIN_PIXELS_PER_CORNER + 1)
-
-
-def _detected(frame: np.ndarray, mask: np.ndarray, taken: np.ndarray) -> np.ndarray:
-    """New corners float32 [n, 2] away from the points [m, 2] that are being tracked."""
-    spacing, mask = round(SPACING * np.sqrt(frame.size / _most(frame))), mask.copy()
-    for x, y in taken.round().astype(int).tolist():
-        cv2.circle(mask, (x, y), spacing, 0, -1)
-    found = None
-    if len(taken) < _most(frame):
-        found = cv2.goodFeaturesToTrack(frame, _most(frame) - len(taken), MIN_QUALITY, spacing, mask=mask, blockSize=5)
-    return np.zeros((0, 2), np.float32) if found is None else found[:, 0]
-
-
-def _followed(before: np.ndarray, frame: np.ndarray, xy: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-    """Where points [n, 2] of the frame before are now, and which of them lead back to their start."""
-    there, kept = _aligned(before, frame, xy, xy, SEARCH_WINDOW_PX, PYRAMID_LEVELS)
-    there, placed = _aligned(before, frame, xy, there, WINDOW_PX, 0)
-    back, returned = _aligned(frame, before, there, xy, WINDOW_PX, 1)
-    return there, kept & placed & returned & (length(back - xy) < MAX_CYCLE_PX) & inside_index(there, *frame.shape)
-
-
-def _aligned(
-    source: np.ndarray, target: np.ndarray, xy: np.ndarray, guess: np.ndarray, window_px: int, levels: int
-) -> tuple[np.ndarray, np.ndarray]:
-    """The places [n, 2] of points in another frame by Lucas-Kanade from a ``guess``, and which of them it has found."""
-    options: dict[str, Any] = {"winSize": (window_px,) * 2, "maxLevel": levels, "flags": cv2.OPTFLOW_USE_INITIAL_FLOW}
-    there, found, _ = cv2.calcOpticalFlowPyrLK(source, target, xy, guess.copy(), **options)
-    return there, found.ravel() > 0

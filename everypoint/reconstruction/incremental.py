@@ -8,15 +8,18 @@ from typing import NamedTuple
 import numpy as np
 from scipy.spatial.transform import Rotation
 
-from everypoint.reconstruction.bundle import Bundle, Freedom
+from everypoint.reconstruction.bundle import Bundle, Freedom, Weighting
 from everypoint.reconstruction.corners import CornerTracks
 
 LOCATING_SCALES_PX = 30.0, 10.0, 5.0, 3.0, 2.0, 1.0  # of the Cauchy loss, while a new frame is located
-WINDOW_FRAMES = 12  # whose poses are adjusted again after each new frame
-FIRST_STEPS = 3  # of the adjustment after each of the first frames; later ones get one
+WINDOW_FRAMES = 12  # whose poses are adjusted again as the solution grows
+FIRST_STEPS = 2  # of the adjustment after each of the first frames; later, every second frame gets one
+KNOWN_FRAMES_AT_ONCE = 4  # frames with known poses, after which their points are triangulated
 MAX_STEPS = 15
-CONVERGED = 1e-3  # the share by which a step lowers the loss
-FINAL_DEPTH_PRIOR = 0.3  # see bundle.DEPTH_PRIOR
+ROUGH, CONVERGED, POLISHED = 4e-3, 1e-3, 1e-5  # the share by which a step lowers the loss
+REFINING = Weighting(depth=0.3)
+# The priors that guide the search would bend the final path, above all its scale while somebody passes close by.
+POLISHING = Weighting(depth=0.08, acceleration=1.0, outlier=2.0, proven_frames=20)
 
 
 class Poses(NamedTuple):
@@ -30,16 +33,17 @@ def grown(
     tracks: CornerTracks,
     freedom: Freedom,
     focal_px: float,
+    radial: float = 0.0,
     *,
     known: Poses | None = None,
     first_depths: np.ndarray | float = 1.0,
 ) -> Bundle:
-    """Cameras with this focal length. Each frame is located, and adjusted together with those before it.
+    """Cameras with this lens. Each frame is located, and adjusted together with those before it.
 
     The first frames may have ``known`` poses. ``first_depths`` are the inverse depths [n] with which the points of
     frame 0 start; later points start at the mean inverse depth of their frame.
     """
-    bundle, given = Bundle(tracks, freedom, focal_px), len(known.rotations) if known else 1
+    bundle, given = Bundle(tracks, freedom, focal_px, radial), len(known.rotations) if known else 1
     if known:
         bundle.rotations[:given], bundle.translations[:given] = known
     bundle.place(tracks.seen_in(0, 1), first_depths)
@@ -48,28 +52,43 @@ def grown(
         old, new = np.split(rows, [np.searchsorted(tracks.first[rows], t)])
         if t >= given:
             _locate(bundle, old, t)
+        elif (given - 1 - t) % KNOWN_FRAMES_AT_ONCE:
+            bundle.usual_inverse_depths[t] = bundle.usual_inverse_depths[t - 1]
+            bundle.place(new, bundle.usual_inverse_depths[t])
+            continue
+        else:
+            old = tracks.seen_in(t + 1 - KNOWN_FRAMES_AT_ONCE, t)
         bundle.triangulate(old, t + 1)
         bundle.reweight(old, t + 1)
-        for _ in range(0 if t < given else FIRST_STEPS if t < WINDOW_FRAMES else 1):
-            bundle.adjust(old, max(1, t + 1 - WINDOW_FRAMES), t + 1)
+        for _ in range(0 if t < given else FIRST_STEPS if t < WINDOW_FRAMES else t % 2):
+            start = max(1, t + 1 - WINDOW_FRAMES)
+            bundle.adjust(tracks.seen_in(start, t), start, t + 1)  # tracks that have ended still hold their frames
             bundle.reweight(old, t + 1)
         bundle.usual_inverse_depths[t] = bundle.mean_inverse_depth(old, t) if freedom is Freedom.MOVE else 1
         bundle.place(new, bundle.usual_inverse_depths[t])
     return bundle
 
 
-def refined(bundle: Bundle, intrinsics: Sequence[int] = ()) -> Bundle:
-    """Adjust all cameras and points of a bundle together, and these intrinsic parameters in turn. Returns it."""
+def refined(
+    bundle: Bundle, intrinsics: Sequence[int] = (), weighting: Weighting = REFINING, converged: float = CONVERGED
+) -> Bundle:
+    """Adjust all cameras and points of a bundle together, and these intrinsic parameters. Returns it."""
     rows, frames = np.arange(len(bundle.tracks)), bundle.tracks.frames
-    bundle.depth_prior = FINAL_DEPTH_PRIOR
+    bundle.weighting = weighting
     bundle.triangulate(rows, frames)
     bundle.reweight(rows, frames)
-    in_turn: Sequence[int | None] = intrinsics or (None,)
     for _ in range(MAX_STEPS if bundle.freedom.value else 0):
-        gain = sum(bundle.adjust(rows, 1, frames, intrinsic) for intrinsic in in_turn)
+        gain = bundle.adjust(rows, 1, frames, intrinsics)
         bundle.reweight(rows, frames)
-        if gain < CONVERGED:
+        if gain < converged:
             break
+    return bundle
+
+
+def polished(bundle: Bundle) -> Bundle:
+    """Adjust the final path of a moving camera. Returns the bundle, with the usual meaning of its trust."""
+    refined(bundle, (), POLISHING, POLISHED).weighting = REFINING
+    bundle.reweight(np.arange(len(bundle.tracks)), bundle.tracks.frames)
     return bundle
 
 

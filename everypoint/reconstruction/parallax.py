@@ -21,14 +21,19 @@ from scipy.spatial import QhullError
 from everypoint.config.flow import Dis
 from everypoint.flow.dis import DisSession
 from everypoint.flow.warps import resized
-from everypoint.geometry import index_to_raster, raster_to_index, scale_raster
-from everypoint.measure.lens import distorted, undistorted
+from everypoint.geometry import index_to_raster, length, raster_to_index, scale_raster
+from everypoint.reconstruction.camera import Camera
 from everypoint.reconstruction.result import Geometry, Shot
 
 # Two baselines: the parallax at the usual depth as a share of the longer side, and how many frames away it may be.
 SHORT_BASELINE, LONG_BASELINE = (0.01, 3), (0.08, 32)
 REACH_FRAMES = LONG_BASELINE[1]
 OUTSIDE = -1e4  # the position of a cell that lies behind a camera
+MIN_STEP = 0.001  # of the camera, relative to the shot's median depth; with less it pauses
+MAX_WIDENING = 1.5  # of the undistorted frames; more would cost too much resolution
+FLOW_SHARE = 0.85  # of the difference in colour that the best depth leaves, below which the flow shows motion
+OTHER_DEPTHS = 0.7, 1.0, 1.4, 2.0, 2.8  # factors of the corners' inverse depth; a road is nearer than any corner
+FLOW_ERROR = 0.2  # relative to the parallax that the corners predict
 # In cells:
 FIRST_DEPTH_CELLS = 2.0  # the first map counts like a view with this parallax
 MIN_PARALLAX_CELLS = 1.0  # for a known depth
@@ -68,23 +73,26 @@ class ShotParallax:
     def __init__(self, frames: np.ndarray, geometry: Geometry, shot: Shot) -> None:
         self._frames, self._geometry, self._shot, self._size = frames, geometry, shot, geometry.depth.shape[1:]
         self._cells = np.mgrid[: self._size[0], : self._size[1]][::-1].astype(np.float32)
-        self._matrix = np.diag([*np.divide(self._size, geometry.frame_size)[::-1], 1]) @ shot.camera.matrix
-        self._matrix[:2, 2] = raster_to_index(self._matrix[:2, 2])
         xy = scale_raster(index_to_raster(self._cells.transpose(1, 2, 0)), self._size, geometry.frame_size)
-        through_lens = (self._to_cells(way(xy, shot.camera.lens)) for way in (distorted, undistorted))
+        self._pinhole = _covering_pinhole(shot.camera, xy)
+        self._matrix = np.diag([*np.divide(self._size, geometry.frame_size)[::-1], 1]) @ self._pinhole.matrix
+        self._matrix[:2, 2] = raster_to_index(self._matrix[:2, 2])
+        ways = (self._pinhole, shot.camera), (shot.camera, self._pinhole)
+        through_lens = (self._to_cells(target.pixels(source.rays(xy))) for source, target in ways)
         self._in_frame, self._in_undistorted = (
             np.nan_to_num(of, nan=OUTSIDE).transpose(2, 0, 1) for of in through_lens
         )
+        self._filled, self._distinct = _inside(self._in_frame), self._distinct_frames()
         self._image = functools.lru_cache(4 * REACH_FRAMES)(self._undistorted_image)
 
     def at(self, t: int) -> tuple[np.ndarray, np.ndarray]:
         """The inverse depth [h, w] of frame t, NaN where it is unknown, and the mask [h, w] of what moves."""
-        for ahead in range(t, min(t + REACH_FRAMES + 1, self._shot.stop)):  # so a long video is decoded in order
+        for ahead in [t, *self._neighbours(t, REACH_FRAMES)[1].tolist()]:  # so a long video is decoded in order
             self._image(ahead)
         first, usual = self._from_corners(t)
         near = self._views(t, usual, *SHORT_BASELINE)
         weights, sums, seen = self._measured(t, near, first)
-        moving = self._moving(t, near, seen, np.maximum(sums / (weights + 1e-6), 0))
+        moving = self._moving(t, near, seen, np.maximum(sums / (weights + 1e-6), 0), first)
         inverse_depth = np.full(self._size, np.nan, np.float32)
         if self._shot.verdict == "moves":
             more_weights, more_sums, _ = self._measured(t, self._views(t, usual, *LONG_BASELINE), first)
@@ -106,21 +114,39 @@ class ShotParallax:
         corners, depths = self._geometry.corners_in(t)
         if not len(depths):
             return np.full(self._size, self._shot.verdict == "moves", np.float32), 1.0
-        xy, grid = self._to_cells(undistorted(corners, self._shot.camera.lens)), tuple(self._cells[:, 2::4, 2::4])
+        xy = np.nan_to_num(self._to_cells(self._pinhole.pixels(self._shot.camera.rays(corners))), nan=OUTSIDE)
+        grid = tuple(self._cells[:, 2::4, 2::4])
         found = griddata(xy, 1 / depths, grid, "nearest")
         with contextlib.suppress(QhullError):  # too few corners, or all on one line
             linear = griddata(xy, 1 / depths, grid, "linear")
             found = np.where(np.isnan(linear), found, linear)
         return resized(found.astype(np.float32), self._size), float(np.median(1 / depths))
 
+    def _neighbours(self, t: int, reach: int) -> tuple[np.ndarray, np.ndarray]:
+        """So many frames before and after t, the nearest first. The long baseline skips the camera's pauses."""
+        if reach < REACH_FRAMES:
+            return np.arange(max(t - reach, self._shot.start), t)[::-1], np.arange(
+                t + 1, min(t + reach + 1, self._shot.stop)
+            )
+        before, after = self._distinct.searchsorted([t, t + 1])
+        return self._distinct[:before][::-1][:reach], self._distinct[after:][:reach]
+
+    def _distinct_frames(self) -> np.ndarray:
+        """The frames in which the camera has left the position of the last such frame; all, unless it moves."""
+        positions, frames = self._geometry.camera_to_world[:, :3, 3], [self._shot.start]
+        for t in range(self._shot.start + 1, self._shot.stop):
+            if self._shot.verdict != "moves" or np.linalg.norm(positions[t] - positions[frames[-1]]) > MIN_STEP:
+                frames.append(t)
+        return np.array(frames)
+
     def _views(self, t: int, usual: float, share: float, reach: int) -> list[View]:
         """On each side of t: the nearest frame with this parallax at the ``usual`` inverse depth, or the most."""
         poses, views = self._geometry.camera_to_world, []
         baseline = share * max(self._size) / (self._matrix[0, 0] * usual)
-        for others in (range(t - 1, self._shot.start - 1, -1)[:reach], range(t + 1, self._shot.stop)[:reach]):
-            if others:
-                lengths = np.linalg.norm(poses[list(others), :3, 3] - poses[t, :3, 3], axis=1)
-                other = others[np.minimum(lengths, baseline).argmax()]
+        for others in self._neighbours(t, reach):
+            if len(others):
+                lengths = np.linalg.norm(poses[others, :3, 3] - poses[t, :3, 3], axis=1)
+                other = int(others[np.minimum(lengths, baseline).argmax()])
                 projection = self._matrix @ np.linalg.solve(poses[other], poses[t])[:3]
                 turn = (projection[:, :3] @ np.linalg.inv(self._matrix)).astype(np.float32)[..., None, None]
                 far = turn[:, 0] * self._cells[0] + turn[:, 1] * self._cells[1] + turn[:, 2]
@@ -137,7 +163,7 @@ class ShotParallax:
             warped = _pulled(self._image(view.frame), places)
             rest = self._cells + _flow(image, warped)
             seen.append(np.stack([_pulled(axis, rest) for axis in places]))
-            match = _inside(seen[-1]) / (1 + (_difference(image, _pulled(warped, rest)) / MATCH_LEVELS) ** 2) ** 2
+            match = self._shown(seen[-1]) / (1 + (_difference(image, _pulled(warped, rest)) / MATCH_LEVELS) ** 2) ** 2
             weight, weighted = view.triangulated(seen[-1])
             weights, sums = weights + match * weight, sums + match * weighted
         return weights, sums, seen
@@ -153,21 +179,49 @@ class ShotParallax:
         known = (np.sqrt(_blurred(weights)) * inverse_depth > MIN_PARALLAX_CELLS) & (texture > MIN_TEXTURE_LEVELS)
         return np.where(known, inverse_depth, np.nan)
 
-    def _moving(self, t: int, views: list[View], seen: list[np.ndarray], inverse_depth: np.ndarray) -> np.ndarray:
-        """Where no view shows what a point at rest would: both its flow and its colours differ."""
+    def _moving(
+        self, t: int, views: list[View], seen: list[np.ndarray], inverse_depth: np.ndarray, first: np.ndarray
+    ) -> np.ndarray:
+        """Where no view shows what a point at rest would: both its flow and its colours differ.
+
+        Where the flow has failed, or has slid along a line, the depth that comes from it is wrong too. With a moving
+        camera, the flow must therefore match better in some view than any of several depths around the ``first``.
+        """
         moving, checked = np.ones(self._size, bool), np.zeros(self._size, bool)
         for view, there in zip(views, seen, strict=True):
-            places = view.places(inverse_depth)
-            changed = _difference(self._image(t), _pulled(self._image(view.frame), places)) > MOVING_LEVELS
-            inside = _inside(places) & _inside(there)
-            moving &= ~inside | (changed & (cv2.magnitude(*(places - there)) > MOVING_CELLS))
+            places, image, other = view.places(inverse_depth), self._image(t), self._image(view.frame)
+            changed = _difference(image, _pulled(other, places)) > MOVING_LEVELS
+            inside = self._shown(places) & self._shown(there)
+            parallax = cv2.magnitude(*(view.places(first) - view.places(np.zeros_like(first))))
+            tolerance = np.maximum(MOVING_CELLS, FLOW_ERROR * parallax)
+            moving &= ~inside | (changed & (cv2.magnitude(*(places - there)) > tolerance))
+            if self._shot.verdict == "moves":
+                by_flow, *at_rest = _mismatches(
+                    image, other, [there, places, *(view.places(first * of) for of in OTHER_DEPTHS)]
+                )
+                inside &= by_flow < FLOW_SHARE * np.min(at_rest, axis=0)
             checked |= inside
         mask = cv2.morphologyEx((moving & checked).view(np.uint8), cv2.MORPH_OPEN, np.ones((3, 3), np.uint8))
         disc = cv2.getStructuringElement(cv2.MORPH_ELLIPSE, (2 * CLOSING_CELLS + 1,) * 2)
         return binary_fill_holes(cv2.morphologyEx(mask, cv2.MORPH_CLOSE, disc))
 
+    def _shown(self, places: np.ndarray) -> np.ndarray:
+        """Whether both the cells and their ``places`` [2, h, w] in another frame lie within the picture."""
+        if self._shot.camera.lens is None:
+            return _inside(places)
+        return _inside(places) & self._filled & (_pulled(self._filled.view(np.uint8), places) > 0)
+
     def _to_cells(self, xy: np.ndarray) -> np.ndarray:
         return raster_to_index(scale_raster(xy, self._geometry.frame_size, self._size)).astype(np.float32)
+
+
+def _covering_pinhole(camera: Camera, xy: np.ndarray) -> Camera:
+    """A camera without distortion that is wide enough to show the raster positions [h, w, 2] of a wide lens."""
+    if camera.lens is None:
+        return camera
+    stretch = length(camera.rays(xy)[..., :2] * camera.focal) / (length(xy - camera.centre) + 1e-6)
+    widening = float(np.clip(np.nan_to_num(stretch).max(), 1, MAX_WIDENING))
+    return Camera((camera.focal[0] / widening, camera.focal[1] / widening), camera.centre)
 
 
 def _flow(image: np.ndarray, other: np.ndarray) -> np.ndarray:
@@ -192,6 +246,12 @@ def _difference(a: np.ndarray, b: np.ndarray) -> np.ndarray:
     change = a.astype(np.float32) - b
     change -= cv2.blur(change.clip(-EXPOSURE_LEVELS, EXPOSURE_LEVELS), (15, 15))
     return cv2.blur(cv2.cvtColor(np.abs(change), cv2.COLOR_RGB2GRAY), (5, 5))
+
+
+def _mismatches(image: np.ndarray, other: np.ndarray, candidates: list[np.ndarray]) -> list[np.ndarray]:
+    """The local mean difference [h, w] in grey between an image and another at each of several places [2, h, w]."""
+    image, other = (cv2.cvtColor(of, cv2.COLOR_RGB2GRAY).astype(np.float32) for of in (image, other))
+    return [cv2.blur(np.abs(image - _pulled(other, places)), (5, 5)) for places in candidates]
 
 
 def _blurred(values: np.ndarray, radius: float = POOLING_CELLS) -> np.ndarray:

@@ -36,7 +36,7 @@ class Shot(NamedTuple):
         focal_known: whether the focal length was given or could be determined.
         error_px: the reprojection error of a good track, in pixels of the original frames.
         unit: of positions and depth: ``metre``, or ``relative`` for a median depth of about 1.
-        reason: why an unsolved shot could not be solved.
+        reason: why an unsolved shot could not be solved, or why a solved one withholds its focal length.
     """
 
     start: int
@@ -53,10 +53,20 @@ class Shot(NamedTuple):
         """Its frames, as an index."""
         return slice(self.start, self.stop)
 
+    @property
+    def finding(self) -> str:
+        """The verdict in words, with the focal length and the distortion, or with the reason why they are unknown."""
+        because = f", because {self.reason}" if self.reason else ""
+        if self.verdict == "unsolved":
+            return VERDICTS[self.verdict] + because
+        focal = f"is {self.camera.focal[0]:.0f} px" if self.focal_known else f"could not be determined{because}"
+        k1 = self.camera.lens.distortion[0] if self.camera.lens and self.camera.lens.distortion else 0
+        amount = f", k1 = {k1:.2g}" if self.focal_known else ""  # k1 is relative to the focal length
+        distortion = f" (the lens distorts{amount})" if k1 else ""
+        return f"{VERDICTS[self.verdict]}, and its focal length {focal}{distortion}"
+
     def __str__(self) -> str:
-        known = f"is {self.camera.focal[0]:.0f} px" if self.focal_known else "could not be determined"
-        detail = f"because {self.reason}" if self.verdict == "unsolved" else f"and its focal length {known}"
-        return f"frames {self.start} to {self.stop - 1}: {VERDICTS[self.verdict]}, {detail}"
+        return f"frames {self.start} to {self.stop - 1}: {self.finding}"
 
 
 @dataclass(frozen=True, eq=False)

@@ -7,9 +7,11 @@ from itertools import cycle
 
 import cv2
 import numpy as np
+from scipy.spatial.transform import Rotation
 
 from everypoint.geometry import length
 from everypoint.reconstruction.bundle import Bundle, Freedom
+from everypoint.reconstruction.calibration import focal_deviation
 from everypoint.reconstruction.corners import MIN_TRACK_FRAMES, CornerTracks
 from everypoint.reconstruction.incremental import Poses, grown, refined
 
@@ -17,6 +19,7 @@ MAX_STARTS = 4
 MAX_SEED_FRAMES = 24  # between the two frames of a start
 SEED_EVERY = 4  # frames
 MIN_SEED_TRACKS = 15
+MAX_SEED_DEVIATION = 0.03  # of the log focal length; beyond it, a start keeps the guessed lens
 EPIPOLAR_PX = 1.0  # of RANSAC's inliers
 DEPTH_RANGE = 0.1, 10.0  # of the first inverse depths, relative to their median
 
@@ -27,11 +30,11 @@ def moving_cameras(turning: Bundle, focals_px: list[float], intrinsics: Sequence
     for (start, stop), focal_px in zip(_seeds(turning), cycle(focals_px)):
         later = tracks.part(start, tracks.frames)
         bundle = _from_two_views(later, stop - start, focal_px, intrinsics)
-        focal_px = bundle.focals[0]
-        bundle = grown(later, Freedom.MOVE, focal_px, known=Poses(bundle.rotations, bundle.translations))
+        lens = bundle.focals[0], bundle.radial[0]
+        bundle = grown(later, Freedom.MOVE, *lens, known=Poses(bundle.rotations, bundle.translations))
         if start:
-            bundle = grown(tracks.backwards(), Freedom.MOVE, focal_px, known=_reversed(bundle))
-            bundle = grown(tracks, Freedom.MOVE, focal_px, known=_reversed(bundle))
+            bundle = grown(tracks.backwards(), Freedom.MOVE, *lens, known=_reversed(bundle))
+            bundle = grown(tracks, Freedom.MOVE, *lens, known=_reversed(bundle))
         yield refined(bundle, intrinsics)
 
 
@@ -39,8 +42,29 @@ def _from_two_views(tracks: CornerTracks, partner: int, focal_px: float, intrins
     """The cameras up to the frame ``partner``. Two views can hardly tell a scene from its mirror image, so try both."""
     first = tracks.part(0, max(partner + 1, MIN_TRACK_FRAMES))
     depths = _two_view_depths(first, partner, focal_px)
-    both = (grown(first, Freedom.MOVE, focal_px, first_depths=of) for of in (depths, 1 / depths))
-    return min((refined(bundle, intrinsics) for bundle in both), key=Bundle.cost)
+    bundle = refined(grown(first, Freedom.MOVE, focal_px, first_depths=depths))
+    bundle = min(bundle, mirrored(bundle, ()), key=Bundle.cost)
+    fitted = refined(bundle.copy(), intrinsics)
+    return fitted if focal_deviation(fitted) < MAX_SEED_DEVIATION else bundle
+
+
+def mirrored(bundle: Bundle, intrinsics: Sequence[int]) -> Bundle:
+    """The solution that the adjustment finds from a bundle's mirror image in depth, its Necker reversal.
+
+    Each step of the camera is split into a pan that follows a pivot at the scene's mean depth, and an orbit around that
+    pivot. With near and far swapped, the opposite orbit gives nearly the same pictures.
+    """
+    tracks, mirror = bundle.tracks, np.diag([1.0, 1.0, -1.0])
+    inverse_depths = [bundle.mean_inverse_depth(tracks.seen_in(t, t + 1), t) for t in range(tracks.frames - 1)]
+    pivots, turns = np.outer(np.reciprocal(inverse_depths), (0, 0, 1)), bundle.rotations[1:] @ bundle.rotations[:-1].mT
+    moved = np.matvec(turns, pivots - bundle.translations[:-1]) + bundle.translations[1:]
+    pans = Rotation.from_rotvec(np.cross((0, 0, 1), moved) / np.linalg.norm(moved, axis=1, keepdims=True)).as_matrix()
+    rotations, translations = [np.eye(3)], [np.zeros(3)]
+    for turn, before, after in zip(pans @ mirror @ pans.mT @ turns @ mirror, pivots, moved, strict=True):
+        rotations.append(turn @ rotations[-1])
+        translations.append(turn @ (translations[-1] - before) + after)
+    known = Poses(np.array(rotations), inverse_depths[0] * np.array(translations))
+    return refined(grown(tracks, Freedom.MOVE, bundle.focals[0], known=known), intrinsics)
 
 
 def _seeds(turning: Bundle) -> Iterator[tuple[int, int]]:

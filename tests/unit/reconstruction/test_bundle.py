@@ -5,8 +5,8 @@ import pytest
 
 from everypoint.reconstruction import bundle as adjustment
 from everypoint.reconstruction import bundle_loops
-from everypoint.reconstruction.bundle import Bundle, Freedom
-from everypoint.reconstruction.bundle_loops import CENTRE_X, CENTRE_Y, DRIFT, FOCAL
+from everypoint.reconstruction.bundle import Bundle, Freedom, Weighting
+from everypoint.reconstruction.bundle_loops import DRIFT, INTRINSICS, RADIAL_UNIT_PX
 from everypoint.reconstruction.incremental import Poses, grown
 from tests.unit.reconstruction.room import path, random_tracks
 
@@ -18,58 +18,60 @@ def residuals(bundle, weights, accelerations):
     tracks, rows = bundle.tracks, np.arange(len(bundle.tracks))
     points, t = bundle.points[tracks.ids], tracks.times
     seen = np.matvec(bundle.rotations[t], points[:, :3]) + bundle.translations[t] * points[:, 3:]
-    errors = bundle.focals[t, None] * seen[:, :2] / seen[:, 2:] + bundle.centre - tracks.xy
+    pinhole = bundle.focals[t, None] * seen[:, :2] / seen[:, 2:]
+    bend = bundle.radial[0] * (pinhole**2).sum(1, keepdims=True) / RADIAL_UNIT_PX**2
+    errors = pinhole * (1 + bend + bundle.radial[1] * bend**2) + bundle.centre - tracks.xy
     whitened = errors - DRIFT * np.roll(errors, 1, axis=0)
     whitened[tracks.offsets[:-1]] = np.sqrt(1 - DRIFT**2) * errors[tracks.offsets[:-1]]
     parts = [np.sqrt(bundle.trust[tracks.ids] * weights)[:, None] * whitened]
-    parts.append(adjustment.CENTRE_PRIOR * bundle.noise_px * bundle.centre)
-    if bundle.freedom is Freedom.MOVE:
-        prior_px = bundle.depth_prior * bundle.noise_px
+    parts.append(bundle.weighting.centre * bundle.noise_px * bundle.centre)
+    lens = adjustment.RADIAL_PRIOR * bundle.bend, adjustment.SHAPE_PRIOR * (bundle.radial[1] - 1)
+    parts.append(bundle.noise_px * np.array(lens))
+    if bundle.freedom.moves:
+        prior_px = bundle.weighting.depth * bundle.noise_px
         parts.append(np.sqrt(bundle.trust) * prior_px * (bundle.points[rows, 3] / bundle._priors - 1))
         parts.append(np.sqrt(accelerations)[:, None] * np.diff(bundle.positions, 2, axis=0))
     return np.concatenate([part.ravel() for part in parts])
 
 
-def changed(bundle, start, intrinsic, change):
-    """A copy after a change of the poses from ``start`` on, of the intrinsic parameter, and of each point."""
+def changed(bundle, start, change):
+    """A copy after a change of the poses from ``start`` on, of the intrinsic parameters, and of each point."""
     moved, count = bundle.copy(), (FRAMES - start) * len(bundle.freedom.value)
-    steps = change[count + 1 :].reshape(len(bundle.tracks), -1)
+    steps = change[count + INTRINSICS :].reshape(len(bundle.tracks), -1)
     first = bundle.tracks.first
     moved.points[:, :3] += np.vecmat(steps[:, :2], bundle.rotations[first, :2])
-    if bundle.freedom is Freedom.MOVE:
+    if bundle.freedom.moves:
         moved.points += steps[:, 2:] * np.column_stack([bundle.positions[first], np.ones(len(first))])
     moved._move_poses(start, change[:count])
-    if intrinsic == FOCAL:
-        moved.focals *= np.exp(change[count])
-    else:
-        moved.centre[intrinsic - CENTRE_X] += change[count]
+    moved.focals *= np.exp(change[count])
+    moved.centre += change[count + 1 : count + 3]
+    moved.radial += change[count + 3 : count + 5]
     return moved
 
 
 @pytest.mark.parametrize(
-    "freedom, start, intrinsic",
+    "freedom, start",
     [
-        (Freedom.MOVE, 1, FOCAL),
-        (Freedom.MOVE, 3, CENTRE_Y),
-        (Freedom.TURN, 2, CENTRE_X),
-        (Freedom.TURN_AND_ZOOM, 1, FOCAL),
+        (Freedom.MOVE, 1),
+        (Freedom.MOVE, 3),
+        (Freedom.MOVE_AND_ZOOM, 2),
+        (Freedom.TURN, 2),
+        (Freedom.TURN_AND_ZOOM, 1),
     ],
 )
-def test_the_reduced_system_is_the_schur_complement_of_the_dense_one(freedom, start, intrinsic):
-    poses = path(FRAMES, moves=freedom is Freedom.MOVE)
+def test_the_reduced_system_is_the_schur_complement_of_the_dense_one(freedom, start):
+    poses = path(FRAMES, moves=freedom.moves)
     inverse = np.linalg.inv(poses)
     known = Poses(inverse[:, :3, :3], inverse[:, :3, 3] / 4)
     bundle = grown(random_tracks(poses, points=9, noise=0.5), freedom, 390.0, known=known)
-    bundle.centre[:] = 2, -1
-    problem = bundle._problem(np.arange(9), 0, FRAMES)._replace(intrinsic=intrinsic)
-    band, border = bundle._system(problem, start, bundle._point_directions)
+    bundle.centre[:], bundle.radial[:] = (2, -1), (-0.02, 1.3)
+    problem = bundle._problem(np.arange(9), 0, FRAMES)
+    band, border = bundle._system(problem, start, bundle._point_directions, with_intrinsics=True)
 
-    count = len(band) + 1
+    count = len(band) + INTRINSICS
     weights, accelerations = problem.weights, bundle._accelerations(0, FRAMES)[1]
     unit = 1e-6 * np.eye(count + 9 * bundle._point_directions)
-    ends = [
-        [residuals(changed(bundle, start, intrinsic, s * e), weights, accelerations) for e in unit] for s in (1, -1)
-    ]
+    ends = [[residuals(changed(bundle, start, s * e), weights, accelerations) for e in unit] for s in (1, -1)]
     jacobian = np.subtract(*ends).T / 2e-6
     hessian, gradient = jacobian.T @ jacobian, jacobian.T @ residuals(bundle, weights, accelerations)
     through_points = np.linalg.solve(hessian[count:, count:], hessian[count:, :count]).T
@@ -77,9 +79,11 @@ def test_the_reduced_system_is_the_schur_complement_of_the_dense_one(freedom, st
 
     close = {"rtol": 1e-5, "atol": 1e-6 * np.abs(reduced).max()}  # of finite differences
     for k in range(len(band)):
-        np.testing.assert_allclose(band[: len(band) - k, k], np.diagonal(reduced[:-1, :-1], k), **close)
-    np.testing.assert_allclose(border[:, 0], reduced[:, -1], rtol=1e-4, atol=1e-3)
-    np.testing.assert_allclose(border[:, 1], gradient[:count] - through_points @ gradient[count:], rtol=1e-4, atol=1e-3)
+        np.testing.assert_allclose(
+            band[: len(band) - k, k], np.diagonal(reduced[:-INTRINSICS, :-INTRINSICS], k), **close
+        )
+    np.testing.assert_allclose(border[:, 1:], reduced[:, -INTRINSICS:], rtol=1e-4, atol=1e-3)
+    np.testing.assert_allclose(border[:, 0], gradient[:count] - through_points @ gradient[count:], rtol=1e-4, atol=1e-3)
     total = bundle._total(problem.rows, adjustment._losses(problem)[0], 0, FRAMES)
     assert total == pytest.approx((residuals(bundle, weights, accelerations) ** 2).sum())
 
@@ -87,7 +91,11 @@ def test_the_reduced_system_is_the_schur_complement_of_the_dense_one(freedom, st
 def test_triangulation_finds_the_points_of_known_cameras():
     poses = path(FRAMES)
     bundle, inverse = Bundle(random_tracks(poses, noise=0), Freedom.MOVE, 400.0), np.linalg.inv(poses)
-    bundle.rotations[:], bundle.translations[:], bundle.depth_prior = inverse[:, :3, :3], inverse[:, :3, 3], 0.0
+    bundle.rotations[:], bundle.translations[:], bundle.weighting = (
+        inverse[:, :3, :3],
+        inverse[:, :3, 3],
+        Weighting(depth=0.0),
+    )
     bundle.place(rows := np.arange(120), 0.05)
     bundle.points[0] *= (-1, -1, -1, 1)  # behind its camera
     bundle_loops.triangulate(bundle._problem(rows, 0, FRAMES), 3, 6)

@@ -1,5 +1,6 @@
 """Cameras and depth of rendered frames, through the Python interface."""
 
+import cv2
 import numpy as np
 import pytest
 
@@ -8,11 +9,13 @@ from everypoint.config.depth import ParallaxDepth, ZoeDepth
 from everypoint.config.measure import Lens
 from everypoint.errors import ArtifactError, ConfigError, InputError
 from everypoint.motion.inputs.depth.prior import compute_depth, load_depth
+from everypoint.reconstruction import parallax
 from everypoint.reconstruction.at_rest import with_geometry
 from everypoint.reconstruction.camera import Camera
-from everypoint.reconstruction.verdict import Solution, solve_shot
+from everypoint.reconstruction.key_frames import solve_on_key_frames
+from everypoint.reconstruction.verdict import Solution
 from tests.unit.reconstruction.conftest import CARD, FRAMES
-from tests.unit.reconstruction.room import FOCAL, depth_error, path, path_error, projected, render, traced
+from tests.unit.reconstruction.room import CAMERA, FOCAL, depth_error, path, path_error, projected, render, traced
 
 
 def test_the_cameras_and_the_depth_have_one_scale(walk):
@@ -144,9 +147,9 @@ def test_a_metric_network_gives_metres_to_a_camera_that_moves_forward(monkeypatc
 def test_shots_share_no_track_and_keep_a_given_focal_length(monkeypatch):
     def weak_in_the_middle(tracks, *arguments, **options):
         weak = Solution("unsolved", reason="weak", weak_frames=(4,))
-        return weak if tracks.frames == 9 else solve_shot(tracks, *arguments, **options)
+        return weak if tracks.frames == 9 else solve_on_key_frames(tracks, *arguments, **options)
 
-    monkeypatch.setattr("everypoint.reconstruction.cameras.solve_shot", weak_in_the_middle)
+    monkeypatch.setattr("everypoint.reconstruction.cameras.solve_on_key_frames", weak_in_the_middle)
     geometry = everypoint.reconstruct(render(path(9, turns=0, moves=0)).frames, focal=FOCAL)
     assert [shot[:3] for shot in geometry.shots] == [(0, 4, "still"), (4, 5, "unsolved"), (5, 9, "still")]
     assert not len(geometry.tracks.seen_in_both(3, 5))
@@ -243,3 +246,55 @@ def test_corrected_points_stay_and_another_video_s_geometry_is_refused(walk):
     assert (tracks.at_rest.tolist(), tracks.xy[9, 0].tolist()) == ([False, True], [70, 70])
     with pytest.raises(InputError, match="not the geometry of"):
         everypoint.track(video.frames[:5], [(0, 9, 9)], preset="draft", geometry=geometry)
+
+
+def test_a_vibration_of_faint_texture_is_kept():
+    card = np.column_stack([20 + 0.4 * np.sin(np.arange(8)), np.full(8, 30.0)])
+    frames = render(path(8, turns=0, moves=0), card=card).frames // 8
+    tracks = given_tracks(card[:, None] + [(9, 9), (12, 12), (15, 10)], np.ones((8, 3), bool))
+    found = with_geometry(tracks, everypoint.reconstruct(frames, on_cut="ignore"), frames, np.ones(3, bool))
+    np.testing.assert_array_equal(found.xy, tracks.xy)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("at", [0, 7, FRAMES - 1])
+def test_a_pause_longer_than_any_track_changes_nothing(walk, at):
+    _, video, geometry = walk
+    order = np.insert(np.arange(FRAMES), at, [at] * 70)
+    paused = everypoint.reconstruct(video.frames[order], on_cut="ignore")
+    assert [shot.verdict for shot in paused.shots] == ["moves"]
+    assert path_error(paused.camera_to_world[:, :3, 3], geometry.camera_to_world[order, :3, 3]) < 0.02
+    assert np.isfinite(paused.depth[at + 35]).mean() > 0.6
+
+
+def test_a_banner_is_left_out():
+    frames = render(poses := path(FRAMES)).frames
+    frames[:, 76:] = frames[0, :20]
+    geometry = everypoint.reconstruct(frames, on_cut="ignore")
+    assert path_error(geometry.camera_to_world[:, :3, 3], poses[:, :3, 3]) < 0.05
+    assert geometry.at_rest[geometry.tracks.ids][geometry.tracks.xy[:, 1] > 80].mean() < 0.02
+
+
+def test_a_flickering_exposure_does_not_bend_the_path():
+    frames = render(poses := path(FRAMES)).frames
+    frames[1::2] = cv2.convertScaleAbs(frames[1::2], alpha=0.7)
+    geometry = everypoint.reconstruct(frames, on_cut="ignore")
+    assert path_error(geometry.camera_to_world[:, :3, 3], poses[:, :3, 3]) < 0.04
+
+
+@pytest.mark.slow
+def test_an_unknown_wide_lens_is_estimated_and_has_depth_up_to_its_edges():
+    video = render(path(FRAMES), CAMERA.with_distortion((-0.25, 0.08, 0, 0)))
+    geometry = everypoint.reconstruct(video.frames, on_cut="ignore")
+    [shot] = geometry.shots
+    assert shot.camera.focal[0] == pytest.approx(FOCAL, rel=0.05)
+    assert shot.camera.lens.distortion[0] == pytest.approx(-0.25, abs=0.05)
+    assert "distorts" in str(shot)
+    assert np.isfinite(geometry.depth[:, :, [2, -3]]).mean() > 0.7
+    assert depth_error(geometry.depth, video.depth) < 0.04
+
+
+def test_failed_flow_is_no_evidence_of_motion(walk, monkeypatch):
+    _, video, geometry = walk
+    monkeypatch.setattr(parallax, "_flow", lambda image, _: np.full((2, *image.shape[:2]), 5, np.float32))
+    assert parallax.ShotParallax(video.frames, geometry, geometry.shots[0]).at(7)[1].mean() < 0.1

@@ -5,8 +5,12 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
+from everypoint.reconstruction import starts
+from everypoint.reconstruction.bundle import Freedom
+from everypoint.reconstruction.calibration import disagreement
 from everypoint.reconstruction.corners import CornerTracks
-from everypoint.reconstruction.verdict import solve_shot
+from everypoint.reconstruction.incremental import Poses, grown, refined
+from everypoint.reconstruction.verdict import solve_shot, still_camera
 from tests.unit.reconstruction.room import path, path_error, random_tracks
 
 FRAMES = 14
@@ -80,3 +84,38 @@ def test_parts_and_reversals_keep_every_observation():
     assert {*map(tuple, np.column_stack([FRAMES - 1 - tracks.times, tracks.xy]))} == {
         *map(tuple, np.column_stack([tracks.backwards().times, tracks.backwards().xy]))
     }
+
+
+def adjusted(tracks, poses):
+    inverse = np.linalg.inv(poses)
+    return refined(grown(tracks, Freedom.MOVE, 400.0, known=Poses(inverse[:, :3, :3], inverse[:, :3, 3] / 4)))
+
+
+def test_starts_that_agree_on_a_mirror_image_are_overruled(monkeypatch):
+    poses = path(FRAMES)
+    poses[:, 2, 3] = 0
+    inside_out = starts.mirrored(adjusted(tracks := random_tracks(poses), poses), ())
+    assert np.vdot(inside_out.positions, poses[:, :3, 3]) < 0
+    monkeypatch.setattr("everypoint.reconstruction.verdict.moving_cameras", lambda *_: [inside_out] * 2)
+    found = solve_shot(tracks, 400.0, calibrated=False).bundle
+    np.testing.assert_allclose(found.rotations.mT, poses[:, :3, :3], atol=0.01)
+
+
+def test_a_moving_camera_that_zooms_is_unsolved():
+    solution = solve_shot(random_tracks(path(FRAMES), focals=np.linspace(400, 480, FRAMES)), 600.0, calibrated=False)
+    assert (solution.verdict, solution.reason) == ("unsolved", "the camera zooms while it moves")
+
+
+def test_halves_of_the_frame_that_disagree_are_named():
+    tracks = random_tracks(poses := path(FRAMES), points=300, noise=0.4)
+    assert not disagreement(adjusted(tracks, poses))
+    lower = tracks.xy[tracks.offsets[:-1] + tracks.lengths // 2, 1] > 0
+    stretched = replace(tracks, xy=tracks.xy * np.where(lower, 1.15, 1)[tracks.ids, None])
+    assert "disagree about it" in disagreement(adjusted(stretched, poses))
+
+
+def test_a_camera_that_rests_for_most_of_a_busy_shot_is_not_still():
+    resting, walking = random_tracks(path(30, turns=0, moves=0), noise=0.02), random_tracks(path(8), noise=0.02)
+    parts = [resting.ids, walking.ids + 1000], [resting.times, walking.times + 29], [resting.xy, walking.xy]
+    assert still_camera(resting, 600.0)
+    assert not still_camera(CornerTracks.from_observations(*map(np.concatenate, parts), 37), 600.0)
