@@ -8,6 +8,7 @@ import numpy as np
 
 from everypoint.artifacts.rates import steady_rate
 from everypoint.artifacts.stored_tracks import source_frames
+from everypoint.exports.levelling import levelled
 from everypoint.reconstruction.result import Geometry, Shot
 
 SENSOR_MM = 36.0
@@ -54,8 +55,8 @@ logger = logging.getLogger(__name__)
 
 def in_blender_axes(geometry: Geometry, shot: Shot) -> tuple[np.ndarray, np.ndarray]:
     """A shot's poses [T, 4, 4] and points [n, 3], with z up in the world, and cameras that look along their -z."""
-    poses = Z_UP @ geometry.camera_to_world[shot.frames] @ LOOKS_BACK
-    return poses, geometry.points[geometry.points_of(shot)] @ Z_UP[:3, :3].T
+    poses, points = levelled(geometry, shot)
+    return Z_UP @ poses @ LOOKS_BACK, points @ Z_UP[:3, :3].T
 
 
 def camera_script(geometry: Geometry, shot: Shot, first: int) -> str:

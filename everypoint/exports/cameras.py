@@ -19,6 +19,7 @@ from everypoint.errors import InputError, nearest
 from everypoint.exports import colmap, nerfstudio
 from everypoint.exports.blender_camera import camera_script
 from everypoint.exports.formats import check_replaceable
+from everypoint.exports.pinhole import PinholeView
 from everypoint.geometry import resize_nearest
 from everypoint.reconstruction.result import Geometry, Shot
 
@@ -73,40 +74,52 @@ def _write_data_set(geometry: Geometry, shot: Shot, frames: np.ndarray, out: Pat
     """Write a folder with the images, their masks and the model. It appears only when it is complete."""
     check_replaceable(out)
     names = [f"{number:06d}.jpg" for number in source_frames(geometry.meta, shot.stop)[shot.frames]]
-    texts = (colmap if kind == COLMAP else nerfstudio).files_of(geometry, shot, names)
+    view = PinholeView(shot.camera, geometry.frame_size) if kind == COLMAP else None
+    if view:
+        files = colmap.files_of(geometry, shot, names, view.camera)
+    else:
+        files = {name: text.encode() for name, text in nerfstudio.files_of(geometry, shot, names).items()}
     writers: dict[str, Callable[[Path], None]] = {
-        name: functools.partial(atomic.write_text, text=text) for name, text in texts.items()
+        name: functools.partial(atomic.write_bytes, data=data) for name, data in files.items()
     }
     for t, name in enumerate(names, shot.start):
-        writers[f"images/{name}"] = functools.partial(_write_image, frames, t)
-        writers[f"masks/{name}.png"] = functools.partial(_write_mask, geometry, t)
+        writers[f"images/{name}"] = functools.partial(_write_image, frames, t, view)
+        writers[f"masks/{name}.png"] = functools.partial(_write_mask, geometry, t, view)
     folder = FolderWriter(out, {"format": kind})
     for name, write in writers.items():
         folder.add(name, write, resumable=False)
     folder.publish()
 
 
-def _write_image(frames: np.ndarray, t: int, path: Path) -> None:
+def _write_image(frames: np.ndarray, t: int, view: PinholeView | None, path: Path) -> None:
     image = cv2.cvtColor(np.asarray(frames[t]), cv2.COLOR_RGB2BGR)
+    image = view.resampled(image, cv2.INTER_CUBIC) if view else image
     atomic.write_bytes(path, cv2.imencode(".jpg", image, [cv2.IMWRITE_JPEG_QUALITY, JPEG_QUALITY])[1].tobytes())
 
 
-def _write_mask(geometry: Geometry, t: int, path: Path) -> None:
+def _write_mask(geometry: Geometry, t: int, view: PinholeView | None, path: Path) -> None:
     """Both programs ignore the pixels that are black in a mask: what moves, and black bars."""
     moving = cv2.dilate(np.array(geometry.moving[t], np.uint8), np.ones((3, 3), np.uint8))
     mask = resize_nearest(np.where(moving, 0, 255).astype(np.uint8), geometry.frame_size)
     left, top, right, bottom = map(round, geometry.meta.get("picture", (0, 0, *geometry.frame_size[::-1])))
     mask[:top] = mask[bottom:] = mask[:, :left] = mask[:, right:] = 0
+    mask = view.resampled(mask, cv2.INTER_NEAREST) if view else mask
     atomic.write_bytes(path, cv2.imencode(".png", mask)[1].tobytes())
 
 
 def save_tapvid3d(path: str | os.PathLike[str], tracks: Tracks) -> str:
-    """Write a prediction for TAPVid-3D: ``tracks_XYZ`` [T, N, 3] in each camera's coordinates, and ``visibility``."""
+    """Write a prediction for TAPVid-3D: ``tracks_XYZ`` [T, N, 3] in each camera's coordinates, and ``visibility``.
+
+    A point without a position counts as occluded, since the benchmark takes its scale from all visible ones.
+    """
     if tracks.xyz is None:
         raise InputError("these tracks have no positions in space", cure="track them with geometry")
     known = np.isfinite(tracks.xyz).all(-1)
     if not known.any():
         cure = "set geometry.depth to a network, and for a still camera geometry.focal"
         raise InputError("no position in space is known", "the video has no parallax", cure)
-    atomic.save_npz(path, tracks_XYZ=tracks.xyz, visibility=tracks.visible, queries_xyt=tracks.queries[:, [1, 2, 0]])
-    return f"{len(tracks.queries)} tracks; {known[tracks.visible].mean():.0%} of their visible positions are known"
+    atomic.save_npz(
+        path, tracks_XYZ=tracks.xyz, visibility=tracks.visible & known, queries_xyt=tracks.queries[:, [1, 2, 0]]
+    )
+    unknown = 1 - known[tracks.visible].mean()
+    return f"{len(tracks.queries)} tracks; {unknown:.0%} of their visible positions lack depth, and count as occluded"

@@ -1,45 +1,79 @@
-"""A shot as a sparse model in COLMAP's text format: https://colmap.github.io/format.html
+"""A shot as a sparse model in COLMAP's binary and text formats: https://colmap.github.io/format.html
 
 COLMAP has our conventions: OpenCV's axes, and the first pixel's centre at (0.5, 0.5).
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import struct
+from itertools import chain
+from typing import NamedTuple
 
 import numpy as np
 from scipy.spatial.transform import Rotation
 
+from everypoint.exports.levelling import levelled
 from everypoint.geometry import length
+from everypoint.reconstruction.camera import Camera
 from everypoint.reconstruction.result import Geometry, Shot
 
+CAMERA_ID, PINHOLE_ID = 1, 1
 
-def files_of(geometry: Geometry, shot: Shot, names: list[str]) -> dict[str, str]:
-    """The text of each file of the model, by its path. ``names`` are those of the shot's images."""
-    distortion = shot.camera.distortion(8, "COLMAP")
-    model, extra = ("FULL_OPENCV", distortion) if any(distortion) else ("PINHOLE", ())
-    camera = _line(1, model, *geometry.frame_size[::-1], *shot.camera.focal, *shot.camera.centre, *extra)
-    seen_by: dict[int, list[tuple[int, int, float]]] = {row: [] for row in geometry.points_of(shot).tolist()}
+
+class Record(NamedTuple):
+    """A camera, an image or a point in both formats."""
+
+    text: str
+    binary: bytes
+
+
+def files_of(geometry: Geometry, shot: Shot, names: list[str], pinhole: Camera) -> dict[str, bytes]:
+    """Each file of the model, by its path. The images have these ``names`` and the camera ``pinhole``."""
+    (poses, points), all_rows = levelled(geometry, shot), geometry.points_of(shot)
+    seen_by: dict[int, list[tuple[int, int, float]]] = {row: [] for row in all_rows.tolist()}
     images = []
-    for number, (t, name) in enumerate(enumerate(names, shot.start), 1):
-        pose, rows = np.linalg.inv(geometry.camera_to_world[t]), geometry.points_of(shot._replace(start=t, stop=t + 1))
-        xy = geometry.tracks.at(rows, t)
-        errors = length(shot.camera.pixels(geometry.points[rows] @ pose[:3, :3].T + pose[:3, 3]) - xy)
+    for number, (name, pose) in enumerate(zip(names, np.linalg.inv(poses), strict=True), 1):
+        t = shot.start + number - 1
+        rows = geometry.points_of(shot._replace(start=t, stop=t + 1))
+        xy = pinhole.pixels(shot.camera.rays(geometry.tracks.at(rows, t)))
+        inside = ((xy >= 0) & (xy <= geometry.frame_size[::-1])).all(1)
+        rows, xy = rows[inside], xy[inside]
+        errors = length(pinhole.pixels(points[all_rows.searchsorted(rows)] @ pose[:3, :3].T + pose[:3, 3]) - xy)
         for index, (row, error) in enumerate(zip(rows.tolist(), np.nan_to_num(errors).tolist(), strict=True)):
             seen_by[row].append((number, index, error))
-        x, y, z, w = Rotation.from_matrix(pose[:3, :3]).as_quat()
-        images.append(_line(number, w, x, y, z, *pose[:3, 3], 1, name))
-        images.append(_line(*(value for place, row in zip(xy, rows, strict=True) for value in (*place, row + 1))))
-    points = [_point(geometry, row, seen) for row, seen in seen_by.items()]
-    texts = {"cameras": camera, "images": "".join(images), "points3D": "".join(points)}
-    return {f"sparse/0/{name}.txt": text for name, text in texts.items()}
+        images.append(_image(number, name, pose, xy, rows + 1))
+    cloud = [
+        _point(row + 1, point, geometry.colours[row], seen)
+        for (row, seen), point in zip(seen_by.items(), points, strict=True)
+        if seen
+    ]
+    files = {}
+    for name, records in ("cameras", [_camera(pinhole, geometry.frame_size)]), ("images", images), ("points3D", cloud):
+        files[f"sparse/0/{name}.txt"] = "".join(record.text for record in records).encode()
+        files[f"sparse/0/{name}.bin"] = struct.pack("<Q", len(records)) + b"".join(record.binary for record in records)
+    return files
 
 
-def _point(geometry: Geometry, row: int, seen: Iterable[tuple[int, int, float]]) -> str:
-    """The line of a point that is ``seen`` in these images, at these indices, with these errors."""
+def _camera(pinhole: Camera, size: tuple[int, int]) -> Record:
+    values = *size[::-1], *pinhole.focal, *pinhole.centre
+    return Record(_line(CAMERA_ID, "PINHOLE", *values), struct.pack("<Ii2Q4d", CAMERA_ID, PINHOLE_ID, *values))
+
+
+def _image(number: int, name: str, pose: np.ndarray, xy: np.ndarray, point_ids: np.ndarray) -> Record:
+    """An image with a ``pose`` from the world to its camera, which shows points at ``xy`` [n, 2]."""
+    x, y, z, w = Rotation.from_matrix(pose[:3, :3]).as_quat()
+    header = number, w, x, y, z, *pose[:3, 3], CAMERA_ID
+    seen = list(chain.from_iterable(zip(*xy.T.tolist(), point_ids.tolist(), strict=True)))
+    binary = struct.pack("<I7dI", *header) + name.encode() + b"\0" + struct.pack("<Q" + "ddQ" * len(xy), len(xy), *seen)
+    return Record(_line(*header, name) + _line(*seen), binary)
+
+
+def _point(number: int, position: np.ndarray, colour: np.ndarray, seen: list[tuple[int, int, float]]) -> Record:
+    """A point that is ``seen`` in these images, at these indices, with these errors."""
     images, indices, errors = zip(*seen, strict=True)
-    track = (value for pair in zip(images, indices, strict=True) for value in pair)
-    return _line(row + 1, *geometry.points[row], *geometry.colours[row], np.mean(errors), *track)
+    header = number, *position, *colour, np.mean(errors)
+    track = list(chain.from_iterable(zip(images, indices, strict=True)))
+    return Record(_line(*header, *track), struct.pack(f"<Q3d3BdQ{len(track)}I", *header, len(seen), *track))
 
 
 def _line(*values: object) -> str:

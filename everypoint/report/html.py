@@ -27,6 +27,7 @@ from everypoint.report.experiment import Experiment, compare
 from everypoint.report.experiment_tables import FILES as TABLE_FILES
 from everypoint.report.experiment_tables import text_table, write_tables
 from everypoint.report.player import Player, plan_players
+from everypoint.report.scene import GEOMETRY_FILES
 from everypoint.report.scores import BY_THRESHOLD, Means, means_of, metrics_of
 from everypoint.report.table import metrics_csv
 
@@ -178,6 +179,7 @@ def _video(
         "overlay": next((relative_link(path, page) for path in overlays if path), ""),
         "propagated": {name: relative_link(of.propagated, page) for name, of in video.results.items() if of.propagated},
         "objects": video.objects and relative_link(video.objects, page),
+        "geometry_files": _geometry_files(video.geometry, page) if video.geometry else [],
         "files": {preset: found for preset, one in video.results.items() if (found := _files(one, page))},
         "scores": tables.score_rows(scores, metrics_of(means)),
         "thresholds": [] if joints.MODE in scores else tables.score_rows(scores, BY_THRESHOLD),
@@ -191,6 +193,12 @@ def _files(result: PresetReport, page: Path) -> list[dict[str, str]]:
     named = [(path, what) for name, what in FILES.items() if (path := getattr(result, name))]
     named += [(path, "the tracks for another program") for path in result.exports]
     return [{"name": path.name, "what": what, "link": relative_link(path, page)} for path, what in named]
+
+
+def _geometry_files(cameras: Path, page: Path) -> list[dict[str, str]]:
+    """Name, meaning and link of a video's ``geometry.npz`` and of the files beside it."""
+    paths = {cameras.with_name(name): what for name, what in GEOMETRY_FILES.items()}
+    return [{"name": path.name, "what": what, "link": relative_link(path, page)} for path, what in paths.items()]
 
 
 def _charts(video: VideoReport, slots: Mapping[str, int]) -> Markup:

@@ -10,14 +10,16 @@ from pathlib import Path
 import numpy as np
 from markupsafe import Markup
 
+from everypoint.artifacts.stored_tracks import source_frames
 from everypoint.errors import ArtifactError
-from everypoint.reconstruction.result import Geometry, Shot, load_geometry
+from everypoint.reconstruction.result import CAMERAS, DEPTH, MOVING, Geometry, Shot, load_geometry
 from everypoint.report.colours import depth_colours
 
 CLOUD_FRAMES, POINTS_PER_FRAME = 6, 2000
 MOST_POSES = 400
 MOST_VERDICTS = 20
 SAMPLED_FRAMES = 16  # that set the colours of a shot
+GEOMETRY_FILES = {CAMERAS: "cameras and points", DEPTH: "depth maps", MOVING: "masks of what moves"}
 UNKNOWN = 128  # the grey of unknown depth
 
 logger = logging.getLogger(__name__)
@@ -44,7 +46,16 @@ class Scene:
         """A sentence for each shot."""
         shots = self.geometry.shots
         more = [f"and {len(shots) - MOST_VERDICTS} more shots"] if len(shots) > MOST_VERDICTS else []
-        return [f"{str(shot).capitalize()}." for shot in shots[:MOST_VERDICTS]] + more
+        return [self._verdict(shot) for shot in shots[:MOST_VERDICTS]] + more
+
+    def frames_of(self, shot: Shot) -> str:
+        """A shot's first and last frame, numbered as in the source video and in the names of exported images."""
+        numbers = source_frames(self.geometry.meta, shot.stop)
+        return f"{numbers[shot.start]} to {numbers[-1]}"
+
+    def _verdict(self, shot: Shot) -> str:
+        error = "" if shot.error_px is None else f" The reprojection error of a good track is {shot.error_px:.2f} px."
+        return f"Frames {self.frames_of(shot)}: {shot.finding}.{error}"
 
     @property
     def shot(self) -> Shot | None:

@@ -41,6 +41,8 @@ def test_the_report_has_the_verdict_the_depth_and_the_path(workflow):
     page = (workflow.results / "report.html").read_text("utf-8")
     for part in ("Frames 0 to 9: the camera moves", 'data-layer="depth"', '<div class="scene">'):
         assert part in page
+    assert "The reprojection error" in page
+    assert 'href="./room/geometry/depth.npy"' in page
 
 
 @pytest.mark.slow

@@ -1,6 +1,7 @@
 """Exports of geometry, read back by the conventions that each program documents. tests/hosts uses their own readers."""
 
 import json
+import struct
 from dataclasses import replace
 
 import cv2
@@ -11,10 +12,15 @@ from scipy.spatial.transform import Rotation
 import everypoint
 from everypoint.config.measure import Lens
 from everypoint.errors import InputError
+from everypoint.exports.levelling import levelling
+from everypoint.exports.pinhole import PinholeView
+from everypoint.reconstruction.camera import Camera
+from everypoint.report.scene import Scene
+from tests.unit.reconstruction.room import SIZE, path, render
 
 
-def rows_of(path):
-    return [line.split() for line in path.read_text().splitlines()]
+def rows_of(file):
+    return [line.split() for line in file.read_text().splitlines()]
 
 
 def test_colmap_s_points_project_onto_their_observations(walk, tmp_path):
@@ -85,7 +91,48 @@ def test_tapvid3d_s_positions_project_onto_the_tracks(walk, tmp_path):
     everypoint.load_tracks(tmp_path / "tracks.npz").export("tapvid3d", tmp_path / "clip.npz")
     found = np.load(tmp_path / "clip.npz")
     known = np.isfinite(found["tracks_XYZ"][..., 0])
-    assert known[found["visibility"]].mean() > 0.8
+    assert known[tracks.visible].mean() > 0.8
+    np.testing.assert_array_equal(found["visibility"], tracks.visible & known)
     np.testing.assert_allclose(geometry.shots[0].camera.pixels(found["tracks_XYZ"])[known], tracks.xy[known], atol=1e-3)
     with pytest.raises(InputError, match="with geometry"):
         replace(tracks, xyz=None).export("tapvid3d", tmp_path / "other.npz")
+
+
+def test_colmap_s_binary_points_are_those_of_its_text(walk, tmp_path):
+    walk[2].export("colmap", tmp_path)
+    rows = rows_of(tmp_path / "sparse/0/points3D.txt")
+    with (tmp_path / "sparse/0/points3D.bin").open("rb") as file:
+        assert struct.unpack("<Q", file.read(8)) == (len(rows),)
+        for row in rows:
+            *header, count = struct.unpack("<QdddBBBdQ", file.read(51))
+            np.testing.assert_allclose([*header, *np.frombuffer(file.read(8 * count), "<i4")], np.float64(row))
+        assert not file.read()
+
+
+@pytest.mark.parametrize("k1", [-0.2, 0, 0.1])
+def test_undistorted_images_are_those_of_a_central_pinhole(k1):
+    camera = Camera((110, 121), (68.5, 42.5)).with_distortion((k1, k1**2, 0, 0))
+    view = PinholeView(camera, SIZE)
+    assert view.camera[1:] == ((64, 48), None)
+    found, true = (
+        view.resampled(render(path(1), camera).frames[0], cv2.INTER_CUBIC),
+        render(path(1), view.camera).frames[0],
+    )
+    assert np.median(np.abs(found.astype(int) - true)) <= 2  # of interpolation; the texture's deviation is 50
+
+
+def test_the_world_is_levelled_only_by_a_camera_that_pans():
+    def cameras(pan, roll):
+        true = Rotation.from_euler("YXZ", np.linspace((0, -30, 0), (pan, -10, roll), 20), degrees=True).as_matrix()
+        return true, true[0].T @ true
+
+    true, found = cameras(40, 0)
+    np.testing.assert_allclose(levelling(found) @ found, true, atol=1e-9)
+    for pan, roll in (2, 0), (0, 40):
+        np.testing.assert_array_equal(levelling(cameras(pan, roll)[1]), np.eye(3))
+
+
+def test_the_report_numbers_frames_like_the_exported_images(walk, tmp_path):
+    (geometry := replace(walk[2], meta=walk[2].meta | {"start": 50, "stride": 2})).export("colmap", tmp_path)
+    first, *_, last = sorted(int(file.stem) for file in (tmp_path / "images").iterdir())
+    assert Scene(geometry).verdicts[0].startswith(f"Frames {first} to {last}: the camera moves")
