@@ -118,7 +118,7 @@ class ShotPoints:
         at_rest = self._is_at_rest(predicted, advantage)
         with np.errstate(divide="ignore"):
             z = np.where(at_rest & determined & (points[..., 2] > 0), points[..., 2] / inverse_depths, np.nan)
-        inside = ((predicted >= 0) & (predicted <= self._geometry.frame_size[::-1])).all(-1)
+        inside = np.asarray(((predicted >= 0) & (predicted <= self._geometry.frame_size[::-1])).all(-1))
         cells = self._times, *self._geometry.cells_at(predicted)
         covered = self._geometry.moving[cells] | (self._geometry.depth[cells] < IN_FRONT * z)
         contrast = templates[:, 0].std(1).mean(1)
