@@ -49,9 +49,8 @@ def unpack_clip(results: Path, name: str | None, folder: Path) -> Path:
     sets = np.full(len(tracks.queries), "csv")
     save_queries(own / "queries" / "queries.npz", tracks.queries, tracks.query_ids, sets, NO_CORRECTIONS, tracks.roles)
     for dataset in having:
-        if _frames_of(found := for_display(dataset[name])) == _frames_of(
-            tracks
-        ):  # a preset of an earlier run may have others
+        found = for_display(dataset[name])
+        if _frames_of(found) == _frames_of(tracks):  # a preset of an earlier run may have others
             save_tracks(own / "tracks" / dataset.preset / "tracks.npz", found)
     atomic.write_json(folder / SOURCES, {entry.name: [row["source"], row["content"], row["source"]]})
     save_run_options(folder, config)

@@ -99,9 +99,9 @@ def select(config: Config, known: Mapping[str, str], *, missing_ok: bool = False
     """
     rows = _checked(list(_rows(config)), missing_ok)
     paths = [os.path.abspath(row.path) for row in rows]
-    stem_of = _stems(
-        [path for path, row in zip(paths, rows, strict=True) if not (row.listing.problem and is_list(path))] or paths
-    )  # a row without a path names its list
+    # A row without a path names its list instead, which must not change the names of other clips.
+    lists = {os.path.abspath(row.path) for row in rows if row.listing.problem and is_list(row.path)}
+    stem_of = _stems([path for path in paths if path not in lists] or paths)
     search = functools.cache(functools.partial(_search, config))
     beside = functools.cache(Beside)  # a folder is listed once, however many rows it has
     # Each source carries the number of its row as its key, so that it can be found again among those with masks.
@@ -180,9 +180,8 @@ def _stems(paths: Sequence[str]) -> Callable[[str], str]:
     def stem(path: str) -> str:
         bare, suffix = os.path.splitext(path)
         path = bare if suffix.lower() in VIDEO_SUFFIXES or os.path.isfile(path) else path
-        return (
-            (path[len(root) :] if path.startswith(root) else os.path.basename(path)).strip(os.sep).replace(os.sep, "-")
-        )
+        relative = path[len(root) :] if path.startswith(root) else os.path.basename(path)
+        return relative.strip(os.sep).replace(os.sep, "-")
 
     return stem
 
@@ -235,10 +234,11 @@ def _found_in(row: Row, prefix: str, search: Callable[[str], _ByEpisode], known:
         return [_Candidate(row.failed(str(error)), Entry(prefix[:-1], "video", Path(row.path)))]
 
     def with_prefix(entry: Entry) -> Entry:
-        has_name = entry.is_member and (
-            entry.path == Path(row.path) or known.get(entry.name) == source_text(entry.path)
-        )
-        return entry if has_name else dataclasses.replace(entry, name=prefix + entry.name)
+        is_named_after_file = entry.path == Path(row.path)
+        has_results = known.get(entry.name) == source_text(entry.path)
+        if entry.is_member and (is_named_after_file or has_results):
+            return entry
+        return dataclasses.replace(entry, name=prefix + entry.name)
 
     return [_Candidate(row, with_prefix(entry) if prefix else entry) for entry in entries]
 

@@ -38,17 +38,12 @@ def default_queries(entry: Entry, meta: VideoMeta, options: QueryOptions) -> Que
     """The grid of a video without queries of its own, inside its mask where it has one."""
     from everypoint.video.sidecars import read_mask
 
-    mask = None
-    if (
-        options.mask == "auto"
-        and entry.mask is not None
-        and entry.listing.is_range
-        and meta.start
-        and entry.mask.is_file()
-    ):
+    mask, path = None, entry.mask if options.mask == "auto" else None
+    is_later_range = entry.listing.is_range and meta.start > 0
+    if path and path.is_file() and is_later_range:
         cure = "if it marks something that moves, give one mask per frame in a folder"
-        logger.warning("the mask %s is applied at frame %d of its video; %s", shown(entry.mask.name), meta.start, cure)
-    if options.mask == "auto" and entry.mask is not None and not (options.random or options.every):
+        logger.warning("the mask %s is applied at frame %d of its video; %s", shown(path.name), meta.start, cure)
+    if path and not (options.random or options.every):
         source_frame = meta.start + options.query_frame * meta.stride
         mask = read_mask(entry, source_frame, meta.original_size)
         if mask is None:

@@ -7,10 +7,11 @@ another episode. In both, a camera of the dtype ``image`` has its pictures in th
 from __future__ import annotations
 
 import contextlib
+import functools
 import json
 import os
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path, PureWindowsPath
 from typing import Any
 from urllib.parse import parse_qsl, urlencode
@@ -45,10 +46,32 @@ def members(root: Path) -> Iterator[Member]:
             why = f"it has LeRobot's format {shown(version)}, and only v2 and v3 are read"
             raise InputError(f"{shown(root)} cannot be read", why, "convert it with LeRobot's scripts")
         cameras = [name for name, feature in info["features"].items() if feature["dtype"] in ("video", "image")]
+    is_own = _own_files(root)
     with _reading(root / "meta"):
         for episode in _episodes_v3(root) if version.startswith("v3.") else _episodes_v2(root):
             for camera in cameras:
-                yield _member(root, info, episode, camera)
+                member = _member(root, info, episode, camera)
+                yield member if is_own(member.path) else _refused(member, root)
+
+
+def _own_files(root: Path) -> Callable[[Path], bool]:
+    """The function that tells whether a file still belongs to a data set when its links are resolved.
+
+    In Hugging Face's cache, each file of a snapshot links to a blob of its repository, or to one that all share.
+    """
+    real = Path(os.path.realpath(root))
+    folders = [real]
+    for above in real.parents:
+        if above.name == "snapshots" and above.parent.name.startswith("datasets--"):
+            folders += [above.parent / "blobs", above.parent.parent / "blobs"]
+    return functools.cache(lambda path: any(map(Path(os.path.realpath(path)).is_relative_to, folders)))
+
+
+def _refused(member: Member, root: Path) -> Member:
+    """A clip that fails, and no longer names the file outside its data set."""
+    problem = f"{shown(member.path)} is linked to a file outside its data set; move or copy that file into it"
+    listing = Listing(episode_start=0, problem=problem, columns=member.listing.columns)
+    return member._replace(kind="video", path=root / INFO, key="", listing=listing)
 
 
 def _text_of(path: Path) -> str:
@@ -107,7 +130,7 @@ def _is_depth(feature: Record) -> bool:
 
 
 def _inside(root: Path, relative: str) -> Path:
-    """A path that the metadata name. It may be a link, as all files in Hugging Face's cache are."""
+    """A path that the metadata name. Raises :class:`InputError` if it is absolute or goes up."""
     written = PureWindowsPath(relative)  # which knows the separators and roots of all systems
     if written.anchor or os.pardir in written.parts or "\0" in relative:
         raise InputError(f"{shown(root)} is refused", f"its path {shown(relative)} leads out of the data set")

@@ -96,6 +96,17 @@ def test_depth_is_left_out_and_paths_stay_inside(tmp_path):
         everypoint.list_clips(tmp_path)
 
 
+def test_links_may_lead_only_into_the_cache_around_a_data_set(tmp_path):
+    root = containers.lerobot_v2(tmp_path / "datasets--a--b/snapshots/0123", TOP)
+    for video, place in zip(sorted(root.rglob("*.mp4")), ("datasets--a--b/blobs/a", "blobs/0f/b", "private/c.mp4")):
+        (tmp_path / place).parent.mkdir(parents=True)
+        video.symlink_to(video.rename(tmp_path / place))
+    *cached, outside = everypoint.list_clips(root)
+    assert [len(frames_of(clip)) for clip in cached] == [5, 6]
+    with pytest.raises(InputError, match="outside its data set"):
+        frames_of(outside)
+
+
 def test_hdf5_reads_no_other_file_and_no_huge_frames(tmp_path):
     other, shape = str(containers.libero(tmp_path, TOP[:1])), TOP[0]["top"].shape
     with h5py.File(tmp_path / "links.hdf5", "w") as file:
