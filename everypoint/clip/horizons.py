@@ -18,7 +18,7 @@ from everypoint.artifacts.stored_tracks import Tracks
 from everypoint.chaining.evidence import Cut
 from everypoint.clip.footage import Footage
 from everypoint.clip.queries import Request
-from everypoint.config.trackers import FlowPreset
+from everypoint.config.trackers import FlowPreset, WalkPreset
 from everypoint.geometry import queries_to_index, scale_index
 from everypoint.redetection.semantic.search import without_search
 from everypoint.track_arrays import TracksWithError
@@ -33,7 +33,7 @@ MAX_DRIFT = 0.005  # of the longer side, by which a track may have left its node
 MAX_CHANGE_LEVELS = 8  # mean difference of the pixels around a node that still shows the same point
 PATCH_PX = 3
 
-Follow = Callable[[np.ndarray, range], TracksWithError]  # queries and frames -> tracks, all in original pixels
+FollowWithin = Callable[[np.ndarray, range], TracksWithError]  # queries and frames -> tracks, all in original pixels
 
 
 @without_search()
@@ -74,24 +74,31 @@ def _store(
     out: TracksWithError, queries: np.ndarray, columns: np.ndarray, found: TracksWithError, own: np.ndarray, span: range
 ) -> None:
     """Copy the horizons of ``columns`` from the tracks ``own`` of ``found``, shifted to start at their queries."""
-    rows = (queries[columns, 0].astype(int) - span.start + np.arange(len(out.visible))[:, None]).clip(max=len(span) - 1)
+    horizon = len(out.tracks)
+    rows = (queries[columns, 0].astype(int) - span.start + np.arange(horizon)[:, None]).clip(max=len(span) - 1)
     for target, values in zip(out, found, strict=True):
         target[:, columns] = values[rows, own]
     out.tracks[:, columns] = out.tracks[:, columns] - out.tracks[0, columns] + queries[columns, 1:]
 
 
 def _continue_first_grid(
-    out: TracksWithError, queries: np.ndarray, columns: np.ndarray, follow: Follow, frames: range, footage: Footage
+    out: TracksWithError,
+    queries: np.ndarray,
+    columns: np.ndarray,
+    follow: FollowWithin,
+    frames: range,
+    footage: Footage,
 ) -> np.ndarray:
     """Store the tracks of the queries that continue one of a block's first grid; returns the other ``columns``."""
+    horizon = len(out.tracks)
     first, *later = _groups(queries, columns, 1)
-    if not later or queries[later[0][0], 0] - frames.start > len(out.visible) / 2:  # their horizons hardly overlap
+    if not later or queries[later[0][0], 0] - frames.start > horizon / 2:  # their horizons hardly overlap
         return columns
     node_at = {xy.tobytes(): column for column, xy in zip(first, queries[first, 1:], strict=True)}
     nodes = np.array([node_at.get(xy.tobytes(), -1) for xy in queries[columns, 1:]])
     is_same = np.concatenate([_is_unchanged(footage, frames.start, queries[grid]) for grid in (first, *later)])
     repeated, counts = np.unique(nodes[is_same & (nodes >= 0)], return_counts=True)
-    shared = repeated[counts * len(out.visible) > len(frames)]  # one long track must cost less than their short ones
+    shared = repeated[counts * horizon > len(frames)]  # one long track must cost less than their short ones
     if not len(shared):
         return columns
     is_same &= np.isin(nodes, shared)
@@ -111,7 +118,7 @@ def _is_unchanged(footage: Footage, earlier: int, queries: np.ndarray) -> np.nda
     return change[y.clip(0, meta.height - 1), x.clip(0, meta.width - 1)].max(axis=-1) <= MAX_CHANGE_LEVELS
 
 
-def _follower(tracker: ClipTracker, footage: Footage, block: range, has_model: bool) -> Follow:
+def _follower(tracker: ClipTracker, footage: Footage, block: range, has_model: bool) -> FollowWithin:
     """The function that tracks within parts of a block. Models and stored flows belong to the whole video."""
     meta, preset, first = footage.meta, tracker.preset, 0
     size = preset.tracked_size(meta.size)
@@ -120,7 +127,7 @@ def _follower(tracker: ClipTracker, footage: Footage, block: range, has_model: b
 
     def follow(queries: np.ndarray, frames: range) -> TracksWithError:
         shifted, own = queries - np.array([first, 0, 0], np.float32), range(frames.start - first, frames.stop - first)
-        if tracker.grows and tracker.preparation.whole.encoded is None:
+        if tracker.grows and isinstance(preset, WalkPreset) and preset.points is None:
             return tracker.in_original(_on_prepared(tracker, queries_to_index(shifted, meta.original_size, size), own))
         found = tracker.within(queries_to_index(shifted, meta.original_size, meta.size), own)
         return tracker.in_original(found._replace(tracks=scale_index(found.tracks, meta.size, size)))

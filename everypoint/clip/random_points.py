@@ -8,6 +8,7 @@ from collections.abc import Callable
 
 import cv2
 import numpy as np
+from scipy.spatial import KDTree
 
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.sections import QueryOptions
@@ -49,7 +50,21 @@ def random_queries(
     drawn = np.sort(np.concatenate([random.choice(np.flatnonzero(cells), count) for cells, count in groups]))
     number, row, column = np.unravel_index(drawn, allowed.shape)
     xy = (np.column_stack([column, row]) + random.random((len(drawn), 2))) * meta.original_size[::-1] / SIDE_PX
+    for index, t in enumerate(times):
+        xy[number == index] = _moved_into(mask_of(t), xy[number == index], meta.original_size)
     return np.column_stack([np.take(times, number), xy]).astype(np.float32)
+
+
+def _moved_into(mask: np.ndarray | None, xy: np.ndarray, size: tuple[int, int]) -> np.ndarray:
+    """Move the points [n, 2] of a frame of ``size`` that miss a mask, which is thinner than a cell, onto its pixels."""
+    if mask is None:
+        return xy
+    scale = np.divide(mask.shape[:2], size)[::-1]
+    columns, rows = (xy * scale).astype(int).T
+    if (outside := mask[rows, columns] == 0).any():
+        centres = (np.argwhere(mask)[:, ::-1] + 0.5) / scale
+        return np.where(outside[:, None], centres[KDTree(centres).query(xy)[1]], xy)
+    return xy
 
 
 def _small(image: np.ndarray) -> np.ndarray:

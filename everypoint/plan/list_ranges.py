@@ -21,6 +21,8 @@ UNITS = {
 MIN_FRACTION_SHARE = 0.2  # of the values of columns without a unit; fewer fractions are mistakes among frames
 MAX_TIME = 1e9  # larger values are dates, in seconds since 1970
 _ONLY_WITH_UNIT = ("from", "to", "begin", "onset")
+# Words such as "stops", "send" and "tot", which only look like a role with a unit of one letter.
+_ORDINARY_WORD = re.compile("(?:{0})[st]|s(?:{0})".format("|".join(ROLES.values())))
 _SUSPECT_WORD = re.compile(
     r"(start|end|stop|begin|quer).*|.*start|first|last|from|to|until|in|out|(on|off)set|[tf][012]"
     r"|(segment|range|span|interval|window|time|timestamp|timecode)s?"
@@ -60,12 +62,7 @@ def range_columns(
     found = configured + [column for column in map(_recognised, free) if column and not (options.start and options.end)]
     columns = found
     if options.unit != "auto":
-        columns = [column._replace(unit=column.unit or options.unit) for column in found]
-        fitting = [column for column in columns if (column.unit == FRAMES) == (options.unit == FRAMES)]
-        columns = [
-            column if fitting and column.unit == MILLISECONDS else column._replace(unit=options.unit)
-            for column in fitting or columns
-        ]
+        columns = _in_unit(found, options.unit)
     elif bare := [column for column in found if not column.unit and column.role != "duration"]:
         unit = _inferred_unit(table, bare, duration_of)
         columns = [column._replace(unit=unit) if column in bare else column for column in found]
@@ -77,6 +74,14 @@ def range_columns(
         cure = "name the columns of ranges with lists.start and lists.end, and call that of points queries"
         logger.warning("%s: the column %s is not read as a range; %s.", table.name, shown(some(unread, 4)), cure)
     return sorted(columns, key=lambda column: column.unit != FRAMES)
+
+
+def _in_unit(columns: Sequence[RangeColumn], unit: str) -> list[RangeColumn]:
+    """The columns that can be in the unit which the user has set. If all names contradict it, it overrules them."""
+    fitting = [column for column in columns if not column.unit or (column.unit == FRAMES) == (unit == FRAMES)]
+    if not fitting:
+        return [column._replace(unit=unit) for column in columns]
+    return [column if column.unit == MILLISECONDS else column._replace(unit=unit) for column in fitting]
 
 
 def _configured(table: ListTable, options: ListOptions) -> list[RangeColumn]:
@@ -97,6 +102,8 @@ def _words(name: str) -> list[str]:
 def _recognised(name: str) -> RangeColumn | None:
     """The meaning of a name such as ``stop_frame``, ``time_start`` or ``Start (s)``."""
     plain = "".join(_words(name))
+    if _ORDINARY_WORD.fullmatch(" ".join(_words(name))):
+        return None
     for role, role_words in ROLES.items():
         if re.fullmatch(role_words, plain):
             return None if plain in _ONLY_WITH_UNIT else RangeColumn(name, role, "")
@@ -177,7 +184,11 @@ def range_of(
             times[role] = _seconds(text) / (1000 if unit == MILLISECONDS and ":" not in text else 1)
         elif not frames:  # beside frames, it may be the date of the recording
             raise InputError(f"{shown(name)} is {shown(text)!r}", cure="write seconds, or a time such as 00:01:15.5")
-    return frames.get("start"), _end(frames, 1), times.get("start"), _end(times, 0)
+    in_frames = frames.get("start"), _end(frames, 1)
+    in_seconds = times.get("start"), _end(times, 0)
+    if frames and any(frame is None and time for frame, time in zip(in_frames, in_seconds, strict=True)):
+        raise InputError("one end of its range is a frame, and the other a time", cure="give both in the same unit")
+    return *in_frames, *in_seconds
 
 
 def _end(values: dict[str, Any], step: int) -> Any:

@@ -219,8 +219,13 @@ def _search(config: Config, path: str) -> _ByEpisode:
     found: _ByEpisode = {None: discover(Path(path), None, None, results, hints=False, containers=config.containers)}
     for entry in found[None]:
         if "episode" in entry.listing.columns:
-            found.setdefault(str(entry.listing.columns["episode"]), []).append(entry)
+            found.setdefault(_episode_key(entry.listing.columns["episode"]), []).append(entry)
     return found
+
+
+def _episode_key(episode: object) -> str:
+    """The same text for 7, 7.0 and 000007."""
+    return re.sub(r"^0*(\d+)(?:[.,]0)?$", r"\1", str(episode))
 
 
 def _found_in(row: Row, prefix: str, search: Callable[[str], _ByEpisode], known: Mapping[str, str]) -> list[_Candidate]:
@@ -247,7 +252,7 @@ def _matching(found: _ByEpisode, row: Row) -> list[Entry]:
     """The clips of a folder or container, or those of them that the columns ``episode`` and ``camera`` name."""
     entries, episode, camera = found[None], row.listing.columns.get("episode"), row.listing.columns.get("camera")
     if episode is not None and len(found) > 1:
-        entries = found.get(str(episode).removesuffix(".0"), [])
+        entries = found.get(_episode_key(episode), [])
         if not entries:
             raise InputError(f"{shown(row.path)} has no episode {shown(episode)}")
     if camera is not None and "camera" in entries[0].listing.columns:
@@ -276,7 +281,8 @@ def _named(candidates: Sequence[_Candidate], known: Mapping[str, str]) -> list[C
     for number, (source, (row, entry)) in enumerate(clips):
         name = earlier.get((source, _range_of(row) or _range_in(entry.name)))  # a file's name may look like a range
         if entry.is_member:  # its file has other clips too
-            name = own if known.get(own := _path_name(clips[number][1])) == source else None
+            own_names = (_path_name(clips[number][1], suffix) for suffix in ("", _hash_suffix(source)))
+            name = next((own for own in own_names if known.get(own) == source), None)
         if name and not row.name and taken.setdefault(name.casefold(), row) is row:
             names[number] = name
     wanted = {number: _path_name(clip) for number, (_, clip) in enumerate(clips) if number not in names}
@@ -284,8 +290,13 @@ def _named(candidates: Sequence[_Candidate], known: Mapping[str, str]) -> list[C
     for number, name in wanted.items():
         source, clip = clips[number]
         is_free = counts[name.casefold()] == 1 and name.casefold() not in taken
-        names[number] = name if is_free else _path_name(clip, f"-{hashlib.sha256(source.encode()).hexdigest()[:8]}")
+        names[number] = name if is_free else _path_name(clip, _hash_suffix(source))
     return [_chosen(clip, names[number]) for number, (_, clip) in enumerate(clips)]
+
+
+def _hash_suffix(source: str) -> str:
+    """What tells apart clips whose paths give the same name."""
+    return f"-{hashlib.sha256(source.encode()).hexdigest()[:8]}"
 
 
 def _without_repeats(candidates: Sequence[_Candidate]) -> list[tuple[str, _Candidate]]:

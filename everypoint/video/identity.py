@@ -111,7 +111,8 @@ def read_hashed_range(entry: Entry, source_hash: str, options: FramesOptions) ->
     numbers = range(index.stamps.index(known.first), len(index.stamps), options.stride)[: options.max_frames]
     if RangeHash.of(stream, index, numbers) != known:
         return None
-    if options.start > numbers.start:  # frame 0 of an index is reached without a seek, so it must be that of the file
+    if options.start > numbers.start:
+        # Frame 0 of an index is reached without a seek. A dummy takes that number, so that the decoder does seek.
         index = FrameIndex([index.stamps[0] - 1000, *index.stamps], [key + 1 for key in index.keys], index.reordered)
         numbers = range(numbers.start + 1, numbers.stop + 1, numbers.step)
     held = GrowingFrames(entry.name)

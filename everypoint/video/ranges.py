@@ -80,7 +80,8 @@ def in_frames(entry: Entry, options: FramesOptions, fps: float | None = None) ->
     timeline = Timeline([0], fps) if fps else timeline_of(entry)
     if timeline is None:
         raise InputError(f"{entry.name} has no frame rate", cure="give its range in frames, not in seconds")
-    origin, end, count = entry.listing.episode_start or 0, entry.listing.end, options.max_frames
+    origin = entry.listing.start or entry.listing.episode_start or 0  # times count within a listed range of frames
+    end, count = entry.listing.end, options.max_frames
     start = options.start + timeline.frame_at(options.start_time or 0, origin) - origin
     for stop in (end, None if options.end_time is None else timeline.frame_at(options.end_time, origin)):
         if stop is not None:

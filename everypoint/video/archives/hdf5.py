@@ -54,6 +54,16 @@ def _child(group: Any, inner: str) -> Any:
     return group
 
 
+def _is_linked(group: Any, inner: str) -> bool:
+    """Whether a path below a group leads through a link."""
+    for name in inner.split("/"):
+        if not isinstance(group, _h5py().Group) or group.get(name, getlink=True) is None:
+            return False
+        if (group := _child(group, name)) is None:
+            return True
+    return False
+
+
 def _names_in(group: Any) -> list[str]:
     return sorted(group, key=natural_key) if isinstance(group, _h5py().Group) else []
 
@@ -70,10 +80,9 @@ def members(path: Path, options: ContainerOptions) -> Iterator[Member]:
         demos = _names_in(_child(file, "data"))
         task = _attribute(file, "problem_info", "language_instruction")
         episodes = {f"data/{demo}/obs": f"{path.stem}-{demo}" for demo in demos} | {"observations/images": path.stem}
-        for demo in demos:
-            if _child(file, f"data/{demo}") is None:
-                yield Member(f"{path.stem}-{demo}", "hdf5", path, f"data/{demo}?", Listing())
         for inner, stem in episodes.items():
+            if _is_linked(file, inner):
+                yield Member(stem, "hdf5", path, f"{inner}?", Listing())
             group, number = _child(file, inner), re.search(r"(\d{1,18})\D*$", stem)
             for camera in _names_in(group):
                 array = _child(group, camera)

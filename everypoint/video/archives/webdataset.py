@@ -28,11 +28,14 @@ def _index(path: Path) -> tuple[dict[str, range], str]:
     """The bytes of each ordinary file by its name, and the error that has ended the listing early, if any."""
     files: dict[str, range] = {}
     try:
-        with tarfile.open(path, "r:") as archive:
+        with open(path, "rb") as data, tarfile.open(fileobj=data, mode="r:") as archive:
             for number, item in enumerate(archive, 1):
                 check_count(path, number)
                 if item.isreg() and not item.issparse():
                     files[item.name] = range(item.offset_data, item.offset_data + item.size)
+            data.seek(archive.offset)  # tarfile takes a damaged or missing header for the end
+            if data.read(tarfile.BLOCKSIZE) != bytes(tarfile.BLOCKSIZE):
+                raise tarfile.ReadError(f"it is damaged or cut off at byte {archive.offset}")
     except (OSError, tarfile.TarError) as error:
         if not files or isinstance(error, OSError):
             raise unreadable(path, error) from error

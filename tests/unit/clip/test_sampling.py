@@ -79,3 +79,10 @@ def test_only_the_frames_of_a_horizon_are_stored(tmp_path):
 def test_wrong_choices(options, sentence):
     with pytest.raises(EverypointError, match=sentence):
         everypoint.track(scene(2), preset="chain", **options)
+
+
+def test_random_points_lie_on_a_thin_mask():
+    frames = scene(2).repeat(4, axis=2)
+    mask = np.tile(np.arange(512) == 201, (96, 1))
+    queries = everypoint.track(frames, preset="chain", random=20, mask=mask).queries
+    assert set(queries[:, 1].astype(int)) == {201}

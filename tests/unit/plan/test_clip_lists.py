@@ -198,3 +198,13 @@ def test_a_wrong_row_fails_only_its_clip():
 
 def test_folders_with_labels():
     assert listings("data/día 2 8 3\n", "train.txt")[0].columns == {"column_1": "8", "column_2": "3"}
+
+
+@pytest.mark.parametrize("header", ["start_frame,end_time", "start_time,end_frame"])
+def test_a_range_in_two_units_fails_its_row(header):
+    assert "the same unit" in listings(f"path,{header}\ndata/a.mp4,2,30\ndata/c.mp4,,\n")[0].problem
+
+
+@pytest.mark.parametrize("column", ["stops", "send", "tot", "Starts"])
+def test_an_ordinary_word_is_no_range(column):
+    assert listings(f"path,{column}\ndata/a.mp4,2\n") == [Listing(columns={column: 2})]

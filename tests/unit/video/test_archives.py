@@ -168,3 +168,31 @@ def test_ranges_count_within_an_episode(tmp_path):
     for clip, cause in zip(wrong, ("within the 6 frames", "has no episode 7"), strict=True):
         with pytest.raises(InputError, match=cause):
             read_frames(clip.entry, FramesOptions())
+
+
+def test_a_damaged_header_does_not_end_a_tar_file_silently(tmp_path):
+    path = containers.webdataset(tmp_path, TOP[:2])
+    path.write_bytes(path.read_bytes().replace(b"0001.top.mp4", b"0001.tup.mp4"))
+    assert [clip.name for clip in everypoint.list_clips(path)] == ["00000-0000.top", "00000-rest"]
+
+
+def test_linked_observations_fail_their_episode(tmp_path):
+    with h5py.File(path := containers.libero(tmp_path, TOP[:1]), "a") as file:
+        file["data/demo_1/obs"] = h5py.SoftLink("/data/demo_0/obs")
+    _, linked = everypoint.list_clips(path)
+    with pytest.raises(InputError, match="another file"):
+        frames_of(linked)
+
+
+def test_a_padded_episode_and_times_within_its_listed_range(tmp_path):
+    containers.lerobot_v3(tmp_path / "robot", TOP)
+    (tmp_path / "list.csv").write_text("path,episode,start,end\nrobot,000002,2,7\n")
+    (clip,) = everypoint.list_clips(tmp_path / "list.csv")
+    assert np.array_equal(frames_of(clip, start_time=0.1, end_time=0.4), TOP[2]["top"][3:6])
+
+
+def test_an_episode_keeps_its_name_when_its_namesake_is_removed(tmp_path):
+    paths = [str(containers.aloha(tmp_path / folder, TOP[:1]) / "episode_0.hdf5") for folder in "ab"]
+    known = {clip.entry.name: str(clip.entry.path) for clip in select(parse_config({"videos": paths}), {})}
+    (clip,) = select(parse_config({"videos": paths[:1]}), known)
+    assert known[clip.entry.name] == paths[0]
