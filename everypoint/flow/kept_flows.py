@@ -22,10 +22,17 @@ class KeptFlows(NamedTuple):
     Args:
         folder: of this video alone.
         most: bytes that all files may take. Parts that come later are not kept.
+        times: the frames of a part that has only key frames.
     """
 
     folder: Path
     most: float
+    times: tuple[int, ...] = ()
+
+    def of_frames(self, times: list[int]) -> KeptFlows:
+        """The files for a part with these frames of the video."""
+        are_successive = times[-1] - times[0] < len(times)
+        return self._replace(times=() if are_successive else tuple(times))
 
     def load(self, flows: LiveFlows, first: int) -> None:
         """Take over the flows of the part that begins with frame ``first``, if they have been kept."""
@@ -49,5 +56,5 @@ class KeptFlows(NamedTuple):
             logger.warning("flows are not kept for the next time: %s", error)
 
     def _path(self, flows: LiveFlows, first: int) -> Path:
-        made = [VERSION, flows.options.depends(), list(flows.size), flows.frames]
+        made = [VERSION, flows.options.depends(), list(flows.size), flows.frames, *self.times]
         return self.folder / f"flows-{fingerprint_of(made)[:12]}-{first}.npz"

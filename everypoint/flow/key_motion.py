@@ -23,13 +23,13 @@ SHORT_FRAMES = 24  # of a video in which all frames are key frames, since the se
 MAX_GAP_FRAMES = 8  # between two key frames
 BLOCK_FRAMES = 48  # after which there is always a key frame, so that any part of a long video can be scanned alone
 CACHED_BLOCKS = 22
-# Frames are compared at half their sides, in cells of 2x2 px. Each of these alone makes a key frame:
+# Frames are compared at half their sides, in cells of 2x2 px. The amount of motion is a sum, in which these count 1:
 FASTEST_PX, FASTEST_CELLS = 28.0, 32  # the motion that so many cells reach,
 MEAN_PX = 3.0  # the mean motion of all cells,
 UNEXPLAINED_CELLS = 120  # and cells whose change the flow does not explain
 NOISE_LEVELS, CLEAR_LEVELS = 8, 40  # of a change in grey that counts as motion, and that the flow must explain
 THING_CELLS = 8  # of the smallest thing that counts if the flow misses it
-JUMP, REST = 2.0, 0.25  # amounts of motion; see :func:`amount_of_motion`
+JUMP, REST = 2.0, 0.25  # an interval ends before an amount above JUMP, unless the one before it was at most REST
 
 
 class Interval(NamedTuple):

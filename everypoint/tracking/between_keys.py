@@ -23,6 +23,8 @@ RADIUS_SAMPLES = 8  # of a template
 SPACING_PX, WORKING_SPACING_PX = 1.5, 0.6  # between its samples, at least: in the image, and in the working frame
 STIFFNESS = 20.0  # resists changes of its shape, which are small over so few frames
 PREDICTION_PX = 0.5  # deviation of an alignment at which it counts as much as the prediction
+MAX_STEP_PX = 4.0  # of an alignment, in the working frame
+MISFIT_FLOOR = 0.2  # added where a misfit becomes a weight
 MAX_MISFIT = 0.65  # of a template that confirms a position
 OCCLUDED_MISFIT = 1.0  # by which templates must fit worse than in each other's key frames to reveal an occlusion
 SAME_PX = 8.0  # up to which the measurements from both key frames mean the same point
@@ -55,7 +57,7 @@ class Templates:
         start = np.array(predictions)[misfits.argmin(0), np.arange(misfits.shape[1])]
         found = align(self._patches, image, self._warps(start), STIFFNESS)
         step = scale_index(found.xy, self._image_size, self._size) - start
-        holds = (found.relit < MAX_MISFIT) & (length(step) < RADIUS_SAMPLES / 2)
+        holds = (found.relit < MAX_MISFIT) & (length(step) < MAX_STEP_PX)
         trust = 1 / (1 + (found.deviation / PREDICTION_PX) ** 4)
         xy = np.where(holds[:, None], start + trust[:, None] * step, start)
         return Measurement(xy, np.where(holds, np.minimum(found.misfit, misfits.min(0)), misfits.min(0)))
@@ -152,6 +154,8 @@ def _fill(out: TracksWithError, interval: Interval, images: dict[int, np.ndarray
     ends = TracksWithError(*(of[keys] for of in out))  # [2, N]
     templates = [Templates(images[key], out.tracks[key], interval.size) for key in keys]
     across = np.array([of.misfit(images[key], out.tracks[key]) for of, key in zip(templates, keys[::-1], strict=True)])
+    # An occluded position gets the confidence of a key frame that also hides the point, and otherwise none.
+    occluded_confidence = np.where(ends.visible, 0, ends.confidence).max(0)
     for t in images.keys() - keys:
         progress = interval.progress[t - interval.first]
         nearness = np.array([[1 - progress], [progress]])
@@ -161,13 +165,13 @@ def _fill(out: TracksWithError, interval: Interval, images: dict[int, np.ndarray
             for of, key in zip(templates, keys, strict=True)
         ]
         xy, misfit = map(np.array, zip(*found, strict=True))
-        shares = _shares(xy, nearness * ends.visible / (misfit + 0.2))
+        shares = _shares(xy, nearness * ends.visible / (misfit + MISFIT_FLOOR))
         measured = (shares[..., None] * xy).sum(0)
         visible = _is_visible(ends.visible, nearness, misfit, across) & inside_index(measured, *interval.size)
         confidence = (nearness * ends.confidence).sum(0)
         out.tracks[t] = np.where(visible[:, None], measured, straight)
         out.visible[t] = visible
-        out.confidence[t] = np.where(visible, confidence, np.where(ends.visible, 0, ends.confidence).max(0))
+        out.confidence[t] = np.where(visible, confidence, occluded_confidence)
         out.error[t] = np.fmax(*np.where(ends.visible, ends.error, np.nan))
 
 
@@ -185,5 +189,5 @@ def _is_visible(shown: np.ndarray, nearness: np.ndarray, misfit: np.ndarray, acr
     frame. Any other point is as in the key frame that it resembles more, or else in the nearer one.
     """
     covered = (misfit > across + OCCLUDED_MISFIT).all(0)
-    resembled = (nearness / (misfit + 0.2) ** 2).argmax(0)
+    resembled = (nearness / (misfit + MISFIT_FLOOR) ** 2).argmax(0)
     return shown[resembled, np.arange(shown.shape[1])] & ~covered

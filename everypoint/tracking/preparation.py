@@ -118,12 +118,13 @@ class FlowPreparation:
             _, here, there = np.intersect1d(times, theirs, return_indices=True)
             if len(here) and np.ptp(here) == np.ptp(there) == len(here) - 1:  # neither has further frames between
                 live.adopt(flows, int(there[0] - here[0]))
-        self._opened[live], first = times, int(times[0])
-        if self.kept_flows is not None:
-            self.kept_flows.load(live, first)
+        self._opened[live] = times
+        kept = self.kept_flows and self.kept_flows.of_frames(times.tolist())
+        if kept:
+            kept.load(live, int(times[0]))
         live.prepare(threads)
-        if self.kept_flows is not None:
-            self.kept_flows.save(live, first)
+        if kept:
+            kept.save(live, int(times[0]))
 
 
 class Preparation(FlowPreparation):
@@ -180,13 +181,13 @@ class Preparation(FlowPreparation):
         return open_tracker(self._preset.model_copy(update={"readout": readout}), prepared, self._device)
 
     def _prepared(self, inputs: TrackInputs, times: Times, *, cropped: bool = False) -> TrackInputs:
-        """The inputs with flows, features and key frames."""
+        """The inputs with flows, features and the frames of the semantic search."""
         inputs = replace(inputs, frames=inputs.frames[:], at_once=self.at_once)
         inputs = super()._prepared(self._encoded(inputs), times, cropped=cropped)
         with progress.within(self._flows, self._ready):
             features = self._features(inputs, None if cropped or np.ptp(times) + 1 == len(self.images) else times)
         atomic.release(inputs.frames)  # what follows reads few of them
-        return self._with_key_frames(replace(inputs, features=features), times, cropped)
+        return self._with_semantic_frames(replace(inputs, features=features), times, cropped)
 
     def _encoded(self, inputs: TrackInputs) -> TrackInputs:
         """The inputs with the frames as the network of ``points`` sees them, if there is one."""
@@ -246,8 +247,8 @@ class Preparation(FlowPreparation):
 
         return np.stack(self._shared_maps.get(times, compute))
 
-    def _with_key_frames(self, inputs: TrackInputs, times: Times, cropped: bool) -> TrackInputs:
-        """The inputs with all that the semantic search needs. Key frames are encoded when a lost point needs them.
+    def _with_semantic_frames(self, inputs: TrackInputs, times: Times, cropped: bool) -> TrackInputs:
+        """The inputs with all that the semantic search needs. Its frames are encoded when a lost point needs them.
 
         They outlast their window, since points that are tracked backwards, such as corrections, open it again.
         """

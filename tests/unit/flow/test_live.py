@@ -160,3 +160,11 @@ def test_no_more_flows_are_kept_than_there_is_room(tmp_path):
     made.prepare(1)
     KeptFlows(tmp_path, 1000).save(made, 0)
     assert not list(tmp_path.iterdir())
+
+
+def test_the_flows_of_key_frames_are_kept_apart_from_those_of_all_frames(tmp_path):
+    made = live_flows(shifted_texture(3, (64, 96)), Dis(gaps=(1,)))
+    made.prepare(1)
+    for times in ([0, 1, 2], [0, 4, 8], [0, 5, 8], [0, 4, 8]):
+        KeptFlows(tmp_path, 1e9).of_frames(times).save(made, 0)
+    assert len(list(tmp_path.iterdir())) == 3

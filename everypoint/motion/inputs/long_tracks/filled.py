@@ -16,7 +16,7 @@ def filled(tracks: LongTracks, motion: KeyMotion, appearance: np.ndarray) -> Lon
     """The ``tracks`` of key frames in all frames of the video, which have the features ``appearance``.
 
     All long tracks cover equally many frames, but windows of equally many key frames do not. So the tracks of a longer
-    window are shared out among overlapping parts of it.
+    window are shared out among overlapping parts of it, and slow stretches have fewer tracks per frame.
     """
     times, firsts = motion.times(range(len(appearance))), np.unique(tracks.first)
     span, parts = int((times[firsts + tracks.span - 1] - times[firsts]).min()) + 1, []

@@ -18,6 +18,7 @@ SIDE_CELLS = 2 * RADIUS_CELLS + 1
 SIGMA_CELLS, SIGMA_LEVELS = 1.2, 20.0  # of its weights: by distance, and by the difference from the point's luma
 GAPS_FRAMES = (2, 4, 6)  # from the point's frame to those that are compared
 NOISE_LEVELS = 2.0  # added to every difference
+UNCOMPARED_LEVELS = 255  # of a track that is too short to compare, which then counts only among its like
 POWER = 5  # of the ratio of two neighbours' differences, which gives that of their weights
 
 
@@ -26,7 +27,7 @@ def surface_weights(tracks: LongTracks, queries: np.ndarray, near: np.ndarray) -
 
     The better direction of time counts, since the point may be occluded in the other. Without luma, all weights are 1.
     """
-    differences = np.full(near.shape, 255, np.float32)
+    differences = np.full(near.shape, UNCOMPARED_LEVELS, np.float32)
     if tracks.luma is not None and len(tracks.xy):
         cells = np.divide(tracks.luma.shape[1:], tracks.size)
         _differences(tracks.xy, tracks.first, tracks.luma, cells, queries, near, differences)
