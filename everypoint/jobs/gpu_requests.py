@@ -27,7 +27,8 @@ def requested_gpus(resources: Mapping[str, Any]) -> tuple[int, str | None]:
         model = resources.get("gpu_model")
         return count, str(model) if model else None
     if entry := _gpu_entry(resources):
-        return int(entry["count"] or 1) if entry["name"] == "gpu" else 1, entry["model"]
+        count = int(entry["count"] or 1) if entry["name"] == "gpu" else 1
+        return count, entry["model"]
     if option := GPU_OPTION.search(str(resources.get("slurm_extra") or "")):
         return int(option["count"]), option["model"]
     return 0, None
@@ -52,7 +53,8 @@ def in_site_form(resources: Mapping[str, Any]) -> dict[str, Any]:
     elif entry:
         gres.append(_joined(entry["name"], entry["model"] or model, max(count, int(entry["count"] or 1))))
     elif option:
-        extra = f"{extra[: option.start('count')]}{max(count, int(option['count']))}{extra[option.end() :]}"
+        value = _joined(None if option["model"] else model, max(count, int(option["count"])))
+        extra = f"{extra[: option.start('count')]}{value}{extra[option.end() :]}"
     elif request.get("nodes", 1) != 1:  # sbatch counts --gpus for the whole job, and --gres per node
         gres.append(_joined("gpu", model, count))
     else:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator, Mapping, Sequence
+from collections.abc import Generator, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from everypoint.commands.check.findings import Finding
@@ -43,26 +43,46 @@ def choose_probes(
     names: Sequence[str], offered: Mapping[str, bool], profile: Profile, run: Survey | None
 ) -> Generator[Finding, None, list[Probe]]:
     """Yield what is wrong with the partitions; returns the jobs for the named ones, or else for the profile's."""
-    requests, is_known = (run.requests, run.is_complete) if run else ([], False)
-    used, file = {request.partition for request in requests}, profile.partitions_file
-    if unknown := [name for name in profile.max_gpus if name not in offered]:
-        text = f"SLURM offers no partition {some(unknown, 4)}; write yours into {file}: {', '.join(offered)}"
-        yield Finding("warning" if is_known and used.isdisjoint(unknown) else "failed", "partitions", text)
-    wants_gpu = not is_known or any(request.gpus for request in requests)
+    run = run or Survey({}, [], [], is_complete=False)
+    yield from _partition_findings(names, offered, profile, run)
+    absent = profile.max_gpus.keys() - offered.keys()
+    requests = [one for one in run.requests if one.partition not in absent]
+    requests = [one for one in requests if not names or set(names) & _used_by([one])]
+    probes = [_probe(one, needed=True, among=requests) for one in requests]
+
+    profile_fits_cluster = requests or (profile.max_gpus and not absent)
+    covered = {request.partition for request in requests}
+    for name in dict.fromkeys(names or (profile.max_gpus if profile_fits_cluster else offered)):
+        if name not in offered or name in covered:
+            continue
+        if shared := [one for one in requests if name in _used_by([one])]:  # one of a job's several partitions
+            probes.append(_probe(shared[0]._replace(rule=RULE, partition=name), needed=True))
+        else:
+            gpus = int(bool(profile.max_gpus.get(name, offered[name])))
+            probes.append(_probe(Request(RULE, name, gpus), needed=bool(names) or not run.is_complete))
+    return probes
+
+
+def _used_by(requests: Sequence[Request]) -> set[str]:
+    """The partitions in which these jobs may start."""
+    return {name for request in requests for name in request.partition.split(",")}
+
+
+def _partition_findings(
+    names: Sequence[str], offered: Mapping[str, bool], profile: Profile, run: Survey
+) -> Iterator[Finding]:
+    """Compare the partitions of the profile and of the command line with those of the cluster."""
+    file = profile.partitions_file
+    if absent := [name for name in profile.max_gpus if name not in offered]:
+        is_harmless = run.is_complete and _used_by(run.requests).isdisjoint(absent)
+        text = f"SLURM offers no partition {some(absent, 4)}; write yours into {file}: {', '.join(offered)}"
+        yield Finding("warning" if is_harmless else "failed", "partitions", text)
+    wants_gpu = not run.is_complete or any(request.gpus for request in run.requests)
     if wants_gpu and any(offered.values()) and profile.max_gpus and not any(profile.max_gpus.values()):
         yield Finding("warning", "partitions", f"no job gets a GPU until a partition has a max_gpu in {file}")
     for name in names:
         if name not in offered:
             yield Finding("failed", "submission", f"no such partition is up; {nearest(name, offered)}", "", name)
-
-    requests = [one for one in requests if one.partition not in unknown and (not names or one.partition in names)]
-    probes = [_probe(one, needed=True, among=requests) for one in requests]
-    is_unedited = (unknown or not profile.max_gpus) and not requests
-    for name in dict.fromkeys(names or (offered if is_unedited else profile.max_gpus)):
-        gpus = int(bool(profile.max_gpus.get(name, offered.get(name))))
-        if name in offered and name not in used:
-            probes.append(_probe(Request(RULE, name, gpus), needed=bool(names) or not is_known))
-    return probes
 
 
 def _probe(request: Request, *, needed: bool, among: Sequence[Request] = ()) -> Probe:

@@ -58,7 +58,7 @@ class Submission:
         self._abort = self._output = ""  # why the driver has stopped the run, and the end of its log
 
     def run(self, profile: Profile, wait_seconds: float) -> Iterator[Finding]:
-        """Yield the findings as they arrive. Jobs that have not started after ``wait_seconds`` are cancelled."""
+        """Yield the findings as they arrive. After ``wait_seconds``, give up once only pending jobs are left."""
         deadline, code = time.monotonic() + wait_seconds, None
         reader = events.Reader(self._folder / "events.jsonl")
         with contextlib.closing(reader), self._driver(profile, reader.path) as driver:
@@ -91,7 +91,7 @@ class Submission:
                 self._output = output.read().decode(errors="replace")[-MAX_LOG_CHARACTERS:]
 
     def _is_overdue(self, deadline: float) -> bool:
-        """Whether to give up. Jobs that have started, or that SLURM has not listed yet, get more time."""
+        """Whether to give up. While any job runs or is not listed yet, all get the time of one more job."""
         states = {job.state for job in self._jobs.values() if not job.is_reported}
         return time.monotonic() >= deadline + (0 if states == {"PENDING"} else 60 * GPU_JOB_MINUTES)
 

@@ -82,10 +82,12 @@ def _largest_requests(workflow: Any, jobs: Iterable[Any], partitions: Partitions
     for job in sorted(jobs, key=lambda job: job.rule.name):
         rule, resources = job.rule.name, dict((workflow.dag.get_job_group(job) or job).resources.items())
         partition, gpus = partitions.chosen(resources), requested_gpus(resources)[0]
-        sizes = [
-            size if isinstance(size := resources.get(name), int) else 0 for name in ("_cores", "mem_mb", "runtime")
-        ]
+        numbers = {name: value for name, value in resources.items() if isinstance(value, int)}
         kind = partition, gpus, rule if rule in settings else ""
         known = largest.get(kind, Request(rule, partition, gpus))
-        largest[kind] = Request(known.rule, partition, gpus, *map(max, known[3:], sizes))
+        largest[kind] = known._replace(
+            threads=max(known.threads, numbers["_cores"]),
+            megabytes=max(known.megabytes, numbers.get("mem_mb", 0)),
+            minutes=max(known.minutes, numbers.get("runtime", 0)),
+        )
     return list(largest.values())

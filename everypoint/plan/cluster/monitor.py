@@ -19,6 +19,7 @@ from everypoint.plan.cluster.state import RunState
 
 OTHER_CLUSTER = ("cluster", "clusters", "slurm_cluster")  # resources that send a job there
 SQUEUE_OPTIONS = ("--all", "--array")  # hidden partitions too, and each task of an array in its own row
+FORMAT = "%i|%T|%r|%P"  # the number of a job, and the fields of a Row
 BLOCKED_SECONDS = 15  # for which a reason must last before its job is given up
 ACCOUNTING_SECONDS = 300  # until sacct must know a job
 
@@ -35,7 +36,7 @@ class Monitor:
     """Wraps the executor's ``check_active_jobs``, and answers its queries."""
 
     def __init__(self, executor: Any, state: RunState) -> None:
-        self._state, self._outage = state, Outage()
+        self._state, self._outage, self._run_name = state, Outage(), executor.run_uuid
         self._check, self._chosen_command = executor.check_active_jobs, executor.get_status_command
         self._active: dict[str, Any] = {}  # the jobs of the current poll, by number
         self._since: dict[str, tuple[Row | None, float]] = {}  # each job's last row, and when it first appeared
@@ -57,14 +58,16 @@ class Monitor:
     async def query(self, command: str, _: object) -> tuple[dict[str, str], float]:
         """The states of the active jobs by number, and the seconds that it took. A job without one stays active."""
         started = time.monotonic()
-        program, *options = shlex.split(command.replace("%i|%T", "%i|%T|%r|%P"))
+        program, *options = shlex.split(command.replace("%i|%T", FORMAT))
         listed = run_client(program, *options, *(SQUEUE_OPTIONS if program == "squeue" else ()))
         if listed.returncode:
             self._note_failure(program, one_line(listed.stderr))
             return {}, 0.0
         self._outage.end()
-        lines = (line.strip().split("|") for line in listed.stdout.splitlines() if "|" in line)
-        rows = {number: Row(state.partition(" ")[0], *rest[:2]) for number, state, *rest in lines}
+        rows = _rows_in(listed.stdout)
+        if program == "sacct" and any(row.state == "PENDING" for row in rows.values()):  # only squeue knows why
+            pending = ["--states=PENDING", "--noheader", f"--format={FORMAT}", f"--name={self._run_name}"]
+            rows |= _rows_in(run_client("squeue", *pending, *SQUEUE_OPTIONS).stdout)
         states = {number: self._state_of(number, rows.get(number), program) for number in self._active}
         return states, time.monotonic() - started
 
@@ -76,7 +79,11 @@ class Monitor:
             self._state.abort(f"{program} keeps failing: {message}; {cure}.")
 
     def _state_of(self, number: str, row: Row | None, program: str) -> str:
-        """The state that the plug-in should act on. A job that can never start is cancelled."""
+        """The state that the plug-in should act on.
+
+        A job that can never start is cancelled and reported here. It stays PENDING for the plug-in, which would
+        otherwise report it again, and :meth:`check_active_jobs` drops it.
+        """
         job = self._active[number]
         if number not in self._since or self._since[number][0] != row:
             self._since[number] = row, time.monotonic()
@@ -99,6 +106,11 @@ class Monitor:
         elif row.reason != "None":  # which means that the scheduler has not looked at it yet
             self._state.notify(f"Jobs are waiting in SLURM's queue ({row.reason or 'see squeue'}).")
         return row.state
+
+
+def _rows_in(table: str) -> dict[str, Row]:
+    lines = (line.strip().split("|") for line in table.splitlines() if "|" in line)
+    return {number: Row(state.partition(" ")[0], *rest[:2]) for number, state, *rest in lines}
 
 
 def _is_elsewhere(job: Any) -> bool:

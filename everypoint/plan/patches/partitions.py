@@ -63,7 +63,9 @@ class Partitions:
     def longest_minutes(self, resources: Mapping[str, Any]) -> float:
         """The longest time that a job with these other resources can request; infinite if no limit is known."""
         if names := resources.get("slurm_partition"):  # SLURM takes a list, and starts the job in one that fits
-            return max(self.time_limits.get(name, math.inf) for name in str(names).split(","))
+            own = {one.name: one.limits.max_runtime for one in self.listed if one.partition_cluster is None}
+            limits = self.time_limits | own
+            return max(limits.get(name, math.inf) for name in str(names).split(","))
         job = SimpleNamespace(resources={**resources, "runtime": 0}, threads=resources.get("_cores", 1))
         fitting = [
             partition.limits.max_runtime for partition in self.listed if partition.score_job_fit(job) is not None

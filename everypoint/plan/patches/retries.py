@@ -38,7 +38,7 @@ class RetryPolicy:
     def __init__(self, scheduler: Any) -> None:
         self._handle_error, self._report_error = scheduler._handle_error, scheduler._executor.report_job_error
         self._reports: dict[Any, tuple[str, list[str]]] = {}  # by failed job: the executor's message and SLURM's log
-        self._session = getattr(scheduler._executor, "session", None)  # only that for SLURM has one
+        self._session: Any = getattr(scheduler._executor, "session", None)  # only that for SLURM has one
         scheduler._handle_error, scheduler._executor.report_job_error = self._handle, self._report
 
     def _report(self, job_info: Any, msg: str | None = None, **options: Any) -> None:
@@ -59,8 +59,11 @@ class RetryPolicy:
             marker.unlink()
         message, slurm_logs = self._reports.pop(job, ("", []))
         refusal = self._session and self._session.state.refusals.get(job)
-        has_bad_node = any(map(self._avoid_bad_node, logs))
-        if refusal or (final_markers and not has_bad_node):
+        gpu_faults = [log for log in logs if self._session and is_fault_of_node(recorded_cause(log))]
+        for log in gpu_faults:
+            self._avoid_node(log)
+        is_final = final_markers and not gpu_faults  # the job cannot know that there are other nodes
+        if refusal or is_final:
             job.attempt = job.restart_times + 1  # Snakemake then sees no retries left
             _record(ours, refusal)
         elif job.attempt <= job.restart_times:
@@ -70,15 +73,14 @@ class RetryPolicy:
             _record(ours, _cause(message, slurm_logs, has_record=any(map(recorded_cause, ours))))
         self._handle_error(job, **options)
 
-    def _avoid_bad_node(self, log: Path) -> bool:
-        """Keep later GPU jobs off the node of a failed job, if its GPU is to blame; returns whether it is."""
-        if self._session is None or not is_fault_of_node(cause := recorded_cause(log)):
-            return False
+    def _avoid_node(self, log: Path) -> None:
+        """Keep later GPU jobs off the node of the job with this log."""
         node, bad_nodes = slurm.node_in(text_of(log)), self._session.state.bad_gpu_nodes
         if node and node not in bad_nodes:
             bad_nodes.add(node)
-            logger.warning("Jobs that need a GPU avoid the node %s, where one has failed: %s", node, cause)
-        return True
+            logger.warning(
+                "Jobs that need a GPU avoid the node %s, where one has failed: %s", node, recorded_cause(log)
+            )
 
 
 def keep_log(log: Path, attempt: int) -> None:

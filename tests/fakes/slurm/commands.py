@@ -128,7 +128,9 @@ def out_of_reach() -> bool:
     return False
 
 
-def squeue(_: list[str]) -> int:
+def squeue(arguments: list[str]) -> int:
+    if "--states=all" not in arguments:  # the search for stray jobs, of which there are none
+        return 0
     if out_of_reach():
         return 1
     with alone():

@@ -50,6 +50,11 @@ def test_the_jobs_request_what_the_run_will_and_its_unused_partitions_may_fail()
     assert (probes["big"].request, probes["short"].request) == (FIT, FRAMES._replace(megabytes=2000))
 
 
+def test_each_of_a_jobs_partitions_is_needed():
+    _, probes = chosen({"short": 0, "big": 4, "spare": 4}, [FIT._replace(partition="big,spare")])
+    assert [name for name, probe in probes.items() if probe.needed] == ["big,spare", "big", "spare"]
+
+
 def test_an_unedited_profile_is_not_ready_and_every_partition_is_checked():
     findings, probes = chosen({"cpu": 0, "gpu": 8}, [FIT._replace(partition="gpu")])
     assert findings == "failed: SLURM offers no partition cpu, gpu; write yours into partitions.yaml: short, big, spare"

@@ -178,6 +178,13 @@ def test_an_sbatch_that_never_answers_ends_the_run_and_what_it_may_have_submitte
     assert site.calls("scancel") == [f"--name={site.executor.run_uuid}"]
 
 
+def test_a_job_that_was_accepted_despite_a_time_out_is_cancelled_before_the_next_try(site):
+    site.submit()
+    site.script(sbatch=f"[ -s scancel.calls ] || {{ {failing('Socket timed out')}; }}; echo 3", squeue="echo 1; echo 2")
+    site.submit()
+    assert (site.calls("scancel"), list(site.state.queued)) == (["2"], ["1", "3"])
+
+
 def test_only_gpu_jobs_avoid_a_bad_node_and_only_if_there_is_another(site):
     site.state.bad_gpu_nodes.add("east")
     site.submit(gpu=1, slurm_extra="--exclude=old[1-2]")
@@ -288,6 +295,14 @@ def test_a_pending_job_is_explained_and_cancelled_if_it_cannot_start(site, reaso
     assert site.notices.count(reason) == 1
     assert site.scheduler.error_callback.call_count == (outcome != "waits")
     assert ("max_runtime" in site.state.refusals.get(job, "")) == (outcome == "refused")
+
+
+def test_with_sacct_too_a_job_that_cannot_start_is_refused(site):
+    site.script(sacct="echo '1|PENDING'", squeue="echo '1|PENDING|PartitionTimeLimit|cpu'")
+    site.start("sacct")
+    job = site.submit()
+    assert [site.poll(), site.poll()] == [["1"], []]
+    assert "PartitionTimeLimit" in site.state.refusals[job]
 
 
 def test_an_interrupt_cancels_jobs_that_are_being_polled_and_submits_no_more(site):

@@ -43,6 +43,7 @@ SITES = {  # what a profile sets, and the argument of sbatch that a job with a G
     "GPU memory": ({"gres": "gpumem:20g"}, "--gres=gpumem:20g --gpus=1"),
     "per node": ({"slurm_extra": "--gpus-per-node=A40:1"}, "--gpus-per-node=A40:1"),
     "per task": ({"slurm_extra": "--gpus-per-task 1 --gpu-bind=closest"}, "--gpus-per-task 1 --gpu-bind=closest"),
+    "per node, with a model": ({"slurm_extra": "--gpus-per-node=1", "gpu_model": "T4"}, "--gpus-per-node=T4:1"),
     "short option": ({"slurm_extra": "-G1"}, "-G1"),
     "memory per core": ({"mem_mb_per_cpu": 1500}, "--gpus=1"),
 }
@@ -176,6 +177,11 @@ def test_only_jobs_that_need_a_gpu_request_the_one_in_a_list_of_resources(gpus, 
 )
 def test_a_named_partition_has_its_own_limit(partitions, name, minutes):
     assert fitted({NEEDED_GPUS: 0, "runtime": 9000, "slurm_partition": name}, partitions)["runtime"] == minutes
+
+
+def test_a_named_partition_keeps_the_lower_limit_of_the_file(partitions, tmp_path):
+    (tmp_path / "partitions.yaml").write_text("partitions: {gpu: {max_runtime: 2h}}")
+    assert fitted({NEEDED_GPUS: 0, "runtime": 9000, "slurm_partition": "gpu"}, partitions)["runtime"] == 120
 
 
 @pytest.mark.usefixtures("partitions")
