@@ -13,6 +13,7 @@ from everypoint.assets.fetch import fetch
 from everypoint.errors import EverypointError
 
 ROOT = Path(__file__).resolve().parents[1]
+VECTORS = ROOT / "tests" / "vectors"  # random tracks, and the reference scores of TAP-Vid's and PIPs++'s metrics
 
 
 def shared(name: str) -> Path:

@@ -93,6 +93,12 @@ class Options(BaseModel):
             elif _marked(field, "weights"):
                 yield "", getattr(self, f"{name}_or_default", value)
 
+    def check_weights(self) -> None:
+        """Raise :class:`ConfigError` if a method in these options has no default weights, and none are named."""
+        for _, _, value in self._items():
+            if isinstance(value, Options):
+                value.check_weights()
+
     def _items(self) -> Iterator[tuple[str, FieldInfo, Any]]:
         for name, field in type(self).model_fields.items():
             yield name, field, getattr(self, name)
@@ -171,8 +177,11 @@ class _AnyMethod:
 def method_named(base: type[Method], kind: Any) -> type[Method] | None:
     """The method of this name; None where there is none, also not in other packages."""
     if kind not in methods_of(base):
-        for plugin in entry_points(group="everypoint"):
+        # Modules come first: an entry point that names a function is a tracker, whose import may be slow or fail.
+        for plugin in sorted(entry_points(group="everypoint"), key=lambda entry: bool(entry.attr)):
             plugin.load()
+            if kind in methods_of(base):
+                break
     return methods_of(base).get(kind)
 
 

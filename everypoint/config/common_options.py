@@ -12,7 +12,7 @@ from pydantic.fields import FieldInfo
 
 from everypoint.config.base import Method, Options, methods_of, type_arguments
 from everypoint.config.effects import flat_options
-from everypoint.config.presets import FOLDER, load_preset, preset_names
+from everypoint.config.presets import FOLDER, built_in_names, load_preset
 from everypoint.config.trackers import TRACKERS
 from everypoint.config.yaml_file import read_yaml
 
@@ -75,6 +75,7 @@ IN_GUIDES = [
     "optimize.on_collapse",
     "optimize.pictures",
     "optimize.steps",
+    "options",
     "refine",
     "semantic.cells",
     "semantic.every",
@@ -83,6 +84,9 @@ IN_GUIDES = [
     "sparse.appearance_threshold",
     "sparse.mutual",
     "sparse.per_pair",
+    "sparse.plugin.name",
+    "sparse.plugin.options",
+    "sparse.plugin.weights",
     "sparse.tracks",
     "walk.boundary_radius",
     "walk.refuse_leaps",
@@ -126,6 +130,6 @@ def _classes_of(field: FieldInfo) -> list[type[BaseModel]]:
 @functools.cache
 def _common() -> frozenset[Option]:
     paths = [(tracker, path) for tracker in TRACKERS.values() for path in IN_GUIDES]
-    for name in preset_names():
+    for name in built_in_names():
         paths += [(type(load_preset(name)), path) for path in flat_options(read_yaml(FOLDER / f"{name}.yaml"))]
     return frozenset(option for tracker, path in paths for option in options_along(tracker, path))

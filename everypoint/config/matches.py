@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import importlib
+import math
 from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import Field, PositiveFloat, PositiveInt
 
 from everypoint.config.alltracker import AllTrackerOptions
 from everypoint.config.base import Added, Options, Weights
+from everypoint.config.cost import Cost, Size
 from everypoint.config.features import Features, Vit
+from everypoint.config.plugin import PluginOptions
 
 
 class MatchOptions(Options):
@@ -44,6 +47,15 @@ class MatchSource(Options):
     implementation: ClassVar[str]
     whole_tracks: ClassVar[bool] = False  # whether it can also give long tracks
     seconds_per_megapixel: ClassVar[float] = 1.0  # core seconds for one frame
+
+    @property
+    def needs_device(self) -> bool:
+        """Whether it runs a network."""
+        return True
+
+    def cost(self, size: Size, megabytes: float) -> Cost:
+        """Its work on a video. ``megabytes`` is the guess for sources whose memory is not known."""
+        return Cost(self.seconds_per_megapixel * size.frames * size.megapixels, megabytes)
 
     def open(self, per_pair: int, device: Any = "cpu") -> Any:
         """The object that finds the matches, at most ``per_pair`` per pair of frames."""
@@ -135,6 +147,21 @@ class AllTrackerMatches(AllTrackerOptions, MatchSource):
     grid: PositiveInt = Field(64, description="Points along the longer side of the grid. They cost next to nothing.")
 
 
+class PluginMatches(PluginOptions, MatchSource):
+    """Tracks of another package's tracker from a grid of points. Its function gives the defaults."""
+
+    implementation: ClassVar[str] = "everypoint.motion.inputs.sources.plugin"
+    whole_tracks: ClassVar[bool] = True
+
+    query_stride: PositiveInt = Field(8, description="Frames between those in which a grid of points starts.")
+    grid: PositiveInt = Field(48, description="Points along the longer side of the grid.")
+
+    def cost(self, size: Size, megabytes: float) -> Cost:
+        shorter, longer = sorted((size.height, size.width))
+        grid = self.calls_cost(size, self.grid * math.ceil(self.grid * shorter / longer))
+        return grid._replace(seconds=math.ceil(size.frames / self.query_stride) * grid.seconds)
+
+
 class TrackFiles(MatchSource):
     """Tracks that you have in a file, made by another tracker or by everypoint."""
 
@@ -159,6 +186,10 @@ class TrackFiles(MatchSource):
     columns: Added[Literal["xy", "yx"]] = Field("xy", description="Whether positions are (x, y) or (y, x).")
     check: Added[bool] = Field(True, description="Refuse tracks outside the frame, or that contradict the flow.")
 
+    @property
+    def needs_device(self) -> bool:
+        return False
+
 
 class SparseOptions(Options):
     """Sources of matches besides optical flow. Null switches one off, ``{}`` uses its defaults."""
@@ -167,6 +198,7 @@ class SparseOptions(Options):
     xfeat: XFeat | None = Field(None, description=XFeat.__doc__)
     cotracker: CotrackerMatches | None = Field(None, description=CotrackerMatches.__doc__)
     alltracker: AllTrackerMatches | None = Field(None, description=AllTrackerMatches.__doc__)
+    plugin: Added[PluginMatches | None] = Field(None, description=PluginMatches.__doc__)
     tracks: TrackFiles | None = Field(None, description=TrackFiles.__doc__)
     per_pair: PositiveInt = Field(1024, description="At most this many matches per source and pair of frames.")
     appearance_threshold: float | None = Field(

@@ -1,4 +1,4 @@
-"""Presets: named methods with their options, one YAML file each in ``everypoint/presets``."""
+"""Presets: named methods with their options, one YAML file each in ``everypoint/presets``, and installed trackers."""
 
 from __future__ import annotations
 
@@ -13,16 +13,23 @@ from everypoint.config.checking import TOP_LEVEL, checked
 from everypoint.config.effects import warn_of_ignored
 from everypoint.config.features import Vit
 from everypoint.config.legacy import FORMER, FORMER_SECTIONS, successor, with_successors
+from everypoint.config.plugin import PluginOptions
 from everypoint.config.trackers import TRACKERS, ModelPreset, Preset
 from everypoint.config.user import Config
 from everypoint.config.yaml_file import read_yaml
 from everypoint.errors import ConfigError, nearest
+from everypoint.plugins import load_plugin, plugin_names
 
 FOLDER = Path(__file__).resolve().parents[1] / "presets"
 
 
 def preset_names() -> list[str]:
-    """Names of all presets."""
+    """Names of all presets, including the trackers of other packages."""
+    return sorted({*built_in_names(), *plugin_names()})
+
+
+def built_in_names() -> list[str]:
+    """Names of our own presets. A plug-in cannot replace one."""
     return sorted(path.stem for path in FOLDER.glob("*.yaml"))
 
 
@@ -46,9 +53,8 @@ def load_preset(
 def recipe_of(name: str, overrides: Mapping[str, Any] | None, source: str) -> tuple[Preset, str | None]:
     """The preset, and the name of its former recipe if the overrides select that."""
     name, overrides = successor(name), with_successors({"overrides": overrides or {}})["overrides"]
-    names = preset_names()
-    if name not in names:
-        raise ConfigError(f"{source}: unknown preset {name!r}, {nearest(name, names)}")
+    if name not in built_in_names() and name not in plugin_names():
+        raise ConfigError(f"{source}: unknown preset {name!r}, {nearest(name, preset_names())}")
     former, own = former_preset(name, overrides, source), overrides.get(name) or {}
     try:
         preset = _overridden(_published(name), name, overrides, source)
@@ -84,27 +90,30 @@ def changed_preset(
     preset: Preset, name: str, changes: Mapping[str, Any], source: str, *, only_known: bool = False
 ) -> Preset:
     """Options that come from the preset ``name``, with checked changes; see :func:`laid_over`."""
-    if isinstance(preset, ModelPreset) and changes.get("source") == "cotracker":
-        preset = _parsed(laid_over(preset, _from_cotracker(preset)), source)
+    if isinstance(preset, ModelPreset) and isinstance(changes.get("source"), str):
+        preset = _parsed(laid_over(preset, _taught_by(changes["source"], preset, source)), source)
     value = laid_over(preset, changes, only_known=only_known)
     if name == "quick" and changes.get("points", ...) is None and "features" not in changes:
         value["features"] = None  # `points: null` has always meant that quick needs no weights
     return _parsed(value, source)
 
 
-def _from_cotracker(preset: ModelPreset) -> dict[str, Any]:
-    """The changes for which ``source: cotracker`` stands."""
-    changes = {
-        "flow": None,
-        "features": Vit(model="dinov2-vits14"),
-        "sparse": {"cotracker": {"grid": 48}, "appearance_threshold": 0.5},
-    }
+def _taught_by(tracker: str, preset: ModelPreset, source: str) -> dict[str, Any]:
+    """The changes for which ``source: TRACKER`` stands. They replace the tracker of an earlier ``source``."""
+    changes: dict[str, Any] = {"flow": None}
+    if tracker == "cotracker":
+        changes["features"] = Vit(model="dinov2-vits14")
+        changes["sparse"] = {"cotracker": {"grid": 48}, "plugin": None, "appearance_threshold": 0.5}
+    elif tracker in plugin_names():
+        changes["sparse"] = {"cotracker": None, "plugin": {"name": tracker}}
+    else:
+        raise ConfigError(f"{source}: unknown source {tracker!r}, {nearest(tracker, ['cotracker', *plugin_names()])}")
     return changes | ({"long_tracks": {"raft": None}} if preset.long_tracks else {"refine": False})
 
 
 def check_overrides_for_all(changes: Mapping[str, Any], source: str) -> None:
     """Raise :class:`ConfigError` for a key that no preset has: it is misspelt."""
-    known = {path for name in preset_names() for path in _paths(_published(name).model_dump())}
+    known = {path for name in built_in_names() for path in _paths(_published(name).model_dump())}
     for path in _paths(changes, methods=False):  # a section that names its kind is checked with that method
         if path not in known:
             deeper = sorted(
@@ -118,9 +127,12 @@ def laid_over(options: Options, changes: Mapping[str, Any], *, only_known: bool 
     """The values of ``options`` with ``changes`` laid over them, section by section.
 
     A section that becomes another ``kind`` starts from the defaults of that method, and keeps only the keys that all
-    methods of the stage share, such as the gaps of a flow. ``only_known`` skips keys and sections that are not there.
+    methods of the stage share, such as the gaps of a flow. Another plug-in also starts from its own defaults.
+    ``only_known`` skips keys and sections that are not there.
     """
     values = {name: getattr(options, name) for name in type(options).model_fields}
+    if isinstance(options, PluginOptions) and changes.get("name", options.name) != options.name:
+        values = {key: value for key, value in values.items() if key not in PluginOptions.model_fields}
     for key, change in changes.items():
         old = values.get(key)
         if not isinstance(change, Mapping):
@@ -129,6 +141,8 @@ def laid_over(options: Options, changes: Mapping[str, Any], *, only_known: bool 
             values[key] = _shared(old) | change
         elif isinstance(old, Options):
             values[key] = laid_over(old, change, only_known=only_known)
+        elif isinstance(options, PluginOptions) and isinstance(old, dict):
+            values[key] = {**old, **change}
         elif not only_known or (key in values and "kind" in change):
             values[key] = change
     return values
@@ -147,8 +161,14 @@ def _parsed(value: Mapping[str, Any], source: str) -> Preset:
     return checked(tracker, value, source, {TOP_LEVEL: Config})
 
 
-@functools.cache
 def _published(name: str) -> Preset:
+    if name in built_in_names():
+        return _built_in(name)
+    return _parsed({"tracker": "plugin", "name": name, "description": load_plugin(name).description}, f"preset {name}")
+
+
+@functools.cache
+def _built_in(name: str) -> Preset:
     return _parsed(read_yaml(FOLDER / f"{name}.yaml"), f"preset {name}")
 
 

@@ -10,6 +10,8 @@ from pydantic import Field, PositiveFloat, model_validator
 
 from everypoint.config.alltracker import AllTrackerOptions
 from everypoint.config.base import Added, Options, Runtime
+from everypoint.config.cost import PLAIN_MB, START, TORCH_MB, Cost, Size
+from everypoint.config.cotracker_cost import tracking_cost
 from everypoint.config.depth import Depth, DepthFiles, DepthMethod
 from everypoint.config.draft import DraftOptions
 from everypoint.config.features import FeatureMethod, Features, RaftEncoder, ResNet
@@ -19,6 +21,7 @@ from everypoint.config.matches import CotrackerOptions, MatchOptions, MatchSourc
 from everypoint.config.models import MotionModel, Planes
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.config.pips import PipsOptions
+from everypoint.config.plugin import PluginOptions
 from everypoint.config.published import PublishedOptions
 from everypoint.config.semantic import SemanticOptions
 from everypoint.config.walk import PointOptions, ReadoutOptions, WalkOptions
@@ -27,6 +30,7 @@ from everypoint.config.windows import FAST, PUBLISHED, WindowOptions
 PIXELS = 2**18  # of the frames in which points are followed by flows, at least
 LARGEST = 3.0  # factor by which their sides grow; more adds nothing but blur
 SMALLEST = 1.25  # factor that is worth its time
+TRAINED, TRAINED_MB = 60.0, 2500  # core seconds per frame of a megapixel, and memory of a trained tracker
 
 
 def enlarged_size(size: tuple[int, int]) -> tuple[int, int]:
@@ -51,6 +55,8 @@ class Preset(Options):
     tracker: str
     implementation: ClassVar[str]
     follows_all: ClassVar[bool] = False  # whether all pixels of a frame take no longer than one
+    fits_model: ClassVar[bool] = False  # whether it trains a motion model per video
+    reads_on_demand: ClassVar[bool] = False  # whether it reads frames one at a time, and can track any range of them
     visibility_note: ClassVar[str] = ""  # what readers of the tracks must know about their visibility
 
     @property
@@ -66,7 +72,16 @@ class Preset(Options):
     @property
     def propagates(self) -> bool:
         """Whether it can carry masks and paint, for which it needs a motion model or dense tracks."""
-        return self.follows_all or self.tracker == "model" or (self.tracker == "walk" and self.live_flow is not None)
+        return self.follows_all or self.fits_model or self.grows
+
+    @property
+    def grows(self) -> bool:
+        """Whether it can track window by window: it follows points along several flows, computed on the way."""
+        return False
+
+    def tracking_cost(self, size: Size, points: int) -> Cost | None:
+        """The cost of its job. None: :mod:`everypoint.jobs.costs` adds it up from its flows, features and model."""
+        return None
 
     @property
     def live_flow(self) -> FlowMethod | None:
@@ -190,6 +205,10 @@ class WalkPreset(FlowPreset):
     def uses_torch(self) -> bool:
         return self.needs_device or self.features is not None
 
+    @property
+    def grows(self) -> bool:
+        return self.live_flow is not None
+
     def tracked_size(self, size: tuple[int, int]) -> tuple[int, int]:
         """Small frames are enlarged, unless the flows are stored."""
         return size if self.live_flow is None else enlarged_size(size)
@@ -199,12 +218,14 @@ class ModelPreset(Preset):
     """A motion model per video, fitted to long tracks or to a table of matches, alone or refined by the flows."""
 
     tracker: Literal["model"] = "model"
+    fits_model: ClassVar[bool] = True
 
     faster: Runtime[str] = Field("", description="The preset that a run suggests if this one would take hours.")
-    source: Runtime[Literal["cotracker"] | None] = Field(
+    source: Runtime[str | None] = Field(
         None,
         description="cotracker: learn from CoTracker's tracks instead of flows, checked by cycle consistency and "
-        "DINOv2. This sets `flow`, `features` and `sparse`, which further keys can change again.",
+        "DINOv2. The name of a plug-in: learn from its tracks. "
+        "This sets `flow`, `features` and `sparse`, which further keys can change again.",
     )
     flow: Flow | None = Field(Raft(), description="Optical flow. Null: matches come from `sparse` alone.")
     rival: Flow | None = Field(
@@ -261,7 +282,8 @@ class ModelPreset(Preset):
     @property
     def long_tracks_need_device(self) -> bool:
         """Whether RAFT or a trained tracker takes part in the long tracks."""
-        return bool(self.track_sources.keys() - {"tracks"} or (self.long_tracks and self.long_tracks.raft))
+        by_raft = bool(self.long_tracks and self.long_tracks.raft)
+        return by_raft or any(source.needs_device for source in self.track_sources.values())
 
     @property
     def track_sources(self) -> dict[str, MatchSource]:
@@ -339,7 +361,14 @@ class ModelPreset(Preset):
         return _needs_neighbours(self, self.flow) if self.matches.chain and self.flow else self
 
 
-class ImportedPreset(Preset, PublishedOptions):
+class TrainedPreset(Preset):
+    """A network that is already trained, and needs neither flows nor features."""
+
+    def tracking_cost(self, size: Size, points: int) -> Cost:
+        return Cost(TRAINED * size.frames * size.megapixels, TORCH_MB + TRAINED_MB)
+
+
+class ImportedPreset(TrainedPreset, PublishedOptions):
     """A checkpoint that `everypoint import` has read. A null option stays as imported; defaults are in brackets."""
 
     tracker: Literal["imported"] = "imported"
@@ -351,20 +380,25 @@ class DraftPreset(Preset, DraftOptions):
 
     tracker: Literal["draft"] = "draft"
     implementation: ClassVar[str] = "everypoint.tracking.draft"
+    reads_on_demand: ClassVar[bool] = True
 
     @property
     def needs_device(self) -> bool:
         return False
 
 
-class CotrackerPreset(Preset, CotrackerOptions):
+class CotrackerPreset(TrainedPreset, CotrackerOptions):
     """CoTracker alone, a baseline. You install it yourself (CC-BY-NC 4.0: not for commercial use)."""
 
     tracker: Literal["cotracker"] = "cotracker"
     implementation: ClassVar[str] = "everypoint.trained.cotracker.tracker"
 
+    def tracking_cost(self, size: Size, points: int) -> Cost:
+        own = tracking_cost(self, size.frames, points)
+        return own._replace(megabytes=TORCH_MB + 4 * size.frames * size.megapixels + own.megabytes)
 
-class AllTrackerPreset(Preset, AllTrackerOptions):
+
+class AllTrackerPreset(TrainedPreset, AllTrackerOptions):
     """AllTracker alone: a trained network that follows every pixel of a frame, with its own visibility."""
 
     tracker: Literal["alltracker"] = "alltracker"
@@ -372,12 +406,25 @@ class AllTrackerPreset(Preset, AllTrackerOptions):
     follows_all: ClassVar[bool] = True
 
 
-class PipsPreset(Preset, PipsOptions):
+class PipsPreset(TrainedPreset, PipsOptions):
     """PIPs++ alone, a baseline. It predicts no visibility, so points are tracked back and compared."""
 
     tracker: Literal["pips2"] = "pips2"
     implementation: ClassVar[str] = "everypoint.trained.pips.tracker"
     visibility_note: ClassVar[str] = "forward-backward consistency: PIPs++ itself predicts no visibility"
+
+
+class PluginPreset(PluginOptions, Preset):
+    """A [tracker of another package](plugins.md). Its function gives the defaults."""
+
+    tracker: Literal["plugin"] = "plugin"
+    implementation: ClassVar[str] = "everypoint.trained.plugin"
+
+    def tracking_cost(self, size: Size, points: int) -> Cost:
+        own = self.calls_cost(size, points)
+        if self.needs_device:
+            return own._replace(megabytes=TORCH_MB + own.megabytes)
+        return own._replace(megabytes=PLAIN_MB + own.megabytes, start=START)
 
 
 def _needs_neighbours(preset: Any, flow: FlowMethod) -> Any:
@@ -397,6 +444,7 @@ TRACKERS: dict[str, type[Preset]] = {
         CotrackerPreset,
         AllTrackerPreset,
         PipsPreset,
+        PluginPreset,
     )
 }
 

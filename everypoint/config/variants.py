@@ -41,8 +41,9 @@ def runs_of(config: Config, source: str = "the configuration") -> dict[str, Run]
     runs = {}
     for method in _with_starts(config, config.methods):
         preset = preset_of(config, method, source)
+        preset.check_weights()
         start = start_of(config, method)
-        seeds = config.seeds if config.seeds and isinstance(preset, ModelPreset) else [config.seed]
+        seeds = config.seeds if config.seeds and preset.fits_model else [config.seed]
         for seed in seeds:
             suffix = "" if seed == config.seed else f"-seed{seed}"
             runs[method + suffix] = Run(method, preset, seed if suffix else None, start and start + suffix)
@@ -114,7 +115,7 @@ def idle_options(config: Config, runs: Mapping[str, Run]) -> Iterator[str]:
     used = {name for method in methods for name in _lineage(config, method)}
     if unused := [name for name in config.variants if name not in used]:
         yield f"these variants do not run, because methods does not list them: {', '.join(unused)}."
-    if config.seeds and not any(isinstance(run.preset, ModelPreset) for run in runs.values()):
+    if config.seeds and not any(run.preset.fits_model for run in runs.values()):
         yield "seeds has no effect: only motion models depend on a seed."
     first: dict[str, str] = {}
     for name, run in methods.items():

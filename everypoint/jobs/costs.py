@@ -28,13 +28,13 @@ from everypoint.config.cost import (
     Cost,
     Size,
 )
-from everypoint.config.cotracker_cost import source_cost, tracking_cost
+from everypoint.config.cotracker_cost import source_cost
 from everypoint.config.features import ResNet
 from everypoint.config.flow import Dis, count_pairs
 from everypoint.config.long_tracks import JOINED_ABOVE
-from everypoint.config.matches import CotrackerMatches, CotrackerOptions, MatchSource, SparseOptions
+from everypoint.config.matches import CotrackerMatches, MatchSource, SparseOptions
 from everypoint.config.semantic import KEPT_WINDOWS
-from everypoint.config.trackers import DraftPreset, ModelPreset, Preset, WalkPreset
+from everypoint.config.trackers import TRAINED, TRAINED_MB, DraftPreset, ModelPreset, Preset, WalkPreset
 from everypoint.windows.ranges import windows_of
 
 TIME_SLACK, MEMORY_SLACK = 3.0, 1.5
@@ -43,7 +43,6 @@ LEAST_MINUTES, LEAST_MB = 10, 500
 # an A100, and under one hour for CaDeX++ on an RTX 2080 Ti. The slack covers OmniMotion's 13 hours on an RTX 4090.
 PUBLISHED_SPEED, PUBLISHED_SLACK = {"field": 117.0, "cadex": 7.0}, 1.55
 GPU_PAYS = 600.0  # core seconds from which a job of a fast preset waits for a GPU
-TRAINED, TRAINED_MB = 60.0, 2500  # core seconds per frame of a megapixel, and memory of a trained tracker
 MOST_SHARDS = 1024
 SWEEPS = 6  # of a walk and its refinement over all flows; flows that were dropped are computed again
 ROW = 11  # bytes of one match: two points of 2 x uint16, flags uint8, score float16
@@ -102,7 +101,7 @@ def propagate(size: Size, preset: Preset, source: Size) -> Cost:
     """Masks or paint at the size of the ``source``. A preset without a model first tracks every pixel of a window."""
     window, pixels = size._replace(frames=min(size.frames, 97)), size.frames * source.pixels
     dense = tracks(window, preset, 1000)
-    each = 2.0 if isinstance(preset, ModelPreset) else 2.0 + 2 * dense.seconds / window.frames
+    each = 2.0 if preset.fits_model else 2.0 + 2 * dense.seconds / window.frames
     memory = dense.megabytes + 1000 + 100 * source.megapixels + 0.03e-6 * pixels
     return Cost(each * size.frames + 0.1e-6 * pixels, memory, START_TORCH, disk=0.15 * pixels)
 
@@ -131,7 +130,7 @@ def _source(size: Size, source: MatchSource, megabytes: float) -> Cost:
     """The work of a source itself. ``megabytes`` is the guess for sources whose memory has not been measured."""
     if isinstance(source, CotrackerMatches):
         return source_cost(source, size)
-    return Cost(source.seconds_per_megapixel * size.frames * size.megapixels, megabytes)
+    return source.cost(size, megabytes)
 
 
 def _source_bytes(size: Size, options: SparseOptions) -> float:
@@ -278,7 +277,9 @@ def tracks(size: Size, preset: Preset, points: int) -> Cost:
 
 
 def _tracking(size: Size, preset: Preset, points: int) -> Cost:
-    if isinstance(preset, WalkPreset) and preset.live_flow is not None and size.frames > WINDOW_FRAMES:
+    if own := preset.tracking_cost(size, points):
+        return own
+    if preset.grows and size.frames > WINDOW_FRAMES:
         parts = (size.frames - OVERLAP_FRAMES) / (WINDOW_FRAMES - OVERLAP_FRAMES)
         one = _tracking(size._replace(frames=WINDOW_FRAMES), preset, points)
         two = 2 * one.megabytes - TORCH_MB  # the next part takes over flows of the one before
@@ -300,8 +301,6 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
         walk, held = _walk(size, preset, points) if preset.refine else (0.0, 0.0)
         return Cost((1e-4 if preset.refine else 5e-4) * carried, TORCH_MB + 300 + 0.05 * points + held, single=walk)
     if not isinstance(preset, WalkPreset):
-        if preset.needs_device:
-            return _trained(size, preset, points)
         each = 4e-4 if isinstance(preset, DraftPreset) else 3e-5  # patches that are aligned, flows that are added
         return Cost(each * carried + flows, PLAIN_MB + video + memory, START)
     walk, held = _walk(size, preset, points)
@@ -325,14 +324,6 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
         seconds += preset.looks.cost(size).seconds
         memory += 2 * (256 + preset.looks.map_size(size)[2]) * size.pixels / 64 * size.frames / 2**20  # joined maps
     return Cost(seconds, memory, START_TORCH, walk)
-
-
-def _trained(size: Size, preset: Preset, points: int) -> Cost:
-    """A trained tracker alone."""
-    if isinstance(preset, CotrackerOptions):
-        own = tracking_cost(preset, size.frames, points)
-        return own._replace(megabytes=TORCH_MB + 4 * size.frames * size.megapixels + own.megabytes)
-    return Cost(TRAINED * size.frames * size.megapixels, TORCH_MB + TRAINED_MB)
 
 
 def live_pairs(size: Size, preset: Preset) -> int:
@@ -371,4 +362,4 @@ def _walk(size: Size, preset: WalkPreset | ModelPreset, points: int) -> tuple[fl
 
 def reads_windows(preset: Preset) -> bool:
     """Whether the tracker of a preset needs only some frames of a long video at a time."""
-    return isinstance(preset, DraftPreset) or (isinstance(preset, WalkPreset) and preset.live_flow is not None)
+    return preset.reads_on_demand or preset.grows

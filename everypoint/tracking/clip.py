@@ -20,9 +20,8 @@ from everypoint.artifacts.stored_dense import Dense
 from everypoint.artifacts.stored_tracks import Tracks, describe
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.cost import OVERLAP_FRAMES, WINDOW_FRAMES
-from everypoint.config.draft import DraftOptions
 from everypoint.config.semantic import MIN_SIDE_PX
-from everypoint.config.trackers import FlowPreset, ModelPreset, Preset, WalkPreset
+from everypoint.config.trackers import FlowPreset, Preset, WalkPreset
 from everypoint.errors import InputError, TrainingError
 from everypoint.geometry import queries_to_index, scale_index, tracks_to_original
 from everypoint.redetection.semantic.search import without_search
@@ -140,7 +139,7 @@ class ClipTracker:
         corrections = corrections or NO_CORRECTIONS
         asked, corrected = self._to_index(queries, corrections)
         if len(corrections.column):
-            excerpts = isinstance(self.preset, ModelPreset)  # a model's tracks depend on the frames that it sees
+            excerpts = self.preset.fits_model  # a model's tracks depend on the frames that it sees
             found = correct(asked, corrected, self._follow, self._images, self._within, fixed_ranges=excerpts)
         else:
             found = self._follow(asked)
@@ -175,7 +174,7 @@ class ClipTracker:
     @property
     def _within(self) -> Callable[[np.ndarray, range], TracksWithError] | None:
         """What tracks through some frames in less time than through all, if the preset can."""
-        windows = isinstance(self.preset, DraftOptions) or (self.grows and len(self._windowed.windows) > 1)
+        windows = self.preset.reads_on_demand or (self.grows and len(self._windowed.windows) > 1)
         return self._follow_within if windows else getattr(self._follow, "within", None)
 
     def grow(self, queries: np.ndarray, corrections: Corrections = NO_CORRECTIONS) -> GrowingPoints:
@@ -187,7 +186,7 @@ class ClipTracker:
     @property
     def grows(self) -> bool:
         """Whether the preset can track window by window: it follows points along several flows, computed on the way."""
-        return isinstance(self.preset, WalkPreset) and self.preset.live_flow is not None
+        return self.preset.grows
 
     @property
     def ends_at_cuts(self) -> bool:
@@ -277,7 +276,7 @@ class ClipTracker:
             return self.preparation.open(frames, first)
         if isinstance(self.preset, FlowPreset):
             return FlowPreparation(self._inputs, self._size, self.preset, self.device).open(frames, first)
-        reads_on_demand = isinstance(self.preset, DraftOptions) or hasattr(self._inputs.model, "windows")
+        reads_on_demand = self.preset.reads_on_demand or hasattr(self._inputs.model, "windows")
         inputs = self._inputs.of_frames(frames if reads_on_demand else frames[:], first)
         return open_tracker(self.preset, inputs, self.device)
 

@@ -13,7 +13,7 @@ from tests.guards import Finding
 
 LAYERS = (  # from the lowest to the highest; packages in the same layer do not import each other
     ("errors", "host", "legacy"),
-    ("numerics",),
+    ("numerics", "plugins"),
     ("geometry", "track_arrays"),
     ("config",),
     ("artifacts",),

@@ -39,7 +39,8 @@ def test_every_command_has_valid_arguments():
         assert callable(known.parse_args(words).run), words
 
 
-@each_page
+# Those of plugins.md need its packages, with which tests/workflow/test_plugin_page.py runs them.
+@pytest.mark.parametrize("page", [page for page in PAGES if page.name != "plugins.md"], ids=lambda page: page.name)
 def test_every_configuration_is_valid(page):
     text = page.read_text()
     blocks = re.findall(r"```yaml\n(.*?)```", text, re.DOTALL)

@@ -12,6 +12,7 @@ import numpy as np
 import pytest
 
 from everypoint.artifacts.stored_tracks import load_tracks
+from tests.plugins import install
 from tests.workflow.conftest import add_scene
 
 OPTIONS = '''
@@ -118,15 +119,6 @@ FIT = """
 import json, sys, everypoint
 everypoint.fit(sys.argv[1], "cadex-fast", options=json.loads(sys.argv[2])).track(grid=4).save(sys.argv[3])
 """
-
-
-def install(folder, module):
-    """Register a module of this folder as a plug-in; returns the environment that finds it."""
-    metadata = folder / f"{module}-1.0.dist-info"
-    metadata.mkdir()
-    (metadata / "METADATA").write_text(f"Metadata-Version: 2.1\nName: {module}\nVersion: 1.0\n")
-    (metadata / "entry_points.txt").write_text(f"[everypoint]\n{module} = {module}\n")
-    return {"PYTHONPATH": os.pathsep.join([str(folder), os.environ.get("PYTHONPATH", "")])}
 
 
 @pytest.mark.slow

@@ -6,14 +6,14 @@ import numpy as np
 import torch
 
 from everypoint.config.trackers import CotrackerPreset
-from everypoint.track_arrays import Follow, TrackArrays
+from everypoint.track_arrays import Follow
 from everypoint.track_inputs import TrackInputs
 from everypoint.trained.cotracker.runner import CotrackerRunner
-from everypoint.trained.point_tracks import judged
+from everypoint.trained.function import FunctionTracker
 
 
 def open_tracker(preset: CotrackerPreset, inputs: TrackInputs, device: torch.device | str) -> Follow:
-    """See :func:`everypoint.tracking.base.open_tracker` and :func:`judged`.
+    """See :func:`everypoint.tracking.base.open_tracker`.
 
     The models that give a boolean (all but cotracker3-offline) have confidence 0 or 1, and any threshold above 0 is
     that of CoTracker itself.
@@ -22,8 +22,8 @@ def open_tracker(preset: CotrackerPreset, inputs: TrackInputs, device: torch.dev
     a little on the other queries of its call, which ``preset.points_at_once`` queries in their order share.
     """
 
-    def follow(queries: np.ndarray) -> TrackArrays:
-        found = CotrackerRunner(preset, device).track(inputs.frames, queries)
-        return judged(found, queries, inputs.frames.shape[1:3], preset.visibility)
+    def track(frames: np.ndarray, queries: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        found = CotrackerRunner(preset, device).track(frames, queries)
+        return found.xy, found.score
 
-    return follow
+    return FunctionTracker("cotracker", track, inputs.frames, preset.visibility)

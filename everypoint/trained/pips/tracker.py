@@ -18,13 +18,22 @@ from everypoint.networks.reuse import reused
 from everypoint.numerics.reproducible import full_precision
 from everypoint.track_arrays import Follow, TrackArrays, empty_tracks
 from everypoint.track_inputs import TrackInputs
+from everypoint.trained.function import FunctionTracker
 from everypoint.trained.pips.driver import Features, Plan, follow, resize_points
 from everypoint.trained.pips.network import PipsInference, load_network
+
+MIN_CONFIDENCE = 0.5  # of a visible point
 
 
 def open_tracker(preset: PipsPreset, inputs: TrackInputs, device: torch.device | str) -> Follow:
     """See :func:`everypoint.tracking.base.open_tracker`."""
-    return lambda queries: pips_tracks(inputs.frames, queries, preset, device)
+
+    def track(frames: np.ndarray, queries: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        found = pips_tracks(frames, queries, preset, device)
+        diverged = ~np.isfinite(found.tracks).all(-1)  # a fault of the network, which must not pass as an occlusion
+        return found.tracks, np.where(diverged, np.nan, found.confidence)
+
+    return FunctionTracker("pips2", track, inputs.frames, MIN_CONFIDENCE)
 
 
 def pips_tracks(
@@ -68,7 +77,7 @@ def pips_tracks(
     error[times, np.arange(len(queries))] = 0
     error = np.where(np.isfinite(found.tracks).all(-1), error, np.inf)
     confidence = (1 / (1 + (error / options.visibility) ** 2)).astype(np.float32)
-    visible = (confidence >= 0.5) & inside_index(found.tracks, *size)
+    visible = (confidence >= MIN_CONFIDENCE) & inside_index(found.tracks, *size)
     visible[times, np.arange(len(queries))] = True
     return TrackArrays(found.tracks, visible, confidence)
 

@@ -7,7 +7,7 @@ import pytest
 
 from everypoint.errors import InputError
 from everypoint.evaluate.sampling import sample_queries
-from tests.shared import shared
+from tests.shared import VECTORS
 
 OCCLUDED = np.array([[letter == "1" for letter in row] for row in ("1001000", "0000010", "1111111")])
 POINTS = np.random.default_rng(0).uniform(0, 1, (3, 7, 2))
@@ -34,7 +34,7 @@ def test_strided_example():
 
 
 def test_reference_vectors():
-    vectors = np.load(shared("vectors/tapvid_metric_vectors.npz"))
+    vectors = np.load(VECTORS / "tapvid_metric_vectors.npz")
     for case in sorted({name.split("/")[0] for name in vectors.files}):
         points, occluded = vectors[f"{case}/raw_points"], vectors[f"{case}/raw_occluded"]
         mode, stride = str(vectors[f"{case}/query_mode"]), int(vectors[f"{case}/query_stride"])

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from everypoint.evaluate.tapvid import THRESHOLDS, median_errors, tapvid_metrics, temporal_coherence
-from tests.shared import shared
+from tests.shared import VECTORS
 from tests.unit.evaluate.slow import slow_coherence, slow_metrics
 
 MODES = ("first", "strided")
@@ -92,7 +92,7 @@ def test_temporal_coherence_of_the_examples(example, expected):
 
 def test_reference_vectors():
     """Exactly the reference's numbers, metrics and trackwise metrics; acceleration to rounding."""
-    vectors = np.load(shared("vectors/tapvid_metric_vectors.npz"))
+    vectors = np.load(VECTORS / "tapvid_metric_vectors.npz")
     cases = sorted({name.split("/")[0] for name in vectors.files})
     assert len(cases) >= 10
     for case in cases:

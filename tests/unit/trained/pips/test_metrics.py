@@ -7,7 +7,7 @@ import pytest
 
 from everypoint.errors import InputError
 from everypoint.evaluate.survival import pips_metrics
-from tests.shared import shared
+from tests.shared import VECTORS
 
 THRESHOLDS = (1, 2, 4, 8, 16)
 
@@ -40,7 +40,7 @@ def test_examples_worked_by_hand(errors, valid, size, scale, each, average, surv
 
 
 def test_reference_vectors():
-    vectors = np.load(shared("vectors/pips_metric_vectors.npz"))
+    vectors = np.load(VECTORS / "pips_metric_vectors.npz")
     cases = sorted({name.split("/")[0] for name in vectors.files})
     assert len(cases) >= 10
     for case in cases:

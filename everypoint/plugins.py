@@ -1,0 +1,109 @@
+"""Trackers of other packages: how a function describes itself, and how it is found. See ``docs/plugins.md``."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+import re
+import sys
+from collections.abc import Callable
+from dataclasses import dataclass
+from importlib.metadata import EntryPoint, entry_points
+from typing import Any, Literal, NamedTuple, TypeVar
+
+from everypoint.errors import ConfigError, EverypointError, MissingPackageError, nearest
+
+Function = TypeVar("Function", bound=Callable[..., Any])
+NAME = re.compile(r"(?!all$|.*-seed\d+$)[a-z0-9][a-z0-9_+-]{0,47}")  # it becomes a folder and a key of overrides
+
+
+class TrackerError(EverypointError):
+    """A tracker's function does not follow the interface."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Tracker:
+    """A decorator that describes a function ``(frames, queries) -> (positions, visibility)``.
+
+    Args:
+        causal: it tracks only forward in time, so it is called again with the reversed video.
+        first_frame_only: it is causal, and all queries of a call must lie in the call's first frame.
+        size: (H, W) to which frames are resized for it. None: the working size.
+        points_at_once: the largest number of queries per call. None: no limit.
+        coordinates: the first pixel's centre is at 0 (``index``) or at 0.5 (``raster``).
+        version: raise it when the function's results change, so that they are computed again.
+        seconds_per_frame: the time of a call on one core, from which the requests of jobs follow.
+        megabytes, megabytes_per_frame: the memory of a call, likewise.
+    """
+
+    causal: bool = False
+    first_frame_only: bool = False
+    size: tuple[int, int] | None = None
+    points_at_once: int | None = None
+    coordinates: Literal["index", "raster"] = "index"
+    version: int = 1
+    seconds_per_frame: float = 1.0
+    megabytes: float = 2500.0
+    megabytes_per_frame: float = 0.0
+
+    def __post_init__(self) -> None:
+        if self.coordinates not in ("index", "raster"):
+            raise TrackerError(f"a tracker's coordinates must be 'index' or 'raster', not {self.coordinates!r}")
+
+    def __call__(self, function: Function) -> Function:
+        """Attach this description to the function, which stays callable as it is."""
+        vars(function)["everypoint_tracker"] = self
+        return function
+
+
+class Plugin(NamedTuple):
+    """An installed tracker."""
+
+    function: Callable[..., Any]
+    traits: Tracker
+    parameters: dict[str, inspect.Parameter]  # the named ones after frames and queries
+
+    @property
+    def description(self) -> str:
+        """The first line of the function's docstring."""
+        return (inspect.getdoc(self.function) or "").partition("\n")[0]
+
+
+def plugin_names() -> list[str]:
+    """The names of the installed trackers. None is imported, so a broken package fails only the runs that use it."""
+    return sorted({entry.name for entry in _entry_points(tuple(sys.path))})
+
+
+def load_plugin(name: str) -> Plugin:
+    """Import an installed tracker; raises an :class:`EverypointError` if it is missing or is no tracker."""
+    entries = {entry.value: entry for entry in _entry_points(tuple(sys.path)) if entry.name == name}
+    if not entries:
+        raise ConfigError(f"no installed package has the tracker {name!r}", cure=nearest(name, plugin_names()))
+    if len(entries) > 1:
+        raise TrackerError(f"several trackers are called {name}", " and ".join(sorted(entries)), "uninstall one")
+    if not NAME.fullmatch(name):
+        cure = "name its entry point with up to 48 lower-case letters, digits and _ + -, but not all or NAME-seedN"
+        raise TrackerError(f"a tracker cannot be called {name!r}", cure=cure)
+    (entry,) = entries.values()
+    try:
+        function = entry.load()
+    except (ImportError, AttributeError) as error:
+        cure = "install the packages that it needs, and check its entry point"
+        raise MissingPackageError(f"the tracker {name} ({entry.value}) cannot be imported", str(error), cure) from error
+    try:
+        signature = inspect.signature(function)
+        positional = signature.bind_partial("frames", "queries").arguments
+    except (TypeError, ValueError):
+        raise TrackerError(f"the tracker {name} ({entry.value}) must be a function of frames and queries") from None
+    named = {
+        key: parameter
+        for key, parameter in signature.parameters.items()
+        if key not in positional and parameter.kind in (parameter.POSITIONAL_OR_KEYWORD, parameter.KEYWORD_ONLY)
+    }
+    return Plugin(function, getattr(function, "everypoint_tracker", Tracker()), named)
+
+
+@functools.cache
+def _entry_points(search_path: tuple[str, ...]) -> list[EntryPoint]:
+    """Our entry points that name a function; those that name a module add methods. The argument is the cache's key."""
+    return [entry for entry in entry_points(group="everypoint") if entry.attr]

@@ -1,0 +1,32 @@
+"""Installs plug-ins for a test, among them those that the manual prints."""
+
+from __future__ import annotations
+
+import os
+import re
+import tomllib
+
+from tests.shared import ROOT
+
+
+def install(folder, module, entries=None):
+    """Register a module of this folder as a plug-in; returns the environment that finds it."""
+    metadata = folder / f"{module}-1.0.dist-info"
+    metadata.mkdir()
+    (metadata / "METADATA").write_text(f"Metadata-Version: 2.1\nName: {module}\nVersion: 1.0\n")
+    lines = [f"{name} = {value}\n" for name, value in (entries or {module: module}).items()]
+    (metadata / "entry_points.txt").write_text("[everypoint]\n" + "".join(lines))
+    return {"PYTHONPATH": os.pathsep.join([str(folder), os.environ.get("PYTHONPATH", "")])}
+
+
+def page_blocks(language):
+    """The code blocks of the page about plug-ins."""
+    return re.findall(rf"```{language}\n(.*?)```", (ROOT / "docs/plugins.md").read_text(encoding="utf-8"), re.DOTALL)
+
+
+def install_page(folder):
+    """Install the page's tracker and loss; returns the environment that finds them."""
+    for module, code in zip(("my_tracker", "my_loss"), page_blocks("python"), strict=True):
+        (folder / f"{module}.py").write_text(code)
+    install(folder, "my_tracker", tomllib.loads(page_blocks("toml")[0])["project"]["entry-points"]["everypoint"])
+    return install(folder, "my_loss")
