@@ -7,16 +7,9 @@ from pydantic import Field, PositiveFloat, PositiveInt
 from everypoint.config.base import Added, Options, Weights
 from everypoint.config.models import Weight
 from everypoint.config.walk import WalkOptions
-from everypoint.errors import InputError
 
 MOST_FRAMES = 600  # of one model
 JOINED_ABOVE = 32  # frames of a video above which broken tracks are joined; see docs/decisions.md
-
-
-def too_long(video: str, refusal: str) -> InputError:
-    """The error for a video that a preset refuses, for the reason that ``ModelPreset.refusal`` gives."""
-    cure = f"choose fewer with --max-frames {MOST_FRAMES}, --start and --stride, or with the same options of frames"
-    return InputError(f"{video} is too long", refusal, cure)
 
 
 class TrackLosses(Options):

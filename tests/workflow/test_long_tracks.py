@@ -35,7 +35,8 @@ def test_one_set_of_tracks_teaches_all_and_a_second_run_does_nothing(workflow):
     for name in METHODS:
         scores = atomic.read_json(workflow.results / "scene" / "evaluate" / name / "metrics.json")["modes"]["strided"]
         assert scores["average_pts_within_thresh"] > 0.5  # points that stand still reach a third
-        assert np.load(workflow.results / "scene" / "pseudo_depth" / name / "pseudo_depth.npy").shape == (6, 64, 96)
+        pictures = np.load(workflow.results / "scene" / "pseudo_depth" / name / "pseudo_depth.npy")
+        assert pictures.shape == (6, 171, 256)  # the most that a picture gets, since the fit enlarges the frames
     assert "Pseudo-depth of scene" in (workflow.results / "report.html").read_text()
 
 

@@ -16,6 +16,7 @@ from everypoint.artifacts import atomic
 from everypoint.artifacts.fit_log import SCORES, SNAPSHOTS, snapshot_path
 from everypoint.evaluate.sampling import sample_queries
 from everypoint.evaluate.tapvid import SCORED_SIZE, tapvid_metrics
+from everypoint.motion.inference.confidence import ConfidenceEstimator
 from everypoint.motion.inference.readout import depth_map, model_tracks
 from everypoint.motion.model import VideoModel
 from everypoint.motion.training.pictures import SIDE, depth_picture
@@ -60,7 +61,8 @@ def model_scores(model: VideoModel, annotations: Annotations) -> dict[str, float
         return {}
     start = geometry.scale_raster(sampled.query_points[:, [2, 1]], SCORED_SIZE, model.frame_size)
     queries = np.column_stack([sampled.frames, geometry.raster_to_index(start)]).astype(np.float32)
-    found = model_tracks(model, queries)
+    tracks = model.long_tracks if model.calibrated else None
+    found = model_tracks(model, queries) if tracks is None else ConfidenceEstimator(model, tracks).track(queries)
     xy = geometry.scale_raster(geometry.index_to_raster(found.tracks.swapaxes(0, 1)), model.frame_size, SCORED_SIZE)
     truth = sampled.query_points, sampled.gt_tracks, sampled.gt_occluded
     scores = tapvid_metrics(*truth, xy, ~found.visible.T, "strided")

@@ -31,7 +31,7 @@ def test_scores_are_measured_in_256_pixels(off, share, monkeypatch):
         return found
 
     monkeypatch.setattr(snapshots, "model_tracks", moved_truth)
-    scores = model_scores(type("Model", (), {"frame_size": SIZE}), annotations())
+    scores = model_scores(type("Model", (), {"frame_size": SIZE, "calibrated": False}), annotations())
     assert scores == pytest.approx(
         {"average_jaccard": share, "average_pts_within_thresh": share, "occlusion_accuracy": 1.0}
     )
