@@ -30,6 +30,7 @@ IN_GUIDES = [
     "flow.iterations",
     "flow.volume_gib",
     "flow.warm_start",
+    "long_tracks.every_frame",
     "long_tracks.per_frame",
     "long_tracks.raft",
     "looks.weights",
