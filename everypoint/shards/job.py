@@ -21,7 +21,7 @@ from everypoint.plan.selection import source_text
 from everypoint.plan.shards.orders import Order
 from everypoint.plan.shards.stored import last_try
 from everypoint.plan.shards.tasks import Task, source_bytes
-from everypoint.shards.store import SPARES, ShardStore
+from everypoint.shards.store import KEEPS_TRACKS, ShardStore
 from everypoint.shards.supervisor import Supervisor
 
 INTERRUPTED = "its job ended while it was being tracked, for example for lack of memory or time"
@@ -46,7 +46,7 @@ def track_shard(order: Order, store: ShardStore, supervisor: Supervisor) -> None
     the other clips are published before them.
     """
     tasks = _with_shots(order, store)
-    is_unchanged = [_keep(order, task, store) for task in tasks]
+    is_unchanged = [_refresh_row(order, task, store) for task in tasks]
     if not all(is_unchanged) or len(store.rows) > len(tasks):  # then clips are copied from the files
         store.verify()
     tries = {name: last_try(row) for name, row in store.rows.items()}
@@ -55,7 +55,7 @@ def track_shard(order: Order, store: ShardStore, supervisor: Supervisor) -> None
     _update_all(order, store, supervisor, tried)
     if retries := [task for task in _with_shots(order, store) if task.name in unfinished]:
         for task in sorted(retries, key=lambda task: unfinished[task.name]):
-            if _is_outdated(order, task, store):
+            if not _reuse_result(order, task, store):
                 _track(task, None, store, supervisor)
         _update_all(order, store, supervisor, tried)
     if remaining := [row for row in map(last_try, store.rows.values()) if row["status"] == UNFINISHED]:
@@ -79,17 +79,17 @@ def _update_all(order: Order, store: ShardStore, supervisor: Supervisor, tried: 
             task for task in (order.tasks if is_first_pass else _with_shots(order, store)) if task.name not in tried
         ]
         tried.update(task.name for task in tasks)
-        outdated = (task for task in tasks if _is_outdated(order, task, store))
+        outdated = (task for task in tasks if not _reuse_result(order, task, store))
         for task, upcoming in itertools.pairwise(itertools.chain(outdated, [None])):
             _track(cast(Task, task), upcoming, store, supervisor)
     store.publish([task.name for task in _with_shots(order, store)])
 
 
-def _is_outdated(order: Order, task: Task, store: ShardStore) -> bool:
-    """Whether a clip must be tracked. If a result that was set aside is valid again, it is restored instead."""
-    if _keep(order, task, store):
-        return False
-    return not (store.restore(task.name, functools.partial(_is_valid, order, task)) and _keep(order, task, store))
+def _reuse_result(order: Order, task: Task, store: ShardStore) -> bool:
+    """Keep a clip's row, or restore a valid result that was set aside. Returns False if it must be tracked."""
+    if _refresh_row(order, task, store):
+        return True
+    return store.restore(task.name, functools.partial(_is_valid, order, task)) and _refresh_row(order, task, store)
 
 
 def _is_valid(order: Order, task: Task, row: Mapping[str, Any]) -> bool:
@@ -100,8 +100,8 @@ def _has_same_files(task: Task, row: Mapping[str, Any]) -> bool:
     return row["stamp"] == task.stamp or row["content"] in task.contents()
 
 
-def _keep(order: Order, task: Task, store: ShardStore) -> bool:
-    """Whether a clip's row is valid, or its last try would fail again. If so, the row gets the present stamp."""
+def _refresh_row(order: Order, task: Task, store: ShardStore) -> bool:
+    """Update the stamp of a valid row. Returns whether the row stays: it is valid, or a new try would fail again."""
     if (old := store.rows.get(task.name)) is None:
         return False
     if _is_valid(order, task, old):
@@ -121,7 +121,7 @@ def _track(task: Task, upcoming: Task | None, store: ShardStore, supervisor: Sup
     outcome, tracks = supervisor.track(task, upcoming)
     row = row | {"seconds": time.time() - started} | outcome | {"finished": time.time()}
     if row["status"] == FAILED:
-        row[SPARES] = _is_same_clip(task, store.rows[task.name])
+        row[KEEPS_TRACKS] = _is_same_clip(task, store.rows[task.name])
     store.add(row, tracks)
     progress.saved.set()  # from now on, the job may go back into the queue at its time limit
     logger.info("%s: %s", task.name, f"done in {row['seconds']:.1f} s" if row["status"] == DONE else row["cause"])

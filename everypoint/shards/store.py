@@ -29,7 +29,7 @@ from everypoint.dataset.track_files import CLIPS_PER_FILE, keys_in, read_tracks,
 from everypoint.plan.shards.stored import is_modified, previous_path, stored_stages
 from everypoint.stages.registry import all_stages
 
-SPARES = "spares"  # in the row of a try: if that fails, the clip keeps its finished tracks
+KEEPS_TRACKS = "keeps_tracks"  # in the row of a try: if that fails, the clip keeps its finished tracks
 
 logger = logging.getLogger(__name__)
 
@@ -85,7 +85,7 @@ class ShardStore:
 
     def add(self, row: Row, result: bytes = b"") -> None:
         """Journal the row of a clip, with its result if it is done."""
-        if not self._spares(row):
+        if not self._keeps_tracks(row):
             self._keep_previous(row["name"])
         self._take(self._journal.append(row | {"shard": self._shard}, result, sync=row["status"] != UNFINISHED))
 
@@ -97,14 +97,14 @@ class ShardStore:
                 return True
         return False
 
-    def _spares(self, row: Row) -> bool:
+    def _keeps_tracks(self, row: Row) -> bool:
         """Whether a row tells of a try without a result, after which the clip keeps its finished tracks."""
-        is_harmless = row["status"] == UNFINISHED or (row["status"] != DONE and row.get(SPARES, False))
+        is_harmless = row["status"] == UNFINISHED or (row["status"] != DONE and row.get(KEEPS_TRACKS, False))
         return is_harmless and self.rows.get(row["name"], row)["status"] == DONE
 
     def _take(self, record: Record) -> None:
         row, name = record.header, record.header["name"]
-        if self._spares(row):
+        if self._keeps_tracks(row):
             self.rows[name] = self.rows[name] | {"attempt": json.dumps(row), "cause": row["cause"]}
         else:
             self.rows[name], self._journaled[name] = row, record

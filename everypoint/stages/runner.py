@@ -80,8 +80,13 @@ class Runner:
             paths = [path for one in step.with_inputs() for path in one.files()]
             return f"{step.key}-{step.video.content(*paths)}" if paths else step.key
         inputs = {name: self._names(one) for name, one in step.inputs().items() if name not in self._given}
-        if step.stage.role is not Role.EXPENSIVE:
-            return fingerprint_of([step.key, step.options(), step.content(), inputs, step.stage.version])[:12]
+        if step.stage.name == "optimize":
+            return self._model_key(step, inputs)
+        version = None if step.stage.role is Role.EXPENSIVE else step.stage.version
+        return fingerprint_of([step.key, step.options(), step.content(), inputs, version])[:12]
+
+    def _model_key(self, step: Step, inputs: dict[str, Any]) -> str:
+        """The name of a model's folder, from the names of those of its inputs."""
         data, prior = inputs.pop(step.job.training_data.stage, None), inputs.pop("depth", None)
         objects = labels_key(self._given.get("labels"), self._footage.meta)
         return fingerprint_of([data, prior, step.options()["options"], step.key, *objects, *inputs.values()])[:12]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
+import operator
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -16,11 +17,15 @@ from everypoint.artifacts.window_models import load_index
 from everypoint.errors import ArtifactError
 
 _LATER_WARNINGS = "it is HDR", "frames are missing"  # which the keys of earlier releases lack
+_identity = operator.attrgetter("source_hash", "start", "stride", "frames", "size")
 
 
 def video_folder(parent: Path, frames: np.ndarray, meta: VideoMeta, seed: int) -> Path:
     """The folder for these frames, or the one in which an earlier release has decoded them to other pixels."""
     own = parent / _name(frames, _key(meta), seed)
+    long = parent / f"{own.name}-{fingerprint_of(_identity(meta))[:16]}"
+    if long.exists() or _has_another_video(own, meta):  # six digits collide among a thousand videos
+        return long
     if own.exists() or not meta.source_hash:
         return own
     for stored in sorted(parent.glob("video-*/frames")):
@@ -40,7 +45,17 @@ def windows_folder(parent: Path, meta: VideoMeta, name_of: Callable[[dict[str, A
         with contextlib.suppress(ArtifactError):
             keys.append(_former_key(meta, load_index(model).video))
     folders = [parent / name_of(key) for key in keys]
-    return next(filter(Path.exists, folders), folders[0])
+    long = parent / f"{folders[0].name}-{fingerprint_of(_identity(meta))[:16]}"
+    free = [folder for folder in folders if not _has_another_video(folder, meta)]
+    return next(filter(Path.exists, [long, *free]), folders[0] if folders[0] in free else long)
+
+
+def _has_another_video(folder: Path, meta: VideoMeta) -> bool:
+    """Whether the frames or the model in windows that a folder contains are those of another video."""
+    with contextlib.suppress(ArtifactError):
+        model = folder / "model.pt"
+        return _identity(load_index(model).video if model.exists() else load_meta(folder / "frames")) != _identity(meta)
+    return False
 
 
 def _key(meta: VideoMeta) -> dict[str, Any]:

@@ -192,8 +192,10 @@ class Keeper:
     @ends_with_a_sentence()
     def begin(self) -> None:
         """Before jobs start: note what is kept and what is given up, and set aside what will be replaced."""
-        for path in (path for job in self._dag.needrun_jobs() if not self._begun for path in self.damaged_outputs(job)):
-            set_aside_damaged(path)
+        if not self._begun:  # after a checkpoint, these files may be new already
+            for job in self._dag.needrun_jobs():
+                for path in self.damaged_outputs(job):
+                    set_aside_damaged(path)
         self._begun = True
         self._restore()
         for sentence in self.notice(again=False):

@@ -71,10 +71,12 @@ class Comparison:
         pending = self._shards[shard]
         pending.tasks.append(task)
         shots = task.shots(self._unseen.get((shard, task.name))) if task.shot else (task,)
-        if [shot for shot in shots if self._is_outdated(shot, shard)]:
+        needs_tracking = [self._compare(shot, shard) for shot in shots]
+        if any(needs_tracking):
             pending.outdated.append(task)
 
-    def _is_outdated(self, task: Task, shard: int) -> bool:
+    def _compare(self, task: Task, shard: int) -> bool:
+        """Note what happens to the row of a task, and return whether its clip may have to be tracked."""
         name = task.name
         row = self._unseen.pop((shard, name), None)
         if row and row["status"] == DONE and not self._is_intact(shard, row["part"], row["version"]):
@@ -83,7 +85,7 @@ class Comparison:
         if row and row["listed"] != listed_columns(task.entry)["listed"]:
             self._to_write.add(shard)
         if row and self._fits(row, task):
-            self.older += row["version"] != task.options.version
+            self.older += row["status"] == DONE and row["version"] != task.options.version
             if row["attempt"] or self._earlier.digests.get(name) == row["options"]:  # the user has gone back
                 self._to_write.add(shard)
             return False

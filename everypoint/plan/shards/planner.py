@@ -30,7 +30,7 @@ from everypoint.plan.preset_jobs import recipe_of
 from everypoint.plan.selection import Chosen, select, source_text
 from everypoint.plan.shards.assignment import Assignment
 from everypoint.plan.shards.comparison import Comparison, Pending, stored_rows
-from everypoint.plan.shards.tasks import Policy, Task, TaskMaker, source_bytes
+from everypoint.plan.shards.tasks import Policy, Task, TaskMaker, lacked_weights, source_bytes
 from everypoint.plan.weights import fitted_without_weights, gains_from_weights
 from everypoint.video.discover import without_priors
 
@@ -99,7 +99,7 @@ def plan_shards(config: Config, source: str, forced: Collection[str] = ()) -> Sh
         plan.policies[name] = Policy(
             config.recompute_outdated, config.shards.retry_failed, forced_at, name in weights and not is_model
         )
-        if is_model and not forced_at and (unmended := [row["name"] for row in rows[name] if row.get("meta")]):
+        if is_model and not forced_at and (unmended := [row["name"] for row in rows[name] if lacked_weights(row)]):
             logger.warning("%s", fitted_without_weights(unmended))
         if _add_preset(plan, layouts[name], tasks, rows[name]):
             plan.stages.update(makers[name].stages)

@@ -102,7 +102,12 @@ class Policy(NamedTuple):
 
     def finds_weights(self, row: Mapping[str, Any]) -> bool:
         """Whether a clip was tracked without weights that are there now."""
-        return self.has_weights and WITHOUT_WEIGHTS in (row.get("meta") or "")
+        return self.has_weights and lacked_weights(row)
+
+
+def lacked_weights(row: Mapping[str, Any]) -> bool:
+    """Whether a row records that DINOv2's weights were missing."""
+    return WITHOUT_WEIGHTS in (row.get("meta") or "")
 
 
 class _Resolved(NamedTuple):
@@ -162,16 +167,18 @@ class TaskMaker:
     def _depends(self, video: Video, steps: list[Step]) -> dict[str, Any]:
         """The options of all steps. Those of the preset include the options of its own stages."""
         config, recipe = video.config, self._recipe
-        found = {"preset": recipe.job("tracks").options, "seed": config.seed, "evaluate": None, "objects": None}
+        found = {"preset": recipe.job("tracks").options, "seed": config.seed}
+        found |= {"evaluate": None, "objects": None}  # stored digests have these keys even without the stages
         own = {(job.stage, job.key) for job in recipe.jobs} | {("frames", "")}
         for step in (step for step in steps if (step.stage.name, step.key) not in own):
             name = step.stage.name if step.key in ("", recipe.name) else f"{step.stage.name}.{step.key}"
             options = step.options()
             found[name] = options.pop("options", {})
             found |= {f"{name}.{key}": value for key, value in options.items() if key not in found}
+        # An exact size overrides max_side.
         found["frames"] = config.frames.depends() | ({"max_side": None} if config.frames.resize else {})
         if video.entry and video.entry.queries and not _is_split(config):  # a shot without points gets a grid
-            found["queries"] = None
+            found["queries"] = None  # the options of the grid do not affect points from a file
         return found
 
 

@@ -2,9 +2,11 @@
 
 from dataclasses import asdict, replace
 
+import numpy as np
 import pytest
 
 import everypoint
+from everypoint.artifacts.video import VideoMeta, load_meta
 from everypoint.clip.footage import Footage
 from everypoint.config.sections import FramesOptions
 from everypoint.stages.runner import Runner
@@ -24,6 +26,14 @@ def test_a_fit_from_before_tone_mapping_is_kept(tmp_path):
     assert video_folder(tmp_path, frames, meta, 1) != earlier
     for other in ({"source_hash": "other"}, {"start": 1}, {"cuts": [1]}):
         assert video_folder(tmp_path, frames, replace(meta, **other), 0) != earlier
+
+
+def test_videos_whose_short_names_collide_get_their_own_folders(tmp_path, monkeypatch):
+    monkeypatch.setattr("everypoint.stages.video_folder._name", lambda *_: "video-000000")
+    frames, metas = np.zeros((2, 8, 8, 3), np.uint8), [VideoMeta("a", "", of, 25.0, 2, 8, 8, 8, 8) for of in "abc"]
+    for meta in metas:
+        Runner(Footage(frames, meta), video_folder(tmp_path, frames, meta, 0), 1).store_frames()
+    assert [load_meta(video_folder(tmp_path, frames, meta, 0) / "frames") for meta in metas] == metas
 
 
 @pytest.mark.slow
