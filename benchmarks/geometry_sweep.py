@@ -53,10 +53,8 @@ def is_inverted(variant: Variant, geometry: Geometry, shot: Shot, truth: Any) ->
 
 def judged(variant: Variant, geometry: Geometry) -> Record:
     """The outcome, and the largest errors of the solved shots."""
-    truth, solved = (
-        np.load(DATA / f"{variant.clip}.truth.npz"),
-        [of for of in geometry.shots if of.verdict != "unsolved"],
-    )
+    truth = np.load(DATA / f"{variant.clip}.truth.npz")
+    solved = [shot for shot in geometry.shots if shot.verdict != "unsolved"]
     degrees, focal, inverted = 0.0, 0.0, False
     for shot in solved:
         both = geometry.camera_to_world, truth["camera_to_world"][variant.order]

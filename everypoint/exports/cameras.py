@@ -50,11 +50,12 @@ def write_cameras(
         )
     if kind == BLENDER_CAMERA:
         atomic.write_text(out, camera_script(geometry, shot, 1 if first is None else first))
+        points = len(geometry.points_of(shot))
     elif frames is None or frames.shape[1:3] != geometry.frame_size:
         raise InputError(f"{kind} needs the original frames", cure="export the results of a video that is still there")
     else:
-        _write_data_set(geometry, shot, frames, Path(out), kind)
-    return f"{shot.stop - shot.start} cameras and {len(geometry.points_of(shot))} points"
+        points = _write_data_set(geometry, shot, frames, Path(out), kind)
+    return f"{shot.stop - shot.start} cameras and {points} points"
 
 
 def _shot_to_export(geometry: Geometry, frame: int | None, verdicts: tuple[str, ...]) -> Shot:
@@ -70,8 +71,8 @@ def _shot_to_export(geometry: Geometry, frame: int | None, verdicts: tuple[str, 
     return longest
 
 
-def _write_data_set(geometry: Geometry, shot: Shot, frames: np.ndarray, out: Path, kind: str) -> None:
-    """Write a folder with the images, their masks and the model. It appears only when it is complete."""
+def _write_data_set(geometry: Geometry, shot: Shot, frames: np.ndarray, out: Path, kind: str) -> int:
+    """Write a folder with the images, their masks and the model, atomically. Returns the number of points."""
     check_replaceable(out)
     names = [f"{number:06d}.jpg" for number in source_frames(geometry.meta, shot.stop)[shot.frames]]
     view = PinholeView(shot.camera, geometry.frame_size) if kind == COLMAP else None
@@ -89,6 +90,7 @@ def _write_data_set(geometry: Geometry, shot: Shot, frames: np.ndarray, out: Pat
     for name, write in writers.items():
         folder.add(name, write, resumable=False)
     folder.publish()
+    return colmap.point_count(files) if view else len(geometry.points_of(shot))
 
 
 def _write_image(frames: np.ndarray, t: int, view: PinholeView | None, path: Path) -> None:

@@ -18,6 +18,7 @@ from everypoint.reconstruction.camera import Camera
 from everypoint.reconstruction.result import Geometry, Shot
 
 CAMERA_ID, PINHOLE_ID = 1, 1
+MIN_VIEWS = 2  # of a point
 
 
 class Record(NamedTuple):
@@ -30,14 +31,14 @@ class Record(NamedTuple):
 def files_of(geometry: Geometry, shot: Shot, names: list[str], pinhole: Camera) -> dict[str, bytes]:
     """Each file of the model, by its path. The images have these ``names`` and the camera ``pinhole``."""
     (poses, points), all_rows = levelled(geometry, shot), geometry.points_of(shot)
+    observations = [_observations(geometry, shot, t, pinhole) for t in range(shot.start, shot.stop)]
+    counts = np.bincount(np.concatenate([rows for rows, _ in observations]), minlength=len(geometry.tracks))
     seen_by: dict[int, list[tuple[int, int, float]]] = {row: [] for row in all_rows.tolist()}
     images = []
     for number, (name, pose) in enumerate(zip(names, np.linalg.inv(poses), strict=True), 1):
-        t = shot.start + number - 1
-        rows = geometry.points_of(shot._replace(start=t, stop=t + 1))
-        xy = pinhole.pixels(shot.camera.rays(geometry.tracks.at(rows, t)))
-        inside = ((xy >= 0) & (xy <= geometry.frame_size[::-1])).all(1)
-        rows, xy = rows[inside], xy[inside]
+        rows, xy = observations[number - 1]
+        kept = counts[rows] >= MIN_VIEWS
+        rows, xy = rows[kept], xy[kept]
         errors = length(pinhole.pixels(points[all_rows.searchsorted(rows)] @ pose[:3, :3].T + pose[:3, 3]) - xy)
         for index, (row, error) in enumerate(zip(rows.tolist(), np.nan_to_num(errors).tolist(), strict=True)):
             seen_by[row].append((number, index, error))
@@ -52,6 +53,19 @@ def files_of(geometry: Geometry, shot: Shot, names: list[str], pinhole: Camera) 
         files[f"sparse/0/{name}.txt"] = "".join(record.text for record in records).encode()
         files[f"sparse/0/{name}.bin"] = struct.pack("<Q", len(records)) + b"".join(record.binary for record in records)
     return files
+
+
+def point_count(files: dict[str, bytes]) -> int:
+    """The number of points in the result of :func:`files_of`."""
+    return int(struct.unpack_from("<Q", files["sparse/0/points3D.bin"])[0])
+
+
+def _observations(geometry: Geometry, shot: Shot, t: int, pinhole: Camera) -> tuple[np.ndarray, np.ndarray]:
+    """The tracks [n] with a point that the undistorted frame t shows, and their positions [n, 2] there."""
+    rows = geometry.points_of(shot._replace(start=t, stop=t + 1))
+    xy = pinhole.pixels(shot.camera.rays(geometry.tracks.at(rows, t)))
+    inside = ((xy >= 0) & (xy <= geometry.frame_size[::-1])).all(1)
+    return rows[inside], xy[inside]
 
 
 def _camera(pinhole: Camera, size: tuple[int, int]) -> Record:

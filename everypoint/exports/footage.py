@@ -36,11 +36,8 @@ def footage(video: str | os.PathLike[str], tracks: Tracks) -> Iterator[Reader]:
                 f"{video} is not the video of these tracks", f"they have {len(tracks.xy)} frames of {width}x{height}"
             )
         from_array = tracks.meta.get("video") == "frames" != frames.meta.name  # whose hash is that of its pixels
-        if (
-            (known := tracks.meta.get("source_hash"))
-            and not from_array
-            and hashes_conflict(known, frames.meta.source_hash)
-        ):
+        known = tracks.meta.get("source_hash")
+        if known and not from_array and hashes_conflict(known, frames.meta.source_hash):
             why = "it is another video of the same size, or has been changed or converted since"
             raise InputError(f"{video} is not the video of these tracks", why, "name the file that was tracked")
         yield frames

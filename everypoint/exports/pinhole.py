@@ -21,14 +21,12 @@ class PinholeView:
     def __init__(self, source: Camera, size: tuple[int, int]) -> None:
         middle = size[1] / 2, size[0] / 2
         self.camera, self._places = source._replace(lens=None), None
-        if (source.lens and any(source.lens.distortion)) or np.abs(
-            np.subtract(source.centre, middle)
-        ).max() > CENTRED_PX:
+        distorts = source.lens and any(source.lens.distortion)
+        if distorts or np.abs(np.subtract(source.centre, middle)).max() > CENTRED_PX:
             xy = index_to_raster(np.mgrid[: size[0], : size[1]][::-1].transpose(1, 2, 0).astype(float))
             border = source.rays(np.concatenate([xy[0], xy[-1], xy[:, 0], xy[:, -1]]))[:, :2]
-            reach = np.abs(border * source.focal / middle).max(
-                1
-            )  # 1 on the border of a view with the same focal length
+            # The border of a view with the same focal length has a reach of 1.
+            reach = np.abs(border * source.focal / middle).max(1)
             filled = float(np.nanmin(reach)) if np.isfinite(reach).any() else 1.0
             self.camera = Camera((source.focal[0] / filled, source.focal[1] / filled), middle)
             self._places = np.nan_to_num(raster_to_index(source.pixels(self.camera.rays(xy)))).astype(np.float32)

@@ -240,7 +240,9 @@ class Bundle:
             RADIAL_PRIOR * (self.radius_px / RADIAL_UNIT_PX) ** 2,
             SHAPE_PRIOR,
         ]
-        return np.array([0, *self.centre, *self.radial - (0, 1)]), (self.noise_px * np.array(residuals)) ** 2
+        return np.array([0, *self.centre, self.radial[0], self.radial[1] - 1]), (
+            self.noise_px * np.array(residuals)
+        ) ** 2
 
     def _accelerations(self, start: int, stop: int) -> tuple[np.ndarray, np.ndarray]:
         """The camera's accelerations [n, 3] that depend on the poses start <= t < stop, and their weights [n].
@@ -338,10 +340,13 @@ def _solved_with_border(
     Returns the poses' step [P, 1 + n] by itself and per unit of each parameter, the step [n] of the parameters, and
     their covariance [n, n] for residuals of unit variance.
     """
-    of_poses, own = np.split(border[:, [0, *(1 + index for index in intrinsics)]], [len(band)])
-    poses, own = -_solved(band, of_poses, damping), own[list(intrinsics)]
-    reduced = np.nan_to_num(own + of_poses[:, 1:].T @ poses)
-    covariance = np.linalg.pinv(reduced[:, 1:] + np.diag(damping * np.nan_to_num(own.diagonal(1)) + 1e-9))
+    chosen = np.array(intrinsics)
+    columns = border[:, [0, *(1 + chosen)]]  # the gradient comes first
+    pose_rows, intrinsic_rows = columns[: len(band)], columns[len(band) + chosen]
+    poses = -_solved(band, pose_rows, damping)
+    reduced = np.nan_to_num(intrinsic_rows + pose_rows[:, 1:].T @ poses)
+    diagonal = np.nan_to_num(intrinsic_rows[:, 1:].diagonal())
+    covariance = np.linalg.pinv(reduced[:, 1:] + np.diag(damping * diagonal + 1e-9))
     return poses, -covariance @ reduced[:, 0], covariance
 
 

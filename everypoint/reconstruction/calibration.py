@@ -72,11 +72,8 @@ def disagreement(bundle: Bundle) -> str:
 
 def _halves_difference(bundle: Bundle, values: np.ndarray) -> float:
     """The difference of the log focal lengths that the tracks below and above the median of ``values`` [N] prefer."""
-    upper, half, steps = (
-        values > weighted_quantile(values, 0.5, bundle.trust * bundle.tracks.lengths),
-        bundle.copy(),
-        [],
-    )
+    upper = values > weighted_quantile(values, 0.5, bundle.trust * bundle.tracks.lengths)
+    half, steps = bundle.copy(), []
     for chosen in upper, ~upper:
         half.trust = bundle.trust * np.where(chosen, 1, OTHER_HALF_TRUST)
         steps.append(half.intrinsic_estimate([FOCAL])[0][0])

@@ -145,9 +145,10 @@ def _stored(geometry: Geometry, shot: Shot, bundle: Bundle, focal_px: float) -> 
     """
     rows, poses = geometry.tracks.of_part(shot.start, shot.stop), geometry.camera_to_world[shot.frames]
     at_rest, inverse_depths = bundle.trust > AT_REST, bundle.inverse_depths(np.arange(len(rows)), bundle.tracks.first)
-    ends = bundle.positions[[bundle.tracks.first, bundle.tracks.first + bundle.tracks.lengths // 2]]
-    parallax_px = bundle.focals[0] * np.linalg.norm(ends[1] - ends[0], axis=1) * inverse_depths
-    placed = at_rest & (2 * parallax_px > MIN_PARALLAX * bundle.noise_px)
+    tracks, positions = bundle.tracks, bundle.positions
+    baselines = np.linalg.norm(positions[tracks.times] - positions[tracks.first[tracks.ids]], axis=1)
+    parallax_px = bundle.focals[0] * np.maximum.reduceat(baselines, tracks.offsets[:-1]) * inverse_depths
+    placed = at_rest & (parallax_px > MIN_PARALLAX * bundle.noise_px)
     scale = np.median(inverse_depths[placed]) if placed.any() else 1.0
     poses[:] = np.eye(4)
     poses[:, :3, :3], poses[:, :3, 3] = bundle.rotations.mT, scale * bundle.positions

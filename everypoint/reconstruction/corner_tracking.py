@@ -72,7 +72,7 @@ def track_corners(
             xy, in_key, ids, ages = xy[kept], in_key[kept], ids[kept], ages[kept]
         if not len(xy) or _is_key(xy - in_key, len(seen[keys[-1]][0])):
             ages = ages + 1
-            if len(keys) % DETECT_EVERY == 0 or len(xy) < DETECT_BELOW * len(seen[keys[-1]][0]) + 1:
+            if len(keys) % DETECT_EVERY == 0 or len(xy) < DETECT_BELOW * len(seen[keys[-1]][0]) + 1:  # or none is left
                 new = _detected(frame, mask, xy)
                 xy, ids = np.concatenate([xy, new]), np.append(ids, started + np.arange(len(new)))
                 ages, started = np.append(ages, np.zeros(len(new), np.int64)), started + len(new)

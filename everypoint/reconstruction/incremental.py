@@ -50,23 +50,32 @@ def grown(
     for t in range(1, tracks.frames):
         rows = tracks.seen_in(t, t + 1)
         old, new = np.split(rows, [np.searchsorted(tracks.first[rows], t)])
-        if t >= given:
-            _locate(bundle, old, t)
-        elif (given - 1 - t) % KNOWN_FRAMES_AT_ONCE:
-            bundle.usual_inverse_depths[t] = bundle.usual_inverse_depths[t - 1]
-            bundle.place(new, bundle.usual_inverse_depths[t])
-            continue
-        else:
-            old = tracks.seen_in(t + 1 - KNOWN_FRAMES_AT_ONCE, t)
-        bundle.triangulate(old, t + 1)
-        bundle.reweight(old, t + 1)
-        for _ in range(0 if t < given else FIRST_STEPS if t < WINDOW_FRAMES else t % 2):
-            start = max(1, t + 1 - WINDOW_FRAMES)
-            bundle.adjust(tracks.seen_in(start, t), start, t + 1)  # tracks that have ended still hold their frames
-            bundle.reweight(old, t + 1)
-        bundle.usual_inverse_depths[t] = bundle.mean_inverse_depth(old, t) if freedom is Freedom.MOVE else 1
-        bundle.place(new, bundle.usual_inverse_depths[t])
+        usual = bundle.usual_inverse_depths
+        usual[t] = _add_known_frame(bundle, t, given) if t < given else _add_frame(bundle, old, t)
+        bundle.place(new, usual[t])
     return bundle
+
+
+def _add_known_frame(bundle: Bundle, t: int, given: int) -> float:
+    """Triangulate after every few of the ``given`` frames, and after the last. Returns frame t's mean inverse depth."""
+    if (given - 1 - t) % KNOWN_FRAMES_AT_ONCE:
+        return float(bundle.usual_inverse_depths[t - 1])
+    rows = bundle.tracks.seen_in(t + 1 - KNOWN_FRAMES_AT_ONCE, t)
+    bundle.triangulate(rows, t + 1)
+    bundle.reweight(rows, t + 1)
+    return bundle.mean_inverse_depth(rows, t) if bundle.freedom.moves else 1.0
+
+
+def _add_frame(bundle: Bundle, rows: np.ndarray, t: int) -> float:
+    """Locate frame t by tracks [n], and adjust it with those before it. Returns its mean inverse depth."""
+    _locate(bundle, rows, t)
+    bundle.triangulate(rows, t + 1)
+    bundle.reweight(rows, t + 1)
+    start = max(1, t + 1 - WINDOW_FRAMES)
+    for _ in range(FIRST_STEPS if t < WINDOW_FRAMES else t % 2):
+        bundle.adjust(bundle.tracks.seen_in(start, t), start, t + 1)  # tracks that have ended still hold their frames
+        bundle.reweight(rows, t + 1)
+    return bundle.mean_inverse_depth(rows, t) if bundle.freedom.moves else 1.0
 
 
 def refined(
@@ -87,7 +96,8 @@ def refined(
 
 def polished(bundle: Bundle) -> Bundle:
     """Adjust the final path of a moving camera. Returns the bundle, with the usual meaning of its trust."""
-    refined(bundle, (), POLISHING, POLISHED).weighting = REFINING
+    refined(bundle, (), POLISHING, POLISHED)
+    bundle.weighting = REFINING
     bundle.reweight(np.arange(len(bundle.tracks)), bundle.tracks.frames)
     return bundle
 

@@ -26,8 +26,9 @@ def solve_on_key_frames(
     tracks: CornerTracks, keys: np.ndarray, focal_px: float, *, calibrated: bool, undistorted: bool
 ) -> Solution:
     """Apply :func:`solve_shot` to the frames ``keys`` without overlays. The solution covers all frames and tracks."""
-    evenly = np.linspace(0, tracks.frames - 1, MIN_KEY_FRAMES if len(keys) < MIN_KEY_FRAMES else 2)
-    keys = np.union1d(keys, evenly.round().astype(int))
+    if len(keys) < MIN_KEY_FRAMES:
+        keys = np.append(keys, np.linspace(0, tracks.frames - 1, MIN_KEY_FRAMES).round().astype(int))
+    keys = np.union1d(keys, [0, tracks.frames - 1])
     everything, all_rows = tracks.subset(np.arange(len(tracks)), keys)
     scene, rows = tracks.subset(all_rows[~is_overlay(everything)], keys)
     if len(breaks := breaks_in(scene)):

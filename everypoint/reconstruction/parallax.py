@@ -83,19 +83,23 @@ class ShotParallax:
             np.nan_to_num(of, nan=OUTSIDE).transpose(2, 0, 1) for of in through_lens
         )
         self._filled, self._distinct = _inside(self._in_frame), self._distinct_frames()
+        self._times = np.arange(shot.start, shot.stop)
         self._image = functools.lru_cache(4 * REACH_FRAMES)(self._undistorted_image)
 
     def at(self, t: int) -> tuple[np.ndarray, np.ndarray]:
         """The inverse depth [h, w] of frame t, NaN where it is unknown, and the mask [h, w] of what moves."""
-        for ahead in [t, *self._neighbours(t, REACH_FRAMES)[1].tolist()]:  # so a long video is decoded in order
+        for ahead in [
+            t,
+            *_neighbours(self._distinct, t, REACH_FRAMES)[1].tolist(),
+        ]:  # so a long video is decoded in order
             self._image(ahead)
         first, usual = self._from_corners(t)
-        near = self._views(t, usual, *SHORT_BASELINE)
+        near = self._views(self._times, t, usual, *SHORT_BASELINE)
         weights, sums, seen = self._measured(t, near, first)
         moving = self._moving(t, near, seen, np.maximum(sums / (weights + 1e-6), 0), first)
         inverse_depth = np.full(self._size, np.nan, np.float32)
         if self._shot.verdict == "moves":
-            more_weights, more_sums, _ = self._measured(t, self._views(t, usual, *LONG_BASELINE), first)
+            more_weights, more_sums, _ = self._measured(t, self._views(self._distinct, t, usual, *LONG_BASELINE), first)
             inverse_depth = self._fused(
                 t, first, usual, (weights + more_weights) * ~moving, (sums + more_sums) * ~moving
             )
@@ -122,15 +126,6 @@ class ShotParallax:
             found = np.where(np.isnan(linear), found, linear)
         return resized(found.astype(np.float32), self._size), float(np.median(1 / depths))
 
-    def _neighbours(self, t: int, reach: int) -> tuple[np.ndarray, np.ndarray]:
-        """So many frames before and after t, the nearest first. The long baseline skips the camera's pauses."""
-        if reach < REACH_FRAMES:
-            return np.arange(max(t - reach, self._shot.start), t)[::-1], np.arange(
-                t + 1, min(t + reach + 1, self._shot.stop)
-            )
-        before, after = self._distinct.searchsorted([t, t + 1])
-        return self._distinct[:before][::-1][:reach], self._distinct[after:][:reach]
-
     def _distinct_frames(self) -> np.ndarray:
         """The frames in which the camera has left the position of the last such frame; all, unless it moves."""
         positions, frames = self._geometry.camera_to_world[:, :3, 3], [self._shot.start]
@@ -139,11 +134,11 @@ class ShotParallax:
                 frames.append(t)
         return np.array(frames)
 
-    def _views(self, t: int, usual: float, share: float, reach: int) -> list[View]:
+    def _views(self, frames: np.ndarray, t: int, usual: float, share: float, reach: int) -> list[View]:
         """On each side of t: the nearest frame with this parallax at the ``usual`` inverse depth, or the most."""
         poses, views = self._geometry.camera_to_world, []
         baseline = share * max(self._size) / (self._matrix[0, 0] * usual)
-        for others in self._neighbours(t, reach):
+        for others in _neighbours(frames, t, reach):
             if len(others):
                 lengths = np.linalg.norm(poses[others, :3, 3] - poses[t, :3, 3], axis=1)
                 other = int(others[np.minimum(lengths, baseline).argmax()])
@@ -187,7 +182,7 @@ class ShotParallax:
         Where the flow has failed, or has slid along a line, the depth that comes from it is wrong too. With a moving
         camera, the flow must therefore match better in some view than any of several depths around the ``first``.
         """
-        moving, checked = np.ones(self._size, bool), np.zeros(self._size, bool)
+        moving, has_evidence = np.ones(self._size, bool), np.zeros(self._size, bool)
         for view, there in zip(views, seen, strict=True):
             places, image, other = view.places(inverse_depth), self._image(t), self._image(view.frame)
             changed = _difference(image, _pulled(other, places)) > MOVING_LEVELS
@@ -199,9 +194,10 @@ class ShotParallax:
                 by_flow, *at_rest = _mismatches(
                     image, other, [there, places, *(view.places(first * of) for of in OTHER_DEPTHS)]
                 )
-                inside &= by_flow < FLOW_SHARE * np.min(at_rest, axis=0)
-            checked |= inside
-        mask = cv2.morphologyEx((moving & checked).view(np.uint8), cv2.MORPH_OPEN, np.ones((3, 3), np.uint8))
+                has_evidence |= inside & (by_flow < FLOW_SHARE * np.min(at_rest, axis=0))
+            else:
+                has_evidence |= inside
+        mask = cv2.morphologyEx((moving & has_evidence).view(np.uint8), cv2.MORPH_OPEN, np.ones((3, 3), np.uint8))
         disc = cv2.getStructuringElement(cv2.MORPH_ELLIPSE, (2 * CLOSING_CELLS + 1,) * 2)
         return binary_fill_holes(cv2.morphologyEx(mask, cv2.MORPH_CLOSE, disc))
 
@@ -213,6 +209,12 @@ class ShotParallax:
 
     def _to_cells(self, xy: np.ndarray) -> np.ndarray:
         return raster_to_index(scale_raster(xy, self._geometry.frame_size, self._size)).astype(np.float32)
+
+
+def _neighbours(frames: np.ndarray, t: int, reach: int) -> tuple[np.ndarray, np.ndarray]:
+    """So many of the ascending ``frames`` before t and after t, the nearest first."""
+    before, after = frames.searchsorted([t, t + 1])
+    return frames[:before][::-1][:reach], frames[after:][:reach]
 
 
 def _covering_pinhole(camera: Camera, xy: np.ndarray) -> Camera:

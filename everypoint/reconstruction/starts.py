@@ -27,7 +27,8 @@ DEPTH_RANGE = 0.1, 10.0  # of the first inverse depths, relative to their median
 def moving_cameras(turning: Bundle, focals_px: list[float], intrinsics: Sequence[int]) -> Iterator[Bundle]:
     """Solutions that start where the ``turning`` camera explains least, with these focal lengths in turn."""
     tracks = turning.tracks
-    for (start, stop), focal_px in zip(_seeds(turning), cycle(focals_px)):
+    distinct = dict.fromkeys(zip(_seeds(turning), cycle(focals_px)))  # a repeated start would confirm itself
+    for (start, stop), focal_px in distinct:
         later = tracks.part(start, tracks.frames)
         bundle = _from_two_views(later, stop - start, focal_px, intrinsics)
         lens = bundle.focals[0], bundle.radial[0]
@@ -52,7 +53,8 @@ def mirrored(bundle: Bundle, intrinsics: Sequence[int]) -> Bundle:
     """The solution that the adjustment finds from a bundle's mirror image in depth, its Necker reversal.
 
     Each step of the camera is split into a pan that follows a pivot at the scene's mean depth, and an orbit around that
-    pivot. With near and far swapped, the opposite orbit gives nearly the same pictures.
+    pivot. With near and far swapped, the opposite orbit gives nearly the same pictures. The distortion starts at
+    zero again, because that of an inverted scene has absorbed some of its errors.
     """
     tracks, mirror = bundle.tracks, np.diag([1.0, 1.0, -1.0])
     inverse_depths = [bundle.mean_inverse_depth(tracks.seen_in(t, t + 1), t) for t in range(tracks.frames - 1)]

@@ -17,6 +17,7 @@ from everypoint.reconstruction.starts import mirrored, moving_cameras
 Verdict = Literal["still", "turns", "moves", "unsolved"]
 
 FEW_POINTS = "too few points at rest can be followed"
+NEEDS_FOCAL = "its rotation depends on a focal length that the video does not show; unless it zooms, set geometry.focal"
 MIN_TRUSTED_TRACKS = 6.0  # the sum of the trust in the tracks of a frame
 MIN_TRUSTED_SHARE = 0.15  # the same, relative to the shot's median
 MAX_NOISE_PX = 1.0
@@ -62,7 +63,8 @@ def solve_shot(tracks: CornerTracks, focal_px: float, *, calibrated: bool, undis
     starts = _best_starts(
         turning, [focal_px * guess for guess in ((1.0,) if calibrated else FOCAL_GUESSES)], intrinsics
     )
-    zooming = refined(turning, intrinsics, converged=ROUGH).copy()
+    refined(turning, intrinsics, converged=ROUGH)
+    zooming = turning.copy()
     zooming.freedom = Freedom.TURN_AND_ZOOM
     solution = _simplest(still, turning, refined(zooming, intrinsics, converged=ROUGH), starts[0])
     if solution.verdict == "turns":
@@ -119,10 +121,7 @@ def _tested_path(starts: list[Bundle], assumed_px: float, intrinsics: list[int])
         return Solution("unsolved", reason="the camera zooms while it moves")
     rivals = [other for other in starts[1:] if other.cost() - min(best.cost(), moving.cost()) < SAME_COST]
     if FOCAL in intrinsics and _turn_error(moving, assumed_px) > MAX_TURN_DIFFERENCE:
-        cause = (
-            "its rotation depends on a focal length that the video does not show; unless it zooms, set geometry.focal"
-        )
-        return Solution("unsolved", reason=cause)
+        return Solution("unsolved", reason=NEEDS_FOCAL)
     for other in rivals:
         tied = other.cost() - best.cost() < TIED_COST
         other_path = tied and _path_difference(best, other) > MAX_PATH_DIFFERENCE
@@ -138,7 +137,9 @@ def _turn_error(bundle: Bundle, assumed_px: float) -> float:
     if deviation < MAX_FOCAL_DEVIATION:
         return 0.0
     pan = np.arccos(bundle.rotations[:, 2, 2].clip(-1, 1)).max()
-    return float(pan * (ratio - 1 if ratio > RUNAWAY_FOCAL else min(ERROR_PER_DEVIATION * deviation, 1)))
+    if ratio > RUNAWAY_FOCAL:  # the deviation means little then, and the assumed focal length may be the true one
+        return float(pan * (ratio - 1))
+    return float(pan * min(ERROR_PER_DEVIATION * deviation, 1))
 
 
 def _with_focal_verdict(verdict: Verdict, bundle: Bundle, others: list[Bundle], intrinsics: list[int]) -> Solution:

@@ -265,6 +265,7 @@ def test_a_pause_longer_than_any_track_changes_nothing(walk, at):
     assert [shot.verdict for shot in paused.shots] == ["moves"]
     assert path_error(paused.camera_to_world[:, :3, 3], geometry.camera_to_world[order, :3, 3]) < 0.02
     assert np.isfinite(paused.depth[at + 35]).mean() > 0.6
+    assert len(paused.corners_in(at + 35)[1]) > 0.7 * len(geometry.corners_in(at)[1])
 
 
 def test_a_banner_is_left_out():
