@@ -86,5 +86,6 @@ STAGE = Stage(
     arguments={"file": job_file},
     weights=lambda _, job: [] if "features" in job.inputs else [job.of.sparse.sources[job.source]],
     gpu_speed=30.0,
+    needs_device=lambda step: step.job.of.sparse.sources[step.job.source].needs_device,
     cost=lambda step: costs.sparse(step.video.size, step.job.of.sparse, step.job.source),
 )
