@@ -240,9 +240,8 @@ class Bundle:
             RADIAL_PRIOR * (self.radius_px / RADIAL_UNIT_PX) ** 2,
             SHAPE_PRIOR,
         ]
-        return np.array([0, *self.centre, self.radial[0], self.radial[1] - 1]), (
-            self.noise_px * np.array(residuals)
-        ) ** 2
+        offsets = np.array([0, *self.centre, self.radial[0], self.radial[1] - 1])
+        return offsets, (self.noise_px * np.array(residuals)) ** 2
 
     def _accelerations(self, start: int, stop: int) -> tuple[np.ndarray, np.ndarray]:
         """The camera's accelerations [n, 3] that depend on the poses start <= t < stop, and their weights [n].

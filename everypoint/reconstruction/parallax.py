@@ -88,10 +88,8 @@ class ShotParallax:
 
     def at(self, t: int) -> tuple[np.ndarray, np.ndarray]:
         """The inverse depth [h, w] of frame t, NaN where it is unknown, and the mask [h, w] of what moves."""
-        for ahead in [
-            t,
-            *_neighbours(self._distinct, t, REACH_FRAMES)[1].tolist(),
-        ]:  # so a long video is decoded in order
+        _, later = _neighbours(self._distinct, t, REACH_FRAMES)
+        for ahead in [t, *later.tolist()]:  # so a long video is decoded in order
             self._image(ahead)
         first, usual = self._from_corners(t)
         near = self._views(self._times, t, usual, *SHORT_BASELINE)
