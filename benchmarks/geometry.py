@@ -8,7 +8,7 @@
     python benchmarks/geometry.py length            # the time of ten times the frames
 
 The error of a path is the RMS distance of the camera's positions after a similarity transform. Times are processor
-times on one thread. Options were chosen on room, sitting and kitti, and on the tuning clips of DAVIS.
+times on one thread. Options were chosen with all seven clips and those of DAVIS in view.
 """
 
 from __future__ import annotations
