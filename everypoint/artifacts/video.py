@@ -158,3 +158,13 @@ def load_frames(folder: str | os.PathLike[str], *, verify: bool = True) -> np.nd
     if not fits or (verify and sha256_of(path) != digest):
         raise ArtifactError(f"{path} is damaged", "it does not match video.json", f"delete {folder} and run again")
     return frames
+
+
+def digest_of(source_hash: str) -> str:
+    """The part of a ``source_hash`` that identifies the content."""
+    return source_hash.partition(":")[0]
+
+
+def hashes_conflict(one: str, other: str) -> bool:
+    """Whether two values of ``source_hash`` prove different sources. That of a range and that of a file do not."""
+    return bool(one and other) and (":" in one) == (":" in other) and digest_of(one) != digest_of(other)

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from everypoint.artifacts.stored_tracks import Tracks
+from everypoint.artifacts.video import hashes_conflict
 from everypoint.clip.footage import Footage
 from everypoint.clip.queries import Request
 from everypoint.clip.runs import parent_of
@@ -16,7 +17,6 @@ from everypoint.config.load import read_measure
 from everypoint.config.measure import Lens, MeasureOptions
 from everypoint.errors import InputError
 from everypoint.jobs.device import torch_device
-from everypoint.video.identity import hashes_conflict
 from everypoint.video.user_files import user_file
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from everypoint.artifacts.video import VideoMeta, load_meta
+from everypoint.artifacts.video import VideoMeta, hashes_conflict, load_meta
 from everypoint.artifacts.weights import is_model_file
 from everypoint.clip.footage import Footage
 from everypoint.clip.opening import Video, changed, frames_options, open_footage, options_in_force, was_resized
@@ -29,7 +29,6 @@ from everypoint.motion.files import load_model
 from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel
 from everypoint.video.decode import STILL_FPS
-from everypoint.video.identity import hashes_conflict
 
 RESIZED = "resized"  # beside the options of inference: the frames had an exact size
 

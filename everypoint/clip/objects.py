@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from everypoint.artifacts.video import VideoMeta
+from everypoint.artifacts.video import VideoMeta, hashes_conflict
 from everypoint.clip.footage import Footage
 from everypoint.errors import AssetError, InputError, MissingPackageError
 from everypoint.jobs.device import torch_device
@@ -125,7 +125,6 @@ def checked_objects(objects: Objects | None, footage: Footage) -> Objects | None
 
 def _same_pictures(objects: Objects, footage: Footage) -> bool:
     """A file, a copy in another format and an array of its frames have different hashes, so frames are compared."""
-    from everypoint.video.identity import hashes_conflict
     from everypoint.video.lazy import LazyFrames
     from everypoint.video.pixels import resize_frame
 

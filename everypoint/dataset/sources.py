@@ -14,12 +14,12 @@ import numpy as np
 
 from everypoint.artifacts.horizons import clip_frames
 from everypoint.artifacts.stored_tracks import Tracks
-from everypoint.artifacts.video import VideoMeta
+from everypoint.artifacts.video import VideoMeta, digest_of
 from everypoint.config.sections import FramesOptions
 from everypoint.errors import InputError, shown
 from everypoint.video.decode import read_frames
 from everypoint.video.discover import Entry
-from everypoint.video.identity import as_hashed, digest_of, read_hashed_range
+from everypoint.video.identity import as_hashed, read_hashed_range
 from everypoint.video.names import Kind
 from everypoint.video.paths import is_image_name
 from everypoint.video.tiff import is_stack

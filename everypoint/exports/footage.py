@@ -13,13 +13,14 @@ import numpy as np
 
 from everypoint import geometry
 from everypoint.artifacts.stored_tracks import Tracks
+from everypoint.artifacts.video import hashes_conflict
 from everypoint.config.sections import FramesOptions
 from everypoint.errors import InputError
 from everypoint.measure.plane import Plane
 from everypoint.measure.units import pixel_aspect
 from everypoint.video.discover import only_entry
 from everypoint.video.encode import write_like_source
-from everypoint.video.identity import as_hashed, hashes_conflict
+from everypoint.video.identity import as_hashed
 from everypoint.video.reader import Reader
 
 

@@ -80,16 +80,6 @@ def _whole_hash(path: Path, member: str) -> str:
     return digest.hexdigest()
 
 
-def digest_of(source_hash: str) -> str:
-    """The part of a ``source_hash`` that identifies the content."""
-    return source_hash.partition(":")[0]
-
-
-def hashes_conflict(one: str, other: str) -> bool:
-    """Whether two values of ``source_hash`` prove different sources. That of a range and that of a file do not."""
-    return bool(one and other) and (":" in one) == (":" in other) and digest_of(one) != digest_of(other)
-
-
 def as_hashed(entry: Entry, source_hash: str) -> Entry:
     """The entry whose frames get the same kind of ``source_hash``: that of a range, or that of the whole file."""
     return replace(entry, listing=Listing(start=0) if RangeHash.parse(source_hash) else UNLISTED)

@@ -67,9 +67,8 @@ class Improver:
         try:
             frames = open_frames(self._video)
             clip = Clip.of(footage_of(self._video, frames), PRESET)
-            if (
-                not self._video.results and self._video.frames.on_cut != "ignore"
-            ):  # a scan of all frames can take minutes
+            if not self._video.results and self._video.frames.on_cut != "ignore":
+                # Each window finds its own cuts, since a scan of all frames can take minutes.
                 clip.preparation.cut_threshold = self._video.frames.cut_threshold
             self._load_results(clip)
             flows = KeptFlows(*self._video.cache) if self._video.cache else None

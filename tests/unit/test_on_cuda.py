@@ -24,7 +24,15 @@ from everypoint.config.base import Options, methods_of
 from everypoint.config.depth import DepthAnything, DepthMethod, ZoeDepth
 from everypoint.config.features import FeatureMethod, RaftEncoder, ResNet, Vit
 from everypoint.config.flow import FlowMethod, Raft
-from everypoint.config.matches import AllTrackerMatches, CotrackerMatches, MatchSource, Mutual, TrackFiles, XFeat
+from everypoint.config.matches import (
+    AllTrackerMatches,
+    CotrackerMatches,
+    MatchSource,
+    Mutual,
+    PluginMatches,
+    TrackFiles,
+    XFeat,
+)
 from everypoint.config.presets import load_preset, preset_names
 from everypoint.errors import ResourceError
 from everypoint.jobs.device import prepare
@@ -199,7 +207,7 @@ METHODS: dict[type[Options], tuple[Callable, dict[str, Callable[[Path], Options]
         },
     ),
 }
-WITHOUT = {TrackFiles}  # reads a file
+WITHOUT = {TrackFiles, PluginMatches}  # one reads a file, and the other only names the device to a function
 
 
 def _depth_weights(folder: Path, kind: str) -> str:

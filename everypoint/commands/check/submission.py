@@ -18,7 +18,7 @@ from everypoint.commands.check.findings import Finding
 from everypoint.commands.check.order import VARIABLE, Order
 from everypoint.commands.check.probes import GPU_JOB_MINUTES, Probe
 from everypoint.commands.check.profile import Profile, environment_with, error_in
-from everypoint.host.system import handling
+from everypoint.host.system import Group, handling
 from everypoint.plan.cluster.clients import run_client
 from everypoint.plan.job_logs import recorded_cause, text_of
 
@@ -79,7 +79,7 @@ class Submission:
         environment = environment_with({VARIABLE: self._order.save(), events.VARIABLE: events_file})
         # With a handler here, the driver receives SIGINT even if a script has started this command in the background.
         with handling([signal.SIGINT, signal.SIGTERM], signal.default_int_handler), tempfile.TemporaryFile() as output:
-            driver = subprocess.Popen(command, env=environment, stdout=output, stderr=output, start_new_session=True)
+            driver = Group(command, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output).process
             try:
                 yield driver
             finally:

@@ -154,6 +154,10 @@ def test_csv_comes_back(tracks, tmp_path):
 
 
 def test_tapvid_is_ground_truth_of_our_own_evaluation(tracks, tmp_path):
+    """The tracks are moved into the frame, since visible labels far outside it are refused."""
+    tracks = dataclasses.replace(
+        tracks, xy=tracks.xy / 2, queries=tracks.queries / np.float32([1, 2, 2])
+    )  # into the frame
     formats.write(tracks, tmp_path / "clip.annotations.npz", "tapvid")
     (truth,) = load_ground_truth(tmp_path / "clip.annotations.npz")
     assert np.abs(truth.points.swapaxes(0, 1) * (SIZE[1], SIZE[0]) - tracks.xy).max() <= PRECISION

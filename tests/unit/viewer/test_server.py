@@ -145,7 +145,7 @@ def test_a_tracker_that_cannot_be_prepared_is_tried_again(results, monkeypatch):
 
     browser = client(results)
     with monkeypatch.context() as broken:
-        broken.setattr(made.Moving, "grow", fail)
+        broken.setattr(made.Moving, "answer_in_parts", fail)
         assert browser.post("videos/0/track", json=[POINT]).json() == {"error": "there is no network."}
     assert browser.get("videos/0").json()["stage"] == "ready"
     assert browser.post("videos/0/track", json=[POINT]).status_code == 200
