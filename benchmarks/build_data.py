@@ -24,7 +24,8 @@ downloads have no known hash. The figures of RESULTS.md come from an earlier cop
 
 It cannot rebuild geometry/: our frames of TUM RGB-D came from compressed videos whose times had to be recovered, and
 Replica, KITTI and Sintel have no asset. It also leaves out look/, which no benchmark reads, and the folders vectors/
-and promises/ beside data/. Tests that need one of these skip themselves.
+and promises/ beside data/. Tests that need one of these skip themselves. Nor does it build the robots' clips, or
+whole/, in place of which protocol.py reads TAP-Vid's own file.
 """
 
 from __future__ import annotations

@@ -149,7 +149,8 @@ def test_doubles_made_of_the_shared_data_give_it_back(builder, tmp_path):
 
     ours, theirs = ({path.relative_to(of).as_posix() for path in of.rglob("*.*")} for of in (built, data))
     unread = {name for name in theirs if name.startswith("badja/") and "/mask/" in name}
-    left_out = {name for name in theirs if name.startswith(("geometry/", "look/")) or name.endswith((".md", "LICENSE"))}
+    not_built = "geometry/", "look/", "whole/", "robots/", "robots_real/"
+    left_out = {name for name in theirs if name.startswith(not_built) or name.endswith((".md", "LICENSE"))}
     assert ours == theirs - unread - left_out
     for name in sorted(ours - {"tapvid_davis32_dev.pkl"}):
         if name.endswith(".npz"):

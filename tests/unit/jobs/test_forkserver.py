@@ -82,9 +82,10 @@ def test_a_signal_to_the_processes_above_a_script_never_stops_the_next(run, abov
 def test_the_server_of_the_workflow_has_one_thread_and_a_job_its_own_number(run):
     import snakemake.api  # noqa: F401
 
-    from everypoint.plan.patches.forks import OF_ALL, OF_RULE
+    from everypoint.plan.patches.forks import OF_ALL
+    from everypoint.stages.registry import all_stages
 
-    modules = sorted(set(OF_ALL).union(*OF_RULE.values()))
+    modules = sorted(set(OF_ALL).union(*(stage.imports for stage in all_stages().values())))
     code = f"import psutil, sys, torch; assert sys.modules.keys() >= set({modules});"
     code += "assert psutil.Process().parents()[1].num_threads() == 1; assert torch.ones(10**6).sum() == 10**6;"
     assert run(code + "sys.exit(torch.get_num_threads())", modules, OMP_NUM_THREADS="2").code == 2
