@@ -7,6 +7,7 @@ choice depends on the frames alone, never on the queries.
 from __future__ import annotations
 
 import functools
+import itertools
 from collections.abc import Iterator
 from typing import NamedTuple
 
@@ -20,7 +21,8 @@ from everypoint.geometry import length, scale_index
 from everypoint.numerics import bilinear
 
 SHORT_FRAMES = 24  # of a video in which all frames are key frames, since the searches need a number of them
-MAX_GAP_FRAMES = 8  # between two key frames
+MAX_GAP_FRAMES = 8  # between two key frames, without those that only repeat the frame before
+MAX_SPAN_FRAMES = 32  # with those
 BLOCK_FRAMES = 48  # after which there is always a key frame, so that any part of a long video can be scanned alone
 CACHED_BLOCKS = 22
 # Frames are compared at half their sides, in cells of 2x2 px. The amount of motion is a sum, in which these count 1:
@@ -103,8 +105,9 @@ def _scan_block(images: np.ndarray, chosen: np.ndarray | None, number: int) -> l
     size, start = (images.shape[1], images.shape[2]), number * BLOCK_FRAMES
     greys = [half_size_luma(images[t]) for t in range(start, min(start + BLOCK_FRAMES + 1, len(images)))]
     search, intervals, key = CompiledDis(*LEAN, SMOOTHNESS_NEAR), [], 0
+    span = min(MAX_SPAN_FRAMES, max(MAX_GAP_FRAMES, len(images) // 4))  # a frozen clip needs several key frames too
     while key < len(greys) - 1:
-        last = key + MAX_GAP_FRAMES if chosen is None else chosen[chosen > start + key][0] - start
+        last = key + span if chosen is None else chosen[chosen > start + key][0] - start
         intervals.append(_next_interval(search, greys[key : last + 1], start + key, size, chosen is None))
         key = intervals[-1].last - start
     return intervals
@@ -114,15 +117,22 @@ def _next_interval(
     search: CompiledDis, greys: list[np.ndarray], first: int, size: tuple[int, int], may_end: bool
 ) -> Interval:
     """The interval that begins with ``greys[0]``, which is the key frame ``first``. It ``may_end`` before the last."""
-    flows, amounts = [], [0.0]
-    for grey in greys[1:]:
+    flows: list[CoarseFlow] = []
+    amounts, new_frames = [0.0], 0
+    for before, grey in itertools.pairwise(greys):
+        is_repeat = np.array_equal(before, grey)
+        new_frames += not is_repeat
+        if is_repeat and flows:
+            flows.append(flows[-1])
+            amounts.append(amounts[-1])
+            continue
         flow = search.calc(greys[0], grey, None)
         amount = amount_of_motion(greys[0], grey, flow)
         if may_end and amount > JUMP and amounts[-1] > REST:  # the frame before makes this step shorter
             break
         flows.append(pack(cv2.resize(scaled(flow, size), None, fx=0.5, fy=0.5, interpolation=cv2.INTER_AREA)))
         amounts.append(amount)
-        if may_end and amount >= 1:
+        if may_end and (amount >= 1 or new_frames == MAX_GAP_FRAMES):
             break
     progress = np.maximum.accumulate(amounts) + 0.01 * np.arange(len(amounts))
     return Interval(first, flows if len(flows) > 1 else [], (progress / progress[-1]).astype(np.float32), size)

@@ -135,11 +135,19 @@ class BetweenKeys:
             with unless_moved():
                 originals = self._inputs.originals(sorted({t for span in spans for t in span}))
                 for interval, span in zip(intervals, spans, strict=True):
-                    images = {t: images[t] if t in images else next(originals).copy() for t in span}
+                    images = _by_number(span, (images[t] if t in images else next(originals).copy() for t in span))
                     yield interval, images
                     done += 1
         for interval, span in zip(intervals[done:], spans[done:], strict=True):
-            yield interval, {t: frames[t] for t in span}
+            yield interval, _by_number(span, (frames[t] for t in span))
+
+
+def _by_number(span: range, frames: Iterator[np.ndarray]) -> dict[int, np.ndarray]:
+    """Some successive frames. One that repeats the frame before is the same object, and takes no memory."""
+    images: dict[int, np.ndarray] = {}
+    for t, frame in zip(span, frames, strict=True):
+        images[t] = images[t - 1] if images and np.array_equal(frame, images[t - 1]) else frame
+    return images
 
 
 def _key_frames(interval: Interval, images: dict[int, np.ndarray]) -> tuple[int, int]:
@@ -156,7 +164,11 @@ def _fill(out: TracksWithError, interval: Interval, images: dict[int, np.ndarray
     across = np.array([of.misfit(images[key], out.tracks[key]) for of, key in zip(templates, keys[::-1], strict=True)])
     # An occluded position gets the confidence of a key frame that also hides the point, and otherwise none.
     occluded_confidence = np.where(ends.visible, 0, ends.confidence).max(0)
-    for t in images.keys() - keys:
+    for t in sorted(images.keys() - keys):
+        if images[t] is images.get(t - 1):
+            for values in out:
+                values[t] = values[t - 1]
+            continue
         progress = interval.progress[t - interval.first]
         nearness = np.array([[1 - progress], [progress]])
         straight = (nearness[..., None] * ends.tracks).sum(0)

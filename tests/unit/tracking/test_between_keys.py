@@ -42,6 +42,13 @@ def test_motion_that_no_key_frame_shows_is_measured(shifts):
     assert found.visible.all()
 
 
+def test_repeated_frames_are_no_reason_for_a_key_frame_and_repeat_their_positions():
+    shifts = (0.1 * np.arange(49)).repeat(2)[:-1]
+    assert KeyMotion(panned(shifts)).times(range(97)).tolist() == list(range(0, 97, 16))
+    shifts = SWING.repeat(4)[:25]
+    np.testing.assert_allclose(tracked(panned(shifts), shifts).tracks, truth(shifts, QUERIES), atol=0.06)
+
+
 def test_the_original_frames_are_measured_if_there_are_any():
     large = panned(2 * SWING, (256, 320))
     still = np.stack([cv2.resize(large[0], (160, 128), interpolation=cv2.INTER_AREA)] * len(large))
