@@ -111,7 +111,7 @@ def _tracker(preset: str, scene: TinyScene, device: torch.device) -> Job:
 
 NETWORKS = {
     "raft": Network("flow", _raft, "raft-things", common=True),
-    "resnet": Network("features", functools.partial(_features, ResNet()), "resnet18", common=True),
+    "resnet": Network("features", functools.partial(_features, ResNet(precision="float32")), "resnet18", common=True),
     "dino": Network(
         "features", functools.partial(_features, Vit(model="dino-vits16", short_side=128)), "dino-vits16", common=True
     ),

@@ -20,6 +20,7 @@ from everypoint.motion.inference.tracker import open_tracker
 from everypoint.motion.training import camera, on_tracks
 from everypoint.plan.preset_jobs import jobs_of
 from everypoint.tracking.base import TrackInputs
+from tests.plugins import install
 from tests.unit.motion.inputs.long_tracks.made import exact_tracks, images, random_queries
 from tests.unit.motion.training.made import camera_matches, with_long_range
 
@@ -65,7 +66,7 @@ def changed(preset, path):
     old = getattr(options, name)
     values = [LIMITS[name]] if name in LIMITS else choices_of(type(options).model_fields[name].annotation)[::-1]
     values += [not old] if isinstance(old, bool) else [old / 2, old + 1] if isinstance(old, int | float) and old else []
-    for value in (*values, 0.4, 9, [1, 3], [3, 5], "other", {}, {"kind": "dis"}, {"kind": "constant"}):
+    for value in (*values, 0.4, 9, [1, 3], [3, 5], "other", {}, {"kind": "dis"}, {"kind": "constant"}, {"name": "mine"}):
         keys = functools.reduce(lambda inner, key: {key: inner}, reversed(path.split(".")), value)
         try:
             if (other := changed_preset(preset, "", keys, "test")) != preset:
@@ -145,10 +146,12 @@ def test_an_option_of_the_training_changes_the_fit_exactly_if_no_warning_names_i
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", MODELS)
-def test_every_other_option_reaches_a_stage_that_reads_it_or_is_named(name, monkeypatch):
+def test_every_other_option_reaches_a_stage_that_reads_it_or_is_named(name, monkeypatch, tmp_path):
     def inputs(preset):
         return [(job.stage, job.key) for job in jobs_of(name, preset)]
 
+    install(tmp_path, "mine", {"mine": "tests.unit.trained.test_plugin:with_blob"})
+    monkeypatch.syspath_prepend(tmp_path)
     warnings = []
     monkeypatch.setattr(effects, "_warn_once", warnings.append)
     preset = load_preset(name)

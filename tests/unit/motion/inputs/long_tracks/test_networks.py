@@ -33,7 +33,7 @@ def all_networks(tmp_path, monkeypatch, encoded):
     torch.save(formula_weights(small=True), tmp_path / "raft.pth")
     raft = {"weights": str(tmp_path / "raft.pth"), "iterations": 1}
     changes = {
-        "features": {"weights": random_resnet(tmp_path)[1]},
+        "features": {"weights": random_resnet(tmp_path)[1], "precision": "float32"},  # as on a GPU
         "long_tracks": {"raft": raft, "span": 8, "per_frame": 40},
         "sparse": {"cotracker": {"weights": str(cotracker_weights(tmp_path / "cotracker.pth")), "grid": 4}},
     }
