@@ -50,7 +50,8 @@ def propagate_paint(
             whole, seen = warp.then(earlier), evidence.clip(0, 1) * intact * warp.inside * warp.pull(known)
             found = cv2.cvtColor(whole.pull(layer), cv2.COLOR_mRGBA2RGBA)
             found[..., 3] = found[..., 3] * resized(seen, paint.shape) + 0.5
-            yield found, seen > 0.5
+            # A frame that wrongly claims to see a pixel erases the paint of other frames, so the colours must agree.
+            yield found, (seen > 0.5) & (_change(image, warp.pull(source)) < CHANGE / 2)
 
 
 def _smoothed(warp: Warp, size: tuple[int, int]) -> tuple[Warp, np.ndarray]:

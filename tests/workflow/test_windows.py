@@ -59,7 +59,7 @@ def test_the_viewer_answers_clicks_and_shows_depth(workflow):
     table = client.post("0/export", json={"kind": "csv", "preset": None, "points": points}).text
     assert len(table.splitlines()) == 1 + 20
     picture = client.get(f"0/results/{NAME}/depth/19.png").content
-    assert cv2.imdecode(np.frombuffer(picture, np.uint8), 0).shape == (64, 96)
+    assert cv2.imdecode(np.frombuffer(picture, np.uint8), 0).shape == (171, 256)  # the fit enlarges the frames
 
 
 def test_other_points_train_nothing_again_and_other_windows_do(workflow):

@@ -80,7 +80,7 @@ def test_the_nearest_frame_that_sees_a_pixel_wins(model):
     found = model.propagate({0: painted(stripe(0)), 9: painted(stripe(9), (0, 0, 255))})
     clear = abs(PIXELS[..., 1] - 30.5) > 17  # rows at least 4 px from the square, whose edges the fit blurs
     covered_in_9 = made.shown(PIXELS + np.multiply(4, made.BACKGROUND[4:]), 9, LAYERS) > 0  # of frame 5
-    for t, region, channel, least in ((2, clear, 0, 0.8), (7, clear, 2, 0.8), (5, covered_in_9, 0, 0.25)):
+    for t, region, channel, least in ((2, clear, 0, 0.8), (7, clear, 2, 0.8), (5, covered_in_9, 0, 0.8)):
         pixels = found[t][stripe(t) & region]
         opaque = pixels[pixels[:, 3] > 127]
         assert len(opaque) > least * len(pixels), t
