@@ -172,12 +172,16 @@ def _fill(out: TracksWithError, interval: Interval, images: dict[int, np.ndarray
         progress = interval.progress[t - interval.first]
         nearness = np.array([[1 - progress], [progress]])
         straight = (nearness[..., None] * ends.tracks).sum(0)
+        # The progress comes from the flows, so only this prediction holds where they have failed.
+        uniform = ends.tracks[0] + (t - interval.first) / len(interval.flows) * (ends.tracks[1] - ends.tracks[0])
         found = [
-            of.measure(images[t], straight, interval.carry(out.tracks[key], key, t))
+            of.measure(images[t], straight, uniform, interval.carry(out.tracks[key], key, t))
             for of, key in zip(templates, keys, strict=True)
         ]
         xy, misfit = map(np.array, zip(*found, strict=True))
-        shares = _shares(xy, nearness * ends.visible / (misfit + MISFIT_FLOOR))
+        confirmed = ends.visible & (misfit < MAX_MISFIT)
+        usable = np.where(confirmed.any(0), confirmed, ends.visible)
+        shares = _shares(xy, nearness * usable / (misfit + MISFIT_FLOOR))
         measured = (shares[..., None] * xy).sum(0)
         visible = _is_visible(ends.visible, nearness, misfit, across) & inside_index(measured, *interval.size)
         confidence = (nearness * ends.confidence).sum(0)

@@ -66,7 +66,18 @@ def changed(preset, path):
     old = getattr(options, name)
     values = [LIMITS[name]] if name in LIMITS else choices_of(type(options).model_fields[name].annotation)[::-1]
     values += [not old] if isinstance(old, bool) else [old / 2, old + 1] if isinstance(old, int | float) and old else []
-    for value in (*values, 0.4, 9, [1, 3], [3, 5], "other", {}, {"kind": "dis"}, {"kind": "constant"}, {"name": "mine"}):
+    for value in (
+        *values,
+        0.4,
+        9,
+        [1, 3],
+        [3, 5],
+        "other",
+        {},
+        {"kind": "dis"},
+        {"kind": "constant"},
+        {"name": "mine"},
+    ):
         keys = functools.reduce(lambda inner, key: {key: inner}, reversed(path.split(".")), value)
         try:
             if (other := changed_preset(preset, "", keys, "test")) != preset:

@@ -24,14 +24,14 @@ def truth(shifts, queries):
     return queries[:, 1:] + (shifts[:, None] - shifts[queries[:, 0].astype(int)])[..., None] * (1, 0)
 
 
-def tracked(frames, shifts, hidden_from=99, originals=None):
+def tracked(frames, shifts, hidden_from=99, originals=None, scanned=None):
     """The tracks of the queries, given exact ones in the key frames."""
 
     def exact(queries):
         visible = np.tile(hidden_from > KEYS[:, None], len(queries))
         return TracksWithError(truth(shifts[KEYS], queries), visible, 0.9 * visible, 0.5 * visible)
 
-    keys = WindowKeys.of(KeyMotion(frames, chosen=KEYS), range(len(frames)))
+    keys = WindowKeys.of(KeyMotion(frames if scanned is None else scanned, chosen=KEYS), range(len(frames)))
     return keys.extend(exact, TrackInputs(frames, originals=originals))(QUERIES)
 
 
@@ -47,6 +47,13 @@ def test_repeated_frames_are_no_reason_for_a_key_frame_and_repeat_their_position
     assert KeyMotion(panned(shifts)).times(range(97)).tolist() == list(range(0, 97, 16))
     shifts = SWING.repeat(4)[:25]
     np.testing.assert_allclose(tracked(panned(shifts), shifts).tracks, truth(shifts, QUERIES), atol=0.06)
+
+
+def test_steady_motion_is_measured_where_the_flows_have_failed():
+    shifts = 4.0 * (TIMES - 12).clip(-6, 6)
+    jump = panned(np.where(TIMES % 6, 0.0, 20.0))  # whose flows and progress are of no use
+    found = tracked(panned(shifts), shifts, scanned=jump)
+    np.testing.assert_allclose(found.tracks[:, 0], truth(shifts, QUERIES)[:, 0], atol=0.06)
 
 
 def test_the_original_frames_are_measured_if_there_are_any():
