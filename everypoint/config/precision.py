@@ -3,4 +3,4 @@
 from typing import Literal
 
 Precision = Literal["auto", "float32", "bfloat16"]
-PRECISION = "Arithmetic of the network. auto: bfloat16 on a CPU that has it, else float32."
+PRECISION = "Arithmetic of the network. auto: bfloat16 on a CPU that has it, except on Windows; else float32."
