@@ -2,7 +2,8 @@
 
     python benchmarks/accuracy.py [COMMIT]
 
-Rendered scenes, one with a long occlusion, and short real clips where the shared data exists, one also at 256x256.
+Rendered scenes, one with a long occlusion, and short real clips where the shared data exists. The one at 256x256
+has 32 frames, since small frames do their harm only over time.
 The motion model is fitted with fewer steps than by default.
 Fails if a mean AJ falls by more than 0.5, or PCK-T on a horse by more than 3.
 """
@@ -77,7 +78,7 @@ def compare(folder: Path, commit: str) -> list[str]:
     if CLIPS.exists():
         groups["real clips"] = {name: cases.real(name, FRAMES) for name in REAL}
         groups["real clip"] = {"fitted": groups["real clips"]["horsejump-high"]}
-        groups["small frames"] = {"small": cases.shrunk(groups["real clips"]["horsejump-high"], SCORED_SIZE)}
+        groups["small frames"] = {"small": cases.shrunk(cases.real("judo"), SCORED_SIZE)}
         presets["small frames"] = ("quick", MODEL)
     for title, group in groups.items():
         for name, case in group.items():
