@@ -98,7 +98,7 @@ objects:
   size: 448
   # Most frames from one key frame to the next. 1: segment every frame.
   max_gap: 8
-  # Arithmetic of the network. auto: bfloat16 on a CPU that has it, else float32.
+  # Arithmetic of the network. auto: bfloat16 on a CPU that has it, except on Windows; else float32.
   precision: auto
   # Also write a soft matte per object, and an RGBA cut-out of all.
   cutouts: true

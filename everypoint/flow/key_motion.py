@@ -24,6 +24,7 @@ SHORT_FRAMES = 24  # of a video in which all frames are key frames, since the se
 MAX_GAP_FRAMES = 8  # between two key frames, without those that only repeat the frame before
 MAX_SPAN_FRAMES = 32  # with those
 BLOCK_FRAMES = 48  # after which there is always a key frame, so that any part of a long video can be scanned alone
+MAX_KEY_SHARE = 0.75  # of a block, above which skipping its other frames would lose points and save little
 CACHED_BLOCKS = 22
 # Frames are compared at half their sides, in cells of 2x2 px. The amount of motion is a sum, in which these count 1:
 FASTEST_PX, FASTEST_CELLS = 28.0, 32  # the motion that so many cells reach,
@@ -110,6 +111,8 @@ def _scan_block(images: np.ndarray, chosen: np.ndarray | None, number: int) -> l
         last = key + span if chosen is None else chosen[chosen > start + key][0] - start
         intervals.append(_next_interval(search, greys[key : last + 1], start + key, size, chosen is None))
         key = intervals[-1].last - start
+    if chosen is None and len(intervals) > MAX_KEY_SHARE * key:
+        return [Interval(start + t, [], np.array([0, 1], np.float32), size) for t in range(key)]
     return intervals
 
 

@@ -28,6 +28,10 @@ def test_a_pause_has_few_key_frames_and_fast_motion_has_all():
     assert keys_of(panned(6 * np.clip(np.arange(30) - 24, 0, None))) == [0, 8, 16, *range(24, 30)]
 
 
+def test_a_short_pause_is_not_worth_skipping():
+    assert keys_of(panned(6 * np.clip(np.arange(30) - 5, 0, None))) == list(range(30))
+
+
 def test_repeated_frames_add_no_key_frames():
     assert keys_of(panned(6 * np.arange(14)).repeat(4, 0)) == [*range(0, 56, 4), 55]
 

@@ -26,6 +26,7 @@ from everypoint.motion.inputs.long_tracks.rejoined import rejoined
 from everypoint.motion.inputs.sources.validation import suspect_options
 
 FEATURES, CHAINED = 0.25, 0.7  # the progress after ResNet, and after the flows
+MIN_LUMA_FRAMES = 17  # since the steps that use them look up to 8 frames to either side
 
 
 def long_tracks_of(
@@ -34,9 +35,10 @@ def long_tracks_of(
     """The tracks of the networks' video. ``store`` and ``features`` are what earlier stages have computed."""
     with within(0, FEATURES):
         maps, appearance = _features(networks, features)
-    times, luma = networks.times, np.stack([half_size_luma(image) for image in networks.images])
+    times, luma = networks.times, _luma(networks.images)
+    key_luma = None if luma is None else luma[times]
     cuts = np.searchsorted(times, networks.video.meta.cuts).tolist()
-    tracks, chained = _from_sources(networks, store, appearance[times], luma[times], seed, threads)
+    tracks, chained = _from_sources(networks, store, appearance[times], key_luma, seed, threads)
     taught = None if maps is None else taught_features(tracks, maps.__getitem__, times=times)
     del maps  # the largest array of this stage
     tracks = rejoined(replace(tracks, taught=None if taught is None else taught[times]), chained, cuts)
@@ -46,6 +48,11 @@ def long_tracks_of(
     if len(times) == len(appearance):
         return tracks
     return replace(filled(tracks, networks.motion, appearance), taught=taught, luma=luma)
+
+
+def _luma(images: np.ndarray) -> np.ndarray | None:
+    """The grey frames by which a point at an edge finds its surface; None if the video is too short for that."""
+    return np.stack([half_size_luma(image) for image in images]) if len(images) >= MIN_LUMA_FRAMES else None
 
 
 def _features(networks: Networks, maps: np.ndarray | None) -> tuple[np.ndarray | None, np.ndarray]:
@@ -60,7 +67,12 @@ def _features(networks: Networks, maps: np.ndarray | None) -> tuple[np.ndarray |
 
 
 def _from_sources(
-    networks: Networks, store: FlowStore | None, appearance: np.ndarray, luma: np.ndarray, seed: int, threads: int
+    networks: Networks,
+    store: FlowStore | None,
+    appearance: np.ndarray,
+    luma: np.ndarray | None,
+    seed: int,
+    threads: int,
 ) -> tuple[LongTracks, int]:
     """All tracks, and how many of the first are chained. The others know their own occlusions."""
     video, preset, options, images = networks.video, networks.preset, networks.options, networks.chained_images

@@ -19,6 +19,7 @@ SIGMA_CELLS, SIGMA_LEVELS = 1.2, 20.0  # of its weights: by distance, and by the
 GAPS_FRAMES = (2, 4, 6)  # from the point's frame to those that are compared
 NOISE_LEVELS = 2.0  # added to every difference
 UNCOMPARED_LEVELS = 255  # of a track that is too short to compare, which then counts only among its like
+EQUAL_RATIO = 2.0  # to the least difference, up to which neighbours fit equally well
 POWER = 5  # of the ratio of two neighbours' differences, which gives that of their weights
 
 
@@ -32,7 +33,7 @@ def surface_weights(tracks: LongTracks, queries: np.ndarray, near: np.ndarray) -
         cells = np.divide(tracks.luma.shape[1:], tracks.size)
         _differences(tracks.xy, tracks.first, tracks.luma, cells, queries, near, differences)
     differences += NOISE_LEVELS
-    return (differences.min(1, keepdims=True) / differences) ** POWER
+    return np.minimum(EQUAL_RATIO * differences.min(1, keepdims=True) / differences, 1) ** POWER
 
 
 @compiled

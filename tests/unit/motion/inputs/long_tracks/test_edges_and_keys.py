@@ -68,7 +68,7 @@ def test_surface_weights_are_those_of_plain_numpy(dragged):
                 apart = np.mean([np.abs(patch(s, path[s]) - own) for s in times], 0)
                 differences[n, k] = min(differences[n, k], np.average(apart, weights=np.exp(-spread / 2)))
     weights = (differences + surfaces.NOISE_LEVELS) ** -surfaces.POWER
-    expected = weights / weights.max(1, keepdims=True)
+    expected = np.minimum(surfaces.EQUAL_RATIO**surfaces.POWER * weights / weights.max(1, keepdims=True), 1)
     np.testing.assert_allclose(surfaces.surface_weights(dragged, queries, near), expected, rtol=1e-3)
 
 
