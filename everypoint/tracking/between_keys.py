@@ -162,6 +162,7 @@ def _fill(out: TracksWithError, interval: Interval, images: dict[int, np.ndarray
     ends = TracksWithError(*(of[keys] for of in out))  # [2, N]
     templates = [Templates(images[key], out.tracks[key], interval.size) for key in keys]
     across = np.array([of.misfit(images[key], out.tracks[key]) for of, key in zip(templates, keys[::-1], strict=True)])
+    starts = [interval.carry(out.tracks[key], key, interval.first) for key in keys]  # where the flows begin
     # An occluded position gets the confidence of a key frame that also hides the point, and otherwise none.
     occluded_confidence = np.where(ends.visible, 0, ends.confidence).max(0)
     for t in sorted(images.keys() - keys):
@@ -175,8 +176,8 @@ def _fill(out: TracksWithError, interval: Interval, images: dict[int, np.ndarray
         # The progress comes from the flows, so only this prediction holds where they have failed.
         uniform = ends.tracks[0] + (t - interval.first) / len(interval.flows) * (ends.tracks[1] - ends.tracks[0])
         found = [
-            of.measure(images[t], straight, uniform, interval.carry(out.tracks[key], key, t))
-            for of, key in zip(templates, keys, strict=True)
+            of.measure(images[t], straight, uniform, interval.carry(start, interval.first, t))
+            for of, start in zip(templates, starts, strict=True)
         ]
         xy, misfit = map(np.array, zip(*found, strict=True))
         confirmed = ends.visible & (misfit < MAX_MISFIT)
