@@ -193,8 +193,13 @@ class WalkPreset(FlowPreset):
         return self.semantic if self.patches and (self.features or self.points) else None
 
     @property
+    def focuses(self) -> bool:
+        """Whether it may track within a region of the frames."""
+        return bool(self.live_flow and self.focus and (self.features or self.points))
+
+    @property
     def uses_key_frames(self) -> bool:
-        return bool(self.live_flow and self.focus and (self.features or self.points)) and not self.every_frame
+        return self.focuses and not self.every_frame
 
     @property
     def needs_device(self) -> bool:

@@ -15,6 +15,8 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
+from everypoint.host.system import WINDOWS
+
 AT_ONCE = 4  # items that are computed side by side, each of which needs memory
 
 Item = TypeVar("Item")
@@ -103,7 +105,7 @@ def _is_x86() -> bool:
 def dtype_for(precision: str, device: torch.device | str) -> torch.dtype:
     """The data type of a network with the option ``precision``. ``auto`` is bfloat16 on a CPU that computes in it."""
     native = torch.backends.mkldnn.enabled and getattr(torch.cpu, "_is_avx512_bf16_supported", bool)()
-    native = native and sys.platform != "win32"  # its kernels crash under Wine, where Windows is tested
+    native = native and not WINDOWS  # its kernels crash under Wine, where Windows is tested
     automatic = precision == "auto" and native and torch.device(device).type == "cpu"
     return torch.bfloat16 if automatic or precision == "bfloat16" else torch.float32
 

@@ -113,7 +113,7 @@ STAGE = Stage(
     __name__,
     per="preset",
     role=Role.EXPENSIVE,
-    wanted=lambda step: isinstance(step.recipe.preset, ModelPreset),
+    wanted=lambda step: step.recipe.preset.fits_model,
     frames=lambda step: Frames.META if _joins(step) else Frames.ALL,
     inputs={"long_tracks": "long_tracks", "matches": "matches", "depth": "depth", "objects": "objects"},
     choose_inputs=_inputs,

@@ -13,7 +13,7 @@ from everypoint.clip.footage import Footage
 from everypoint.clip.objects import objects_in
 from everypoint.clip.queries import load_request
 from everypoint.config.cost import Cost
-from everypoint.config.trackers import ModelPreset, parse_preset
+from everypoint.config.trackers import parse_preset
 from everypoint.jobs import costs
 from everypoint.jobs.device import prepare
 from everypoint.stages.declaration import ENTRY, JOB_OPTIONS, SEED, Frames, Stage, Step
@@ -97,7 +97,7 @@ STAGE = Stage(
     outputs={"tracks": "tracks.npz", "table": "tracks.csv"},
     options=JOB_OPTIONS | SEED,
     arguments=ENTRY | {"original": original_of},
-    weights=lambda _, job: [] if isinstance(job.of, ModelPreset) else [job.of],
+    weights=lambda _, job: [] if job.of.fits_model else [job.of],
     gpu_speed=8.0,
     needs_device=lambda step: step.recipe.preset.needs_device,
     cost=_cost,

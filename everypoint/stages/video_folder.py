@@ -23,7 +23,7 @@ _identity = operator.attrgetter("source_hash", "start", "stride", "frames", "siz
 def video_folder(parent: Path, frames: np.ndarray, meta: VideoMeta, seed: int) -> Path:
     """The folder for these frames, or the one in which an earlier release has decoded them to other pixels."""
     own = parent / _name(frames, _key(meta), seed)
-    long = parent / f"{own.name}-{fingerprint_of(_identity(meta))[:16]}"
+    long = _with_long_name(own, meta)
     if long.exists() or _has_another_video(own, meta):  # six digits collide among a thousand videos
         return long
     if own.exists() or not meta.source_hash:
@@ -45,9 +45,14 @@ def windows_folder(parent: Path, meta: VideoMeta, name_of: Callable[[dict[str, A
         with contextlib.suppress(ArtifactError):
             keys.append(_former_key(meta, load_index(model).video))
     folders = [parent / name_of(key) for key in keys]
-    long = parent / f"{folders[0].name}-{fingerprint_of(_identity(meta))[:16]}"
+    long = _with_long_name(folders[0], meta)
     free = [folder for folder in folders if not _has_another_video(folder, meta)]
     return next(filter(Path.exists, [long, *free]), folders[0] if folders[0] in free else long)
+
+
+def _with_long_name(folder: Path, meta: VideoMeta) -> Path:
+    """The folder that a video gets if another one has taken its usual ``folder``."""
+    return folder.with_name(f"{folder.name}-{fingerprint_of(_identity(meta))[:16]}")
 
 
 def _has_another_video(folder: Path, meta: VideoMeta) -> bool:

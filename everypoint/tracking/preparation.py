@@ -136,7 +136,7 @@ class Preparation(FlowPreparation):
         self, inputs: TrackInputs, size: tuple[int, int], preset: WalkPreset, device: torch.device | str
     ) -> None:
         super().__init__(inputs, size, preset, device)
-        self.focuses = bool(preset.live_flow and preset.focus and (preset.features or preset.points))  # regions
+        self.focuses = preset.focuses
         self.lacks_weights = False  # whether lost points could not be searched with DINOv2
         self.in_advance = False  # whether a window is prepared when it opens, and not when a point needs it
         self.at_once = False  # whether what only some points need is computed before the first of them is followed

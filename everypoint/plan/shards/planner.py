@@ -15,7 +15,6 @@ from everypoint.artifacts.journal import read_records
 from everypoint.artifacts.read_errors import retried
 from everypoint.artifacts.run_options import save_run_options
 from everypoint.clip.runs import parent_of
-from everypoint.config.trackers import ModelPreset
 from everypoint.config.user import Config
 from everypoint.config.variants import Run, depth_folders, runs_of
 from everypoint.dataset.clip_tables import Row
@@ -95,7 +94,7 @@ def plan_shards(config: Config, source: str, forced: Collection[str] = ()) -> Sh
         _check_shot_names(tasks, source)
         _check_removed(config, layouts[name], rows[name], tasks, sources)
         forced_at = time.time() if any(stage in forced for stage, _ in makers[name].stages) else 0.0
-        is_model = isinstance(run.preset, ModelPreset)  # which is fitted again only on request
+        is_model = run.preset.fits_model  # which is fitted again only on request
         plan.policies[name] = Policy(
             config.recompute_outdated, config.shards.retry_failed, forced_at, name in weights and not is_model
         )
