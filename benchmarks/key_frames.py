@@ -32,7 +32,7 @@ def measure(name: str, preset: str, repeat: int, options: dict[str, Any]) -> lis
         points, occluded = labels["points"].repeat(repeat, 1), labels["occluded"].repeat(repeat, 1)
     asked = sample_queries(points * frames.shape[2:0:-1], occluded, "first")
     started = time.process_time()
-    prepare = everypoint.fit if load_preset(preset).tracker == "model" else everypoint.open_clip
+    prepare = everypoint.fit if load_preset(preset).fits_model else everypoint.open_clip
     tracker = prepare(frames, preset, device="cpu", options=options)
     tracks = tracker.track(asked.query_points[:, [0, 2, 1]], list(asked.ids))
     seconds = time.process_time() - started

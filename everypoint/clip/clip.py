@@ -142,7 +142,7 @@ class Clip:
         on_gpu = preset.uses_torch and device != "cpu" and devices.likely()  # which spares the import of torch
         place = torch_device(device) if preset.needs_device or on_gpu else "cpu"
         inputs = stored or TrackInputs(frames, model=checkpoint)
-        if isinstance(preset, ModelPreset) and isinstance(inputs.model, Path):
+        if preset.fits_model and isinstance(inputs.model, Path):
             from everypoint.motion.files import load_model
 
             inputs = replace(inputs, model=load_model(inputs.model, place))
@@ -292,7 +292,7 @@ class Clip:
         found = tracker.track(request.queries, request.ids, request.corrections)
         if request.refill:
             found = refilled(found, request.refill, tracker.track)
-        if isinstance(self.preset, ModelPreset):
+        if self.preset.fits_model:
             from everypoint.motion.windows import with_depth
 
             found = with_depth(found, self.model)
@@ -464,7 +464,7 @@ class Clip:
         >>> xy.shape, visible.shape
         ((48, 64, 2), (48, 64))
         """
-        if not isinstance(self.preset, ModelPreset):
+        if not self.preset.fits_model:
             return Dense(**vars(self.tracker.dense(frame)))
         from everypoint.clip.dense import dense_tracks
 

@@ -18,7 +18,7 @@ from everypoint.artifacts.stored_tracks import Tracks
 from everypoint.chaining.evidence import Cut
 from everypoint.clip.footage import Footage
 from everypoint.clip.queries import Request
-from everypoint.config.trackers import FlowPreset, WalkPreset
+from everypoint.config.trackers import WalkPreset
 from everypoint.geometry import queries_to_index, scale_index
 from everypoint.redetection.semantic.search import without_search
 from everypoint.track_arrays import TracksWithError
@@ -122,7 +122,7 @@ def _follower(tracker: ClipTracker, footage: Footage, block: range, has_model: b
     """The function that tracks within parts of a block. Models and stored flows belong to the whole video."""
     meta, preset, first = footage.meta, tracker.preset, 0
     size = preset.tracked_size(meta.size)
-    if not has_model and not (isinstance(preset, FlowPreset) and preset.live_flow is None):
+    if not has_model and not preset.stored_flows:
         tracker, first = _excerpt(tracker, footage, block), block.start
 
     def follow(queries: np.ndarray, frames: range) -> TracksWithError:

@@ -21,7 +21,7 @@ from everypoint.clip.footage import Footage
 from everypoint.clip.runs import is_results, moved_source, parent_of, source_of, sources_in
 from everypoint.config.checking import checked, deep_merge
 from everypoint.config.sections import FramesOptions
-from everypoint.config.trackers import ModelPreset, Preset
+from everypoint.config.trackers import Preset
 from everypoint.config.user import Config
 from everypoint.config.variants import preset_of, start_of
 from everypoint.errors import ConfigError, InputError
@@ -95,7 +95,7 @@ def _read(entry: Entry, options: FramesOptions, preset: Preset) -> tuple[Any, Vi
 
     options = in_frames(entry, options)
     in_windows = reads_windows(preset)
-    if isinstance(preset, ModelPreset) and (size := size_of(entry)):
+    if preset.fits_model and (size := size_of(entry)):
         count = working(size, options).frames
         in_windows = preset.in_windows(count)
     return open_video(entry, options) if in_windows else read_frames(entry, options)

@@ -97,7 +97,7 @@ def run(arguments: argparse.Namespace) -> int:
     check_replaceable(out)
     mask_method = arguments.mask_method or ("motion" if arguments.method or path else "auto")
     if not (found := segmented_masks(footage, given, mask_method, print)):  # which saves the fit
-        fits = not saved and preset.tracker == "model"
+        fits = not saved and preset.fits_model
         objects = _objects_beside(footage) if given.paint or fits else None
         clip = Clip.of_model(footage, saved) if saved else _new_clip(footage, method, preset, objects, path)
         found = clip.carry(given, _paint_options(arguments, footage.config.paint), objects)

@@ -56,6 +56,7 @@ class Preset(Options):
     implementation: ClassVar[str]
     follows_all: ClassVar[bool] = False  # whether all pixels of a frame take no longer than one
     fits_model: ClassVar[bool] = False  # whether it trains a motion model per video
+    reads_checkpoint: ClassVar[bool] = False  # whether it tracks with a model that the user has imported
     reads_on_demand: ClassVar[bool] = False  # whether it reads frames one at a time, and can track any range of them
     visibility_note: ClassVar[str] = ""  # what readers of the tracks must know about their visibility
 
@@ -91,6 +92,10 @@ class Preset(Options):
     def tracked_size(self, size: tuple[int, int]) -> tuple[int, int]:
         """The size (H, W) at which points are followed through frames of ``size``."""
         return size
+
+    def in_windows(self, frames: int) -> bool:
+        """Whether a video of so many frames gets one motion model per temporal window."""
+        return False
 
     @property
     def stored_flows(self) -> dict[str, FlowMethod]:
@@ -378,6 +383,7 @@ class ImportedPreset(TrainedPreset, PublishedOptions):
 
     tracker: Literal["imported"] = "imported"
     implementation: ClassVar[str] = "everypoint.motion.imported"
+    reads_checkpoint: ClassVar[bool] = True
 
 
 class DraftPreset(Preset, DraftOptions):

@@ -269,7 +269,7 @@ def tracks(size: Size, preset: Preset, points: int) -> Cost:
     """Tracking of ``points`` queries."""
     height, width = preset.tracked_size((size.height, size.width))
     cost = _tracking(size._replace(height=height, width=width), preset, points)
-    if isinstance(preset, WalkPreset) and (search := preset.semantic_search):
+    if not preset.fits_model and (search := preset.semantic_search):  # a model has stored DINOv2's features
         frames = min(2 * size.frames, KEPT_WINDOWS * WINDOW_FRAMES)  # a frame lies in two windows at most
         held = search.megabytes(size._replace(frames=frames))
         cost = cost._replace(seconds=cost.seconds + search.seconds(size), megabytes=cost.megabytes + held)

@@ -15,7 +15,7 @@ logger = logging.getLogger(__name__)
 
 def check_combinations(config: Config, runs: Mapping[str, Run], source: str) -> None:
     """Raise :class:`ConfigError` for options that do not combine, and warn of those that have no effect."""
-    shards, imported = config.shards.size, any(run.preset.tracker == "imported" for run in runs.values())
+    shards, imported = config.shards.size, any(run.preset.reads_checkpoint for run in runs.values())
     horizon = config.queries.horizon or any(own.queries.get("horizon") for own in config.per_video.values())
     refusals = (
         (shards and imported, "the preset imported cannot be used with shards", "run it without shards"),

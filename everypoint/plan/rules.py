@@ -102,7 +102,7 @@ class Rules:
     def is_long(self, video: str, name: str) -> bool:
         """Whether a video is so long that a preset fits it in temporal windows."""
         preset = self.preset(video, name)
-        return isinstance(preset, ModelPreset) and preset.in_windows(self.videos.size(video).frames)
+        return preset.fits_model and preset.in_windows(self.videos.size(video).frames)
 
     def window_jobs(self, video: str, name: str) -> int:
         """How many jobs fit the temporal windows of a video; 0 without windows. Within one plan it stays the same.
@@ -238,7 +238,7 @@ class Rules:
         inputs = {name: self._paths(given) for name, given in step.inputs().items()}
         if step.stage.name == "features" and not getattr(wildcards, "shard", ""):
             inputs |= self.feature_parts(wildcards)
-        is_imported = "model" in step.stage.inputs and step.recipe.preset.tracker == "imported"
+        is_imported = "model" in step.stage.inputs and step.recipe.preset.reads_checkpoint
         if is_imported and os.path.exists(model := self.imported(wildcards.video)):  # else its job explains
             inputs["model"] = model
         return inputs

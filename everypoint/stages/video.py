@@ -10,7 +10,6 @@ from everypoint.clip.footage import Footage
 from everypoint.clip.opening import of_job
 from everypoint.clip.runs import parent_of
 from everypoint.config.cost import Size
-from everypoint.config.trackers import ModelPreset
 from everypoint.config.user import Config
 from everypoint.stages.job import Recipe
 from everypoint.video.content import content_of
@@ -74,7 +73,7 @@ class Video:
 
     def window_jobs(self, recipe: Recipe) -> int:
         """How many jobs fit the temporal windows of a preset; 0 without windows."""
-        return int(isinstance(recipe.preset, ModelPreset) and recipe.preset.in_windows(self.size.frames))
+        return int(recipe.preset.in_windows(self.size.frames))
 
 
 def job_footage(
