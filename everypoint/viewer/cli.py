@@ -36,6 +36,11 @@ def register(subparsers: argparse._SubParsersAction) -> None:
         help="a folder of results, a video, a folder of videos, or an .slp of SLEAP (default: results)",
     )
     parser.add_argument("--clip", metavar="NAME", help="the clip to show, of the results of a run with shards")
+    parser.add_argument(
+        "--preset",
+        metavar="NAME",
+        help="the preset or plug-in that tracks clicks, with a run's options if results are open (default: quick)",
+    )
     parser.add_argument("--start", type=int, default=0, metavar="N", help="first frame to show, from 0 (default: 0)")
     parser.add_argument("--max-frames", type=int, metavar="N", help="show at most N frames (default: all)")
     parser.add_argument(
@@ -60,9 +65,11 @@ def run(arguments: argparse.Namespace) -> None:
     import everypoint.jobs.startup  # noqa: F401
     from everypoint.errors import ResourceError
     from everypoint.host import system
-    from everypoint.viewer.videos import find_videos
+    from everypoint.viewer.videos import find_videos, with_preset
 
     videos = find_videos(_path(arguments), _frames(arguments))
+    if arguments.preset:
+        videos = with_preset(videos, arguments.preset)
     token, ticket = secrets.token_urlsafe(24), secrets.token_urlsafe(24)
     # Only with the protocol named does asyncio set TCP_NODELAY, without which small answers may be held back.
     with socket.socket(proto=socket.IPPROTO_TCP) as listening:

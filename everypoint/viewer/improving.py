@@ -21,18 +21,19 @@ from everypoint.clip.objects import objects_in
 from everypoint.clip.parts import Answer
 from everypoint.clip.queries import Request
 from everypoint.clip.runs import run_inputs
+from everypoint.config.trackers import WalkPreset
 from everypoint.errors import EverypointError, ResourceError
 from everypoint.flow.kept_flows import KeptFlows
 from everypoint.host import progress
 from everypoint.live import Rank
 from everypoint.points.queries_csv import arrays_of
 from everypoint.viewer.frames import open_frames
-from everypoint.viewer.kept import PRESET
 from everypoint.viewer.messages import DenseShare, Failed, Left, Tracked, TrackedDense, Wanted, WantedDense
 from everypoint.viewer.scan import footage_of
-from everypoint.viewer.videos import Video
+from everypoint.viewer.videos import DEFAULT_PRESET, Video
 
 if TYPE_CHECKING:
+    from everypoint.clip.footage import Footage
     from everypoint.reconstruction.result import Geometry
     from everypoint.segmentation.objects import Objects
 
@@ -60,19 +61,16 @@ class Improver:
         self._objects: Objects | None = None  # of the run whose results are open
         self._geometry: Geometry | None = None
         self._parts = 0  # that are left
+        self._clips: dict[str, Clip] = {}  # by preset
 
     def run(self) -> None:
         """See the class."""
         threading.Thread(target=self._listen, daemon=True).start()
         try:
             frames = open_frames(self._video)
-            clip = Clip.of(footage_of(self._video, frames), PRESET)
-            if not self._video.results and self._video.frames.on_cut != "ignore":
-                # Each window finds its own cuts, since a scan of all frames can take minutes.
-                clip.preparation.cut_threshold = self._video.frames.cut_threshold
-            self._load_results(clip)
-            flows = KeptFlows(*self._video.cache) if self._video.cache else None
-            clip.preparation.kept_flows = clip.tracker_with(self._objects).preparation.kept_flows = flows
+            footage = footage_of(self._video, frames)
+            self._load_results(footage)
+            clip = self._clip(footage, self._video.preset)
         except EverypointError as error:
             self._tell(Failed(str(error)))
             return
@@ -85,16 +83,28 @@ class Improver:
                     self._changed.wait()
                     continue
             if dense is not None:
-                self._track_dense(clip, dense)
+                self._track_dense(footage, dense)
             else:
                 frames.look(wanted.look)
                 self._track(clip, wanted)
 
-    def _load_results(self, clip: Clip) -> None:
+    def _clip(self, footage: Footage, preset: str) -> Clip:
+        """The video with a preset, which is opened on first use."""
+        if preset not in self._clips:
+            self._clips[preset] = clip = Clip.of(footage, preset)
+            if isinstance(clip.preset, WalkPreset):  # only these have a preparation
+                if not self._video.results and self._video.frames.on_cut != "ignore":
+                    # Each window finds its own cuts, since a scan of all frames can take minutes.
+                    clip.preparation.cut_threshold = self._video.frames.cut_threshold
+                flows = KeptFlows(*self._video.cache) if self._video.cache else None
+                clip.preparation.kept_flows = clip.tracker_with(self._objects).preparation.kept_flows = flows
+        return self._clips[preset]
+
+    def _load_results(self, footage: Footage) -> None:
         """Load the objects and cameras with which the run has tracked, so that a click gives the same track."""
-        files = run_inputs(self._video.results, clip.footage.config)
-        self._objects = objects_in(files.get("objects"), clip.meta)
-        self._geometry = geometry_for(clip.footage, "geometry" in files, self._objects)
+        files = run_inputs(self._video.results, footage.config)
+        self._objects = objects_in(files.get("objects"), footage.meta)
+        self._geometry = geometry_for(footage, "geometry" in files, self._objects)
 
     def _listen(self) -> None:
         """Take what the page's process says."""
@@ -151,11 +161,12 @@ class Improver:
                 if self._wanted is wanted:
                     self._wanted = wanted._replace(points={})
 
-    def _track_dense(self, clip: Clip, asked: WantedDense) -> None:
+    def _track_dense(self, footage: Footage, asked: WantedDense) -> None:
+        """Track every pixel of a frame with ``quick``, because few other presets can."""
         self._tracking = asked
         try:
             with contextlib.suppress(CancelledError):
-                dense = clip.dense(asked.frame)
+                dense = self._clip(footage, DEFAULT_PRESET).dense(asked.frame)
                 self._tell(TrackedDense(asked.frame, _written(dense, asked.files)))
         except EverypointError as error:
             self._tell(TrackedDense(asked.frame, None, str(error)))

@@ -6,6 +6,7 @@ those that were used longest ago are deleted.
 
 from __future__ import annotations
 
+import functools
 import hashlib
 import json
 import logging
@@ -14,7 +15,7 @@ import shutil
 import threading
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
@@ -24,8 +25,11 @@ from everypoint.errors import ArtifactError, ResourceError
 from everypoint.live import fields_of
 from everypoint.track_arrays import TracksWithError, concatenate_tracks
 from everypoint.viewer.board import Board
+from everypoint.viewer.videos import DEFAULT_PRESET
 
-PRESET = "quick"  # follows points exactly
+if TYPE_CHECKING:
+    from everypoint.config.user import Config
+
 GIGABYTES = 5.0  # default limit
 PAGE, TRACKS, TEMPLATES, EXPORT = "page.json", "tracks.npz", "templates.json", "export.json"
 FLOWS = 0.5  # share of the limit that the flows of one video may take
@@ -40,20 +44,23 @@ class Kept:
     Args:
         source: what identifies the video, its content and the options with which it is read.
         gigabytes: of all videos together. 0: nothing is kept.
-        overrides: gives those of presets that are in force, on which kept tracks depend.
+        config: gives the options in force, on which kept tracks depend. None: the defaults.
         inputs: gives the files of a run on which they depend too.
+        preset: makes the tracks. Each has its own file.
     """
 
     def __init__(
         self,
         source: Sequence[object],
         gigabytes: float = GIGABYTES,
-        overrides: Callable[[], Any] = dict,
+        config: Callable[[], Config] | None = None,
         inputs: Callable[[], Iterable[str]] = tuple,
+        preset: str = DEFAULT_PRESET,
     ) -> None:
-        self._overrides, self._inputs = overrides, inputs
+        self._config, self._inputs, self._preset = config, inputs, preset
         self._limit = gigabytes * 1e9
         self.folder = cache_entry("view") / digest_of(source)
+        self._tracks = self.folder / (TRACKS if preset == DEFAULT_PRESET else f"{preset}-{TRACKS}")
         self._writing = threading.Lock()
         if self._limit:
             _drop_old(self.folder.parent, self.folder, self._limit)
@@ -101,12 +108,11 @@ class Kept:
 
     def load(self, board: Board) -> None:
         """Put the kept tracks on the board if tracks are still made in the same way."""
-        path = self.folder / TRACKS
-        if not self._limit or not path.is_file():
+        if not self._limit or not self._tracks.is_file():
             return
         try:
-            data = atomic.load_npz(path)
-            is_same_tracker = str(data["made"]) == _tracker_cache_key(self._overrides(), self._inputs())
+            data = atomic.load_npz(self._tracks)
+            is_same_tracker = str(data["made"]) == self._tracker_cache_key()
             if not is_same_tracker or data["rank"].shape[0] != board.frames:
                 return
             unknown = np.nan * data["confidence"]  # earlier releases kept no errors
@@ -122,8 +128,21 @@ class Kept:
                 return
             arrays = fields_of(concatenate_tracks(one.rows for one in found.values()))
             arrays |= {"rank": np.hstack([one.rank for one in found.values()]), "keys": np.array(list(found))}
-        made = np.array(_tracker_cache_key(self._overrides(), self._inputs()))
-        self.write(lambda: atomic.save_npz(self.folder / TRACKS, compressed=False, **arrays, made=made))
+        made = np.array(self._tracker_cache_key())
+        self.write(lambda: atomic.save_npz(self._tracks, compressed=False, **arrays, made=made))
+
+    def _tracker_cache_key(self) -> str:
+        """The version, the options and the inputs of the exact tracker, on which cached tracks depend."""
+        from everypoint.stages.tracks import VERSION  # takes longer to load than people wait for their first track
+
+        return json.dumps([VERSION, self._options, *(identity(Path(file)) for file in self._inputs())])
+
+    @functools.cached_property
+    def _options(self) -> dict[str, Any]:
+        from everypoint.config.user import Config
+        from everypoint.config.variants import preset_of
+
+        return preset_of(self._config() if self._config else Config(), self._preset).depends()
 
     def write(self, write: Any) -> None:
         """Call ``write`` unless caching is off. A failure logs a warning and turns caching off."""
@@ -151,14 +170,6 @@ def identity(path: Path) -> list[object]:
     except OSError:
         stats = []
     return [os.path.abspath(path), stats]
-
-
-def _tracker_cache_key(overrides: Any, inputs: Iterable[str]) -> str:
-    """The version, the options and the inputs of the exact tracker, on which cached tracks depend."""
-    from everypoint.config.presets import load_preset  # takes longer to load than people wait for their first track
-    from everypoint.stages.tracks import VERSION
-
-    return json.dumps([VERSION, load_preset(PRESET, overrides).depends(), *(identity(Path(file)) for file in inputs)])
 
 
 def _drop_old(root: Path, present: Path, limit: float) -> None:

@@ -141,6 +141,7 @@ class Opened:
             "fps": (meta.playback_fps or meta.fps) / meta.stride,
             "presets": [{"name": name, "score": self.run.score(name)} for name in self.run.presets],
             "models": [name for name in models_of(self.video) if name in self.run.presets],
+            "tracker": self.video.preset,
             "file": shown(queries_file(entry)) if entry and entry.kind != "tapvid" else None,
             "mask": self.has_mask,
         }
@@ -185,8 +186,9 @@ class Opened:
         return Kept(
             source,
             self._gigabytes,
-            lambda: self.config.overrides,
+            lambda: self.config,
             lambda: run_inputs(self.video.results, self.config).values(),
+            self.video.preset,
         )
 
     @_Once

@@ -8,6 +8,7 @@ from typing import Any
 from everypoint.points.queries_csv import Place
 from everypoint.viewer.document.items import Marked
 from everypoint.viewer.opened import Opened
+from everypoint.viewer.videos import DEFAULT_PRESET
 
 
 def python_text(video: Opened, marked: Sequence[Marked]) -> str:
@@ -39,10 +40,10 @@ def _opening(video: Opened, model: str) -> str:
     from everypoint.clip.opening import changed
 
     source: Any = video.video
-    if source.results:
-        return ", ".join(map(repr, filter(None, [str(source.results), model])))
-    options = changed(source.frames.model_dump())
-    return ", ".join([repr(str(source.entry.path)), *(f"{name}={value!r}" for name, value in options.items())])
+    preset = model or (source.preset if source.preset != DEFAULT_PRESET else "")
+    arguments = [repr(str(source.results or source.entry.path)), *([repr(preset)] if preset else [])]
+    options = {} if source.results else changed(source.frames.model_dump())
+    return ", ".join([*arguments, *(f"{name}={value!r}" for name, value in options.items())])
 
 
 def _corrections(marked: Sequence[Marked]) -> str:

@@ -30,11 +30,11 @@ from everypoint.viewer.colours import Colours
 from everypoint.viewer.document.items import Marked
 from everypoint.viewer.drafts import Drafts
 from everypoint.viewer.followed import Followed, Start
-from everypoint.viewer.kept import PRESET, Kept, identity
+from everypoint.viewer.kept import Kept, identity
 from everypoint.viewer.models import Answering, models_of
 from everypoint.viewer.objects import ObjectTool
 from everypoint.viewer.scan import Scan
-from everypoint.viewer.videos import Video
+from everypoint.viewer.videos import DEFAULT_PRESET, Video
 
 if TYPE_CHECKING:
     from everypoint.config.user import Config
@@ -109,14 +109,15 @@ class PointTracks:
         """The tracks of points through all their places: the exact ones, or as far as they are known now."""
         meta = self._scan.result().meta if final or self._scan.done() else self._meta
         objects = self._objects.known(wait=final)
-        found, presets = self.by_models(marked), {point.model or PRESET for point in marked}
+        found, own = self.by_models(marked), self._video.preset
+        presets = {point.model or own for point in marked}
         if others := {n: point for n, point in enumerate(marked) if n not in found}:
             rows = self.followed.rows([point.places for point in others.values()], final=final)
             rows = self.held(list(others.values()), rows)
             found |= {n: rows.columns(slice(k, k + 1)) for k, n in enumerate(others)}
         tracks = self._tracks(marked, concatenate_tracks(found[n] for n in range(len(marked))))
-        mixed = {} if presets == {PRESET} else {"preset": ", ".join(sorted(presets)), "options": ""}
-        tracks = dataclasses.replace(tracks, meta=self._made(meta) | mixed)
+        mixed = {} if presets == {own} else {"preset": ", ".join(sorted(presets)), "options": ""}
+        tracks = dataclasses.replace(tracks, meta=self._made(meta, own) | mixed)
         if len(presets) == 1 and marked[0].model:
             tracks = self.model(marked[0].model).with_depth(tracks)
         return objects.label(tracks) if objects else tracks
@@ -135,14 +136,14 @@ class PointTracks:
             fps=self._meta.fps / self._meta.stride,
         )
 
-    def _made(self, meta: VideoMeta) -> dict[str, Any]:
+    def _made(self, meta: VideoMeta, preset: str) -> dict[str, Any]:
         """The metadata of the exact tracks: the video, the preset, its options and the seed."""
-        from everypoint.config.presets import load_preset  # takes longer to load than people wait for a video
+        from everypoint.config.variants import preset_of  # takes longer to load than people wait for a video
 
-        return describe(meta, PRESET, load_preset(PRESET, self._config().overrides), self._config().seed)
+        return describe(meta, preset, preset_of(self._config(), preset), self._config().seed)
 
     def colours(self, frame: int, model: str = "") -> Colours:
-        """Where every pixel of a frame goes, as colours: by the model of a preset, or else by the exact tracker.
+        """Where every pixel of a frame goes, as colours: by the model of a preset, or else by ``quick``.
 
         Two frames of each are kept: one is looked at, one may be exported.
         """
@@ -157,11 +158,11 @@ class PointTracks:
     def _dense(self, frame: int) -> Dense:
         """The dense tracks of a frame, from their cache file if its metadata still matches, or else computed."""
         folder = self._video.results / "dense" if self._video.results else self._kept.folder
-        file = folder / f"{PRESET}-{frame}.npz"
-        made = self._made(self._scan.result().meta)
+        file = folder / f"{DEFAULT_PRESET}-{frame}.npz"
+        made = self._made(self._scan.result().meta, DEFAULT_PRESET)
         with contextlib.suppress(ArtifactError):  # missing or damaged
             found = load_dense(file)
-            if found.meta in (made, self._made(self._meta)) and len(found) == self._meta.frames:
+            if found.meta in (made, self._made(self._meta, DEFAULT_PRESET)) and len(found) == self._meta.frames:
                 return dataclasses.replace(found, meta=made)
         with tempfile.TemporaryDirectory() as other:
             written = self.followed.dense(frame, [file, Path(other) / file.name])  # results of others may be read only

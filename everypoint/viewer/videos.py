@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from everypoint.clip.runs import META, is_results, source_of, sources_in
 from everypoint.config.sections import FramesOptions
-from everypoint.errors import InputError
+from everypoint.errors import ConfigError, InputError
 from everypoint.video.beside import SLEAP, is_labels
 from everypoint.video.discover import Entry, discover, only_entry
 from everypoint.video.paths import natural_key, shown
+
+DEFAULT_PRESET = "quick"
 
 log = logging.getLogger(__name__)
 
@@ -25,6 +28,7 @@ class Video:
     entry: Entry | None = None  # None if the source has been moved or is part of a data set
     frames: FramesOptions = field(default_factory=FramesOptions)  # which are shown, if there are no results
     cache: tuple[Path, float] | None = None  # the folder in which flows are kept, and their bytes at most
+    preset: str = DEFAULT_PRESET  # gives the final tracks of clicks, outside of a motion model's panel
 
 
 def find_videos(path: Path, frames: FramesOptions | None = None) -> list[Video]:
@@ -46,6 +50,22 @@ def find_videos(path: Path, frames: FramesOptions | None = None) -> list[Video]:
         Video(folder.name, folder, source_of(folder.name, sources))
         for folder in sorted(found, key=lambda folder: natural_key(folder.name))
     ]
+
+
+def with_preset(videos: Sequence[Video], name: str) -> list[Video]:
+    """The videos of :func:`find_videos`, with their clicks tracked by a preset or by a variant of their run.
+
+    Raises :class:`ConfigError` if it is unknown, lacks its weights, or needs a motion model.
+    """
+    from everypoint.clip.opening import options_in_force  # the default preset starts without these slow imports
+    from everypoint.config.variants import preset_of
+
+    preset = preset_of(options_in_force(videos[0].results), name, "--preset")
+    if preset.fits_model or preset.reads_checkpoint:
+        cure = f"run it with `everypoint run --methods {name}`, view the results, and click in its panel"
+        raise ConfigError(f"--preset cannot be {name}", "it needs a motion model", cure)
+    preset.check_weights()
+    return [replace(video, preset=name) for video in videos]
 
 
 def _labelled(labels: Path, frames: FramesOptions) -> Video:

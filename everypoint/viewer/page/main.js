@@ -77,7 +77,10 @@ const app = {
   modelOf: (preset) => (app.about.models.includes(preset) ? preset : ""),
 
   // Who answers in the panel that was clicked last, as the end of a text; empty if there is no choice.
-  by: () => (app.about.models.length ? `, by ${app.points.model || "quick"}` : ""),
+  by() {
+    const { models, tracker } = app.about;
+    return models.length || tracker !== "quick" ? `, by ${app.points.model || tracker}` : "";
+  },
 
   // ------------------------------------------------------------------------------------------------- frames
 

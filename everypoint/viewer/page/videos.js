@@ -15,6 +15,13 @@ const $ = (id) => document.getElementById(id);
 
 const pause = (milliseconds) => new Promise((done) => { setTimeout(done, milliseconds); });
 
+// Name the presets that answer in the panel of a preset without a model, where they differ from it.
+function borrowedBy(preset, tracker) {
+  if (tracker === "quick") return preset === "quick" ? "" : "clicks and Dense by quick";
+  const parts = [preset !== tracker && `clicks by ${tracker}`, preset !== "quick" && "Dense by quick"];
+  return parts.filter(Boolean).join(", ");
+}
+
 export class Videos {
   // cleared() is called before another video is shown.
   constructor(app, cleared) {
@@ -115,7 +122,7 @@ export class Videos {
     app.document.hear(state);
     app.show(t);
     this.kept = this.state;
-    const preset = about.presets.find(({ name }) => name === "quick") ?? about.presets[0];
+    const preset = about.presets.find(({ name }) => name === about.tracker) ?? about.presets[0];
     await this.showPresets(preset ? [preset.name] : []);
     if (!this.opened.has(number) && !preset) this.carry(points).catch(app.failed);
   }
@@ -215,8 +222,8 @@ export class Videos {
     for (const button of $("presets").children) button.setAttribute("aria-pressed", String(presets.includes(button.value)));
     app.panels = (presets.length ? presets : [null]).map((preset) => new Panel(app, preset));
     for (const { caption, preset, model } of app.panels) {
-      const borrowed = preset && !model && preset !== "quick";
-      caption.textContent = borrowed ? `${preset}; clicks and Dense by quick` : presets.length > 1 ? preset : "";
+      const borrowed = preset && !model ? borrowedBy(preset, app.about.tracker) : "";
+      caption.textContent = borrowed ? `${preset}; ${borrowed}` : presets.length > 1 ? preset : "";
     }
     $("panels").replaceChildren(...app.panels.map((panel) => panel.element));
     this.arrange();

@@ -37,6 +37,7 @@ class Faked:
     def __init__(self, frames: int = 12, **state: Any) -> None:
         self.frames, self.speed = frames, STEP if frames < WIDTH else 0.0
         self.state = {"stage": "ready", "frames": frames, "size": [HEIGHT, WIDTH], "fps": 25.0, "presets": []}
+        self.state |= {"tracker": "quick"}
         self.state |= {"file": "clip.queries.csv", "mask": False, "models": [], "start": 0, "stride": 1} | state
         self.asked: list[dict[str, Any]] = []
         self.doubtful: list[int] = []  # frames
