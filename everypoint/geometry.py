@@ -89,6 +89,14 @@ def inside_index(xy: Points, height: int, width: int) -> Points:
     return (x >= 0) & (x <= width - 1) & (y >= 0) & (y <= height - 1)
 
 
+def inside_mask(points: np.ndarray, mask: np.ndarray, size: tuple[int, int]) -> np.ndarray:
+    """Whether raster points [N, 2] of a frame of ``size`` lie on a nonzero cell of ``mask`` [h, w], bool [N]."""
+    h, w = mask.shape
+    columns = np.clip((points[:, 0] * w / size[1]).astype(int), 0, w - 1)
+    rows = np.clip((points[:, 1] * h / size[0]).astype(int), 0, h - 1)
+    return mask[rows, columns] > 0
+
+
 def xy_like(like: Tensor, x: float, y: float) -> Tensor:
     """The tensor [x, y] with the type and device of another. ``new_tensor`` would make the host wait for a GPU."""
     made = like.new_full((2,), x)

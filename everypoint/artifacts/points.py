@@ -54,6 +54,7 @@ def save_queries(
     corrections: Corrections,
     roles: Mapping[str, Role] | None = None,
     refill: Refill | None = None,
+    horizon: int = 0,
 ) -> None:
     """Write ``queries.npz``. Equal queries give equal bytes.
 
@@ -65,27 +66,32 @@ def save_queries(
         corrections: of their tracks.
         roles: by id.
         refill: if the queries are a grid that refills.
+        horizon: frames through which each point is followed; 0: all.
     """
     extra = dict(zip(("corrected", "corrections", "corrections_visible"), corrections, strict=True))
     extra = (extra if len(corrections.column) else {}) | ({"roles": np.array(json.dumps(roles))} if roles else {})
     extra |= {f"refill_{name}": value for name, value in refill._asdict().items()} if refill else {}
+    extra |= {"horizon": np.int64(horizon)} if horizon else {}
     atomic.save_npz(path, queries=queries, query_ids=ids, query_sets=sets, **extra)
 
 
 def load_queries(path: str | os.PathLike[str]) -> tuple[np.ndarray, np.ndarray, Corrections]:
     """The queries, ids and corrections of ``queries.npz``; raises :class:`ArtifactError` if missing or damaged."""
-    data = atomic.load_npz(path)
+    return queries_in(atomic.load_npz(path))
+
+
+def queries_in(data: Mapping[str, np.ndarray]) -> tuple[np.ndarray, np.ndarray, Corrections]:
+    """The queries, ids and corrections among the arrays of ``queries.npz``."""
     corrected = "corrected" in data
     corrections = (data["corrected"], data["corrections"], data["corrections_visible"]) if corrected else NO_CORRECTIONS
     return data["queries"], data["query_ids"], Corrections(*corrections)
 
 
-def load_roles(path: str | os.PathLike[str]) -> dict[str, Role]:
-    """The roles in ``queries.npz``, by id."""
-    return {name: Role(*role) for name, role in json.loads(str(atomic.load_npz(path).get("roles", "{}"))).items()}
+def roles_in(data: Mapping[str, np.ndarray]) -> dict[str, Role]:
+    """The roles among the arrays of ``queries.npz``, by id."""
+    return {name: Role(*role) for name, role in json.loads(str(data.get("roles", "{}"))).items()}
 
 
-def load_refill(path: str | os.PathLike[str]) -> Refill | None:
-    """Where the grid in ``queries.npz`` refills; None if it does not."""
-    data = atomic.load_npz(path)
+def refill_in(data: Mapping[str, np.ndarray]) -> Refill | None:
+    """Where the grid among the arrays of ``queries.npz`` refills; None if it does not."""
     return Refill(*(data[f"refill_{name}"][()] for name in Refill._fields)) if "refill_nodes" in data else None

@@ -10,10 +10,11 @@ import numpy as np
 
 from everypoint.artifacts import atomic
 from everypoint.artifacts.horizons import MAX_POSITIONS
-from everypoint.artifacts.points import NO_CORRECTIONS, Corrections, Refill, Role, load_queries, load_refill, load_roles
+from everypoint.artifacts.points import NO_CORRECTIONS, Corrections, Refill, Role, queries_in, refill_in, roles_in
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.sections import QueryOptions
 from everypoint.errors import InputError
+from everypoint.geometry import inside_mask
 from everypoint.video.discover import Entry
 
 if TYPE_CHECKING:
@@ -36,9 +37,9 @@ class Request(NamedTuple):
 
 def load_request(path: str | Path) -> Request:
     """The request that the stage queries has written as ``queries.npz``."""
-    queries, ids, corrections = load_queries(path)
-    horizon = int(atomic.load_npz(path).get("horizon", 0))
-    return Request(queries, ids.tolist(), corrections, load_roles(path), load_refill(path), horizon)
+    data = atomic.load_npz(path)
+    queries, ids, corrections = queries_in(data)
+    return Request(queries, ids.tolist(), corrections, roles_in(data), refill_in(data), int(data.get("horizon", 0)))
 
 
 def grid_shape(size: tuple[int, int], count: int) -> tuple[int, int]:
@@ -57,14 +58,6 @@ def grid_points(size: tuple[int, int], count: int) -> np.ndarray:
     xs = (np.arange(columns) + 0.5) * width / columns
     ys = (np.arange(rows) + 0.5) * height / rows
     return np.stack(np.meshgrid(xs, ys), axis=-1).reshape(-1, 2).astype(np.float32)
-
-
-def inside_mask(points: np.ndarray, mask: np.ndarray, size: tuple[int, int]) -> np.ndarray:
-    """Whether raster points [N, 2] of a frame of ``size`` lie on a nonzero cell of ``mask`` [h, w], bool [N]."""
-    h, w = mask.shape
-    columns = np.clip((points[:, 0] * w / size[1]).astype(int), 0, w - 1)
-    rows = np.clip((points[:, 1] * h / size[0]).astype(int), 0, h - 1)
-    return mask[rows, columns] > 0
 
 
 def grid_queries(meta: VideoMeta, count: int, frame: int = 0, mask: np.ndarray | None = None) -> Queries:

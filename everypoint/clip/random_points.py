@@ -13,6 +13,7 @@ from scipy.spatial import KDTree
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.sections import QueryOptions
 from everypoint.errors import InputError
+from everypoint.geometry import inside_mask
 
 MAX_QUERY_FRAMES = 64  # trackers have a fixed cost per frame with queries
 SIDE_PX = 128  # of the square images in which motion is detected
@@ -57,14 +58,10 @@ def random_queries(
 
 def _moved_into(mask: np.ndarray | None, xy: np.ndarray, size: tuple[int, int]) -> np.ndarray:
     """Move the points [n, 2] of a frame of ``size`` that miss a mask, which is thinner than a cell, onto its pixels."""
-    if mask is None:
+    if mask is None or (inside := inside_mask(xy, mask, size)).all():
         return xy
-    scale = np.divide(mask.shape[:2], size)[::-1]
-    columns, rows = (xy * scale).astype(int).T
-    if (outside := mask[rows, columns] == 0).any():
-        centres = (np.argwhere(mask)[:, ::-1] + 0.5) / scale
-        return np.where(outside[:, None], centres[KDTree(centres).query(xy)[1]], xy)
-    return xy
+    centres = (np.argwhere(mask)[:, ::-1] + 0.5) / np.divide(mask.shape, size)[::-1]
+    return np.where(inside[:, None], xy, centres[KDTree(centres).query(xy)[1]])
 
 
 def _small(image: np.ndarray) -> np.ndarray:

@@ -93,10 +93,12 @@ class Plan(Rules):
 
     def _whole_dataset(self) -> str:
         """The name of the data set, if all scored videos are its own and have all their frames; otherwise empty."""
-        for name in filter(self.videos.is_annotated, self.videos.entries):
+        for name, entry in self.videos.entries.items():
+            if not entry.is_annotated:
+                continue
             frames = self.videos.frames_of(name)
             shortened = frames.start or frames.stride > 1 or frames.max_frames or self.videos.is_split(name)
-            if shortened or self.videos.entry(name).kind != "tapvid":
+            if shortened or entry.kind != "tapvid":
                 return ""
         return Path(self.config.dataset or "").stem.replace("_", "-")  # tapvid_davis.pkl is the file of tapvid-davis
 

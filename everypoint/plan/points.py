@@ -22,7 +22,7 @@ def count_points(videos: Videos, video: str) -> int:
     """
     size, labels = videos.size(video), videos.entry(video).queries
     grid = expected_points(videos.queries_of(video), size.frames, (size.height, size.width))
-    if labels is None and not videos.is_annotated(video):
+    if labels is None and not videos.entry(video).is_annotated:
         options = videos.queries_of(video)
         if options.horizon:  # as many whole tracks as have the same number of positions
             return math.ceil(grid * min(1, options.horizon / size.frames))

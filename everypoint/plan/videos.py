@@ -107,11 +107,6 @@ class Videos:
         changes = self.config.changes_of(section, name, self.parent(name)[0])
         return part(self.config, section, changes, f"per_video.{name}")
 
-    def is_annotated(self, name: str) -> bool:
-        """Whether there is ground truth to measure against."""
-        entry = self.entry(name)
-        return entry.kind == "tapvid" or entry.annotations is not None
-
     # ------------------------------------------------------------------------------------------------- files
 
     def entry(self, name: str) -> Entry:

@@ -149,9 +149,8 @@ def run(
             logger.warning("random, every and horizon do not apply to a video with its own points or ground truth")
     points, occluded = truth
     logger.info("%d queries, %d corrections, %d annotated tracks", len(queries), len(corrections.column), len(points))
-    save_queries(folder / "queries.npz", queries, ids, sets, corrections, roles, refill)
-    if is_grid and chosen[0].horizon:
-        atomic.save_npz(output, **atomic.load_npz(output), horizon=np.int64(chosen[0].horizon))
+    horizon = (chosen[0].horizon or 0) if is_grid else 0
+    save_queries(folder / "queries.npz", queries, ids, sets, corrections, roles, refill, horizon)
     atomic.save_npz(folder / "annotations.npz", points=points, occluded=occluded, rendered=np.array(rendered))
     atomic.write_json(folder / "query_frames.json", sorted({int(t) for t in queries[:, 0]}))
 

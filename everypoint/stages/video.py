@@ -46,7 +46,7 @@ class Video:
     @property
     def is_annotated(self) -> bool:
         """Whether there is ground truth to measure against."""
-        return self.entry is not None and (self.entry.kind == "tapvid" or self.entry.annotations is not None)
+        return self.entry is not None and self.entry.is_annotated
 
     @property
     def size(self) -> Size:

@@ -57,6 +57,11 @@ class Entry:
     listing: Listing = field(default=UNLISTED, repr=False, hash=False)
 
     @property
+    def is_annotated(self) -> bool:
+        """Whether there is ground truth to measure against."""
+        return self.kind == "tapvid" or self.annotations is not None
+
+    @property
     def is_member(self) -> bool:
         """Whether it is one of several clips that a container stores in one file."""
         return self.kind in ("tar", "hdf5", "parquet") or self.listing.episode_start is not None
