@@ -159,12 +159,7 @@ def _earlier_rows(new: dict[int, Mark], gone: dict[int, Mark]) -> dict[int, int 
 
 def _written(table: Table, rows: Sequence[_Row], *, comma: bool = False) -> bytes:
     """The file with these rows, and with the columns that they need."""
-    marks = [row.mark for row in rows if row.mark]
-    needed = [field for k, field in enumerate(Mark._fields) if any(mark[k] != BLANK[k] for mark in marks)]
-    boxes = Counter(mark[:2] for mark in marks if mark.box)
-    if not table.columns.keys() & {"answer", "ends"} and (ends_of(marks) or boxes.total() > len(boxes)):
-        needed.append("ends")  # else it would be read as a detector's
-    table, _ = table.with_columns(*dict.fromkeys(needed))
+    table, _ = table.with_columns(*_needed_columns(table, [row.mark for row in rows if row.mark]))
     lines = []
     for mark, cells, changed in rows:
         line = [*cells, *[""] * (len(table.header) - len(cells))]
@@ -173,6 +168,19 @@ def _written(table: Table, rows: Sequence[_Row], *, comma: bool = False) -> byte
                 line[table.columns[field]] = _cell(mark, field, comma)
         lines.append(line)
     return table.written(lines)
+
+
+def _needed_columns(table: Table, marks: Sequence[Mark]) -> list[str]:
+    """The columns that a table must have so that reading it gives exactly these marks."""
+    needed = [field for k, field in enumerate(Mark._fields) if any(mark[k] != BLANK[k] for mark in marks)]
+    # A table without the columns answer and ends is read as a detector's: its objects end at their last box, and
+    # several boxes of one object in one frame become several objects. An empty column prevents both.
+    is_read_as_detections = not table.columns.keys() & {"answer", "ends"}
+    boxes = [(mark.object, mark.t) for mark in marks if mark.box]
+    has_repeated_boxes = len(set(boxes)) < len(boxes)
+    if is_read_as_detections and "ends" not in needed and (ends_of(marks) or has_repeated_boxes):
+        needed.append("ends")
+    return needed
 
 
 def _cell(mark: Mark, field: str, comma: bool) -> str:

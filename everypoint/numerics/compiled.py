@@ -78,7 +78,7 @@ class _Cache(FunctionCache):
             rtsys.initialize(target_context)  # numba would also load all of its compiler, for half a second
             installed = Path(self._loop.py_func.__code__.co_filename).with_name("__pycache__")
             for folder in dict.fromkeys((self.cache_path, str(installed))):
-                self._select(sig, target_context.codegen(), folder)
+                self._open_entry(sig, target_context.codegen(), folder)
                 if (found := self._load_overload(sig, target_context)) is not None:
                     return found
         except Exception as error:  # noqa: BLE001 - a damaged file can raise anything
@@ -88,8 +88,8 @@ class _Cache(FunctionCache):
 
     def save_overload(self, sig: Any, data: Any) -> None:
         try:
-            target, name = self._select(sig, data.codegen, self.cache_path)
-            for old in Path(self.cache_path).glob(f"{target}-*.nb[ic]"):
+            prefix, name = self._open_entry(sig, data.codegen, self.cache_path)
+            for old in Path(self.cache_path).glob(f"{prefix}-*.nb[ic]"):  # also entries of the loop's former code
                 if not old.name.startswith(name):
                     old.unlink(missing_ok=True)
             self.flush()  # the index may be damaged
@@ -97,15 +97,19 @@ class _Cache(FunctionCache):
         except Exception as error:  # noqa: BLE001 - the loop works without its cache
             logger.info("the machine code of %s cannot be cached: %r", self._loop.__name__, error)
 
-    def _select(self, sig: Any, codegen: Any, folder: str) -> tuple[str, str]:
-        """Use the files of one entry. Returns the start of their names without and with the hash of the code."""
+    def _open_entry(self, sig: Any, codegen: Any, folder: str) -> tuple[str, str]:
+        """Point numba's cache at the files in ``folder`` that hold this loop for one signature and one processor.
+
+        Their names start with ``LOOP-PLATFORM-CODE``, of which the last two parts are hashes. Returns ``LOOP-PLATFORM``
+        and that whole name.
+        """
         function = self._loop.py_func
-        kinds = [(str(kind), getattr(kind, "fields", None)) for kind in sig]  # of named tuples
-        place = function.__module__, kinds, codegen.magic_tuple(), sys.implementation.cache_tag, numba.__version__
-        target = f"{function.__name__}-{_hash(place)}"
-        name = f"{target}-{_hash([INTRINSICS, *_parts(self._loop, set())])}"
+        types = [(str(kind), getattr(kind, "fields", None)) for kind in sig]  # str omits the fields of named tuples
+        platform = function.__module__, types, codegen.magic_tuple(), sys.implementation.cache_tag, numba.__version__
+        prefix = f"{function.__name__}-{_hash(platform)}"
+        name = f"{prefix}-{_hash([INTRINSICS, *_parts(self._loop, set())])}"
         self._cache_file = IndexDataCacheFile(folder, name, name)
-        return target, name
+        return prefix, name
 
 
 def _hash(value: Any) -> str:

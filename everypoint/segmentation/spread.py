@@ -31,16 +31,12 @@ class Change:
         return self._faded < PATIENCE_FRAMES
 
     def applied(self, shown: np.ndarray, proposed: np.ndarray) -> np.ndarray:
-        """Advance one frame: change ``shown`` by those components of its difference to ``proposed`` near the region."""
+        """Return the next frame's mask ``shown`` with this change, and move the region on to that frame.
+
+        ``proposed`` is the mask that SAM 2 has followed from the corrected frame. It counts only near the region.
+        """
         centre = _centre(proposed if self._adds else shown)
-        shift = np.column_stack([np.eye(2), centre - self._centre])
-        expected = self._part | cv2.warpAffine(self._part, shift, shown.shape[::-1], flags=cv2.INTER_NEAREST)
-        near = cv2.dilate(expected, np.ones_like(disc(REACH * self._scale))) > 0
-        count, parts, stats, _ = cv2.connectedComponentsWithStats(self._difference(shown, proposed))
-        taken = np.bincount(parts[near & (parts > 0)], minlength=count) > 0
-        if not self._adds:
-            taken &= stats[:, cv2.CC_STAT_AREA] <= GROWTH * self._largest
-        part = taken[parts.astype(int)].view(np.uint8)
+        part = self._components_near(self._difference(shown, proposed), centre)
         self._faded = self._faded + 1 if area_of(part) < FADED * self._first else 0
         if not self._faded:
             self._part = part
@@ -48,6 +44,17 @@ class Change:
             self._largest = max(self._largest, area_of(part))
         changed = with_part(shown, proposed, part, 3 * SLIVER * self._scale, adds=self._adds)
         return changed if self._adds else without_crumbs(shown, changed)
+
+    def _components_near(self, difference: np.ndarray, centre: np.ndarray) -> np.ndarray:
+        """The connected components of ``difference`` near the region, which may have moved with the object's centre."""
+        shift = np.column_stack([np.eye(2), centre - self._centre])
+        moved = cv2.warpAffine(self._part, shift, difference.shape[::-1], flags=cv2.INTER_NEAREST)
+        near = cv2.dilate(self._part | moved, np.ones_like(disc(REACH * self._scale))) > 0
+        count, labels, stats, _ = cv2.connectedComponentsWithStats(difference)
+        is_chosen = np.bincount(labels[near & (labels > 0)], minlength=count) > 0
+        if not self._adds:
+            is_chosen &= stats[:, cv2.CC_STAT_AREA] <= GROWTH * self._largest
+        return is_chosen[labels.astype(int)].view(np.uint8)
 
     def _difference(self, old: np.ndarray, new: np.ndarray) -> np.ndarray:
         differs = (new > 0) & (old <= 0) if self._adds else (new <= 0) & (old > 0)

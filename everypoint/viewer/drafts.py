@@ -108,35 +108,40 @@ class Drafts:
             fresh = {key: places for places in points if (key := key_of(places)) not in self._known}
             self._known |= fresh.keys()
             new: dict[int, dict[str, Place]] = {}  # by frame
-            several = []
+            corrected = []
             for places in fresh.values():
                 point = Corrected(places, self._board.frames)
-                several += [point] * (len(places) > 1)
+                if is_corrected := len(places) > 1:
+                    corrected.append(point)
                 for key, (place, span) in point.followed.items():
-                    self._joined.setdefault(key, []).extend([point] * (len(places) > 1))
+                    self._joined.setdefault(key, [])
+                    if is_corrected:
+                        self._joined[key].append(point)
                     had = self._started.get(key, span)
                     wider = range(min(had.start, span.start), max(had.stop, span.stop))
                     if wider != self._started.get(key):
-                        self._started[key], new.setdefault(place.t, {})[key] = wider, place
+                        self._started[key] = wider
+                        new.setdefault(place.t, {})[key] = place
             for t, places_there in new.items():
                 self._start(places_there, t)
             self._asked.notify_all()
-        for point in several:  # as far as its places are known; the rest follows as it comes
+        for point in corrected:  # as far as its places are known; the rest follows as it comes
             with self._board.changed:
                 self._join(point, range(self._board.frames))
 
     def _start(self, new: dict[str, Place], t: int) -> None:
-        queries = np.array([place[:3] for place in new.values()], np.float32)
-        keys = list(new)
+        """Show places of frame t at once, and queue their tracking forwards and backwards. ``new`` has them by key."""
+        keys, queries = list(new), np.array([place[:3] for place in new.values()], np.float32)
         if self._frames is not None:
             self._frames.pause(CALM)
-        self._board.write(keys, t, TracksWithError.of(empty_tracks(1, queries * [0, 1, 1])), Rank.DRAFT)
-        asked = geometry.queries_to_index(queries, self._original, self._size)
-        spans = [self._started[key] for key in keys]
-        ends = {1: max(span[-1] for span in spans), -1: min(span[0] for span in spans)}
-        self._walks += [
-            Walk(keys, self._tracker.outward(asked, way), t, way, end) for way, end in ends.items() if end != t
-        ]
+        in_frame_zero = queries * [0, 1, 1]  # of tracks that have only one frame
+        self._board.write(keys, t, TracksWithError.of(empty_tracks(1, in_frame_zero)), Rank.DRAFT)
+        index_queries = geometry.queries_to_index(queries, self._original, self._size)
+        first = min(self._started[key][0] for key in keys)
+        last = max(self._started[key][-1] for key in keys)
+        for direction, end in ((1, last), (-1, first)):
+            if end != t:
+                self._walks.append(Walk(keys, self._tracker.outward(index_queries, direction), t, direction, end))
 
     def _run(self) -> None:
         while walk := self._wait(ready=True):
