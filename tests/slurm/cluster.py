@@ -7,6 +7,7 @@
 The daemons are the real ones; only the nodes (both are this machine) and the GPUs (copies of /dev/null, which is enough
 for SLURM to hand out CUDA_VISIBLE_DEVICES) are not. It is as strict as a real site: it kills a job whose processes
 together exceed its memory request, and refuses one that requests more time than its partition allows.
+It enforces memory by polling, because cgroups would take its jobs out of a container's limits.
 
 The partitions ``strict`` and ``slices`` have rules of their own, in ``job_submit.lua``: an account, a QOS, memory per
 core, and shares of GPUs.
