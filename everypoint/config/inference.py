@@ -1,4 +1,7 @@
-"""The options by which a fitted model tracks. Its file stores them, so it tracks alike wherever it is opened."""
+"""The options by which a fitted model tracks. Its file stores them, so it tracks alike wherever it is opened.
+
+They are no parameter of the model's job, so changing ``refine`` fits nothing again.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""YAML as people write it: numbers mean what they look like, and a mistake is explained without YAML's own terms."""
+"""YAML as people write it: numbers mean what they look like, and a mistake is explained without YAML's own terms.
+
+YAML 1.1 reads ``0010`` as 8 and ``1:30`` as 90, so the workflow refuses a ``--configfile`` that Snakemake would
+misread.
+"""
 
 from __future__ import annotations
 

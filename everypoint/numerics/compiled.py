@@ -1,4 +1,7 @@
-"""Loops that numba compiles. Each has a plain form beside it, which tests compare it with."""
+"""Loops that numba compiles. Each has a plain form beside it, which tests compare it with.
+
+In torch or numpy they would be thousands of small operations, and numba needs no compiler on the user's machine.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Stage long_tracks: thousands of tracks with their visibility, from which a motion model learns."""
+"""Stage long_tracks: thousands of tracks with their visibility, from which a motion model learns.
+
+It computes ResNet's features itself, because it needs three stages of the network and the stage features stores one.
+Its origin still includes the options of that stage, so that finished models stay valid.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Stage networks: the part of the stage long_tracks that keeps a GPU busy, if that is a job of its own."""
+"""Stage networks: the part of the stage long_tracks that keeps a GPU busy, if that is a job of its own.
+
+The job exists only where it gets a GPU. It is no part of a result's origin, so a folder of results moves between a
+laptop and a cluster without new fits.
+"""
 
 from __future__ import annotations
 

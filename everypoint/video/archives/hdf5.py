@@ -3,6 +3,8 @@
 LIBERO and robomimic store ``data/demo_N/obs/CAMERA``. ALOHA has one file per episode, with
 ``observations/images/CAMERA`` as pixels or as padded JPEG files. HDF5 can refer to other files by links, virtual data
 sets and external storage; none of these is followed.
+
+LIBERO's frames are flipped only on request, so that positions match the user's own loader.
 """
 
 from __future__ import annotations
