@@ -14,6 +14,7 @@ import numpy as np
 from everypoint.alignment.full_resolution import unless_moved
 from everypoint.alignment.patch_loops import align, sample
 from everypoint.alignment.patches import cut, warps
+from everypoint.alignment.templates import align_templates
 from everypoint.flow.key_motion import Interval, KeyMotion
 from everypoint.geometry import inside_index, length, scale_index
 from everypoint.track_arrays import Follow, TracksWithError, batches
@@ -114,10 +115,11 @@ class BetweenKeys:
         for interval, images in self._with_images(asked):
             for t in np.intersect1d(own, range(interval.first + 1, interval.last)).tolist():
                 rows = np.flatnonzero(own == t)
-                xy = queries[rows, 1:]
-                templates = Templates(images[t], xy, interval.size)
-                for key in _key_frames(interval, images):
-                    found = templates.measure(images[key], interval.carry(xy, t, key), xy)
+                xy, keys = queries[rows, 1:], _key_frames(interval, images)
+                by_flows = {other: interval.carry(xy, t, other) for other in images}
+                templates, followed = Templates(images[t], xy, interval.size), self._followed(by_flows, t)
+                for key in keys:
+                    found = templates.measure(images[key], by_flows[key], xy, followed[key])
                     cost = found.misfit + ~inside_index(found.xy, *interval.size)
                     better = cost < misfit[rows]
                     moved[rows[better], 0] = key
@@ -125,6 +127,16 @@ class BetweenKeys:
                     misfit[rows[better]] = cost[better]
         moved[:, 0] = np.searchsorted(self._times, moved[:, 0])
         return moved, misfit
+
+    def _followed(self, by_flows: dict[int, np.ndarray], t: int) -> dict[int, np.ndarray]:
+        """Points [N, 2] of frame t in some successive frames, by number, as their templates move from one to the next.
+
+        The flows lose a thin thing, and its template alone reaches only a few pixels, so it needs these small steps.
+        """
+        first, frames = min(by_flows), self._inputs.frames[min(by_flows) : max(by_flows) + 1]
+        queries = np.insert(by_flows[t], 0, t - first, axis=1)
+        fits = align_templates(frames, queries, np.float32(list(by_flows.values())))
+        return dict(zip(by_flows, fits.warp[..., 2], strict=True))
 
     def _with_images(self, intervals: Sequence[Interval]) -> Iterator[tuple[Interval, dict[int, np.ndarray]]]:
         """Yield each interval with its frames by number, at their original size if the video can still be read."""
