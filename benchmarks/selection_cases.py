@@ -1,0 +1,80 @@
+"""The videos on which the selection is trained, each with queries and their true tracks."""
+
+from __future__ import annotations
+
+import functools
+import zlib
+
+import cases
+import numpy as np
+from scipy.ndimage import gaussian_filter1d
+from tracking import CLIPS
+
+from everypoint.scenes.presets import PRESETS
+from everypoint.scenes.thin import THIN
+from everypoint.video.images import read_image
+
+# The tuning clips without camel and bmx-trees, on whose whole length the selection is scored.
+REAL = ("goat", "car-roundabout", "soapbox", "dog", "libby", "horsejump-high")
+VERSIONS = {"large": (None, 1), "small": ((256, 256), 1), "fast": ((256, 256), -2)}  # size, and step between frames
+SCENES = tuple(name for name in THIN | PRESETS if name not in ("wheel", "cables"))  # those two are left for tests
+SEEDS = {"table": range(12, 95, 2), "field": range(13, 95, 2), "studio": range(100, 120)}  # lower ones validate
+QUERIES = 160  # per video, at most
+
+
+def names(share: float = 1.0) -> list[str]:
+    """The names of all training videos, or with only a share of the simulated ones."""
+    real = [f"real.{name}.{version}" for name in REAL for version in VERSIONS]
+    simulated = [f"{kind}.{seed}" for kind, seeds in SEEDS.items() for seed in seeds[: round(share * len(seeds))]]
+    return [*real, *(f"scene.{name}" for name in SCENES), *simulated]
+
+
+def case_of(name: str) -> cases.Case:
+    """The video with one of the :func:`names`."""
+    (kind, which, *version), random = name.split("."), np.random.default_rng(zlib.crc32(name.encode()))
+    if kind == "scene":
+        return cases.rendered(which, (480, 854), 16) if which in THIN else cases.rendered(which, (256, 256), 24)
+    if kind in SEEDS:
+        from simulation.video import simulate  # only these need MuJoCo
+
+        return with_queries(*simulate(kind, int(which), photos()), random)
+    (size, step), case = VERSIONS[version[0]], cases.real(which)
+    case = cases.shrunk(case, size) if size else case
+    return with_queries(np.ascontiguousarray(case.frames[::step]), case.xy[::step], case.visible[::step], random)
+
+
+def with_queries(frames: np.ndarray, xy: np.ndarray, visible: np.ndarray, random: np.random.Generator) -> cases.Case:
+    """Tracks [T, N] of which half are queried where they are first visible, and half in any frame that shows them."""
+    rows = np.flatnonzero(visible.any(0))[:QUERIES]
+    xy, visible = xy[:, rows], visible[:, rows]
+    t = np.where(random.random(len(rows)) < 0.5, visible.argmax(0), (visible * random.random(visible.shape)).argmax(0))
+    starts = xy[t, np.arange(len(rows))].clip(0, frames.shape[2:0:-1])
+    return cases.Case(frames, np.column_stack([t, starts]), xy, visible)
+
+
+@functools.cache
+def photos() -> list[np.ndarray]:
+    """Three frames of each real clip, from which simulated things get their textures."""
+    return [read_image(path)[..., :3] for name in REAL for path in sorted((CLIPS / name).rglob("*.jpg"))[::15]]
+
+
+def imitated_tracker(
+    track: np.ndarray, truth: np.ndarray, visible: np.ndarray, own: np.ndarray, random: np.random.Generator
+) -> tuple[np.ndarray, np.ndarray]:
+    """Positions [T, N, 2] and visibility [T, N] like those of a trained tracker of any quality, made from the truth.
+
+    Where it fails, it errs as our ``track`` does, or moves like another point. ``own`` [N] are the queries' frames.
+    """
+
+    def smooth_noise(shape: tuple[int, ...], frames: float) -> np.ndarray:
+        noise = gaussian_filter1d(random.normal(size=shape), frames, axis=0)
+        return np.asarray(noise / noise.std())
+
+    asked, other = (own, np.arange(len(own))), truth[:, random.permutation(len(own))]
+    wrong = np.where(random.random((len(own), 1)) < 0.7, track, other - other[asked] + truth[asked])
+    fails = ~visible | (smooth_noise(visible.shape, 6) > random.uniform(0.2, 2))
+    error_px = np.exp(random.uniform(-1, 1.3) + random.normal(0, 0.5, (len(own), 1)))
+    xy = np.where(fails[..., None], wrong, truth) + error_px * smooth_noise(truth.shape, random.uniform(0.2, 3))
+    xy[asked] = truth[asked]
+    flipped = smooth_noise(visible.shape, random.uniform(0.3, 3)) > random.uniform(0.4, 2)
+    return xy.astype(np.float32), visible ^ flipped
