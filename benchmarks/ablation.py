@@ -32,7 +32,8 @@ from everypoint.evaluate.joints import joint_scores
 from everypoint.evaluate.tapvid import SCORED_SIZE
 from everypoint.geometry import length, scale_raster
 from everypoint.scenes.presets import PRESETS
-from everypoint.track_arrays import TrackArrays
+from everypoint.selection.candidates import Candidate
+from everypoint.track_arrays import TrackArrays, TracksWithError
 
 SCENES, GRID = (*PRESETS, "covered"), 32
 NO_ALTERNATIVES = Alternatives(np.zeros(0, int), np.zeros((0, 2), np.float32), np.zeros(0, np.float32))
@@ -49,6 +50,12 @@ def unchanged(found: TrackArrays, *_: Any) -> TrackArrays:
     return found
 
 
+def unselected(_: Any, proposed: list[Candidate], *__: Any, exact: np.ndarray) -> TracksWithError:
+    """Replaces the selection by the tracker's own track."""
+    visible = proposed[0].cues["visible"] > 0
+    return TracksWithError.of(TrackArrays(proposed[0].xy, visible, visible.astype(np.float32)))
+
+
 # In the tracker's order: the function that carries out each step, and a replacement that changes nothing.
 STEPS: dict[str, tuple[str, Callable[..., Any]]] = {
     "competing flows at boundaries": ("everypoint.chaining.evidence.alternatives", lambda *_: NO_ALTERNATIVES),
@@ -61,7 +68,7 @@ STEPS: dict[str, tuple[str, Callable[..., Any]]] = {
     "squeeze check": (f"{REFINEMENT}.dragged_by_occluder", lambda found, *_: np.zeros_like(found.visible)),
     "search in whole frames": (f"{QUICK}.redetect", lambda search, _: search.found),
     "placing by templates": (f"{QUICK}.placed", lambda _, found, *__: (found, np.zeros_like(found.visible))),
-    "visibility from history": (f"{QUICK}.with_history", unchanged),
+    "selection": ("everypoint.selection.selector.Selector.select", unselected),
     "search with DINOv2": (f"{QUICK}.SemanticSearch.redetect", lambda _, found, __: found),
 }
 # What several steps read, so that it cannot be left out alone.

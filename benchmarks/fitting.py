@@ -17,7 +17,7 @@ from tracking import NAMES
 import everypoint
 from everypoint.confidence.regression import Predictors
 from everypoint.config.presets import load_preset
-from everypoint.config.trackers import ModelPreset, WalkPreset
+from everypoint.config.trackers import ModelPreset
 from everypoint.geometry import scale_raster
 from everypoint.scenes.thin import THIN
 
@@ -60,8 +60,7 @@ class Workspace:
         """Open a video for tracking. A model is fitted once, as shipped; ``options`` only change how it is queried."""
         frames = {"on_cut": "ignore"} | ({"max_side": max(TINY_SIZE)} if self.tiny and isinstance(video, Path) else {})
         if not isinstance(load_preset(preset), ModelPreset):
-            whole = {"focus": False} if isinstance(load_preset(preset), WalkPreset) else {}  # one call rates all points
-            return everypoint.open_clip(video, preset, options=options | whole, **frames)
+            return everypoint.open_clip(video, preset, options=options, **frames)
         if not (path := self.folder / f"{name}.{preset}.pt").exists():
             training = {"optimize": {"steps": TINY_STEPS}} if self.tiny else {}
             everypoint.fit(video, preset, options=training, folder=self.folder / name, **frames).save(path)

@@ -1,15 +1,12 @@
 """Fit all weights of confidence, error and visibility (everypoint/confidence/weights.json) on the tuning clips.
 
     python benchmarks/refit.py                              # everything; hours on a CPU
-    python benchmarks/refit.py quick semantic               # some steps; they always run in the order below
+    python benchmarks/refit.py semantic models              # some steps; they always run in the order below
     python benchmarks/refit.py --tiny --output dry-run.json # tests this command in minutes; useless weights
 
     step      fits                                                            tracks with the weights of
     draft     confidence and error
-    raft      the same for quick with RAFT's features instead of ResNet's
-    best      the same for best
-    quick     confidence and error, then visibility
-    semantic  the rating of DINOv2's matches                                  quick
+    semantic  the rating of DINOv2's matches                                  the selection (train_selection.py)
     models    the fast models' fusion, confidence and error, then visibility  semantic, which mends their long tracks
 
 After a change to tracks or predictors, run its step and those that depend on it. The file is saved after each fit, so
@@ -37,7 +34,7 @@ from everypoint.artifacts import atomic
 from everypoint.confidence import regression
 from everypoint.confidence.regression import WEIGHTS, Weights
 
-STEPS = ("draft", "raft", "best", "quick", "semantic", "models")
+STEPS = ("draft", "semantic", "models")
 
 
 def fits(step: str, workspace: Workspace) -> Iterator[tuple[str, Weights]]:
@@ -50,10 +47,7 @@ def fits(step: str, workspace: Workspace) -> Iterator[tuple[str, Weights]]:
         for kind in ("refined model", "model"):
             yield kind, visibility.refit(kind, whole_clips)
     else:
-        kind = calibration.TRACKERS[step].kind
-        yield kind, calibration.refit(step, workspace)
-        if kind in visibility.FITTED:
-            yield kind, visibility.refit(kind, whole_clips)
+        yield "draft", calibration.refit(workspace)
 
 
 def refit(steps: Collection[str], output: Path, workspace: Workspace) -> None:

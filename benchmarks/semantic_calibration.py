@@ -9,8 +9,7 @@ from fitting import TINY_FRAMES, WITHOUT_SEARCH, Workspace, gamma_regression, lo
 from tracking import NAMES
 
 import everypoint
-from everypoint.confidence.flow_predictors import RIGHT_SHARE
-from everypoint.confidence.regression import Predictors, Weights
+from everypoint.confidence.regression import RIGHT_SHARE, Predictors, Weights
 from everypoint.config.semantic import SemanticOptions
 from everypoint.features.key_frames import LiveKeyFrames
 from everypoint.geometry import length, raster_to_index

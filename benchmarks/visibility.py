@@ -1,6 +1,6 @@
 """Are points that are in their place far from their query also called visible? This also fits the weights for that.
 
-    python benchmarks/visibility.py quick motion-model cadex-fast omnimotion-fast     # the held-out whole clips
+    python benchmarks/visibility.py motion-model cadex-fast omnimotion-fast     # the held-out whole clips
 
 Each cell has two figures: by the confidence of single frames, and by the history of each track. Both are before the
 semantic search, which rates its own matches. Models are kept in benchmarks/out/whole; delete it after a change to their
@@ -31,7 +31,6 @@ SCENES = ("occluder", "rotation")
 TEACHING = ("bmx-trees", "camel", "car-roundabout", "dog", "horsejump-high", "libby", *SCENES)
 # By the kind of weights: presets, and their clips. `alone` is motion-model without its refinement.
 FITTED = {
-    "resnet": {"quick": TEACHING},
     "refined model": {"motion-model": (*TEACHING, "soapbox")},
     "model": {"alone": (*TEACHING, "soapbox"), "cadex-fast": ("bmx-trees", "horsejump-high", "libby", "soapbox")},
 }

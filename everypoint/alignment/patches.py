@@ -23,7 +23,6 @@ _SURFACE = np.array([0.35, 1, 1], np.float32) ** 2  # luma says less about the s
 WIDE = 20.0, 0.8  # standard deviations of the weights of an alignment: in colour, and in radii from the point
 CORE = 12.0, 0.7  # likewise, of the weights by which its result is judged
 OTHERS = 0.02  # weight of other colours: the outline of a plain thing is all that places it
-MIDDLE = 1.5  # px, standard deviation of the weights of a patch's middle
 NOISE = 2.0  # levels by which a pixel may always differ
 OUTLIER = 2.0  # times the typical difference, at which a pixel's weight is a quarter
 PLAIN = 4.0  # levels that are added to every contrast, so that noise on a plain surface is no misfit
@@ -66,11 +65,6 @@ class Patches(NamedTuple):
     def misfit(self, colours: np.ndarray) -> np.ndarray:
         """The typical difference [N] from colours [N, 3, P], relative to the contrast: 0 is equal, 1 is unrelated."""
         return _typical(_squared(colours - self.colours), self.core) / (self.contrast + PLAIN)
-
-    def hollow(self, colours: np.ndarray) -> np.ndarray:
-        """How many times [N] as much as all of the patch its middle differs from colours [N, 3, P]."""
-        apart, middle = np.sqrt(_squared(colours - self.colours)), _bell((grid(self.radius)[:2] ** 2).sum(0), MIDDLE)
-        return (np.vecdot(apart, middle / middle.sum()) + PLAIN) / (np.median(apart, axis=1) + PLAIN)
 
 
 class Aligned(NamedTuple):

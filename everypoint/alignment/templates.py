@@ -51,7 +51,6 @@ class TemplateFits(NamedTuple):
     misfit: np.ndarray  # [T, N], of the query's patch there
     on_track: np.ndarray  # [T, N], of the query's patch where the flows have the point
     deviation: np.ndarray  # [T, N], px
-    hollow: np.ndarray  # [T, N], on the track: large where the surroundings are there and the point has left them
 
     @property
     def good(self) -> np.ndarray:
@@ -70,7 +69,7 @@ def align_templates(images: np.ndarray, queries: np.ndarray, tracks: np.ndarray,
 def _aligned(images: np.ndarray, queries: np.ndarray, tracks: np.ndarray) -> TemplateFits:
     own = queries[:, 0].astype(int)
     first = gathered([cut(images[t], warps(queries[own == t, 1:]), RADIUS_PX) for t in np.unique(own)], own)
-    fits = TemplateFits(warps(tracks), *np.ones((5, *tracks.shape[:2]), np.float32))
+    fits = TemplateFits(warps(tracks), *np.ones((4, *tracks.shape[:2]), np.float32))
     for values in fits[1:]:
         values[own, np.arange(len(own))] = 0
     near = inside_index(tracks, *images.shape[1:3])
@@ -154,7 +153,6 @@ class _Templates:
         best = align(patches, image, warps(tracked, shape))
         unshaped = sample(image, warps(tracked), RADIUS_PX)  # the shape is wrong if the patch has gone astray
         on_track = np.minimum(query.misfit(best.colours), query.misfit(unshaped))
-        hollow = query.hollow(best.colours)
         self._try_elsewhere(patches, image, rows, tracked, best)
         turn = angle(shape, best.warp[..., :2])
         deformed = np.abs(best.warp[..., :2] - turned(shape, turn)).max((1, 2)) > MAX_DEFORMATION
@@ -167,7 +165,7 @@ class _Templates:
         self._steady[rows] = goes_on & holds
         self._learn(image, rows[holds], tracked[holds], Aligned(*(of[holds] for of in best)))
         misfits = best.misfit + deformed, query.misfit(best.colours), on_track
-        return TemplateFits(best.warp, *misfits, best.deviation, hollow)
+        return TemplateFits(best.warp, *misfits, best.deviation)
 
     def _try_elsewhere(
         self, patches: Patches, image: np.ndarray, rows: np.ndarray, tracked: np.ndarray, best: Aligned

@@ -17,7 +17,6 @@ import numpy as np
 from everypoint.alignment.appearance import Appearance
 from everypoint.chaining.drift import drifted
 from everypoint.chaining.evidence import Evidence
-from everypoint.chaining.learned_tracks import LearnedTracks
 from everypoint.chaining.mismatch import mismatched
 from everypoint.config.walk import WalkOptions
 from everypoint.geometry import inside_index, length
@@ -26,7 +25,6 @@ from everypoint.track_arrays import TrackArrays, batches, empty_tracks
 NEVER = 1e9  # more than any cost: an arrival that holds comes before one that does not
 MAX_ERROR_PX = 20.0  # at which the cost of one step saturates
 ROWS_AT_ONCE = 512  # queries whose arrivals are judged at once: more would leave the processor's cache
-ALIKE_COSINE = 0.1  # with the query from which on a place where a trained tracker sees a point may show it
 
 
 class Arrivals(NamedTuple):
@@ -38,13 +36,10 @@ class Arrivals(NamedTuple):
     holds: np.ndarray  # bool [M], the evidence says visible
 
 
-def walk_tracks(
-    evidence: Evidence, queries: np.ndarray, frames: int, direct: LearnedTracks | None = None, at_once: int = 0
-) -> TrackArrays:
+def walk_tracks(evidence: Evidence, queries: np.ndarray, frames: int, at_once: int = 0) -> TrackArrays:
     """Track queries [N, 3] (t, x, y index) through ``frames`` frames, forwards and backwards in time.
 
-    Every interval of the evidence's options that its flows hold is used. ``direct`` are tracks of the same queries by a
-    trained tracker, one more way to arrive in any frame. ``at_once`` replaces ``ROWS_AT_ONCE``.
+    Every interval of the evidence's options that its flows hold is used. ``at_once`` replaces ``ROWS_AT_ONCE``.
     """
     out = empty_tracks(frames, queries)
     cost = np.full((frames, len(queries)), np.inf, np.float32)
@@ -57,7 +52,7 @@ def walk_tracks(
         direction = np.repeat([1, -1], [len(ahead), len(back)])
         for part in batches(len(rows), at_once or ROWS_AT_ONCE):
             step = _Step(rows[part], start[rows[part]], direction[part], away)
-            _arrive(evidence, out, cost, step, appearance, direct)
+            _arrive(evidence, out, cost, step, appearance)
     return out
 
 
@@ -84,24 +79,13 @@ def consistent(before: np.ndarray, after: np.ndarray, error: np.ndarray, options
     return error <= options.cycle_threshold + options.cycle_relative * motion
 
 
-def _arrive(
-    evidence: Evidence,
-    out: TrackArrays,
-    cost: np.ndarray,
-    step: _Step,
-    appearance: Appearance,
-    direct: LearnedTracks | None,
-) -> None:
+def _arrive(evidence: Evidence, out: TrackArrays, cost: np.ndarray, step: _Step, appearance: Appearance) -> None:
     """Write the best arrival of each query of a step."""
     options, (rows, t) = evidence.options, (step.rows, step.target)
     gaps = np.array([gap for gap in options.intervals if gap <= step.away], int)
     source = t - gaps[:, None] * step.direction  # [K, n]
     way, column = np.nonzero(evidence.known(np.minimum(source, t), gaps[:, None], len(cost)))
     found = _by_flows(evidence, out, cost, (rows[column], source[way, column], t[column]), step.away, appearance)
-    if direct is not None:
-        directly = _directly(evidence, direct, rows, t, appearance)
-        found = Arrivals(*map(np.concatenate, zip(found, directly, strict=True)))
-        column = np.append(column, np.arange(len(rows)))
     best = _best_of_each(found, column)
     t, rows = t[column[best]], rows[column[best]]
     holds, price = found.holds[best], found.cost[best]
@@ -139,17 +123,6 @@ def _by_flows(
         holds &= ~mismatched(evidence, way, (source, before), (target, xy), holds, looks.similarity)
     price = cost[source, rows] + options.step_cost + np.minimum(error, MAX_ERROR_PX) ** 2
     return Arrivals(xy, price.astype(np.float32), options.appearance_cost * (1 - looks.similarity), holds)
-
-
-def _directly(
-    evidence: Evidence, direct: LearnedTracks, rows: np.ndarray, t: np.ndarray, appearance: Appearance
-) -> Arrivals:
-    """Where the trained tracker sees queries [n] in frames [n], in one step from their own frames."""
-    options, xy = evidence.options, direct.tracks.tracks[t, rows]
-    similarity = appearance.similarity(rows, xy, t)
-    holds = direct.tracks.visible[t, rows] & inside_index(xy, *evidence.size) & (similarity >= ALIKE_COSINE)
-    price = options.step_cost + direct.error[rows] ** 2  # flows carry a point better as long as they hold
-    return Arrivals(xy, price, options.appearance_cost * (1 - similarity), holds)
 
 
 chain_multi_tracks = walk_tracks  # its former name

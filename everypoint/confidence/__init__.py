@@ -1,5 +1,5 @@
-"""Visibility, confidence and expected error: one ``regression``, on predictors that each method collects.
+"""Visibility, confidence and expected error of ``draft``, the motion models and DINOv2's matches.
 
-Those of ``quick`` and ``best`` are in ``flow_predictors``. ``draft`` has its own, and so has ``motion.inference``.
-``history`` then decides the visibility of ``quick`` and the models.
+One ``regression`` weighs the predictors that each of them collects, and ``history`` decides the models' visibility.
+``quick`` and ``best`` get all three from :mod:`everypoint.selection`.
 """

@@ -1,9 +1,7 @@
 """From predictors to confidence, expected error and visibility, by the weights that the benchmarks have fitted.
 
 The confidence is the probability that a point is visible and in its place: a logistic regression. The error is a gamma
-regression. A point that is far off does more harm than one that is slightly off or wrongly shown. So where weights for
-that risk exist, a point is never certain while it is considerable. A sum lets good predictors outweigh a very bad one,
-so some predictors have a threshold instead of a weight, beyond which a point is not certain either.
+regression.
 """
 
 from __future__ import annotations
@@ -14,21 +12,19 @@ from pathlib import Path
 
 import numpy as np
 
-from everypoint.artifacts.stored_tracks import DOUBTFUL
 from everypoint.track_arrays import TracksWithError
 
 WEIGHTS = Path(__file__).with_name("weights.json")
-MAX_RISK = 0.015  # probability of being far off, up to which a point can be certain
+RIGHT_SHARE = 8 / 854  # of the frame's longer side: a point that is nearer to its place is right
 MODEL_VISIBLE_ABOVE = 0.25  # confidence of a model's point; it is then more often slightly off than occluded
 
 Predictors = dict[str, np.ndarray]  # each of the same shape
-# What is predicted -> predictor -> weight; and "limits" -> predictor -> threshold.
-Weights = dict[str, dict[str, float]]
+Weights = dict[str, dict[str, float]]  # what is predicted -> predictor -> weight
 
 
 @functools.cache
 def weights_of(kind: str) -> Weights:
-    """The weights for ``draft``, for one kind of appearance features, or for motion models."""
+    """The weights for ``draft``, for a kind of motion model, or for the semantic search."""
     return json.loads(WEIGHTS.read_text(encoding="utf-8"))[kind]
 
 
@@ -44,10 +40,6 @@ def predicted(predictors: Predictors, weights: Weights) -> tuple[np.ndarray, np.
         return np.exp(sign * weighted(predictors, weights[what]).clip(-30, 30))
 
     confidence = 1 / (1 + odds("right", -1))
-    if "lost" in weights:
-        risk = 1 / (1 + odds("lost", -1))
-        beyond = np.any([predictors[name] > limit for name, limit in weights["limits"].items()], axis=0)
-        confidence = np.minimum(confidence, np.where(beyond | (risk > MAX_RISK), DOUBTFUL * (1 - risk / 4), 1))
     return confidence.astype(np.float32), odds("error", 1).astype(np.float32)
 
 

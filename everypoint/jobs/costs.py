@@ -294,7 +294,7 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
     if isinstance(preset, ModelPreset) and preset.long_tracks:
         video = 4 * size.frames * _fitted(size, preset).megapixels
         return Cost(
-            (3.5e-4 if preset.refine else 1e-4) * carried,
+            (5e-4 if preset.refine else 1e-4) * carried,
             TORCH_MB + 400 + video + 3 * _long_tracks_bytes(size, preset) / 1e6 + 1e-4 * carried,
         )
     if isinstance(preset, ModelPreset):
@@ -319,7 +319,7 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
         seconds += encoding + 7e-4 * carried + 6.0 * size.megapixels * by_network
         memory += 300 + encoded + by_network * size.megapixels
     if preset.patches:
-        seconds, memory = seconds + 2e-4 * carried, memory + (0.09 + 0.003 * size.frames) * min(points, 1600)
+        seconds, memory = seconds + 3e-4 * carried, memory + (0.09 + 0.003 * size.frames) * min(points, 1600)
     if preset.looks is not None:
         seconds += preset.looks.cost(size).seconds
         memory += 2 * (256 + preset.looks.map_size(size)[2]) * size.pixels / 64 * size.frames / 2**20  # joined maps

@@ -135,7 +135,7 @@ class BetweenKeys:
         """
         first, frames = min(by_flows), self._inputs.frames[min(by_flows) : max(by_flows) + 1]
         queries = np.insert(by_flows[t], 0, t - first, axis=1)
-        fits = align_templates(frames, queries, np.float32(list(by_flows.values())))
+        fits = align_templates(frames, queries, np.array(list(by_flows.values()), np.float32))
         return dict(zip(by_flows, fits.warp[..., 2], strict=True))
 
     def _with_images(self, intervals: Sequence[Interval]) -> Iterator[tuple[Interval, dict[int, np.ndarray]]]:

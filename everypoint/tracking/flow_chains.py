@@ -6,7 +6,6 @@ import numpy as np
 
 from everypoint.chaining.evidence import Evidence
 from everypoint.chaining.intervals import walk_tracks
-from everypoint.chaining.learned_tracks import rate_learned_tracks
 from everypoint.config.trackers import ModelPreset, WalkPreset
 from everypoint.config.walk import CompanionOptions
 from everypoint.host.progress import Progress
@@ -33,14 +32,17 @@ class FlowChains:
             if inputs.at_once:
                 self.support.compute_now()
 
-    def track(
-        self, queries: np.ndarray, proposed: TrackArrays | None = None, direct: TrackArrays | None = None
-    ) -> TrackArrays:
-        """Follow queries [N, 3] (t, x, y index), given their tracks by a model or by a trained tracker, if any."""
-        learned = None if direct is None else rate_learned_tracks(direct, self.evidence)
-        found = walk_tracks(self.evidence, queries, self._frames, learned)
-        given = self.evidence, queries, self._readout, self.support, self._matcher, learned
-        return refine_tracks(found, proposed, *given)
+    def track(self, queries: np.ndarray, proposed: TrackArrays | None = None) -> TrackArrays:
+        """Follow queries [N, 3] (t, x, y index), given their tracks by a model, if any."""
+        return self.refine(self.chain(queries), queries, proposed)
+
+    def chain(self, queries: np.ndarray) -> TrackArrays:
+        """The first step of :meth:`track`."""
+        return walk_tracks(self.evidence, queries, self._frames)
+
+    def refine(self, chained: TrackArrays, queries: np.ndarray, proposed: TrackArrays | None = None) -> TrackArrays:
+        """The second step of :meth:`track`."""
+        return refine_tracks(chained, proposed, self.evidence, queries, self._readout, self.support, self._matcher)
 
 
 def track_support_points(evidence: Evidence, frames: int, options: CompanionOptions) -> list[Block]:

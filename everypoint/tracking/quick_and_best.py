@@ -10,28 +10,29 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from everypoint.alignment.appearance import FeatureVolume
-from everypoint.alignment.full_resolution import at_full_resolution, in_batches
+from everypoint.alignment.full_resolution import POINTS_PER_DECODING, at_full_resolution
 from everypoint.alignment.templates import align_templates, placed
 from everypoint.alignment.texture import surfaces_of
-from everypoint.confidence.flow_predictors import predictors_of, visible_above
-from everypoint.confidence.history import with_history
-from everypoint.confidence.regression import rated, weights_of
 from everypoint.config.trackers import AllTrackerPreset, WalkPreset
-from everypoint.geometry import inside_index
 from everypoint.host import progress
 from everypoint.redetection.by_features import redetect_by_features
 from everypoint.redetection.by_surroundings import BySurroundings, Redetector
 from everypoint.redetection.loop import redetect
 from everypoint.redetection.semantic.search import SemanticSearch
-from everypoint.track_arrays import Follow, TrackArrays, TracksWithError
+from everypoint.selection.candidates import by_neighbours, by_templates, camera_by_flows, tracked
+from everypoint.track_arrays import Follow, TrackArrays, TracksWithError, batches, concatenate_tracks
 from everypoint.track_inputs import TrackInputs, needed
 from everypoint.tracking import base
 from everypoint.tracking.flow_chains import FlowChains
+from everypoint.tracking.refinement.coherent_neighbours import affine_tracks
 from everypoint.video.originals import started
 
 if TYPE_CHECKING:
     import torch
 
+    from everypoint.selection.selector import Selector
+
+NEIGHBOURS, NEIGHBOURS_RADIUS = 24, 0.15  # support points that make a candidate, within this share of the longer side
 BEFORE_SEARCH = 0.4  # share of a call's time, after which lost points are searched with DINOv2
 
 
@@ -66,36 +67,49 @@ class FlowTracker:
     def track(self, queries: np.ndarray) -> TrackArrays | TracksWithError:
         """Follow queries [N, 3] (t, x, y index). Each step treats every point as if it were the only one."""
         walk, redetector, images = self._walk, self._redetector, self._inputs.frames
-        aligns = self._preset.patches and redetector is not None and len(queries) > 0
+        aligns = len(queries) > 0 and ((self._preset.patches and redetector is not None) or self._trained is not None)
         source, share = self._inputs.originals if aligns else None, BEFORE_SEARCH if self._semantic else 1.0
         decoding = contextlib.nullcontext() if source is None else started(source, len(images))
         found: TrackArrays | TracksWithError
         with decoding as originals, progress.within(0.0, share):
-            direct = self._trained and TrackArrays(*self._trained(queries)[:3])
-            found = walk.track(queries, direct=direct)  # flow chaining, then `refine_tracks`
+            chained = walk.chain(queries)
+            found = walk.refine(chained, queries)
             if redetector is not None:  # the search in whole frames
                 found = redetect(BySurroundings(found, queries, redetector), walk.track)
             if redetector is not None and self._preset.looks is not None:  # feature matching
                 plain, looks = surfaces_of(images, queries).plain, needed(walk.evidence.features, "features")
                 found = redetect_by_features(found, queries, looks, redetector.matcher, walk.track, plain)
-            if aligns:  # templates, confidence and visibility
-                finish = functools.partial(self._align_and_rate, replace(self._inputs, originals=originals))
-                found = in_batches(finish, found, queries)
+            if aligns:  # templates, and the selection among all candidates
+                inputs, parts = replace(self._inputs, originals=originals), batches(len(queries), POINTS_PER_DECODING)
+                found = concatenate_tracks(
+                    self._align_and_select(inputs, chained.columns(rows), found.columns(rows), queries[rows])
+                    for rows in parts
+                )
         if self._semantic is not None:  # the search with DINOv2
             with progress.within(share, 1.0):
                 found = self._semantic.redetect(found, queries)
                 progress.tell(1, 1)
         return found
 
-    def _align_and_rate(self, inputs: TrackInputs, found: TrackArrays, queries: np.ndarray) -> TracksWithError:
-        """Align one batch with its templates, rate its confidence and visibility, and refine it at full resolution."""
-        images, evidence, preset = inputs.frames, self._walk.evidence, self._preset
-        weights = weights_of("joined" if preset.looks else "resnet" if preset.features else "raft")
-        surfaces = surfaces_of(images, queries)
+    def _align_and_select(
+        self, inputs: TrackInputs, chained: TrackArrays, found: TrackArrays, queries: np.ndarray
+    ) -> TracksWithError:
+        """Align one batch with its templates, select among its candidates, and refine it at full resolution."""
+        images, evidence = inputs.frames, self._walk.evidence
         fits = align_templates(images, queries, found.tracks, inputs.threads)
-        found, by_template = placed(fits, found, images, evidence.appearance(queries), surfaces)
-        predictors = predictors_of(found, queries, images, evidence, fits, by_template, surfaces.line)
-        inside = inside_index(found.tracks, *evidence.size)
-        tracks = rated(found.tracks, queries, predictors, weights, inside, visible_above(predictors))
-        tracks = with_history(tracks, queries, evidence.features, weights)
+        found, by_template = placed(fits, found, images, evidence.appearance(queries), surfaces_of(images, queries))
+        proposed = [tracked("track", found.tracks, found.visible), tracked("chained", *chained), by_templates(fits)]
+        if (support := self._walk.support) is not None:
+            motion = affine_tracks(found, queries, support, NEIGHBOURS_RADIUS * max(evidence.size), NEIGHBOURS)
+            proposed.append(by_neighbours(*motion, found.tracks))
+        if self._trained is not None:
+            proposed.append(tracked("trained", *self._trained(queries)[:2]))
+        tracks = self._selector.select(proposed, queries, exact=by_template)
         return at_full_resolution(tracks, queries, fits.warp[..., :2], inputs)
+
+    @functools.cached_property
+    def _selector(self) -> Selector:
+        from everypoint.selection.selector import Selector  # torch is needed for networks only
+
+        images, evidence = self._inputs.frames, self._walk.evidence
+        return Selector(images, camera_by_flows(evidence.store, len(images)), evidence.features, evidence.store)

@@ -23,7 +23,7 @@ LAYERS = (  # from the lowest to the highest; packages in the same layer do not 
     ("alignment", "marks", "track_inputs"),
     ("chaining",),
     ("confidence",),
-    ("redetection",),
+    ("redetection", "selection"),
     ("windows",),
     ("evaluate", "measure"),
     ("reconstruction",),

@@ -20,8 +20,11 @@ from everypoint.confidence.regression import Predictors, weighted
 from everypoint.features.compact import as_features
 from everypoint.geometry import length
 from everypoint.motion.inference.confidence import ConfidenceEstimator
+from everypoint.motion.inputs.long_tracks.camera import camera_of
 from everypoint.redetection.by_mutual_match import ByMutualMatch
 from everypoint.redetection.loop import redetect
+from everypoint.selection.candidates import by_neighbours, by_templates, tracked
+from everypoint.selection.selector import Selector
 from everypoint.track_arrays import TracksWithError, batches, concatenate_tracks
 from everypoint.track_inputs import TrackInputs
 
@@ -35,6 +38,7 @@ class RefinedModelTracker:
         self._estimator, self._inputs, self._weights = estimator, inputs, estimator.weights("refined model")["source"]
         raw = None if tracks.taught is None else as_features(tracks.appearance)
         self._raw = estimator.features if raw is None else FeatureVolume(raw, tracks.size)
+        self._selector = Selector(inputs.frames, camera_of(tracks), self._raw)
 
     def track(self, queries: np.ndarray) -> TracksWithError:
         """The tracks of queries [N, 3] (t, x, y index), at least one."""
@@ -63,6 +67,15 @@ class RefinedModelTracker:
         xy = fused(places, predictors, self._weights)
         evidence = {"held": (length(places[2] - xy) <= SAME_PX) & fits.good, "misfit": np.log(0.02 + fits.on_track)}
         found = estimator.rated(queries, xy, estimator.predictors(queries, xy, z, votes) | evidence, "refined model")
+        neighbours = np.where(votes.support.T[..., None] > 0, places[1], np.nan)
+        proposed = [
+            tracked("track", xy, found.visible),
+            by_templates(fits),
+            by_neighbours(neighbours, None, xy),
+        ]
+        found = self._selector.select(proposed, queries, exact=evidence["held"])
+        possible = estimator.possible(queries, found.tracks) | (np.arange(len(xy))[:, None] == queries[:, 0])
+        found = found._replace(visible=found.visible & possible, confidence=found.confidence * possible)
         return at_full_resolution(found, queries, fits.warp[..., :2], self._inputs)
 
     def _likeness(self, queries: np.ndarray, xy: np.ndarray) -> Predictors:

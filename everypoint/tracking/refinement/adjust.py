@@ -15,7 +15,6 @@ from scipy.sparse import csr_array
 
 from everypoint.alignment.appearance import Appearance
 from everypoint.chaining.evidence import Evidence
-from everypoint.chaining.learned_tracks import LearnedTracks
 from everypoint.config.walk import ReadoutOptions
 from everypoint.redetection.matcher import Matcher
 from everypoint.track_arrays import TrackArrays
@@ -45,7 +44,6 @@ def adjust(
     evidence: Evidence,
     queries: np.ndarray,
     options: ReadoutOptions,
-    direct: LearnedTracks | None = None,
     matcher: Matcher | None = None,
 ) -> TrackArrays:
     """Move the visible positions of tracks to where the flows between them agree.
@@ -54,7 +52,6 @@ def adjust(
         found: tracks of queries [N, 3] (t, x, y index).
         evidence: the flows, and what judges them.
         options: ``agreement`` scales the robust loss.
-        direct: tracks of the same queries by a trained tracker, or None. They are measurements, too.
         matcher: finds single points, or None.
     """
     pairs = evidence.pairs(len(found.tracks))
@@ -66,8 +63,6 @@ def adjust(
         measured = [measure(here, pairs, evidence, options, appearance)]
         if matcher is not None and matcher.error <= BACK:
             measured.append(matches(here, queries[part], matcher))
-        if direct is not None:
-            measured.append(from_queries(here, queries[part], direct, part))
         solved = solve(here.tracks, own, joined(*measured), options.agreement)
         tracks[:, part] = np.where(here.visible[..., None], solved, here.tracks)
     return found._replace(tracks=tracks.astype(np.float32))
@@ -89,16 +84,6 @@ def measure(
         weight[pair, row] = 1 / (1 + (error / BACK) ** 2)
         motion[pair, row] = xy - found.tracks[i[pair], row]
     return Measurements(i, j, motion, weight)
-
-
-def from_queries(found: TrackArrays, queries: np.ndarray, direct: LearnedTracks, part: slice) -> Measurements:
-    """The motion of queries [N, 3], a ``part`` of all, from their own frames to the others by a trained tracker."""
-    tracks, visible, trust = direct.tracks.tracks[:, part], direct.tracks.visible[:, part], direct.error[part]
-    own, frames = queries[:, 0].astype(int), len(found.tracks)
-    i, j = (each.ravel() for each in np.meshgrid(np.unique(own), np.arange(frames), indexing="ij"))
-    counts = found.visible[j] & visible[j] & (own == i[:, None]) & (own != j[:, None])
-    motion = np.where(counts[..., None], tracks[j] - queries[:, 1:], 0)
-    return Measurements(i, j, motion.astype(np.float32), counts / (1 + (trust / BACK) ** 2))
 
 
 def matches(found: TrackArrays, queries: np.ndarray, matcher: Matcher) -> Measurements:

@@ -49,6 +49,20 @@ def places_by_neighbours(
     return expected
 
 
+def affine_tracks(
+    found: TrackArrays, queries: np.ndarray, support: Iterable[Block], radius: float, voters: int
+) -> tuple[np.ndarray, np.ndarray]:
+    """Where the support points around queries [N, 3] take them [T, N, 2], and how they deform them [T, N, 2, 2].
+
+    Both are NaN where that is unknown. The tracks ``found`` only tell which support points move like a point.
+    """
+    own, motion = queries[:, 0].astype(int), np.empty((*found.visible.shape, 3, 2), np.float32)
+    for r in np.unique(own).tolist():
+        asked = np.broadcast_to(own == r, found.visible.shape)
+        motion[asked] = motions(found.tracks, found.visible, asked, r, support, radius, voters)
+    return motion[..., 0, :], np.eye(2, dtype=np.float32) + motion[..., 1:, :].swapaxes(-1, -2)
+
+
 def motions(
     tracks: np.ndarray,
     certain: np.ndarray,

@@ -9,7 +9,6 @@ import numpy as np
 
 from everypoint.alignment.appearance import Appearance
 from everypoint.chaining.evidence import Evidence
-from everypoint.chaining.learned_tracks import LearnedTracks
 from everypoint.config.walk import CompanionOptions, ReadoutOptions
 from everypoint.geometry import inside_index, length
 from everypoint.redetection.matcher import Matcher
@@ -42,13 +41,12 @@ def refine_tracks(
     options: ReadoutOptions,
     support: Iterable[Block] | None = None,
     matcher: Matcher | None = None,
-    direct: LearnedTracks | None = None,
 ) -> TrackArrays:
     """Refine the chained tracks of queries [N, 3] (t, x, y index).
 
-    All else is optional: a model's ``proposal``, support points, a matcher, and a trained tracker's ``direct`` tracks.
+    All else is optional: a model's ``proposal``, support points, and a matcher.
     """
-    around = _Around(evidence, queries, evidence.appearance(queries), options, proposal, support, direct)
+    around = _Around(evidence, queries, evidence.appearance(queries), options, proposal, support)
     found = walked if support is None else around.with_support_points(walked)
     if matcher is None:
         found = around.recovery(found)
@@ -57,7 +55,7 @@ def refine_tracks(
         found = redetect_by_matching(found, queries, matcher, evidence, predicted)  # matches of single points
     if proposal is not None:
         found = _hiding(found, covered(found, proposal))  # the depth order of a model
-    found = adjust(found, evidence, queries, options, direct, matcher)
+    found = adjust(found, evidence, queries, options, matcher)
     if support is not None and proposal is None and evidence.images is not None:
         found = steady(found, evidence.images, queries, support)  # plain surfaces
         found = _hiding(found, dragged_by_occluder(found, queries, evidence, around.appearance))  # squeezed points
@@ -77,7 +75,6 @@ class _Around(NamedTuple):
     options: ReadoutOptions
     proposal: TrackArrays | None
     support: Iterable[Block] | None
-    direct: LearnedTracks | None
 
     def recovery(self, found: TrackArrays) -> TrackArrays:
         """Show hidden points where flows from both directions of time agree with where they are expected."""
@@ -117,10 +114,9 @@ class _Around(NamedTuple):
     def _expected(self, found: TrackArrays, there: Proposal | None) -> np.ndarray:
         """Where hidden points are expected [T, N, 2].
 
-        By a trained tracker that suits the flows, else by a model that is sure, else by support points, else by a model
-        that is of use, else where they are.
+        By a model that is sure, else by support points, else by a model that is of use, else where they are.
         """
-        expected, proposal, direct = found.tracks, self.proposal, self.direct
+        expected, proposal = found.tracks, self.proposal
         model = None if proposal is None else anchor(found, proposal, self.options.agreement)
         if model is not None:
             expected = np.where(model.usable[..., None], model.xy, expected)
@@ -128,8 +124,6 @@ class _Around(NamedTuple):
             expected = np.where(there.known[..., None], there.xy, expected)
         if model is not None:
             expected = np.where(model.sure[..., None], model.xy, expected)
-        if direct is not None:
-            expected = np.where(direct.suits[:, None], direct.tracks.tracks, expected)
         return expected
 
 

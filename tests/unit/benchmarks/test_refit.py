@@ -23,21 +23,17 @@ def test_the_regressions_recover_known_weights(script):
 def test_each_fit_tracks_with_the_weights_of_the_fits_before_it(script, monkeypatch, tmp_path):
     refit, shipped, seen = script("refit"), WEIGHTS.read_bytes(), []
 
-    def mock_fit(section):
-        def fit(*_):
-            seen.append([weights_of("resnet")[name] == {"new": 1} for name in ("right", "visible")])
-            return {section: {"new": 1}}
+    def mock_fit(weights):
+        return lambda *_: seen.append(weights_of("draft")["right"] == {"new": 1}) or weights
 
-        return fit
+    monkeypatch.setattr(script("calibration"), "refit", mock_fit({"right": {"new": 1}}))
+    monkeypatch.setattr(script("semantic_calibration"), "refit", mock_fit({"error": {"new": 1}}))
+    refit.refit(["semantic", "draft"], tmp_path / "weights.json", script("fitting").Workspace(tmp_path))
 
-    for name, section in (("calibration", "right"), ("visibility", "visible"), ("semantic_calibration", "error")):
-        monkeypatch.setattr(script(name), "refit", mock_fit(section))
-    refit.refit(["semantic", "quick"], tmp_path / "weights.json", script("fitting").Workspace(tmp_path))
-
-    assert seen == [[False, False], [True, False], [True, True]]
+    assert seen == [False, True]
     expected = json.loads(shipped)
-    assert weights_of("resnet") == expected["resnet"]
-    expected["resnet"] |= {"right": {"new": 1}, "visible": {"new": 1}}
+    assert weights_of("draft") == expected["draft"]
+    expected["draft"]["right"] = {"new": 1}
     expected["semantic"]["error"] = {"new": 1}
     assert json.loads((tmp_path / "weights.json").read_text()) == expected
     assert WEIGHTS.read_bytes() == shipped

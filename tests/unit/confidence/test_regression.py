@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-import json
-
 import numpy as np
 import pytest
-from scipy.special import expit, logit
+from scipy.special import expit
 
 import everypoint
 from everypoint.artifacts.stored_tracks import DOUBTFUL
-from everypoint.confidence import flow_predictors
-from everypoint.confidence.regression import WEIGHTS, predicted, rated, weights_of
+from everypoint.confidence.regression import rated, weights_of
 from everypoint.scenes import truth
 from everypoint.scenes.presets import preset
 from everypoint.scenes.render import render
@@ -49,30 +46,6 @@ def test_points_stay_on_a_fixed_cable_and_are_doubted_on_one_that_is_carried():
     assert (found.confidence[2:, 3:] < DOUBTFUL).all()
 
 
-def test_a_point_that_may_be_lost_is_doubtful_however_likely_it_is_right():
-    signs = {"seen": np.ones(3), "risk": logit([0.001, 0.03, 0.2])}
-    weights = {what: {"seen": 0.0, "risk": 0.0} for what in ("right", "lost", "error")}
-    weights["right"]["seen"], weights["lost"]["risk"] = logit(0.95), 1.0
-    confidence = predicted(signs, weights | {"limits": {}})[0]
-    assert confidence[0] == np.float32(0.95)
-    assert DOUBTFUL > confidence[1] > confidence[2] > 0.6
-
-
-def test_no_good_sign_outweighs_an_alarm():
-    signs = {"seen": np.ones(3), "one": np.array([0.4, 0.6, 0.0]), "other": np.array([1.9, 0.0, 2.1])}
-    weights = {"right": {"seen": 9.0}, "lost": {"seen": -9.0}, "error": {"seen": 0.0}}
-    confidence = predicted(signs, weights | {"limits": {"one": 0.5, "other": 2.0}})[0]
-    assert (confidence > DOUBTFUL).tolist() == [True, False, False]
-
-
-def test_smooth_motion_is_no_hop_however_fast_and_neither_is_a_return_from_hiding():
-    t = np.arange(20.0)
-    thrown, jumps = np.column_stack([60 * t, 3 * t**2]), np.column_stack([t, 50.0 * (t >= 10)])
-    visible = np.column_stack([t >= 0, t != 9, t >= 0])
-    away = flow_predictors.hopped(np.stack([thrown, jumps, jumps], 1), visible, np.array([0, 0, 15]))
-    np.testing.assert_allclose(away, np.column_stack([0 * t, 0 * t, 50 * (t < 10)]))
-
-
 @pytest.mark.parametrize("kind", ["model", "refined model"])
 def test_models_without_features_weigh_the_same_predictors_but_those_of_features(kind):
     of_features = {"like the query", "like it in all frames", "stands out", "plainly like it"}
@@ -92,10 +65,3 @@ def test_confidence_and_error_are_those_of_the_regressions():
     np.testing.assert_allclose(found.error[:, 0], [0, *np.exp([-0.5, 0.5, -4.5])], rtol=1e-6)
     assert found.visible[:, 0].tolist() == [True, True, False, False]
     assert found.tracks[0].tolist() == [[5, 6]]
-
-
-def test_both_presets_weigh_the_same_signs():
-    """Other tests run only ``quick``; weights of ``best`` that were not fitted again would go unnoticed."""
-    stored = json.loads(WEIGHTS.read_text())
-    kinds = [weights for kind, weights in stored.items() if kind not in ("draft", "semantic") and "model" not in kind]
-    assert len({(what, *of) for weights in kinds for what, of in weights.items() if what != "visible"}) == 4

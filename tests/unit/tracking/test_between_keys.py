@@ -115,3 +115,19 @@ def test_overlapping_windows_encode_each_key_frame_once(options, monkeypatch, ev
     frames = panned(2 * np.arange(13), (64, 80)).repeat(2, 0)
     everypoint.track(frames, [(0, 20, 30)], options=options | {"every_frame": every_frame})
     assert len(calls) == (26 if every_frame else 14)
+
+
+def test_a_query_on_a_thin_thing_reaches_its_key_frame_although_the_flows_miss_it():
+    shifts, queries = 3 * (TIMES - 12).clip(-6, 0), np.float32([(9, 81, y) for y in (30, 60, 90)])
+    still, rod = panned(0.0 * shifts), np.random.default_rng(0).integers((170, 0, 0), (250, 80, 80), (32, 1, 3))
+    frames, asked = still.copy(), []
+    for frame, shift in zip(frames, shifts):
+        frame[:, 88 + shift : 95 + shift] = rod.repeat(4, 0)
+
+    def follow(on_keys):
+        asked.append(on_keys)
+        return TracksWithError.empty(len(KEYS), on_keys)
+
+    WindowKeys.of(KeyMotion(still, chosen=KEYS), range(len(frames))).extend(follow, TrackInputs(frames))(queries)
+    expected = truth(shifts, queries)[KEYS[asked[0][:, 0].astype(int)], range(3)]
+    np.testing.assert_allclose(asked[0][:, 1:], expected, atol=0.5)

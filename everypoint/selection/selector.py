@@ -1,0 +1,92 @@
+"""Chooses one steady path through the candidates of each point, and gives its visibility, confidence and error."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import numpy as np
+import torch
+from torch import Tensor
+
+from everypoint.alignment.appearance import FeatureVolume
+from everypoint.alignment.templates import SAME_PX
+from everypoint.chaining.cycle import Flows
+from everypoint.geometry import inside_index, length
+from everypoint.numerics.reproducible import one_thread
+from everypoint.selection import network
+from everypoint.selection.candidates import Candidate, at_rest, with_camera
+from everypoint.selection.cues import Cues, unit_px
+from everypoint.selection.network import Ratings
+from everypoint.track_arrays import TracksWithError, batches, cheapest_path, concatenate_tracks
+
+SWITCH_COST = 0.04  # of the expected share of the thresholds, per logarithm of the units by which a change jumps
+BLEND_UNITS = 3.0  # from the chosen candidate, at which another one has half of its weight in their mean
+VISIBLE_ABOVE = 0.33  # expected share of the thresholds; a point that is shown then raises the Average Jaccard
+POSITIONS_AT_ONCE = 2**13  # whose cues are in memory, 5 kB each
+
+
+class Selector:
+    """The selection in ``images`` uint8 [T, H, W, 3], whose ``camera`` is as in :func:`with_camera`."""
+
+    def __init__(
+        self, images: np.ndarray, camera: np.ndarray, features: FeatureVolume | None, flows: Flows | None = None
+    ) -> None:
+        self.cues, self._camera = Cues(images, features, flows), camera
+
+    def select(self, proposed: Sequence[Candidate], queries: np.ndarray, exact: np.ndarray) -> TracksWithError:
+        """The tracks of queries [N, 3] (t, x, y index), given some candidates. The first is the tracker's own track.
+
+        Where a template has measured that one, it is ``exact`` [T, N], and only a distant candidate replaces it.
+        So a vibration is never mistaken for rest.
+        """
+        if len(exact) == 1:  # a single frame has only the queries
+            return TracksWithError.empty(1, queries)._replace(error=np.zeros(exact.shape, np.float32))
+        parts = batches(len(queries), max(1, POSITIONS_AT_ONCE // len(exact)))
+        found = concatenate_tracks(self._select([of.columns(rows) for of in proposed], queries[rows]) for rows in parts)
+        keeps = exact & (length(found.tracks - proposed[0].xy) < SAME_PX)
+        return found._replace(tracks=np.where(keeps[..., None], proposed[0].xy, found.tracks).astype(np.float32))
+
+    def completed(self, proposed: Sequence[Candidate], queries: np.ndarray) -> list[Candidate]:
+        """The proposed candidates, and those that need no tracker."""
+        return [*proposed, at_rest(queries, len(self._camera)), with_camera(queries, self._camera)]
+
+    def _select(self, proposed: Sequence[Candidate], queries: np.ndarray) -> TracksWithError:
+        candidates, rate = self.completed(proposed, queries), network.load_network(network.WEIGHTS)
+        cues = torch.from_numpy(network.stacked(self.cues.of(candidates, queries), rate.names))
+        xy, own = np.array([of.xy for of in candidates], np.float32), torch.from_numpy(queries[:, 0].astype(np.int64))
+        with torch.inference_mode(), one_thread(cues):
+            return chosen_tracks(rate(cues, torch.from_numpy(xy / self.cues.unit), own), xy, queries, self.cues.size)
+
+
+def chosen_tracks(ratings: Ratings, xy: np.ndarray, queries: np.ndarray, size: tuple[int, int]) -> TracksWithError:
+    """The tracks through rated candidates [K, T, N, 2] in frames of ``size`` (H, W)."""
+    unit, score = unit_px(size), ratings.within.sigmoid().mean(-1)
+    chosen = torch.from_numpy(steady_path(score.numpy(), xy / unit))
+    tracks = unit * blended(torch.from_numpy(xy / unit), ratings.weight, chosen).numpy()
+    near, right, error = (of_chosen(of, chosen).numpy() for of in (score, ratings.right.sigmoid(), ratings.error.exp()))
+    inside = inside_index(tracks, *size)
+    found = TracksWithError(
+        tracks, inside & (near * ratings.visible.sigmoid().numpy() > VISIBLE_ABOVE), inside * right, unit * error
+    )
+    asked = queries[:, 0].astype(int), np.arange(len(queries))
+    found.tracks[asked], found.visible[asked], found.confidence[asked], found.error[asked] = queries[:, 1:], True, 1, 0
+    return found
+
+
+def steady_path(score: np.ndarray, xy: np.ndarray) -> np.ndarray:
+    """The candidate [T, N] in each frame, such that their scores [K, T, N] are high and changes between them small."""
+    apart = length(xy[:, None] - xy).transpose(2, 3, 0, 1)  # [T, N, K, K]
+    jumps = SWITCH_COST * np.log1p(np.minimum(apart[:-1], apart[1:]))
+    return cheapest_path(-score.transpose(1, 2, 0), lambda t: jumps[t - 1])
+
+
+def blended(xy: Tensor, log_weight: Tensor, chosen: Tensor) -> Tensor:
+    """The weighted mean [T, N, 2] of those candidates [K, T, N, 2] that are near the ``chosen`` one [T, N]."""
+    offsets = xy - of_chosen(xy, chosen)
+    share = (log_weight - torch.log1p((offsets.square().sum(-1) / BLEND_UNITS**2) ** 2)).softmax(0)
+    return of_chosen(xy, chosen) + (share[..., None] * offsets).sum(0)
+
+
+def of_chosen(values: Tensor, chosen: Tensor) -> Tensor:
+    """The values [T, N, ...] of the ``chosen`` [T, N] among candidates [K, T, N, ...]."""
+    return values[chosen, torch.arange(len(chosen))[:, None], torch.arange(chosen.shape[1])]

@@ -1,0 +1,47 @@
+"""The training videos of the selection, and its training."""
+
+import ctypes.util
+
+import cv2
+import numpy as np
+import pytest
+import torch
+
+needs_opengl = pytest.mark.skipif(not ctypes.util.find_library("OSMesa"), reason="MuJoCo needs libOSMesa to render")
+
+
+@needs_opengl
+@pytest.mark.slow
+@pytest.mark.parametrize(("kind", "seed"), [("table", 16), ("field", 17)])
+def test_simulated_tracks_keep_their_colours_while_they_are_visible(script, monkeypatch, kind, seed):
+    """The images come from OpenGL and the truth from rays, so each checks the other."""
+    video = script("simulation.video")
+    monkeypatch.setattr(video, "spoiled", lambda images, _: images.astype(np.uint8))
+    frames, xy, visible = video.simulate(kind, seed)
+
+    def changes(points):
+        colours = [
+            cv2.remap(np.float32(of), at[None] - 0.5, None, cv2.INTER_LINEAR)[0] for of, at in zip(frames, points)
+        ]
+        return np.abs(np.diff(colours, axis=0)).max(-1)
+
+    moves = np.abs(np.diff(xy, axis=0)).max(-1) > 2
+    shown, covered = moves & visible[1:] & visible[:-1], visible[1:] != visible[:-1]
+    assert np.mean(changes(xy)[shown] < 12) > 0.8  # the others lie on an edge, or enter a shadow
+    assert np.mean(changes(xy)[shown]) < 0.5 * np.mean(changes(np.roll(xy, 1, 0))[shown])
+    assert np.median(changes(xy)[covered]) > 12
+    np.testing.assert_array_equal(video.simulate(kind, seed).xy, xy)
+
+
+@pytest.mark.slow
+def test_training_learns_the_cue_that_marks_the_right_candidate(script):
+    training, random, shape = script("selection_training"), np.random.default_rng(0), (6, 40)
+    right = np.arange(2)[:, None, None] == random.integers(2, size=shape[1]) + np.zeros(shape)
+    visible = random.random(shape) < 0.7
+    cues = np.stack(np.broadcast_arrays(right, visible, random.normal(size=shape)), -1).astype(np.float16)
+    xy, own = np.float32(np.where(right[..., None], [0, 0], [20, 0])), np.zeros(shape[1], int)
+    kinds, names, truth = np.array(["track", "rest"]), np.array(["a", "b", "c"]), np.zeros((*shape, 2), np.float32)
+    example = training.Example(kinds, names, cues, xy, own, truth, visible, np.array(2.0), np.array(False))
+    ratings = training.train([example], 40)(torch.from_numpy(cues).float(), torch.from_numpy(xy), torch.from_numpy(own))
+    assert np.mean((ratings.within.mean(-1).argmax(0).numpy() == right.argmax(0))[1:]) > 0.95
+    assert np.mean(((ratings.visible.numpy() > 0) == visible)[1:]) > 0.95
