@@ -15,6 +15,7 @@ import numpy as np
 from scipy.linalg import LinAlgError, solveh_banded
 from scipy.spatial.transform import Rotation
 
+from everypoint.geometry import length
 from everypoint.reconstruction import bundle_loops
 from everypoint.reconstruction.bundle_loops import (
     CENTRE_X,
@@ -37,13 +38,14 @@ NOISE_QUANTILE = 0.3  # of the tracks' misfits; at least so many tracks are assu
 WIDE_CAUCHY_PX = 100.0  # a scale at which the loss is nearly quadratic
 DAMPINGS = 1e-8, 1e-6, 1e-5, 1e-4, 1e-2, 1.0  # tried in turn until a step lowers the loss
 LOCATING_DAMPING = 1e-4
-MIN_SHAPE = 0.5  # of the distortion; below 0.45 it would fold rays back into the picture
+USUAL_SHAPE, MIN_SHAPE = 1.8, 0.5  # of the distortion; the lower it is, the sooner it folds rays back
+POLYNOMIAL_SAMPLES = 200  # up to twice the picture's radius
 UNDISTORTING_STEPS = 4  # of Newton's method
 MAX_FOCAL_STEP = 0.2  # of its logarithm
 # In units of the noise:
 CAUCHY = 3.0  # the scale of the loss of one residual
 RADIAL_PRIOR = 20.0  # the residual that a distortion of 100 % at the outermost track costs
-SHAPE_PRIOR = 10.0  # the residual that it costs to change the distortion's shape from 1 to 2
+SHAPE_PRIOR = 10.0  # the residual that it costs to change the distortion's shape by 1
 FULL_RISE = 200.0  # of one track's squared residuals in a step, beyond which they count less
 
 
@@ -96,7 +98,8 @@ class Bundle:
         self.tracks, self.freedom, self._first_focal_px = tracks, freedom, focal_px
         self.rotations, self.translations = np.tile(np.eye(3), (tracks.frames, 1, 1)), np.zeros((tracks.frames, 3))
         self.focals, self.centre = np.full(tracks.frames, float(focal_px)), np.zeros(2)
-        self.radial, self.radius_px = np.array([radial, 1.0]), float(np.sqrt(np.vecdot(tracks.xy, tracks.xy).max()))
+        self.radial = np.array([radial, USUAL_SHAPE])
+        self.radius_px = float(length(tracks.xy).max())
         self.points, self.trust = np.zeros((len(tracks), 4)), np.full(len(tracks), 0.1)
         self.noise_px, self.weighting = 0.5, Weighting()
         self.usual_inverse_depths = np.ones(tracks.frames)
@@ -126,9 +129,18 @@ class Bundle:
         shown = self.radial[0] * np.vecdot(offsets, offsets) / RADIAL_UNIT_PX**2
         for _ in range(UNDISTORTING_STEPS if self.radial[0] else 0):
             bend = shown * gain**2
-            second = self.radial[1] * bend**2
-            gain -= (gain * (1 + bend + second) - 1) / (1 + 3 * bend + 5 * second)
+            easing = 1 / (1 + self.radial[1] * np.abs(bend))
+            gain -= (gain * (1 + bend * easing) - 1) / (1 + bend * easing * (1 + 2 * easing))
         return self.centre + gain[:, None] * offsets
+
+    def polynomial(self, radius_px: float) -> np.ndarray:
+        """OpenCV's coefficients k1, k2 and k3 that come closest to its lens within this radius of the picture."""
+        pinhole = radius_px * np.linspace(0, 2, POLYNOMIAL_SAMPLES)
+        bend = self.radial[0] * (pinhole / RADIAL_UNIT_PX) ** 2
+        shown = pinhole * (1 + bend / (1 + self.radial[1] * np.abs(bend)))
+        outermost = np.minimum(shown, radius_px).argmax()  # or where the lens folds
+        terms = pinhole[:, None] * (pinhole[:, None] / self.focals[0]) ** (2, 4, 6)
+        return np.linalg.lstsq(terms[: outermost + 1], (shown - pinhole)[: outermost + 1])[0]
 
     def inverse_depths(self, rows: np.ndarray, t: np.ndarray | int) -> np.ndarray:
         """The inverse depths of points [n] in frame t, or in one frame [n] each."""
@@ -240,7 +252,7 @@ class Bundle:
             RADIAL_PRIOR * (self.radius_px / RADIAL_UNIT_PX) ** 2,
             SHAPE_PRIOR,
         ]
-        offsets = np.array([0, *self.centre, self.radial[0], self.radial[1] - 1])
+        offsets = np.array([0, *self.centre, self.radial[0], self.radial[1] - USUAL_SHAPE])
         return offsets, (self.noise_px * np.array(residuals)) ** 2
 
     def _accelerations(self, start: int, stop: int) -> tuple[np.ndarray, np.ndarray]:

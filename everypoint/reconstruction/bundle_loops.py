@@ -7,8 +7,9 @@ A point is homogeneous, (x, y, z, w) with w >= 0, so it may lie at infinity. It 
 image of its first frame, and its inverse depth there. A pose has a rotation, and may have a translation and a focal
 length of its own. Focal lengths change by their logarithms.
 
-The lens magnifies a position at the distance r from the principal point by 1 + s + shape * s^2, where s = radial * r^2.
-That is OpenCV's model with k2 = shape * k1^2. Unlike k1 alone, a shape of 1 suits wide lenses and never folds back.
+The lens magnifies a position at the distance r from the principal point by 1 + s / (1 + shape * |s|), where
+s = radial * r^2. A shape of 0 is OpenCV's k1 alone, and an equidistant fisheye has 1.4 to 1.8. A polynomial with
+two terms cannot follow a wide lens into the corners, and the focal length would absorb its error.
 """
 
 from __future__ import annotations
@@ -124,8 +125,8 @@ def _linearise(
         near, focal, seen = 1 / max(pz, NEAREST_Z), of.focals[t], _observed(of, row, t)
         u, v = px * near, py * near
         bend = _bend(of, focal * u, focal * v)
-        gain = focal * (1 + bend + of.radial[1] * bend * bend)
-        slope = focal**3 * (1 + 2 * of.radial[1] * bend) * RADIAL_UNIT_PX**-2
+        easing = 1 / (1 + of.radial[1] * abs(bend))
+        gain, slope = focal * (1 + bend * easing), focal**3 * easing**2 * RADIAL_UNIT_PX**-2
         for axis in range(2):
             ray = v if axis else u
             by_u = 2 * slope * of.radial[0] * ray * u + (0.0 if axis else gain)
@@ -138,7 +139,7 @@ def _linearise(
             columns[k, axis, FIRST_INTRINSIC + FOCAL] = by_pose[k, axis, 6] = outwards
             columns[k, axis, FIRST_INTRINSIC + CENTRE_X], columns[k, axis, FIRST_INTRINSIC + CENTRE_Y] = 1 - axis, axis
             columns[k, axis, FIRST_INTRINSIC + RADIAL] = slope * ray * (u * u + v * v)
-            columns[k, axis, FIRST_INTRINSIC + SHAPE] = focal * ray * bend * bend
+            columns[k, axis, FIRST_INTRINSIC + SHAPE] = -focal * ray * bend * abs(bend) * easing**2
             by_pose[k, axis, 0], by_pose[k, axis, 1] = -outwards * v - by_v, outwards * u + by_u
             by_pose[k, axis, 2], by_pose[k, axis, 3] = by_v * u - by_u * v, near * w * by_u
             by_pose[k, axis, 4], by_pose[k, axis, 5] = near * w * by_v, -near * w * outwards
@@ -216,7 +217,7 @@ def losses(of: Problem, cauchy_px: float, weighted: np.ndarray, squares: np.ndar
             gain, at = of.focals[t] / max(pz, NEAREST_Z), of.offsets[row] + t - of.first[row]
             seen_x, seen_y = _observed(of, row, t)
             bend = _bend(of, gain * px, gain * py)
-            gain *= 1 + bend + of.radial[1] * bend * bend
+            gain *= 1 + bend / (1 + of.radial[1] * abs(bend))
             error_x, error_y = gain * px - seen_x, gain * py - seen_y
             square = (error_x - DRIFT * before_x) ** 2 + (error_y - DRIFT * before_y) ** 2
             square *= 1 - DRIFT**2 if t == start else 1.0

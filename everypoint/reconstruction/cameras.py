@@ -18,7 +18,6 @@ from everypoint.flow.warps import resized
 from everypoint.geometry import index_to_raster, resize_nearest, scale_raster, small_size
 from everypoint.host.progress import Progress, counted
 from everypoint.reconstruction.bundle import Bundle
-from everypoint.reconstruction.bundle_loops import RADIAL_UNIT_PX
 from everypoint.reconstruction.camera import Camera
 from everypoint.reconstruction.corner_tracking import track_corners
 from everypoint.reconstruction.corners import MIN_TRACK_FRAMES, CornerTracks
@@ -157,6 +156,8 @@ def _stored(geometry: Geometry, shot: Shot, bundle: Bundle, focal_px: float) -> 
     pixel = np.array(shot.camera.focal) / focal_px  # of the bundle, in those of the original frames
     (fx, fy), (cx, cy) = (pixel * bundle.focals[0]).tolist(), (shot.camera.centre + pixel * bundle.centre).tolist()
     camera = Camera((fx, fy), (cx, cy), shot.camera.lens)
-    if k1 := float(bundle.radial[0] * (bundle.focals[0] / RADIAL_UNIT_PX) ** 2):
-        camera = camera.with_distortion((k1, bundle.radial[1].item() * k1**2, 0.0, 0.0))
+    if bundle.radial[0]:
+        farthest_corner = np.maximum((cx, cy), np.subtract(geometry.frame_size[::-1], (cx, cy)))
+        k1, k2, k3 = bundle.polynomial(np.hypot(*farthest_corner / pixel)).tolist()
+        camera = camera.with_distortion((k1, k2, 0.0, 0.0, k3))
     return shot._replace(camera=camera, error_px=bundle.noise_px * pixel[0].item())

@@ -22,7 +22,7 @@ from everypoint.stages.video import job_footage
 from everypoint.video.discover import Entry
 from everypoint.video.user_files import user_paths
 
-VERSION = 2
+VERSION = 3
 
 
 def run(

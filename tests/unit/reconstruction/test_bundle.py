@@ -7,6 +7,7 @@ from everypoint.reconstruction import bundle as adjustment
 from everypoint.reconstruction import bundle_loops
 from everypoint.reconstruction.bundle import Bundle, Freedom, Weighting
 from everypoint.reconstruction.bundle_loops import DRIFT, INTRINSICS, RADIAL_UNIT_PX
+from everypoint.reconstruction.camera import Camera
 from everypoint.reconstruction.incremental import Poses, grown
 from tests.unit.reconstruction.room import path, random_tracks
 
@@ -20,12 +21,12 @@ def residuals(bundle, weights, accelerations):
     seen = np.matvec(bundle.rotations[t], points[:, :3]) + bundle.translations[t] * points[:, 3:]
     pinhole = bundle.focals[t, None] * seen[:, :2] / seen[:, 2:]
     bend = bundle.radial[0] * (pinhole**2).sum(1, keepdims=True) / RADIAL_UNIT_PX**2
-    errors = pinhole * (1 + bend + bundle.radial[1] * bend**2) + bundle.centre - tracks.xy
+    errors = pinhole * (1 + bend / (1 + bundle.radial[1] * np.abs(bend))) + bundle.centre - tracks.xy
     whitened = errors - DRIFT * np.roll(errors, 1, axis=0)
     whitened[tracks.offsets[:-1]] = np.sqrt(1 - DRIFT**2) * errors[tracks.offsets[:-1]]
     parts = [np.sqrt(bundle.trust[tracks.ids] * weights)[:, None] * whitened]
     parts.append(bundle.weighting.centre * bundle.noise_px * bundle.centre)
-    lens = adjustment.RADIAL_PRIOR * bundle.bend, adjustment.SHAPE_PRIOR * (bundle.radial[1] - 1)
+    lens = adjustment.RADIAL_PRIOR * bundle.bend, adjustment.SHAPE_PRIOR * (bundle.radial[1] - adjustment.USUAL_SHAPE)
     parts.append(bundle.noise_px * np.array(lens))
     if bundle.freedom.moves:
         prior_px = bundle.weighting.depth * bundle.noise_px
@@ -86,6 +87,17 @@ def test_the_reduced_system_is_the_schur_complement_of_the_dense_one(freedom, st
     np.testing.assert_allclose(border[:, 0], gradient[:count] - through_points @ gradient[count:], rtol=1e-4, atol=1e-3)
     total = bundle._total(problem.rows, adjustment._losses(problem)[0], 0, FRAMES)
     assert total == pytest.approx((residuals(bundle, weights, accelerations) ** 2).sum())
+
+
+@pytest.mark.parametrize("radial", [(-0.25, 1.7), (-0.15, 0.5), (-0.01, 1.8), (0.05, 1.8)])
+def test_opencv_s_lens_shows_the_rays_where_the_fitted_one_does(radial):
+    bundle = Bundle(random_tracks(path(FRAMES)), Freedom.MOVE, 600.0)
+    bundle.radial[:] = radial
+    k1, k2, k3 = bundle.polynomial(490.0)
+    camera = Camera((600, 600), (0, 0)).with_distortion((k1, k2, 0, 0, k3))
+    xy = np.outer(np.linspace(0, 490, 30), (0.8, 0.6))
+    pinhole = np.column_stack([bundle.undistorted(xy), np.full(len(xy), 600)])
+    np.testing.assert_allclose(camera.pixels(pinhole), xy, atol=0.3)  # the noise of a track; the corner is worst
 
 
 def test_triangulation_finds_the_points_of_known_cameras():
