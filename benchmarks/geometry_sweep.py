@@ -1,10 +1,10 @@
 """Counts how often cameras are right, declared unsolved, or confidently wrong. Needs the shared data.
 
-    python benchmarks/geometry_sweep.py cameras --seed 1 --count 150
-    python benchmarks/geometry_sweep.py tracks --seed 1 --count 10  # AJ without and with geometry, on variants of room
+    python benchmarks/geometry_sweep.py cameras --seed 2 --count 150
+    python benchmarks/geometry_sweep.py tracks --seed 2 --count 10  # AJ without and with geometry, on variants of room
 
 A variant is wrong if any solved shot has a rotation that is 3 degrees off, a stated focal length that is 7 % off, or
-inverted depth. Otherwise it is right if 90 % of its frames are solved. Options were chosen on seed 0.
+inverted depth. Otherwise it is right if 90 % of its frames are solved. Options were chosen on seeds 0 and 1.
 Each result is stored at once, so a second call resumes. Delete the file after a change of the code.
 """
 
@@ -118,7 +118,7 @@ def main() -> None:
     measures = {"cameras": cameras, "tracks": tracks}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("measure", choices=measures)
-    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--seed", type=int, default=2)
     parser.add_argument("--count", type=int, default=150)
     parser.add_argument("--minutes", type=float, default=np.inf, help="start no variant after this time")
     parser.add_argument("--out", type=Path, default=Path(__file__).parent / "out", help="the folder of the results")

@@ -18,7 +18,7 @@ MIN_BEND, MIN_RADIAL_DEVIATIONS = 0.015, 10.0  # from which the video shows a di
 HARMLESS_TURN = np.radians(1)  # a doubtful distortion is kept if it changes the rotations by more
 STRONG_BEND = 0.05  # from which the video also shows the distortion's shape
 CROPPED = REFINING._replace(centre=0.1)
-MIN_CROP_GAIN = 0.1  # of Bundle.cost, from which the principal point may lie far from the middle
+MIN_CROP_GAIN = 0.03  # of Bundle.cost, from which the principal point may lie far from the middle
 MIN_ZOOM, MIN_ZOOM_GAIN = 0.06, 0.03  # the range of the log focal lengths, and the fall of Bundle.cost
 FINE = 2e-4  # of convergence. Forward motion imitates a zoom or a distortion, so their steps gain little
 MAX_HALVES_DIFFERENCE = 0.06  # of their log focal lengths

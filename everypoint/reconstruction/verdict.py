@@ -30,7 +30,7 @@ TIED_COST = 0.015  # the same for paths with equal rotations; with little parall
 MAX_PATH_DIFFERENCE = 0.25  # between rival solutions, relative to the size of the path
 MAX_TURN_DIFFERENCE = np.radians(3)  # between rival solutions, or between possible focal lengths
 MAX_FOCAL_DEVIATION = 0.01  # of a focal length that is stated; see calibration.focal_deviation
-ERROR_PER_DEVIATION = 4.0  # because the errors of neighbouring tracks and frames are not independent
+ERROR_PER_DEVIATION = 7.0  # at worst, because the errors of neighbouring tracks and frames are not independent
 RUNAWAY_FOCAL = 2.5  # relative to the assumed one. An adjustment that fails tends towards an infinite focal length
 FIXED_PX, MIN_FIXED_SHARE = 0.5, 0.15  # a still camera has this share of corners that move less between frames
 MAX_SHAKEN_FRAMES = 2  # in which it has not
@@ -68,7 +68,7 @@ def solve_shot(tracks: CornerTracks, focal_px: float, *, calibrated: bool, undis
     zooming.freedom = Freedom.TURN_AND_ZOOM
     solution = _simplest(still, turning, refined(zooming, intrinsics, converged=ROUGH), starts[0])
     if solution.verdict == "turns":
-        solution = _with_focal_verdict("turns", with_fitted_lens(turning, intrinsics), starts[:1], intrinsics)
+        solution = _tested_turn(turning, starts, focal_px, intrinsics)
     elif solution.verdict == "moves":
         solution = _tested_path(starts, focal_px, intrinsics)
     rigid_share = float(np.average(starts[0].all_misfits() < MAX_NOISE_PX, weights=tracks.lengths))
@@ -112,6 +112,16 @@ def _simplest(still: Bundle | None, turning: Bundle, zooming: Bundle, moving: Bu
     if weak := _weak_frames(turning if only_turns else moving):
         return Solution("unsolved", reason=FEW_POINTS, weak_frames=weak)
     return Solution("turns", turning) if only_turns else Solution("moves", moving)
+
+
+def _tested_turn(turning: Bundle, starts: list[Bundle], assumed_px: float, intrinsics: list[int]) -> Solution:
+    """The turning camera, unless a path with other rotations passes all tests. A slow sideways move imitates a pan."""
+    turning = with_fitted_lens(turning, intrinsics)
+    if turning.turn_difference(starts[0]) > MAX_TURN_DIFFERENCE and not _weak_frames(starts[0]):
+        path = _tested_path(starts, assumed_px, intrinsics)
+        if path.verdict == "moves":
+            return path
+    return _with_focal_verdict("turns", turning, starts[:1], intrinsics)
 
 
 def _tested_path(starts: list[Bundle], assumed_px: float, intrinsics: list[int]) -> Solution:

@@ -38,11 +38,11 @@ def projected(points, pose, camera=CAMERA):
     return camera.pixels(seen), seen[..., 2]
 
 
-def random_tracks(poses, *, points=120, movers=0, noise=0.1, focals=None, seed=0):
+def random_tracks(poses, *, points=120, movers=0, noise=0.1, focals=None, spread=0.6, depths=(2, 8), seed=0):
     """Tracks in px from the centre of a frame with a focal length of 400. The first ``movers`` move by themselves."""
     random, frames = np.random.default_rng(seed), len(poses)
-    depths = random.uniform(2, 8, (points, 1))
-    world = np.hstack([random.uniform(-0.6, 0.6, (points, 2)), np.ones((points, 1))]) * depths
+    z = random.uniform(*depths, (points, 1))
+    world = np.hstack([random.uniform(-spread, spread, (points, 2)), np.ones((points, 1))]) * z
     velocity = random.normal(0, 0.03, (points, 3)) * (np.arange(points) < movers)[:, None]
     seen = np.stack([(world + t * velocity - pose[:3, 3]) @ pose[:3, :3] for t, pose in enumerate(poses)], 1)
     xy = seen[..., :2] / seen[..., 2:] * (400.0 if focals is None else focals[:, None])

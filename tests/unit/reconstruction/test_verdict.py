@@ -77,6 +77,24 @@ def test_the_principal_point_is_refined():
     assert all(0.5 < share < 1.1 for share in bundle.centre / (9, -6))  # its prior holds it back
 
 
+@pytest.mark.slow
+def test_a_fisheye_does_not_lengthen_the_focal_length():
+    tracks = random_tracks(path(FRAMES), spread=1.3, noise=0.02)
+    tangents = np.linalg.norm(tracks.xy, axis=1, keepdims=True) / 400
+    solution = solve_shot(replace(tracks, xy=tracks.xy * np.arctan(tangents) / tangents), 600.0, calibrated=False)
+    assert solution.focal_known
+    assert solution.bundle.focals[0] == pytest.approx(400, rel=0.01)
+
+
+def test_a_sideways_move_along_a_shallow_scene_is_no_pan(monkeypatch):
+    monkeypatch.setattr("everypoint.reconstruction.verdict.MAX_PARALLAX_PX", np.inf)  # as in a slower shot
+    poses = path(FRAMES, turns=0.5, moves=0.5)
+    tracks = random_tracks(poses, depths=(3.9, 4.1), spread=0.3, noise=0.3)
+    solution = solve_shot(tracks, 400.0, calibrated=True)
+    assert solution.verdict == "moves"
+    np.testing.assert_allclose(solution.bundle.rotations.mT, poses[:, :3, :3], atol=0.035)  # a pan is 0.09 off
+
+
 def test_parts_and_reversals_keep_every_observation():
     tracks = random_tracks(path(FRAMES))
     part, rows = tracks.part(4, 9), tracks.of_part(4, 9)
