@@ -79,11 +79,11 @@ def test_the_principal_point_is_refined():
 
 @pytest.mark.slow
 def test_a_fisheye_does_not_lengthen_the_focal_length():
-    tracks = random_tracks(path(FRAMES), spread=1.3, noise=0.02)
+    tracks = random_tracks(path(FRAMES), spread=1.3, noise=0.05)
     tangents = np.linalg.norm(tracks.xy, axis=1, keepdims=True) / 400
     solution = solve_shot(replace(tracks, xy=tracks.xy * np.arctan(tangents) / tangents), 600.0, calibrated=False)
     assert solution.focal_known
-    assert solution.bundle.focals[0] == pytest.approx(400, rel=0.01)
+    assert solution.bundle.focals[0] == pytest.approx(400, rel=0.015)  # k1 and k2 alone give 412
 
 
 def test_a_sideways_move_along_a_shallow_scene_is_no_pan(monkeypatch):
