@@ -86,7 +86,8 @@ def redetect_at_seam(
     """One place [N, 3] (t, x, y index) of each point in a window, NaN for those that are still lost.
 
     A point that the template or a match of its query finds near its track is put there if the track has drifted. All
-    others are searched in the whole window, and stay where their tracks have led if they are not found.
+    others are searched in the whole window, and stay where their tracks have led if they are not found. A point that
+    still rests at its query has not drifted, and is left there: on a plain surface, a search would find a look-alike.
 
     Args:
         open_redetector: of the frames with these numbers. None: only templates are tried.
@@ -98,6 +99,7 @@ def redetect_at_seam(
     places, own = tracked.copy(), queries[:, 0].astype(int)
     frames, count = np.unique(own, return_counts=True)
     asked = np.isin(own, frames[np.argsort(-count, kind="stable")[: MAX_QUERY_FRAMES if open_redetector else None]])
+    asked &= ~(length(tracked[:, 1:] - queries[:, 1:]) < DRIFT_PX)
     rows = np.flatnonzero(asked & np.isfinite(tracked[:, 0]))
     xy, known = recognised(images, queries[rows], tracked[rows])
     drifted = length(xy - tracked[rows, 1:]) > DRIFT_PX
