@@ -10,7 +10,9 @@ from torch import Tensor
 
 from everypoint.alignment.appearance import FeatureVolume
 from everypoint.alignment.templates import SAME_PX
+from everypoint.artifacts.stored_tracks import DOUBTFUL
 from everypoint.chaining.cycle import Flows
+from everypoint.confidence.regression import RIGHT_SHARE
 from everypoint.geometry import inside_index, length
 from everypoint.numerics.reproducible import one_thread
 from everypoint.selection import network
@@ -26,12 +28,24 @@ POSITIONS_AT_ONCE = 2**13  # whose cues are in memory, 5 kB each
 
 
 class Selector:
-    """The selection in ``images`` uint8 [T, H, W, 3], whose ``camera`` is as in :func:`with_camera`."""
+    """The selection in one video.
+
+    Args:
+        images: uint8 [T, H, W, 3].
+        camera: as in :func:`with_camera`. None: rest against the camera is no candidate.
+        features, flows: give further cues, if there are any.
+        head_start: is added to the score, from 0 to 1, of the tracker's own track.
+    """
 
     def __init__(
-        self, images: np.ndarray, camera: np.ndarray, features: FeatureVolume | None, flows: Flows | None = None
+        self,
+        images: np.ndarray,
+        camera: np.ndarray | None,
+        features: FeatureVolume | None,
+        flows: Flows | None = None,
+        head_start: float = 0.0,
     ) -> None:
-        self.cues, self._camera = Cues(images, features, flows), camera
+        self.cues, self._camera, self._head_start = Cues(images, features, flows), camera, head_start
 
     def select(self, proposed: Sequence[Candidate], queries: np.ndarray, exact: np.ndarray) -> TracksWithError:
         """The tracks of queries [N, 3] (t, x, y index), given some candidates. The first is the tracker's own track.
@@ -46,22 +60,36 @@ class Selector:
         keeps = exact & (length(found.tracks - proposed[0].xy) < SAME_PX)
         return found._replace(tracks=np.where(keeps[..., None], proposed[0].xy, found.tracks).astype(np.float32))
 
+    def doubted_on_lines(self, found: TracksWithError, queries: np.ndarray, on_line: np.ndarray) -> TracksWithError:
+        """Lower the confidence of points ``on_line`` [N] that have moved against the camera.
+
+        On a bare cable or edge, no cue tells how far a point has slid along it.
+        """
+        resting = at_rest(queries, len(found.tracks)) if self._camera is None else with_camera(queries, self._camera)
+        may_have_slid = on_line & (length(found.tracks - resting.xy) > RIGHT_SHARE * max(self.cues.size))
+        return found._replace(confidence=np.where(may_have_slid, DOUBTFUL * found.confidence, found.confidence))
+
     def completed(self, proposed: Sequence[Candidate], queries: np.ndarray) -> list[Candidate]:
         """The proposed candidates, and those that need no tracker."""
-        return [*proposed, at_rest(queries, len(self._camera)), with_camera(queries, self._camera)]
+        against_camera = [] if self._camera is None else [with_camera(queries, self._camera)]
+        return [*proposed, at_rest(queries, len(proposed[0].xy)), *against_camera]
 
     def _select(self, proposed: Sequence[Candidate], queries: np.ndarray) -> TracksWithError:
         candidates, rate = self.completed(proposed, queries), network.load_network(network.WEIGHTS)
         cues = torch.from_numpy(network.stacked(self.cues.of(candidates, queries), rate.names))
         xy, own = np.array([of.xy for of in candidates], np.float32), torch.from_numpy(queries[:, 0].astype(np.int64))
         with torch.inference_mode(), one_thread(cues):
-            return chosen_tracks(rate(cues, torch.from_numpy(xy / self.cues.unit), own), xy, queries, self.cues.size)
+            ratings = rate(cues, torch.from_numpy(xy / self.cues.unit), own)
+            return chosen_tracks(ratings, xy, queries, self.cues.size, self._head_start)
 
 
-def chosen_tracks(ratings: Ratings, xy: np.ndarray, queries: np.ndarray, size: tuple[int, int]) -> TracksWithError:
+def chosen_tracks(
+    ratings: Ratings, xy: np.ndarray, queries: np.ndarray, size: tuple[int, int], head_start: float = 0.0
+) -> TracksWithError:
     """The tracks through rated candidates [K, T, N, 2] in frames of ``size`` (H, W)."""
     unit, score = unit_px(size), ratings.within.sigmoid().mean(-1)
-    chosen = torch.from_numpy(steady_path(score.numpy(), xy / unit))
+    favoured = score.numpy() + head_start * (np.arange(len(xy)) == 0)[:, None, None]
+    chosen = torch.from_numpy(steady_path(favoured, xy / unit))
     tracks = unit * blended(torch.from_numpy(xy / unit), ratings.weight, chosen).numpy()
     near, right, error = (of_chosen(of, chosen).numpy() for of in (score, ratings.right.sigmoid(), ratings.error.exp()))
     inside = inside_index(tracks, *size)

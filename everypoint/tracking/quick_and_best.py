@@ -62,7 +62,9 @@ class FlowTracker:
         if preset.alltracker is not None:
             self._trained = base.open_tracker(AllTrackerPreset(**preset.alltracker.model_dump()), inputs, device)
         keys = inputs.key_frames
-        self._semantic = SemanticSearch(inputs.frames, keys, inputs.cuts, inputs.labels) if keys else None
+        self._semantic = (
+            SemanticSearch(inputs.frames, keys, inputs.cuts, inputs.labels, may_hide=False) if keys else None
+        )
 
     def track(self, queries: np.ndarray) -> TrackArrays | TracksWithError:
         """Follow queries [N, 3] (t, x, y index). Each step treats every point as if it were the only one."""
@@ -96,8 +98,9 @@ class FlowTracker:
     ) -> TracksWithError:
         """Align one batch with its templates, select among its candidates, and refine it at full resolution."""
         images, evidence = inputs.frames, self._walk.evidence
+        surfaces = surfaces_of(images, queries)
         fits = align_templates(images, queries, found.tracks, inputs.threads)
-        found, by_template = placed(fits, found, images, evidence.appearance(queries), surfaces_of(images, queries))
+        found, by_template = placed(fits, found, images, evidence.appearance(queries), surfaces)
         proposed = [tracked("track", found.tracks, found.visible), tracked("chained", *chained), by_templates(fits)]
         if (support := self._walk.support) is not None:
             motion = affine_tracks(found, queries, support, NEIGHBOURS_RADIUS * max(evidence.size), NEIGHBOURS)
@@ -105,6 +108,7 @@ class FlowTracker:
         if self._trained is not None:
             proposed.append(tracked("trained", *self._trained(queries)[:2]))
         tracks = self._selector.select(proposed, queries, exact=by_template)
+        tracks = self._selector.doubted_on_lines(tracks, queries, surfaces.line)
         return at_full_resolution(tracks, queries, fits.warp[..., :2], inputs)
 
     @functools.cached_property

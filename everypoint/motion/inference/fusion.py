@@ -2,7 +2,8 @@
 
 Each of the three is best somewhere: the model behind occluders, the consensus at joints, the template on rigid texture
 and on things that turn. Their weights are a softmax over a few predictors in every frame, chiefly how much each place
-looks like the query. ``benchmarks/model_calibration.py`` fits it.
+looks like the query. ``benchmarks/model_calibration.py`` fits it. The selection then checks that mean against rest and
+against its sources.
 """
 
 from __future__ import annotations
@@ -20,15 +21,15 @@ from everypoint.confidence.regression import Predictors, weighted
 from everypoint.features.compact import as_features
 from everypoint.geometry import length
 from everypoint.motion.inference.confidence import ConfidenceEstimator
-from everypoint.motion.inputs.long_tracks.camera import camera_of
 from everypoint.redetection.by_mutual_match import ByMutualMatch
 from everypoint.redetection.loop import redetect
-from everypoint.selection.candidates import by_neighbours, by_templates, tracked
-from everypoint.selection.selector import Selector
+from everypoint.selection.candidates import Candidate, by_neighbours, by_templates, tracked
+from everypoint.selection.selector import BLEND_UNITS, Selector
 from everypoint.track_arrays import TracksWithError, batches, concatenate_tracks
 from everypoint.track_inputs import TrackInputs
 
 SMOOTH_FRAMES = 7  # over which predictors are averaged, so that a track does not flicker between its sources
+HEAD_START = 0.2  # in the selection, which has not been trained on a model's tracks and underrates them
 
 
 class RefinedModelTracker:
@@ -38,7 +39,7 @@ class RefinedModelTracker:
         self._estimator, self._inputs, self._weights = estimator, inputs, estimator.weights("refined model")["source"]
         raw = None if tracks.taught is None else as_features(tracks.appearance)
         self._raw = estimator.features if raw is None else FeatureVolume(raw, tracks.size)
-        self._selector = Selector(inputs.frames, camera_of(tracks), self._raw)
+        self._selector = Selector(inputs.frames, None, self._raw, head_start=HEAD_START)
 
     def track(self, queries: np.ndarray) -> TracksWithError:
         """The tracks of queries [N, 3] (t, x, y index), at least one."""
@@ -67,16 +68,20 @@ class RefinedModelTracker:
         xy = fused(places, predictors, self._weights)
         evidence = {"held": (length(places[2] - xy) <= SAME_PX) & fits.good, "misfit": np.log(0.02 + fits.on_track)}
         found = estimator.rated(queries, xy, estimator.predictors(queries, xy, z, votes) | evidence, "refined model")
-        neighbours = np.where(votes.support.T[..., None] > 0, places[1], np.nan)
-        proposed = [
-            tracked("track", xy, found.visible),
-            by_templates(fits),
-            by_neighbours(neighbours, None, xy),
-        ]
-        found = self._selector.select(proposed, queries, exact=evidence["held"])
-        possible = estimator.possible(queries, found.tracks) | (np.arange(len(xy))[:, None] == queries[:, 0])
-        found = found._replace(visible=found.visible & possible, confidence=found.confidence * possible)
+        neighbours = by_neighbours(np.where(votes.support.T[..., None] > 0, places[1], np.nan), None, xy)
+        found = self._selected(found, [by_templates(fits), neighbours], queries, evidence["held"])
         return at_full_resolution(found, queries, fits.warp[..., :2], self._inputs)
+
+    def _selected(
+        self, found: TracksWithError, others: list[Candidate], queries: np.ndarray, exact: np.ndarray
+    ) -> TracksWithError:
+        """The selection's tracks where they leave those ``found``; elsewhere their mean, with the model's rating."""
+        selected = self._selector.select([tracked("track", found.tracks, found.visible), *others], queries, exact)
+        leaves = length(selected.tracks - found.tracks) > BLEND_UNITS * self._selector.cues.unit
+        positions = np.where(leaves[..., None], selected.tracks, (found.tracks + selected.tracks) / 2)
+        possible = self._estimator.possible(queries, positions) | (np.arange(len(exact))[:, None] == queries[:, 0])
+        visible, confidence, error = (np.where(leaves, *both) for both in zip(selected[1:], found[1:], strict=True))
+        return TracksWithError(positions, visible & possible, confidence * possible, error)
 
     def _likeness(self, queries: np.ndarray, xy: np.ndarray) -> Predictors:
         """The similarity of places [T, N, 2] to their queries, in the discriminant and the sharper raw features."""

@@ -77,6 +77,7 @@ class SemanticSearch:
     labels: Labels | None = None
     threads: int = 1
     visible_above: tuple[tuple[int, int], tuple[float, float]] = VISIBLE_ABOVE
+    may_hide: bool = True  # whether a match that is too doubtful to be shown replaces a visible position
     _shifts: dict[tuple[int, int], np.ndarray] = field(default_factory=dict, init=False)
 
     def redetect(self, found: TrackArrays | TracksWithError, queries: np.ndarray) -> TracksWithError:
@@ -166,9 +167,10 @@ class SemanticSearch:
         likely = expit(weighted(new.predictors, weights["visible"]))
         margin = likely - np.interp(new.predictors["frames"], *self.visible_above)
         shown = uniform_filter1d(margin * new.judged, SMOOTH_FRAMES, 0) > 0
-        changed = new.moved | (new.judged & shown)
+        stays = old.visible & ~shown & (not self.may_hide)
+        changed = ~stays & (new.moved | (new.judged & shown))
         return TracksWithError(
-            new.xy,
+            np.where(changed[..., None], new.xy, old.tracks),
             np.where(changed, shown, old.visible),
             np.where(changed, np.minimum(confidence, REDETECTED_CONFIDENCE), old.confidence),
             np.where(changed, self._px * error, old.error),
