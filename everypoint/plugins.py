@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import functools
 import inspect
+import numbers
 import re
 import sys
 from collections.abc import Callable
 from dataclasses import dataclass
 from importlib.metadata import EntryPoint, entry_points
-from typing import Any, Literal, NamedTuple, TypeVar
+from typing import Any, Literal, NamedTuple, Self, TypeVar
 
 from everypoint.errors import ConfigError, EverypointError, MissingPackageError, nearest
 
@@ -46,14 +47,29 @@ class Tracker:
     megabytes: float = 2500.0
     megabytes_per_frame: float = 0.0
 
+    def __new__(cls, *function: object, **_: object) -> Self:
+        if function:
+            raise TrackerError("Tracker takes only keywords", cure="write @Tracker(), with its parentheses")
+        return super().__new__(cls)
+
     def __post_init__(self) -> None:
         if self.coordinates not in ("index", "raster"):
             raise TrackerError(f"a tracker's coordinates must be 'index' or 'raster', not {self.coordinates!r}")
+        if self.points_at_once is not None and not _is_count(self.points_at_once):
+            what = f"a tracker's points_at_once must be a positive integer, not {self.points_at_once!r}"
+            raise TrackerError(what, cure="use None for no limit")
+        is_pair = isinstance(self.size, tuple | list) and len(self.size) == 2 and all(map(_is_count, self.size))
+        if self.size is not None and not is_pair:
+            raise TrackerError(f"a tracker's size must be (height, width) in pixels, not {self.size!r}")
 
     def __call__(self, function: Function) -> Function:
         """Attach this description to the function, which stays callable as it is."""
         vars(function)["everypoint_tracker"] = self
         return function
+
+
+def _is_count(value: object) -> bool:
+    return isinstance(value, numbers.Integral) and int(value) > 0
 
 
 class Plugin(NamedTuple):

@@ -171,12 +171,12 @@ class WalkPreset(FlowPreset):
         None, description="Search lost points with DINOv2. Needs `patches`, and `features` or `points`. Null: do not."
     )
     alltracker: AllTrackerOptions | None = Field(
-        None, description="AllTracker, whose tracks join those of the flows as further evidence. Null: none."
+        None, description="AllTracker, whose tracks are further candidates of the selection. Null: none."
     )
     patches: bool = Field(
         True,
-        description="With `features` or `points`: template alignment, full-resolution refinement, and calibrated "
-        "confidence and error. False saves time with very many points.",
+        description="With `features` or `points`: template alignment, the selection with its confidence and error, "
+        "and full-resolution refinement. False saves time with very many points.",
     )
     focus: Added[bool] = Field(
         False,

@@ -126,9 +126,9 @@ class Bundle:
     def undistorted(self, xy: np.ndarray) -> np.ndarray:
         """Where a pinhole camera would show positions [n, 2]."""
         offsets, gain = xy - self.centre, np.ones(len(xy))
-        shown = self.radial[0] * np.vecdot(offsets, offsets) / RADIAL_UNIT_PX**2
+        bend_as_shown = self.radial[0] * np.vecdot(offsets, offsets) / RADIAL_UNIT_PX**2
         for _ in range(UNDISTORTING_STEPS if self.radial[0] else 0):
-            bend = shown * gain**2
+            bend = bend_as_shown * gain**2
             easing = 1 / (1 + self.radial[1] * np.abs(bend))
             gain -= (gain * (1 + bend * easing) - 1) / (1 + bend * easing * (1 + 2 * easing))
         return self.centre + gain[:, None] * offsets
@@ -138,7 +138,7 @@ class Bundle:
         pinhole = radius_px * np.linspace(0, 2, POLYNOMIAL_SAMPLES)
         bend = self.radial[0] * (pinhole / RADIAL_UNIT_PX) ** 2
         shown = pinhole * (1 + bend / (1 + self.radial[1] * np.abs(bend)))
-        outermost = np.minimum(shown, radius_px).argmax()  # or where the lens folds
+        outermost = np.minimum(shown, radius_px).argmax()  # the first to reach that radius, or where the lens folds
         terms = pinhole[:, None] * (pinhole[:, None] / self.focals[0]) ** (2, 4, 6)
         return np.linalg.lstsq(terms[: outermost + 1], (shown - pinhole)[: outermost + 1])[0]
 

@@ -29,6 +29,8 @@ EQUAL_LEVELS = 6.0  # colour difference at which two pixels count as half equal
 MAX_STRETCH = 3.0  # of a candidate's patch
 RING_PX = 12.0 * np.array([(1, 0), (0, 1), (-1, 0), (0, -1)], np.float32)  # places from which a point should stand out
 THUMBNAIL = 64  # side of the images that show whether the camera stands still
+NOISE_LEVELS, CLEAR_DETAIL_LEVELS = 3.0, 10.0  # of the local contrast in those
+CHANGED_SHARE = 0.25  # of that contrast, by which a pixel counts as half changed
 
 _AWAY = (grid(RADIUS_SAMPLES)[:2] ** 2).sum(0)
 # The weights of a patch's samples: over all of it, and over its middle.
@@ -91,6 +93,7 @@ class Cues:
         """How far the flows to the next frame and back miss each candidate, and how much they vary around the track."""
 
         def flow(points: np.ndarray, direction: int) -> np.ndarray:
+            """At points [K, T - 1, N, 2]: forwards from all frames but the last, or back from all but the first."""
             source = np.broadcast_to(np.arange(points.shape[1])[:, None] + (direction < 0), points.shape[:-1]).ravel()
             return np.nan_to_num(flows.sample(source, source + direction, points.reshape(-1, 2))).reshape(points.shape)
 
@@ -109,9 +112,11 @@ class Cues:
         frames, column = np.unique(own, return_inverse=True)
 
         def unchanged(first: np.ndarray | slice, second: slice) -> np.ndarray:
-            change = np.abs(thumbnails[second] - thumbnails[first]) / (detail[first] + 3)
-            weight = np.minimum(detail[first], 10) ** 2 + 1e-3  # noise has little weight
-            return 4 * (weight / (1 + (4 * change) ** 2)).sum(-1) / weight.sum(-1) - 2
+            change = np.abs(thumbnails[second] - thumbnails[first]) / (detail[first] + NOISE_LEVELS)
+            is_unchanged = 1 / (1 + (change / CHANGED_SHARE) ** 2)
+            weight = np.minimum(detail[first], CLEAR_DETAIL_LEVELS) ** 2 + 1e-3  # noise has little weight
+            share = (weight * is_unchanged).sum(-1) / weight.sum(-1)
+            return 4 * share - 2
 
         since_query = np.column_stack([unchanged(t, slice(None)) for t in frames])[:, column]
         steps = unchanged(slice(None, -1), slice(1, None))

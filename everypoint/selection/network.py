@@ -57,10 +57,9 @@ class Block(nn.Module):
 
 def _mean_since_query(values: Tensor, away: Tensor) -> Tensor:
     """The means of values [K, T, N, C] over the frames from each query's, exclusive, to each frame."""
-    sums = values.cumsum(1) - values * (away <= 0)  # before the query's frame, a sum ends before its own frame
-    own = (away == 0).to(values.dtype)
-    at_query = (sums * own).sum(1, keepdim=True) + (values * own).sum(1, keepdim=True) * (away > 0)
-    return (sums - at_query) / (away + own)
+    later, earlier = values * (away > 0), values * (away < 0)
+    sums = later.cumsum(1) + earlier.flip(1).cumsum(1).flip(1)
+    return sums / away.abs().clamp(min=1)
 
 
 class SelectionNetwork(nn.Module):

@@ -129,7 +129,7 @@ class BetweenKeys:
         return moved, misfit
 
     def _followed(self, by_flows: dict[int, np.ndarray], t: int) -> dict[int, np.ndarray]:
-        """Points [N, 2] of frame t in some successive frames, by number, as their templates move from one to the next.
+        """Where templates take queries of frame t. ``by_flows`` has their positions [N, 2] in t and the frames around.
 
         The flows lose a thin thing, and its template alone reaches only a few pixels, so it needs these small steps.
         """
@@ -172,7 +172,8 @@ def _fill(out: TracksWithError, interval: Interval, images: dict[int, np.ndarray
     """Write the frames between two key frames into tracks [T, N] that have these key frames."""
     keys = list(_key_frames(interval, images))
     ends = TracksWithError(*(of[keys] for of in out))  # [2, N]
-    templates = [Templates(images[key], out.tracks[key], interval.size) for key in keys]
+    templates = [Templates(images[key], xy, interval.size) for key, xy in zip(keys, ends.tracks, strict=True)]
+    # How well each key frame's template fits in the other one: the misfit that is usual for the point.
     across = np.array([of.misfit(images[key], out.tracks[key]) for of, key in zip(templates, keys[::-1], strict=True)])
     starts = [interval.carry(out.tracks[key], key, interval.first) for key in keys]  # where the flows begin
     # An occluded position gets the confidence of a key frame that also hides the point, and otherwise none.

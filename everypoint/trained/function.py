@@ -53,7 +53,7 @@ class FunctionTracker:
                 xy, visibility = self._call(self._input[span], starts, queries[columns, 1:])
                 found.xy[span, columns] = np.where(wanted[span, :, None], xy, found.xy[span, columns])
                 found.visibility[span, columns] = np.where(wanted[span], visibility, found.visibility[span, columns])
-        found.confidence[:] = 1
+        found.confidence[:] = 1  # `judged` multiplies it by the visibility
         _hold_lost_points(found.xy, times)
         return found
 

@@ -141,7 +141,7 @@ class Improver:
         return [(away, keys) for keys, of in groups if (away := of.distance(wanted.look, wanted.within)) is not None]
 
     def _track(self, clip: Clip, wanted: Wanted) -> None:
-        """Track the next part of the points that are nearest to done at the frame on screen."""
+        """Track the next part of those points whose next part is nearest to the frame on screen."""
         new = self._new(wanted)
         try:
             if new:

@@ -165,7 +165,7 @@ def digest_of(source: Sequence[object]) -> str:
 def identity(path: Path) -> list[object]:
     """The path, size and modification time of a file, or of a folder's files, to detect changes."""
     try:
-        paths = sorted(path.iterdir()) if path.is_dir() else [path]
+        paths = sorted(filter(Path.exists, path.iterdir())) if path.is_dir() else [path]
         stats = [(item.name, status.st_size, status.st_mtime_ns) for item in paths for status in [item.stat()]]
     except OSError:
         stats = []

@@ -75,7 +75,11 @@ class RefinedModelTracker:
     def _selected(
         self, found: TracksWithError, others: list[Candidate], queries: np.ndarray, exact: np.ndarray
     ) -> TracksWithError:
-        """The selection's tracks where they leave those ``found``; elsewhere their mean, with the model's rating."""
+        """Check the model's tracks ``found`` by the selection.
+
+        Where it chooses a distant place, that and its rating count. Elsewhere the two positions are averaged, and the
+        model's own visibility, confidence and error stay.
+        """
         selected = self._selector.select([tracked("track", found.tracks, found.visible), *others], queries, exact)
         leaves = length(selected.tracks - found.tracks) > BLEND_UNITS * self._selector.cues.unit
         positions = np.where(leaves[..., None], selected.tracks, (found.tracks + selected.tracks) / 2)

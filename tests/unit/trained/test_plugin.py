@@ -193,3 +193,17 @@ def test_a_wrong_configuration_or_package_is_explained(installed, name, changes,
     installed(with_blob)
     with pytest.raises(EverypointError, match=message):
         load_preset(name, {name: changes})
+
+
+@pytest.mark.parametrize(
+    ("describe", "message"),
+    [
+        (lambda: Tracker(points_at_once=-1), "None for no limit"),
+        (lambda: Tracker(size=256), r"\(height, width\)"),
+        (lambda: Tracker(size=(256, 0)), r"\(height, width\)"),
+        (lambda: Tracker(print), "with its parentheses"),
+    ],
+)
+def test_a_mistake_in_the_decorator_is_named(describe, message):
+    with pytest.raises(TrackerError, match=message):
+        describe()

@@ -21,6 +21,7 @@ from everypoint.__main__ import main
 from everypoint.points.queries_csv import Place
 from everypoint.viewer import improving
 from everypoint.viewer.board import Board
+from everypoint.viewer.kept import identity
 from everypoint.viewer.opened import Marked, Opened
 from everypoint.viewer.python_code import python_text
 from everypoint.viewer.server import make_server
@@ -129,3 +130,10 @@ def test_the_command_tracks_a_click_in_the_page(window, pan, environment):
     exported = np.array([row.split(",")[3:5] for row in rows], float)
     np.testing.assert_allclose(exported, everypoint.track(pan, [(0, 40.5, 30.5)], preset=NAME).xy[:, 0], atol=1e-3)
     assert not errors
+
+
+def test_a_dangling_link_does_not_hide_a_changed_frame_from_the_cache(pan):
+    (pan / "link").symlink_to("missing")
+    before = identity(pan)
+    (pan / "0.png").write_bytes(b"other")
+    assert identity(pan) != before
