@@ -53,10 +53,17 @@ class Video(Protocol):
     def threads(self) -> int: ...
 
 
-def in_batches(finish: Callable[..., TracksWithError], found: TrackArrays, queries: np.ndarray) -> TracksWithError:
-    """``finish`` the tracks of queries [N, 3], as many at a time as share one decoding of the original frames."""
-    parts = batches(len(queries), POINTS_PER_DECODING)
-    return concatenate_tracks(finish(found.columns(rows), queries[rows]) for rows in parts)
+def in_batches(
+    finish: Callable[..., TracksWithError], found: TrackArrays, queries: np.ndarray, *others: TrackArrays
+) -> TracksWithError:
+    """``finish`` the tracks of queries [N, 3], as many at a time as share one decoding of the original frames.
+
+    It also gets the same columns of ``others``, which are further tracks of these queries.
+    """
+    return concatenate_tracks(
+        finish(found.columns(rows), queries[rows], *(of.columns(rows) for of in others))
+        for rows in batches(len(queries), POINTS_PER_DECODING)
+    )
 
 
 @contextlib.contextmanager

@@ -52,7 +52,7 @@ class Cues:
         self.unit = unit_px(self.size)
 
     def of(self, candidates: Sequence[Candidate], queries: np.ndarray) -> Predictors:
-        """The cues of the candidates for queries [N, 3] (t, x, y index). The first one is the tracker's own track."""
+        """The cues of the candidates for queries [N, 3] (t, x, y index). Their kinds differ; the track is first."""
         xy, own = np.array([of.xy for of in candidates], np.float32), queries[:, 0].astype(int)
         unshaped = np.broadcast_to(np.eye(2, dtype=np.float32), (*xy.shape[1:], 2))
         shapes = np.array([unshaped if of.shape is None else of.shape for of in candidates], np.float32)
@@ -70,9 +70,9 @@ class Cues:
             cues |= self._of_flows(self._flows, xy, own)
         for number, candidate in enumerate(candidates):
             is_own = (np.arange(len(candidates)) == number)[:, None, None]
-            cues[candidate.kind] = cues.get(candidate.kind, 0) + is_own
+            cues[candidate.kind] = is_own
             for name, values in (candidate.cues or {}).items():
-                cues[f"{candidate.kind}: {name}"] = cues.get(f"{candidate.kind}: {name}", 0) + is_own * values
+                cues[f"{candidate.kind}: {name}"] = is_own * values
         return cues
 
     def _of_paths(self, xy: np.ndarray, queries: np.ndarray) -> Predictors:
@@ -108,19 +108,23 @@ class Cues:
 
     def _of_frames(self, own: np.ndarray) -> Predictors:
         """How much of the image's detail is where it was in the queries' frames, and in the adjacent frames."""
-        thumbnails, detail = self._thumbnails
         frames, column = np.unique(own, return_inverse=True)
+        since_query = np.column_stack([self._unchanged(t, slice(None)) for t in frames])[:, column]
+        return {"image unchanged": since_query, **_on_both_sides("image still", self._stillness[None, :, None], own)}
 
-        def unchanged(first: np.ndarray | slice, second: slice) -> np.ndarray:
-            change = np.abs(thumbnails[second] - thumbnails[first]) / (detail[first] + NOISE_LEVELS)
-            is_unchanged = 1 / (1 + (change / CHANGED_SHARE) ** 2)
-            weight = np.minimum(detail[first], CLEAR_DETAIL_LEVELS) ** 2 + 1e-3  # noise has little weight
-            share = (weight * is_unchanged).sum(-1) / weight.sum(-1)
-            return 4 * share - 2
+    @functools.cached_property
+    def _stillness(self) -> np.ndarray:
+        """:meth:`_unchanged` [T - 1] from each frame to the next, which all batches of points share."""
+        return self._unchanged(slice(None, -1), slice(1, None))
 
-        since_query = np.column_stack([unchanged(t, slice(None)) for t in frames])[:, column]
-        steps = unchanged(slice(None, -1), slice(1, None))
-        return {"image unchanged": since_query, **_on_both_sides("image still", steps[None, :, None], own)}
+    def _unchanged(self, first: np.ndarray | slice, second: slice) -> np.ndarray:
+        """The share of the detail of the frames ``first`` that is unchanged in the frames ``second``, as a cue."""
+        thumbnails, detail = self._thumbnails
+        change = np.abs(thumbnails[second] - thumbnails[first]) / (detail[first] + NOISE_LEVELS)
+        is_unchanged = 1 / (1 + (change / CHANGED_SHARE) ** 2)
+        weight = np.minimum(detail[first], CLEAR_DETAIL_LEVELS) ** 2 + 1e-3  # noise has little weight
+        share = (weight * is_unchanged).sum(-1) / weight.sum(-1)
+        return 4 * share - 2
 
     def _logged(self, offsets: np.ndarray) -> np.ndarray:
         """The lengths of offsets [..., 2] as a cue."""
@@ -188,7 +192,8 @@ class _QueryPatches:
 
     def __init__(self, colours: np.ndarray) -> None:
         self._colours, self._middle = colours, colours @ _MIDDLE
-        surface = _BELL / (1 + (_distance(colours, self._middle[..., None]) / SURFACE_LEVELS) ** 4)
+        from_middle = _distance(colours, self._middle[..., None])
+        surface = _BELL / (1 + (from_middle / SURFACE_LEVELS) ** 4)
         self._surface = surface / surface.sum(1, keepdims=True)
         self._luma = colours[:, 0] - (colours[:, 0] @ _BELL)[:, None]
         self._contrast = np.sqrt(self._luma**2 @ _BELL)
@@ -202,7 +207,7 @@ class _QueryPatches:
         self.texture = {
             "contrast": _levels(self._contrast),
             "corner": _levels(np.sqrt(weakest.clip(0))),
-            "surface contrast": _levels(np.vecdot(_distance(colours, self._middle[..., None]), self._surface)),
+            "surface contrast": _levels(np.vecdot(from_middle, self._surface)),
             "surface share": 3 * surface.sum(1) - 1.5,
         }
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from everypoint.alignment.appearance import FeatureVolume
-from everypoint.alignment.full_resolution import POINTS_PER_DECODING, at_full_resolution
+from everypoint.alignment.full_resolution import at_full_resolution, in_batches
 from everypoint.alignment.templates import align_templates, placed
 from everypoint.alignment.texture import surfaces_of
 from everypoint.config.trackers import AllTrackerPreset, WalkPreset
@@ -20,7 +20,7 @@ from everypoint.redetection.by_surroundings import BySurroundings, Redetector
 from everypoint.redetection.loop import redetect
 from everypoint.redetection.semantic.search import SemanticSearch
 from everypoint.selection.candidates import by_neighbours, by_templates, camera_by_flows, tracked
-from everypoint.track_arrays import Follow, TrackArrays, TracksWithError, batches, concatenate_tracks
+from everypoint.track_arrays import Follow, TrackArrays, TracksWithError
 from everypoint.track_inputs import TrackInputs, needed
 from everypoint.tracking import base
 from everypoint.tracking.flow_chains import FlowChains
@@ -82,11 +82,8 @@ class FlowTracker:
                 plain, looks = surfaces_of(images, queries).plain, needed(walk.evidence.features, "features")
                 found = redetect_by_features(found, queries, looks, redetector.matcher, walk.track, plain)
             if aligns:  # templates, and the selection among all candidates
-                inputs, parts = replace(self._inputs, originals=originals), batches(len(queries), POINTS_PER_DECODING)
-                found = concatenate_tracks(
-                    self._align_and_select(inputs, chained.columns(rows), found.columns(rows), queries[rows])
-                    for rows in parts
-                )
+                finish = functools.partial(self._align_and_select, replace(self._inputs, originals=originals))
+                found = in_batches(finish, found, queries, chained)
         if self._semantic is not None:  # the search with DINOv2
             with progress.within(share, 1.0):
                 found = self._semantic.redetect(found, queries)
@@ -94,7 +91,7 @@ class FlowTracker:
         return found
 
     def _align_and_select(
-        self, inputs: TrackInputs, chained: TrackArrays, found: TrackArrays, queries: np.ndarray
+        self, inputs: TrackInputs, found: TrackArrays, queries: np.ndarray, chained: TrackArrays
     ) -> TracksWithError:
         """Align one batch with its templates, select among its candidates, and refine it at full resolution."""
         images, evidence = inputs.frames, self._walk.evidence
