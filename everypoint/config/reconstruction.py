@@ -7,7 +7,7 @@ from typing import Annotated
 from pydantic import Field, FiniteFloat, PositiveInt, field_validator
 
 from everypoint.config.base import Options, Runtime
-from everypoint.config.cost import PLAIN_MB, START, Cost, Size
+from everypoint.config.cost import PLAIN_MB, START, TORCH_MB, Cost, Size
 from everypoint.config.depth import ConstantDepth, Depth, DepthMethod, ParallaxDepth, parallax_cost
 
 MAX_FRAMES = 20_000  # of one video
@@ -45,8 +45,8 @@ class GeometryOptions(Options):
             return tracking
         positions = size.frames * points
         more = {
-            "single": 0.01 * size.frames + 25e-6 * positions,
-            "megabytes": 100 + 300e-6 * positions,
+            "single": 0.01 * size.frames + 80e-6 * positions,
+            "megabytes": TORCH_MB + 300e-6 * positions,
             "disk": 12 * positions,
         }
         return tracking._replace(**{name: getattr(tracking, name) + value for name, value in more.items()})

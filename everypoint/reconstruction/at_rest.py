@@ -1,7 +1,7 @@
 """Lets points at rest follow the cameras, and gives tracks their positions in space.
 
 A query at rest has one unknown, its depth, which its own track and the depth map determine. The cameras then say where
-it is in every frame. The frames decide between that place and the tracker's: each is compared with the query's patch.
+it is in every frame. Where the tracker sees it elsewhere, the selection decides between the two places.
 Every track is treated by itself, so the result does not depend on the other points.
 """
 
@@ -14,9 +14,11 @@ import cv2
 import numpy as np
 
 from everypoint.artifacts.stored_tracks import Tracks
-from everypoint.geometry import length, raster_to_index, scale_raster
+from everypoint.geometry import length, raster_to_index, scale_raster, tracks_to_original
 from everypoint.reconstruction.result import Geometry, Shot
+from everypoint.selection import candidates
 from everypoint.track_arrays import rows_of
+from everypoint.video.views import window
 
 POINTS_AT_ONCE = 8192  # OpenCV samples fewer than 32,767 rows per call
 NEAR_FRAMES = 8  # around the query, in which a track has hardly drifted
@@ -28,8 +30,7 @@ TOLERANCE_PX, DRIFT_PX = 1.0, 0.05  # by which a track at rest may be off, and b
 DEPTH_MAP_PX = 15.0  # the depth map counts like a frame with this parallax
 MIN_PARALLAX_PX = 5.0  # from which a track alone determines its depth
 # In grey levels:
-MARGIN_LEVELS = 1.0  # by which the tracker's place must match better to be kept
-NOISE_LEVELS, TIE_RATIO = 1.0, 1.15  # two places match equally if their costs, plus the noise, are within this ratio
+MARGIN_LEVELS = 1.0  # by which the tracker's place must match better to show that the point moves from the start
 CLEARLY_LEVELS = 4.0  # by which it must match better to show that the point has moved
 FOUND_LEVELS = 3.0  # the largest difference at which a lost point is found again
 FOUND_CONTRAST = 0.3  # and this share of its patch's standard deviation besides
@@ -58,8 +59,7 @@ class Candidate(NamedTuple):
     at_rest: np.ndarray  # bool [N], the tracks that are never seen to move
     inside: np.ndarray  # bool [T, N], within the frame
     found: np.ndarray  # bool [T, N], nothing covers the position, and it looks like the query
-    costs: np.ndarray  # [2, T, N], how much its two patches differ from the query's, in grey levels
-    tracker_costs: np.ndarray  # the same at the tracker's position
+    shape: np.ndarray  # [T, N, 2, 2], how the surroundings of the points are deformed since their queries
 
 
 def with_geometry(tracks: Tracks, geometry: Geometry, frames: np.ndarray, free: np.ndarray) -> Tracks:
@@ -101,9 +101,10 @@ class ShotPoints:
         # So small a difference may be real motion, like a vibration, and the patches are too coarse to refute it.
         close = length(candidate.xy - self._xy) < TOLERANCE_PX * self._px
         xy = np.where(close[..., None], self._xy, candidate.xy)
-        self._write(
-            self._chosen(candidate) & ~(close & self._visible), xy, candidate.inside & (self._visible | candidate.found)
-        )
+        moved = candidate.at_rest & np.isfinite(xy[..., 0]) & (self._gaps > 0) & ~(close & self._visible)
+        if (contested := moved & self._visible & candidate.inside).any():
+            xy[contested] = self._selected(candidate, contested)[contested]
+        self._write(moved, xy, candidate.inside & (self._visible | candidate.found))
         return candidate.at_rest, candidate.z
 
     def candidate(self) -> Candidate:
@@ -112,8 +113,10 @@ class ShotPoints:
         inverse_depths, determined = self._fit(rays)
         points = rays.points(inverse_depths)
         predicted = self._shot.camera.pixels(points)
+        beside = (self._rays(self._queries + step).points(inverse_depths) for step in np.eye(2))
+        axes = np.nan_to_num(np.stack([self._shot.camera.pixels(points) - predicted for points in beside], axis=-2))
         templates = self._templates()
-        own_costs, predicted_costs = self._costs(templates, predicted, inverse_depths)
+        own_costs, predicted_costs = self._costs(templates, predicted, axes)
         advantage = (predicted_costs - own_costs).max(0)
         at_rest = self._is_at_rest(predicted, advantage)
         with np.errstate(divide="ignore"):
@@ -123,14 +126,22 @@ class ShotPoints:
         covered = self._geometry.moving[cells] | (self._geometry.depth[cells] < IN_FRONT * z)
         contrast = templates[:, 0].std(1).mean(1)
         found = ~covered & (predicted_costs[0] < FOUND_LEVELS + FOUND_CONTRAST * contrast)
-        return Candidate(predicted, z, at_rest, inside, found, predicted_costs, own_costs)
+        return Candidate(predicted, z, at_rest, inside, found, axes.swapaxes(-1, -2))
 
-    def _chosen(self, candidate: Candidate) -> np.ndarray:
-        """Where [T, N] the candidate beats the tracker. It wins a tie, since trackers slide on textureless walls."""
-        ratio = ((candidate.costs + NOISE_LEVELS) / (candidate.tracker_costs + NOISE_LEVELS)).max(0)
-        tie = (ratio < TIE_RATIO) & ((candidate.costs - candidate.tracker_costs).max(0) < MARGIN_LEVELS)
-        chosen = ~self._visible | ~candidate.inside | tie
-        return chosen & candidate.at_rest & np.isfinite(candidate.xy[..., 0]) & (self._gaps > 0)
+    def _selected(self, candidate: Candidate, contested: np.ndarray) -> np.ndarray:
+        """The selection's choice [T, N, 2] between the tracker and the cameras, where ``contested`` [T, N]."""
+        from everypoint.reconstruction.selected import selected_positions  # torch is needed for networks only
+
+        original, working = self._geometry.frame_size, self._frames.shape[1:3]
+        predicted = np.where(np.isfinite(candidate.xy), candidate.xy, self._xy)
+        own, predicted = (raster_to_index(scale_raster(xy, original, working)) for xy in (self._xy, predicted))
+        rivals = [
+            candidates.tracked("track", own, self._visible)._replace(shape=candidate.shape),
+            candidates.Candidate("camera", predicted, candidate.shape),
+        ]
+        frames = window(self._frames, range(self._shot.start, self._shot.stop))
+        found = selected_positions(frames, rivals, self._starts - self._shot.start, contested)
+        return tracks_to_original(found, working, original)
 
     def _rays(self, queries: np.ndarray) -> Rays:
         """How the cameras see raster positions [N, 2] of the queries' frames."""
@@ -161,13 +172,11 @@ class ShotPoints:
             templates[self._starts == t] = self._patches(t, self._queries[self._starts == t], np.eye(2))
         return templates
 
-    def _costs(self, templates: np.ndarray, predicted: np.ndarray, inverse_depths: np.ndarray) -> np.ndarray:
+    def _costs(self, templates: np.ndarray, predicted: np.ndarray, axes: np.ndarray) -> np.ndarray:
         """How much the query's patches differ from those at the tracker's and at the predicted place, [2, 2, T, N].
 
-        The second axis is that of ``PATCH_SPACINGS_PX``.
+        The second axis is that of ``PATCH_SPACINGS_PX``. The patches lie along the rows of ``axes`` [T, N, 2, 2].
         """
-        beside = (self._rays(self._queries + step).points(inverse_depths) for step in np.eye(2))
-        axes = np.nan_to_num(np.stack([self._shot.camera.pixels(points) - predicted for points in beside], axis=-2))
         costs = np.empty((2, len(PATCHES), *self._visible.shape), np.float32)
         for k, t in enumerate(range(self._shot.start, self._shot.stop)):
             for cost, xy in zip(costs, (self._xy, predicted), strict=True):

@@ -14,6 +14,7 @@ from everypoint.confidence.regression import Predictors
 
 CAMERA_GRID = 16  # points along each side of a frame, whose flows give the camera's motion
 CAMERA_TOLERANCE_PX = 1.0
+DIRECT = "direct"  # the kind of the candidate of :mod:`everypoint.selection.direct`
 
 
 class Candidate(NamedTuple):
@@ -24,10 +25,10 @@ class Candidate(NamedTuple):
     shape: np.ndarray | None = None  # [T, N, 2, 2], how their surroundings are deformed since the queries
     cues: Predictors | None = None  # [T, N] each, which only this source has
 
-    def columns(self, rows: slice) -> Candidate:
-        """That of some points."""
-        cues = {name: values[:, rows] for name, values in (self.cues or {}).items()}
-        return Candidate(self.kind, self.xy[:, rows], None if self.shape is None else self.shape[:, rows], cues)
+    def part(self, index: tuple[slice | np.ndarray, ...]) -> Candidate:
+        """The candidate at an ``index`` of its frames and points."""
+        cues = {name: values[index] for name, values in (self.cues or {}).items()}
+        return Candidate(self.kind, self.xy[index], None if self.shape is None else self.shape[index], cues)
 
 
 def tracked(kind: str, xy: np.ndarray, visible: np.ndarray, confidence: np.ndarray | None = None) -> Candidate:

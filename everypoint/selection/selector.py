@@ -56,7 +56,9 @@ class Selector:
         if len(exact) == 1:  # a single frame has only the queries
             return TracksWithError.empty(1, queries)._replace(error=np.zeros(exact.shape, np.float32))
         parts = batches(len(queries), max(1, POSITIONS_AT_ONCE // len(exact)))
-        found = concatenate_tracks(self._select([of.columns(rows) for of in proposed], queries[rows]) for rows in parts)
+        found = concatenate_tracks(
+            self._select([of.part(np.s_[:, rows]) for of in proposed], queries[rows]) for rows in parts
+        )
         keeps = exact & (length(found.tracks - proposed[0].xy) < SAME_PX)
         return found._replace(tracks=np.where(keeps[..., None], proposed[0].xy, found.tracks).astype(np.float32))
 

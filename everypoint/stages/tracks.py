@@ -20,7 +20,7 @@ from everypoint.stages.declaration import ENTRY, JOB_OPTIONS, SEED, Frames, Stag
 from everypoint.stages.video import job_footage
 from everypoint.video.discover import Entry
 
-VERSION = 24
+VERSION = 25
 
 logger = logging.getLogger(__name__)
 
