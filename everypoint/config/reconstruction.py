@@ -7,7 +7,7 @@ from typing import Annotated
 from pydantic import Field, FiniteFloat, PositiveInt, field_validator
 
 from everypoint.config.base import Options, Runtime
-from everypoint.config.cost import PLAIN_MB, START, TORCH_MB, Cost, Size
+from everypoint.config.cost import PLAIN_MB, START, START_TORCH, TORCH_MB, Cost, Size
 from everypoint.config.depth import ConstantDepth, Depth, DepthMethod, ParallaxDepth, parallax_cost
 
 MAX_FRAMES = 20_000  # of one video
@@ -40,13 +40,16 @@ class GeometryOptions(Options):
         return self.depth is not None and self.depth.needs_device
 
     def with_settling(self, tracking: Cost, size: Size, points: int) -> Cost:
-        """The cost of a job that tracks points, with that of letting those at rest follow the cameras."""
+        """The cost of a job that tracks points, with that of letting those at rest follow the cameras.
+
+        The selection loads torch, unless the tracker has done so.
+        """
         if not self.enabled:
             return tracking
         positions = size.frames * points
         more = {
             "single": 0.01 * size.frames + 80e-6 * positions,
-            "megabytes": TORCH_MB + 300e-6 * positions,
+            "megabytes": (100 if tracking.start >= START_TORCH else TORCH_MB) + 300e-6 * positions,
             "disk": 12 * positions,
         }
         return tracking._replace(**{name: getattr(tracking, name) + value for name, value in more.items()})

@@ -16,7 +16,7 @@ import numpy as np
 from everypoint.artifacts.stored_tracks import Tracks
 from everypoint.geometry import length, raster_to_index, scale_raster, tracks_to_original
 from everypoint.reconstruction.result import Geometry, Shot
-from everypoint.selection import candidates
+from everypoint.selection.candidates import Candidate, tracked
 from everypoint.track_arrays import rows_of
 from everypoint.video.views import window
 
@@ -51,8 +51,8 @@ class Rays(NamedTuple):
         return self.directions + inverse_depths[:, None] * self.shifts
 
 
-class Candidate(NamedTuple):
-    """The positions that the cameras predict for tracks, and what a selection needs to judge them."""
+class Prediction(NamedTuple):
+    """The positions that the cameras predict for tracks, and the evidence for them."""
 
     xy: np.ndarray  # [T, N, 2]; NaN behind a camera
     z: np.ndarray  # [T, N]; NaN unless the point is at rest and its depth is determined
@@ -97,17 +97,17 @@ class ShotPoints:
 
     def settle(self) -> tuple[np.ndarray, np.ndarray]:
         """Change the tracks that are at rest. Returns which these are, [N], and their depths [T, N] or NaN."""
-        candidate = self.candidate()
+        prediction = self.prediction()
         # So small a difference may be real motion, like a vibration, and the patches are too coarse to refute it.
-        close = length(candidate.xy - self._xy) < TOLERANCE_PX * self._px
-        xy = np.where(close[..., None], self._xy, candidate.xy)
-        moved = candidate.at_rest & np.isfinite(xy[..., 0]) & (self._gaps > 0) & ~(close & self._visible)
-        if (contested := moved & self._visible & candidate.inside).any():
-            xy[contested] = self._selected(candidate, contested)[contested]
-        self._write(moved, xy, candidate.inside & (self._visible | candidate.found))
-        return candidate.at_rest, candidate.z
+        close = length(prediction.xy - self._xy) < TOLERANCE_PX * self._px
+        xy = np.where(close[..., None], self._xy, prediction.xy)
+        replaced = prediction.at_rest & np.isfinite(xy[..., 0]) & (self._gaps > 0) & ~(close & self._visible)
+        if (contested := replaced & self._visible & prediction.inside).any():
+            xy[contested] = self._selected(prediction, contested)[contested]
+        self._write(replaced, xy, prediction.inside & (self._visible | prediction.found))
+        return prediction.at_rest, prediction.z
 
-    def candidate(self) -> Candidate:
+    def prediction(self) -> Prediction:
         """Where the cameras put the points, with the evidence for it. No track changes."""
         rays = self._rays(self._queries)
         inverse_depths, determined = self._fit(rays)
@@ -126,18 +126,18 @@ class ShotPoints:
         covered = self._geometry.moving[cells] | (self._geometry.depth[cells] < IN_FRONT * z)
         contrast = templates[:, 0].std(1).mean(1)
         found = ~covered & (predicted_costs[0] < FOUND_LEVELS + FOUND_CONTRAST * contrast)
-        return Candidate(predicted, z, at_rest, inside, found, axes.swapaxes(-1, -2))
+        return Prediction(predicted, z, at_rest, inside, found, axes.swapaxes(-1, -2))
 
-    def _selected(self, candidate: Candidate, contested: np.ndarray) -> np.ndarray:
-        """The selection's choice [T, N, 2] between the tracker and the cameras, where ``contested`` [T, N]."""
+    def _selected(self, prediction: Prediction, contested: np.ndarray) -> np.ndarray:
+        """The selection's choice [T, N, 2] among the tracker, the cameras and rest in the image, where contested."""
         from everypoint.reconstruction.selected import selected_positions  # torch is needed for networks only
 
         original, working = self._geometry.frame_size, self._frames.shape[1:3]
-        predicted = np.where(np.isfinite(candidate.xy), candidate.xy, self._xy)
+        predicted = np.where(np.isfinite(prediction.xy), prediction.xy, self._xy)
         own, predicted = (raster_to_index(scale_raster(xy, original, working)) for xy in (self._xy, predicted))
         rivals = [
-            candidates.tracked("track", own, self._visible)._replace(shape=candidate.shape),
-            candidates.Candidate("camera", predicted, candidate.shape),
+            tracked("track", own, self._visible)._replace(shape=prediction.shape),
+            Candidate("camera", predicted, prediction.shape),
         ]
         frames = window(self._frames, range(self._shot.start, self._shot.stop))
         found = selected_positions(frames, rivals, self._starts - self._shot.start, contested)
@@ -205,10 +205,10 @@ class ShotPoints:
         masked = self._visible & self._geometry.moving[self._times, *self._geometry.cells_at(self._xy)]
         return ~leaves_at_once & ~moves_later & (masked.sum(0) <= MAX_MASKED_SHARE * self._visible.sum(0))
 
-    def _write(self, moved: np.ndarray, xy: np.ndarray, visible: np.ndarray) -> None:
-        """Give the tracks these values where they are ``moved``. A point that is found again has no known error."""
-        tracks, (rows, columns) = self._tracks, np.nonzero(moved)
-        at, now, before = (rows + self._shot.start, self._columns[columns]), visible[moved], self._visible[moved]
-        tracks.xy[at], tracks.visible[at] = xy[moved], now
+    def _write(self, replaced: np.ndarray, xy: np.ndarray, visible: np.ndarray) -> None:
+        """Give the tracks these values where they are ``replaced``. A point that is found again has no known error."""
+        tracks, (rows, columns) = self._tracks, np.nonzero(replaced)
+        at, now, before = (rows + self._shot.start, self._columns[columns]), visible[replaced], self._visible[replaced]
+        tracks.xy[at], tracks.visible[at] = xy[replaced], now
         tracks.confidence[at] = np.where(now == before, tracks.confidence[at], FOUND_CONFIDENCE * now)
         tracks.error[at] = np.where(now & before, tracks.error[at], np.nan)
