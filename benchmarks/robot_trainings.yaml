@@ -4,14 +4,14 @@
 results: results-robot-trainings
 frames: {stride: 16, max_frames: 16}
 overrides:
-  all: {optimize: {score_every: 250}}
+  all: {optimize: {score_every: 1000}}
 variants:
   raft-chained: {preset: chain, flow: {kind: raft, iterations: 20, warm_start: true, batch: 4, gaps: all}}
   short-omnimotion:
     preset: omnimotion
     model: {field: {samples: 8}, sampler: {pairs: 4, points: 32}}
-    optimize: {steps: 4000}
+    optimize: {steps: 2000}
   short-lite:
     preset: omnimotion-lite
     model: {field: {samples: 8}, sampler: {pairs: 4, points: 32}}
-    optimize: {steps: 4000}
+    optimize: {steps: 2000}
