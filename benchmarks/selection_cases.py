@@ -19,14 +19,29 @@ REAL = ("goat", "car-roundabout", "soapbox", "dog", "libby", "horsejump-high")
 VERSIONS = {"large": (None, 1), "small": ((256, 256), 1), "fast": ((256, 256), -2)}  # size, and step between frames
 SCENES = tuple(name for name in THIN | PRESETS if name not in ("wheel", "cables"))  # those two are left for tests
 SEEDS = {"table": range(12, 95, 2), "field": range(13, 95, 2), "studio": range(100, 120)}  # lower ones validate
+DIRECT_SEEDS = {
+    "workshop": range(200, 212),
+    "table": range(216, 224),
+    "field": range(228, 231),
+    "studio": range(234, 236),
+}
 QUERIES = 160  # per video, at most
 
 
 def names(share: float = 1.0) -> list[str]:
     """The names of all training videos, or with only a share of the simulated ones."""
     real = [f"real.{name}.{version}" for name in REAL for version in VERSIONS]
-    simulated = [f"{kind}.{seed}" for kind, seeds in SEEDS.items() for seed in seeds[: round(share * len(seeds))]]
-    return [*real, *(f"scene.{name}" for name in SCENES), *simulated]
+    return [*real, *(f"scene.{name}" for name in SCENES), *_simulated(SEEDS, share)]
+
+
+def direct_names(share: float = 1.0) -> list[str]:
+    """The names of the videos that also get RAFT's direct matches, which take three times as long."""
+    real = [f"real.{name}.{version}" for name in REAL for version in ("large", "fast")]
+    return [*real, *_simulated(DIRECT_SEEDS, share)]
+
+
+def _simulated(seeds_by_kind: dict[str, range], share: float) -> list[str]:
+    return [f"{kind}.{seed}" for kind, seeds in seeds_by_kind.items() for seed in seeds[: round(share * len(seeds))]]
 
 
 def case_of(name: str) -> cases.Case:
@@ -34,7 +49,7 @@ def case_of(name: str) -> cases.Case:
     (kind, which, *version), random = name.split("."), np.random.default_rng(zlib.crc32(name.encode()))
     if kind == "scene":
         return cases.rendered(which, (480, 854), 16) if which in THIN else cases.rendered(which, (256, 256), 24)
-    if kind in SEEDS:
+    if kind in SEEDS | DIRECT_SEEDS:
         from simulation.video import simulate  # only these need MuJoCo
 
         return with_queries(*simulate(kind, int(which), photos()), random)

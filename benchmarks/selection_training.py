@@ -14,7 +14,7 @@ from everypoint.selection.network import THRESHOLDS, Ratings, SelectionNetwork
 from everypoint.selection.selector import blended, of_chosen
 
 VIDEOS_PER_STEP, POINTS_PER_VIDEO = 3, 10
-LEARNING_RATE, WEIGHT_DECAY = 4e-3, 0.15
+LEARNING_RATE, FINE_TUNING_RATE, WEIGHT_DECAY = 4e-3, 1e-3, 0.15
 OCCLUDED_WEIGHT = 0.15  # of the position of an occluded point, where it is known
 REAL_WEIGHT = 2.5  # how much more often a real video is drawn
 DROPOUT = {"track": 0.0, "trained": 0.85, "chained": 0.2}  # of a candidate, by its kind; 0.1 for the others
@@ -39,13 +39,18 @@ class Example(NamedTuple):
     is_real: np.ndarray  # then occluded points have no position
 
 
-def train(examples: Sequence[Example], steps: int, seed: int = 0) -> SelectionNetwork:
-    """A network for the cues of these examples."""
+def train(
+    examples: Sequence[Example], steps: int, seed: int = 0, start: SelectionNetwork | None = None
+) -> SelectionNetwork:
+    """A network for the cues of these examples. It may be fine-tuned from a ``start`` that knows only some of them."""
     names = examples[0].names.tolist()
     torch.manual_seed(seed)
     network, random = SelectionNetwork(names), np.random.default_rng(seed)
-    optimizer = torch.optim.AdamW(network.parameters(), LEARNING_RATE, weight_decay=WEIGHT_DECAY, fused=True)
-    schedule = torch.optim.lr_scheduler.OneCycleLR(optimizer, LEARNING_RATE, steps, pct_start=0.1)
+    rate = LEARNING_RATE if start is None else FINE_TUNING_RATE
+    if start is not None:
+        network.load_state_dict(with_further_cues(start, names))
+    optimizer = torch.optim.AdamW(network.parameters(), rate, weight_decay=WEIGHT_DECAY, fused=True)
+    schedule = torch.optim.lr_scheduler.OneCycleLR(optimizer, rate, steps, pct_start=0.1)
     groups = np.array([[any(word in name for word in words) for name in names] for words in OPTIONAL_CUES])
     is_shifted = np.array([any(word in name for word in SHIFTED_CUES) for name in names])
     chance = np.array([REAL_WEIGHT if example.is_real else 1.0 for example in examples])
@@ -58,6 +63,15 @@ def train(examples: Sequence[Example], steps: int, seed: int = 0) -> SelectionNe
         optimizer.step()
         schedule.step()
     return network.requires_grad_(False)
+
+
+def with_further_cues(network: SelectionNetwork, names: list[str]) -> dict[str, Tensor]:
+    """The state of a network that takes the cues ``names``, and ignores those that ``network`` does not know."""
+    state, known = network.state_dict(), len(network.names)
+    old = state["embed.0.weight"]
+    of_cues = old.new_zeros(len(old), len(names))
+    of_cues[:, [names.index(name) for name in network.names]] = old[:, :known]
+    return state | {"embed.0.weight": torch.cat([of_cues, old[:, known:]], 1)}
 
 
 def drawn(example: Example, groups: np.ndarray, is_shifted: np.ndarray, random: np.random.Generator) -> Example:

@@ -1,8 +1,10 @@
-"""Train the network of the selection (everypoint/selection/weights.safetensors). Needs the shared data and OSMesa.
+"""Train the networks of the selection (everypoint/selection/*.safetensors). Needs the shared data and OSMesa.
 
-    python benchmarks/train_selection.py                                       # about an hour on one core
-    python benchmarks/train_selection.py --share 0.05 --steps 10 --output try.safetensors
+    python benchmarks/train_selection.py                  # about two hours on one core
+    python benchmarks/train_selection.py --only-direct    # fine-tunes the package's networks again, in half of that
+    python benchmarks/train_selection.py --share 0.05 --steps 10 --output try/weights.safetensors
 
+The first networks serve quick. Copies of them are then fine-tuned with RAFT's direct matches, for best.
 Each video of selection_cases.py is tracked by quick, and its candidates are kept in benchmarks/out/selection. Delete
 that folder after a change to the tracker or the cues. Debian's package libosmesa6 lets MuJoCo render without a display.
 """
@@ -11,6 +13,7 @@ from __future__ import annotations
 
 import argparse
 import zlib
+from collections.abc import Mapping
 from pathlib import Path
 from unittest import mock
 
@@ -30,18 +33,19 @@ from everypoint.selection.selector import Selector
 from everypoint.track_arrays import TracksWithError
 
 WORK = ROOT / "benchmarks" / "out" / "selection"
-MEMBERS, STEPS = 2, 2200
+MEMBERS, STEPS, DIRECT_STEPS = 2, 2200, 400
 EVERY_FRAME_WHOLE = {"focus": False, "semantic": None}  # so that one call selects among all points in all frames
+WITH_DIRECT = EVERY_FRAME_WHOLE | {"direct": {"anchors": 1}}
 
 
-def proposals(case: Case) -> tuple[Selector, list[Candidate], np.ndarray]:
+def proposals(case: Case, options: Mapping[str, object]) -> tuple[Selector, list[Candidate], np.ndarray]:
     """The selector of a video, the candidates that ``quick`` gives it, and the queries in its coordinates."""
 
     def nothing(_: Selector, proposed: list[Candidate], queries: np.ndarray, exact: np.ndarray) -> TracksWithError:
         return TracksWithError.empty(len(exact), queries)  # there may be no weights for today's cues yet
 
     with mock.patch.object(Selector, "select", autospec=True, side_effect=nothing) as select:
-        everypoint.track(case.frames, case.queries, options=EVERY_FRAME_WHOLE, device="cpu", on_cut="ignore")
+        everypoint.track(case.frames, case.queries, options=options, device="cpu", on_cut="ignore")
     return select.call_args.args
 
 
@@ -65,12 +69,12 @@ def example_of(name: str, case: Case, selector: Selector, proposed: list[Candida
     )
 
 
-def cached_example(name: str, folder: Path) -> Example:
+def cached_example(name: str, folder: Path, options: Mapping[str, object]) -> Example:
     """The example of a training video, which is computed unless the folder has it."""
     if not (path := folder / f"{name}.npz").exists():
         case = selection_cases.case_of(name)
         folder.mkdir(parents=True, exist_ok=True)
-        atomic.save_npz(path, **example_of(name, case, *proposals(case))._asdict())
+        atomic.save_npz(path, **example_of(name, case, *proposals(case, options))._asdict())
         print(f"tracked {name}", flush=True)
     return Example(**atomic.load_npz(path))
 
@@ -81,10 +85,21 @@ def main() -> None:
     parser.add_argument("--share", type=float, default=1.0, help="of the simulated videos that is used")
     parser.add_argument("--steps", type=int, default=STEPS)
     parser.add_argument("--output", type=Path, default=network.WEIGHTS, help="default: the package's weights")
+    parser.add_argument("--only-direct", action="store_true")
     given = parser.parse_args()
-    examples = [cached_example(name, WORK) for name in selection_cases.names(given.share)]
-    network.Ensemble([train(examples, given.steps, seed) for seed in range(MEMBERS)]).save(given.output)
-    print(f"The weights are in {given.output}.")
+    given.output.parent.mkdir(parents=True, exist_ok=True)
+    if given.only_direct:
+        first = network.load_network(network.WEIGHTS)
+    else:
+        examples = [cached_example(name, WORK, EVERY_FRAME_WHOLE) for name in selection_cases.names(given.share)]
+        first = network.Ensemble([train(examples, given.steps, seed) for seed in range(MEMBERS)])
+        first.save(given.output)
+    examples = [
+        cached_example(name, WORK / "direct", WITH_DIRECT) for name in selection_cases.direct_names(given.share)
+    ]
+    tuned = [train(examples, min(given.steps, DIRECT_STEPS), seed, member) for seed, member in enumerate(first)]
+    network.Ensemble(tuned).save(given.output.with_name(network.DIRECT_WEIGHTS.name))
+    print(f"The weights are in {given.output.parent}.")
 
 
 if __name__ == "__main__":

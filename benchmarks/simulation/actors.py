@@ -80,9 +80,12 @@ def arm(random: np.random.Generator, materials: Materials, hand: Part, base: np.
     return [hand._replace(shapes=gripper), link(shoulder, elbow, axis, limb), link(elbow, wrist, axis, limb), post]
 
 
-def door(random: np.random.Generator, materials: Materials, times: np.ndarray, speed: float) -> list[Part]:
-    """A cupboard whose front swings open or slides out."""
-    sides, facing = random.uniform(0.06, 0.16, 3), about_z(random.uniform(0, 2 * np.pi))
+def door(
+    random: np.random.Generator, materials: Materials, times: np.ndarray, speed: float, azimuth: float | None = None
+) -> list[Part]:
+    """A cupboard whose front swings open or slides out. It faces the ``azimuth``, or any direction."""
+    sides = random.uniform(0.06, 0.16, 3)
+    facing = about_z(random.uniform(0, 2 * np.pi) if azimuth is None else azimuth)
     centre, material = np.r_[random.uniform(-REACH, REACH, 2), sides[2]], materials.draw(2)
     opened = np.abs(np.sin(with_pauses(random, times) * speed * 3))
     front = Shape("box", (0.008, *sides[1:]), material, (0, sides[1], 0))

@@ -1,4 +1,4 @@
-"""Random scenes with their cameras: a robot at a table, animals and vehicles in a field, and things in a studio."""
+"""Random scenes with their cameras: a robot at a table or in a workshop, movers in a field or in a studio."""
 
 from __future__ import annotations
 
@@ -42,6 +42,19 @@ def table(random: np.random.Generator, times: np.ndarray, photos: Sequence[np.nd
     target = np.tile(np.r_[random.normal(0, 0.05, 2), 0.08], (len(times), 1))
     angles = side + random.uniform(-2, 2), random.uniform(0.3, 1.3)
     return _filmed(random, times, parts, target, angles, speed * (random.random() < 0.3))
+
+
+def workshop(random: np.random.Generator, times: np.ndarray, photos: Sequence[np.ndarray]) -> Scene:
+    """Large, plain things that move slowly before a still camera, so that their middles seem to rest."""
+    materials, speed = Materials(random, random.uniform(0.75, 1), photos), log_uniform(random, 0.012, 0.04)
+    azimuth = random.uniform(0, 2 * np.pi)
+    loads = [_resting(random, materials, random.uniform(0.04, 0.09), REACH) for _ in range(random.integers(2, 4))]
+    hand, loads = actors.pick_and_place(random, times, speed, loads)
+    parts = [_room(Materials(random, 0.6, photos), 2.0, 0.0), *loads]
+    parts += actors.arm(random, materials, hand, about_z(azimuth + random.uniform(-1.5, 1.5)).apply([-0.55, 0, 0]))
+    if random.random() < 0.7:
+        parts += actors.door(random, materials, times, speed / 2, azimuth + random.uniform(-0.6, 1.2))
+    return _filmed(random, times, parts, np.tile(0.1 * UP, (len(times), 1)), (azimuth, random.uniform(0.3, 1)), 0.0)
 
 
 def field(random: np.random.Generator, times: np.ndarray, photos: Sequence[np.ndarray]) -> Scene:

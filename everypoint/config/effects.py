@@ -87,7 +87,8 @@ def _of_inputs(preset: ModelPreset) -> Rules:
         yield ["sparse.per_pair", "sparse.appearance_threshold"], "it uses no source in sparse"
     if not preset.flow:
         filters = [f"matches.{name}" for name in type(preset.matches).model_fields if name != "depth_mask"]
-        yield [*filters, "long_tracks.chaining", "long_tracks.per_frame", "long_tracks.moving_share"], "flow is null"
+        chaining = [f"long_tracks.{name}" for name in ("chaining", "per_frame", "moving_share", "selected")]
+        yield [*filters, *chaining], "flow is null"
     if not (preset.long_tracks and preset.features and preset.flow):
         yield ["semantic"], "it needs long_tracks, features and a flow"
     if not preset.matches.chain:

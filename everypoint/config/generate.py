@@ -124,7 +124,7 @@ def reference_markdown() -> str:
         "`overrides` "
         "changes their keys, for one preset or, under `all`, for every preset that has them:\n\n"
         "```yaml\nmethods: [chain, best]\noverrides:\n  all:\n    flow: {kind: raft}\n"
-        "  best:\n    points: {iterations: 6}\n```\n\n"
+        "  best:\n    direct: {iterations: 6}\n```\n\n"
         "A preset has the defaults of the tables below, except for those that it lists. Each table begins with the "
         "options that presets and guides use. Those marked *advanced* serve experiments on the method itself.\n",
         *(_preset_section(name) for name in built_in_names()),

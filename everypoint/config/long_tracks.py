@@ -5,6 +5,7 @@ from __future__ import annotations
 from pydantic import Field, PositiveFloat, PositiveInt
 
 from everypoint.config.base import Added, Options, Weights
+from everypoint.config.direct import DirectOptions
 from everypoint.config.models import Weight
 from everypoint.config.walk import WalkOptions
 
@@ -23,7 +24,7 @@ class TrackLosses(Options):
 
 
 class ComposedRaftOptions(Options):
-    """RAFT computes the flows of `flow.composed`, each from the sum of two shorter ones, as in `best`."""
+    """RAFT computes the flows of `flow.composed`, each from the sum of two shorter ones."""
 
     weights: Weights = Field("raft-sintel", description="An asset's name or the path of a weight file.")
     iterations: PositiveInt = Field(4, description="Updates of the network per flow.")
@@ -41,7 +42,20 @@ class LongTrackOptions(Options):
         description="Chain the flows through every frame. False: `per_frame` and `span` count key frames, which are "
         "chosen by motion, if DIS gives all tracks.",
     )
+    selected: Added[int] = Field(
+        0,
+        ge=0,
+        description="The selection mends at most this many tracks per `span`, which rest or the direct flows of `raft` "
+        "contradict. 4000 suits robots at a plain table.",
+    )
     chaining: WalkOptions = WalkOptions(
         cycle_threshold=4.0, appearance_threshold=0.3, step_appearance_threshold=0.5, slip_fall=0.3, refuse_leaps=True
     )
     losses: TrackLosses = TrackLosses()
+
+    @property
+    def direct(self) -> DirectOptions | None:
+        """The options of the direct flows, which RAFT computes if the selection is to use them."""
+        if not (self.raft and self.selected):
+            return None
+        return DirectOptions(weights=self.raft.weights, iterations=self.raft.iterations)

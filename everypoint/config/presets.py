@@ -10,9 +10,10 @@ from typing import Any
 
 from everypoint.config.base import Method, Options
 from everypoint.config.checking import TOP_LEVEL, checked
+from everypoint.config.direct import DirectOptions
 from everypoint.config.effects import warn_of_ignored
 from everypoint.config.features import Vit
-from everypoint.config.legacy import FORMER, FORMER_SECTIONS, successor, with_successors
+from everypoint.config.legacy import FORMER, FORMER_BEST, FORMER_SECTIONS, successor, with_successors
 from everypoint.config.plugin import PluginOptions
 from everypoint.config.trackers import TRACKERS, ModelPreset, Preset
 from everypoint.config.user import Config
@@ -92,10 +93,21 @@ def changed_preset(
     """Options that come from the preset ``name``, with checked changes; see :func:`laid_over`."""
     if isinstance(preset, ModelPreset) and isinstance(changes.get("source"), str):
         preset = _parsed(laid_over(preset, _taught_by(changes["source"], preset, source)), source)
+    names_former_steps = "direct" not in changes and ("points" in changes or "looks" in changes)
+    if name == "best" and names_former_steps and dict(preset).get("direct") == DirectOptions():
+        _warn_once("points and looks are options of the former, slower recipe of best, so that one is used")
+        preset = _former_best(preset, source)
     value = laid_over(preset, changes, only_known=only_known)
     if name == "quick" and changes.get("points", ...) is None and "features" not in changes:
         value["features"] = None  # `points: null` has always meant that quick needs no weights
     return _parsed(value, source)
+
+
+def _former_best(preset: Preset, source: str) -> Preset:
+    """``best`` with its former recipe in every section that the user has not changed."""
+    published = _built_in("best")
+    changes = {key: of for key, of in FORMER_BEST.items() if getattr(preset, key) == getattr(published, key)}
+    return _parsed(laid_over(preset, changes), source)
 
 
 def _taught_by(tracker: str, preset: ModelPreset, source: str) -> dict[str, Any]:
@@ -113,7 +125,8 @@ def _taught_by(tracker: str, preset: ModelPreset, source: str) -> dict[str, Any]
 
 def check_overrides_for_all(changes: Mapping[str, Any], source: str) -> None:
     """Raise :class:`ConfigError` for a key that no preset has: it is misspelt."""
-    known = {path for name in built_in_names() for path in _paths(_published(name).model_dump())}
+    presets = [*map(_built_in, built_in_names()), _former_best(_built_in("best"), source)]
+    known = {path for preset in presets for path in _paths(preset.model_dump())}
     for path in _paths(changes, methods=False):  # a section that names its kind is checked with that method
         if path not in known:
             deeper = sorted(

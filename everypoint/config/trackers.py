@@ -13,6 +13,7 @@ from everypoint.config.base import Added, Options, Runtime
 from everypoint.config.cost import PLAIN_MB, START, TORCH_MB, Cost, Size
 from everypoint.config.cotracker_cost import tracking_cost
 from everypoint.config.depth import Depth, DepthFiles, DepthMethod
+from everypoint.config.direct import DirectOptions
 from everypoint.config.draft import DraftOptions
 from everypoint.config.features import FeatureMethod, Features, RaftEncoder, ResNet
 from everypoint.config.flow import Dis, Flow, FlowMethod, Raft, gaps_within
@@ -170,6 +171,9 @@ class WalkPreset(FlowPreset):
     semantic: Added[SemanticOptions | None] = Field(
         None, description="Search lost points with DINOv2. Needs `patches`, and `features` or `points`. Null: do not."
     )
+    direct: Added[DirectOptions | None] = Field(
+        None, description="RAFT's direct flows, whose matches are further candidates of the selection. Null: none."
+    )
     alltracker: AllTrackerOptions | None = Field(
         None, description="AllTracker, whose tracks are further candidates of the selection. Null: none."
     )
@@ -191,7 +195,7 @@ class WalkPreset(FlowPreset):
 
     @model_validator(mode="after")
     def _has_neighbours(self) -> WalkPreset:
-        return _needs_neighbours(self, self.flow) if self.points or self.features else self
+        return _needs_neighbours(self, self.flow) if self.points or self.features or self.direct else self
 
     @property
     def semantic_search(self) -> SemanticOptions | None:
@@ -209,7 +213,7 @@ class WalkPreset(FlowPreset):
     @property
     def needs_device(self) -> bool:
         large = None if isinstance(self.features, ResNet) else self.features  # the flows take longer than ResNet
-        return any(part is not None for part in (large, self.points, self.looks, self.alltracker))
+        return any(part is not None for part in (large, self.points, self.looks, self.direct, self.alltracker))
 
     @property
     def uses_torch(self) -> bool:

@@ -35,7 +35,7 @@ from everypoint.config.long_tracks import JOINED_ABOVE
 from everypoint.config.matches import CotrackerMatches, MatchSource, SparseOptions
 from everypoint.config.semantic import KEPT_WINDOWS
 from everypoint.config.trackers import TRAINED, TRAINED_MB, DraftPreset, ModelPreset, Preset, WalkPreset
-from everypoint.windows.ranges import windows_of
+from everypoint.windows.ranges import sliding_windows, windows_of
 
 TIME_SLACK, MEMORY_SLACK = 3.0, 1.5
 LEAST_MINUTES, LEAST_MB = 10, 500
@@ -184,6 +184,11 @@ def networks(size: Size, preset: ModelPreset) -> Cost:
         seconds += 26 * pixels  # four flows per frame, and its encoding
         memory += 400 + 30 * min(size.frames, preset.long_tracks.span) * megapixels
         disk += 12e6 * pixels
+    if direct := preset.long_tracks.direct:
+        spans = sliding_windows(size.frames, preset.long_tracks.span)
+        seconds += len(spans) * direct.seconds(len(spans[0]))
+        memory += direct.megabytes(len(spans[0]))
+        disk += len(spans) * direct.disk(len(spans[0]))
     if search := preset.semantic_search:
         seconds += search.seconds(size)
         memory += search.megabytes(size)
@@ -206,6 +211,11 @@ def chaining(size: Size, preset: ModelPreset) -> Cost:
     if preset.features is not None:  # the discriminant features, and the searches for lost tracks
         single = (0.06 * size.frames + 1e-5 * positions * (size.frames > JOINED_ABOVE)) * size.megapixels
         memory += 7 * (size.frames + min(size.frames, 32)) * size.megapixels
+    if preset.flow:  # the selection, as if the camera stood still
+        sampled = preset.long_tracks.selected * span * len(sliding_windows(size.frames, preset.long_tracks.span))
+        single += 1e-4 * min(positions, sampled)
+    if direct := preset.long_tracks.direct:
+        memory += direct.disk(span) / 1e6
     return Cost(seconds + 2e-5 * positions, TORCH_MB + 300 + memory + 3 * disk / 1e6, single=single, disk=disk)
 
 
@@ -303,8 +313,15 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
     if not isinstance(preset, WalkPreset):
         each = 4e-4 if isinstance(preset, DraftPreset) else 3e-5  # patches that are aligned, flows that are added
         return Cost(each * carried + flows, PLAIN_MB + video + memory, START)
+    return _quick_and_best(size, preset, points)
+
+
+def _quick_and_best(size: Size, preset: WalkPreset, points: int) -> Cost:
+    """One temporal window of the tracker ``walk``."""
+    video, carried = 4 * size.frames * size.megapixels, size.frames * points
+    flows, memory = _live_flows(size, preset)
     walk, held = _walk(size, preset, points)
-    if preset.points is None and preset.features is None:
+    if preset.points is None and preset.features is None and preset.direct is None:
         return Cost(flows, PLAIN_MB + video + held + memory, START, walk)
     seconds, memory = flows, memory + TORCH_MB + video + held
     if preset.features is not None:
@@ -318,6 +335,9 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
         encoding = 2.1 * size.frames * size.megapixels
         seconds += encoding + 7e-4 * carried + 6.0 * size.megapixels * by_network
         memory += 300 + encoded + by_network * size.megapixels
+    if preset.direct is not None:
+        seconds += preset.direct.seconds(size.frames)
+        memory += preset.direct.megabytes(size.frames)
     if preset.patches:
         seconds, memory = seconds + 3e-4 * carried, memory + (0.09 + 0.003 * size.frames) * min(points, 1600)
     if preset.looks is not None:

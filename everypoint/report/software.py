@@ -56,7 +56,7 @@ def _licence(found: Any) -> str:  # an email.message.Message
 def weights_used(weights: Mapping[str, Sequence[tuple[str, str]]]) -> list[dict[str, str]]:
     """One row per weight file: name, licence, sha256, note, and what uses it (``chain: flow; best: flow, features``).
 
-    ``weights`` lists for each preset the sections that name weights: ``{"best": [("points", "raft-sintel")]}``.
+    ``weights`` lists for each preset the sections that name weights: ``{"best": [("direct", "raft-sintel")]}``.
     """
     uses: dict[str, dict[str, list[str]]] = {}
     for preset, named in weights.items():

@@ -1,4 +1,4 @@
-"""The network that rates candidates by their cues. Its weights are in ``weights.safetensors``."""
+"""The network that rates candidates by their cues."""
 
 from __future__ import annotations
 
@@ -19,6 +19,7 @@ from everypoint.artifacts import atomic
 from everypoint.confidence.regression import Predictors
 
 WEIGHTS = Path(__file__).with_name("weights.safetensors")
+DIRECT_WEIGHTS = WEIGHTS.with_name("direct.safetensors")  # fine-tuned from those, with RAFT's direct matches
 THRESHOLDS = (1.0, 2.0, 4.0, 8.0, 16.0)  # TAP-Vid's, in the units of `cues.unit_px`
 AGREEMENT_UNITS = (1.0, 4.0)  # distances at which two candidates half agree
 CHANNELS = 48

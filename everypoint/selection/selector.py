@@ -16,7 +16,7 @@ from everypoint.confidence.regression import RIGHT_SHARE
 from everypoint.geometry import inside_index, length
 from everypoint.numerics.reproducible import one_thread
 from everypoint.selection import network
-from everypoint.selection.candidates import Candidate, at_rest, with_camera
+from everypoint.selection.candidates import DIRECT, Candidate, at_rest, with_camera
 from everypoint.selection.cues import Cues, unit_px
 from everypoint.selection.network import Ratings
 from everypoint.track_arrays import TracksWithError, batches, cheapest_path, concatenate_tracks
@@ -77,7 +77,8 @@ class Selector:
         return [*proposed, at_rest(queries, len(proposed[0].xy)), *against_camera]
 
     def _select(self, proposed: Sequence[Candidate], queries: np.ndarray) -> TracksWithError:
-        candidates, rate = self.completed(proposed, queries), network.load_network(network.WEIGHTS)
+        weights = network.DIRECT_WEIGHTS if any(of.kind == DIRECT for of in proposed) else network.WEIGHTS
+        candidates, rate = self.completed(proposed, queries), network.load_network(weights)
         cues = torch.from_numpy(network.stacked(self.cues.of(candidates, queries), rate.names))
         xy, own = np.array([of.xy for of in candidates], np.float32), torch.from_numpy(queries[:, 0].astype(np.int64))
         with torch.inference_mode(), one_thread(cues):

@@ -61,6 +61,11 @@ class FlowTracker:
         self._walk, self._inputs = FlowChains(preset, inputs, self._redetector and self._redetector.matcher), inputs
         if preset.alltracker is not None:
             self._trained = base.open_tracker(AllTrackerPreset(**preset.alltracker.model_dump()), inputs, device)
+        self._direct = None
+        if preset.direct is not None:
+            from everypoint.selection.direct import DirectMatches  # torch is needed for networks only
+
+            self._direct = DirectMatches.by_raft(inputs.frames, self._walk.evidence.store, preset.direct, device)
         keys = inputs.key_frames
         self._semantic = (
             SemanticSearch(inputs.frames, keys, inputs.cuts, inputs.labels, may_hide=False) if keys else None
@@ -69,7 +74,8 @@ class FlowTracker:
     def track(self, queries: np.ndarray) -> TrackArrays | TracksWithError:
         """Follow queries [N, 3] (t, x, y index). Each step treats every point as if it were the only one."""
         walk, redetector, images = self._walk, self._redetector, self._inputs.frames
-        aligns = len(queries) > 0 and ((self._preset.patches and redetector is not None) or self._trained is not None)
+        has_candidates = self._trained is not None or self._direct is not None
+        aligns = len(queries) > 0 and ((self._preset.patches and redetector is not None) or has_candidates)
         source, share = self._inputs.originals if aligns else None, BEFORE_SEARCH if self._semantic else 1.0
         decoding = contextlib.nullcontext() if source is None else started(source, len(images))
         found: TrackArrays | TracksWithError
@@ -102,6 +108,8 @@ class FlowTracker:
         if (support := self._walk.support) is not None:
             motion = affine_tracks(found, queries, support, NEIGHBOURS_RADIUS * max(evidence.size), NEIGHBOURS)
             proposed.append(by_neighbours(*motion, found.tracks))
+        if self._direct is not None:
+            proposed.append(self._direct.candidate(queries, found.tracks, found.visible))
         if self._trained is not None:
             proposed.append(tracked("trained", *self._trained(queries)[:2]))
         tracks = self._selector.select(proposed, queries, exact=by_template)

@@ -45,3 +45,11 @@ def test_training_learns_the_cue_that_marks_the_right_candidate(script):
     ratings = training.train([example], 40)(torch.from_numpy(cues).float(), torch.from_numpy(xy), torch.from_numpy(own))
     assert np.mean((ratings.within.mean(-1).argmax(0).numpy() == right.argmax(0))[1:]) > 0.95
     assert np.mean(((ratings.visible.numpy() > 0) == visible)[1:]) > 0.95
+
+
+def test_fine_tuning_starts_from_a_network_that_ignores_the_further_cues(script):
+    training = script("selection_training")
+    old, new = training.SelectionNetwork(["a", "c"]), training.SelectionNetwork(["a", "b", "c"])
+    new.load_state_dict(training.with_further_cues(old, new.names))
+    cues, xy, own = torch.randn(2, 5, 4, 3), torch.randn(2, 5, 4, 2), torch.arange(4)
+    torch.testing.assert_close(new(cues, xy, own), old(cues[..., [0, 2]], xy, own))

@@ -78,8 +78,24 @@ def test_a_former_name_is_not_used_again():
 
 
 def test_loading_does_not_change_what_is_loaded_next():
-    load_preset("best", {"best": {"points": {"cells": 7}}})
-    assert load_preset("best").points.cells != 7
+    load_preset("best", {"best": {"direct": {"iterations": 7}}})
+    assert load_preset("best").direct.iterations != 7
+
+
+@pytest.mark.parametrize("where", ["all", "best"])
+def test_weight_files_of_the_former_best_select_that_recipe_and_need_no_further_network(where):
+    preset = load_preset("best", {where: {"points": {"weights": "raft.pth"}, "looks": {"weights": "dino.pth"}}})
+    assert dict(preset.weights_used()) == {"points": "raft.pth", "looks": "dino.pth", "semantic": "dinov2-vits14"}
+    assert preset.points.flows
+
+
+@pytest.mark.parametrize(
+    "overrides", [{"best": {"points": {}, "direct": {}}}, {"all": {"direct": {"anchors": 1}}, "best": {"points": {}}}]
+)
+def test_an_override_of_direct_keeps_today_s_best(overrides):
+    preset = load_preset("best", overrides)
+    assert preset.direct
+    assert preset.uses_key_frames
 
 
 def test_the_page_for_users_of_the_published_programs_names_keys_that_exist():

@@ -1,4 +1,4 @@
-"""Long tracks from optical flow: chained over several intervals, then corrected by their neighbours."""
+"""Long tracks from flows: chained over several intervals, then corrected by their neighbours and the selection."""
 
 from __future__ import annotations
 
@@ -24,6 +24,7 @@ from everypoint.geometry import inside_index
 from everypoint.host.progress import Progress
 from everypoint.motion.inputs.long_tracks.consensus import Consensus, consensus
 from everypoint.motion.inputs.long_tracks.flows import WindowFlows
+from everypoint.motion.inputs.long_tracks.selected import WindowSelection
 from everypoint.track_arrays import TrackArrays
 from everypoint.windows.ranges import sliding_windows
 
@@ -58,11 +59,12 @@ def chained_tracks(
         sources = WindowFlows(frames, flow, options, threads, device).complete(windows, stored)
     else:
         flow.check_all(threads)
-        sources = ((LoadedFlows(flow, of, options.chaining.intervals), frames[of.start : of.stop]) for of in windows)
+        intervals = options.chaining.intervals
+        sources = ((LoadedFlows(flow, of, intervals), frames[of.start : of.stop], None) for of in windows)
     with Progress(len(windows), "long tracks", unit="windows") as progress:
         for number, followed in enumerate(windows):
             with progress.item():
-                store, images = next(sources)
+                store, images, direct = next(sources)
                 starting = windows.own(number)
                 features = as_features(appearance[followed.start : followed.stop])
                 evidence = Evidence(store, options.chaining, features, images)
@@ -72,7 +74,10 @@ def chained_tracks(
                 xy = found.tracks.swapaxes(0, 1)
                 visible, first = found.visible.T & inside_index(xy, *size), np.full(len(xy), followed.start)
                 tracks = LongTracks(xy.astype(np.float32, "C"), visible.copy(), first, appearance, size, luma=luma)
-                parts.append(corrected(tracks, queries[:, 0].astype(int), threads))
+                tracks = corrected(tracks, queries[:, 0].astype(int), threads)
+                if options.selected:
+                    tracks = WindowSelection(evidence, queries, found, direct).mend(tracks, options.selected)
+                parts.append(tracks)
     return joined(parts)
 
 

@@ -15,12 +15,14 @@ from everypoint.config.long_tracks import LongTrackOptions
 from everypoint.flow.live import LiveFlows
 from everypoint.flow.pairs import plan_pairs
 from everypoint.flow.raft.composed import ComposedRaft
+from everypoint.flow.raft.direct import AnchorFlows, DirectRaft
 from everypoint.flow.raft.frames import EncodedFrames
+from everypoint.selection.direct import DirectMatches
 
 
 @dataclass
 class WindowFlows:
-    """Those of DIS and of composed RAFT, which runs on ``device``. ``frames`` are uint8 [T, H, W, 3]."""
+    """Those of DIS and of RAFT, which runs on ``device``. ``frames`` are uint8 [T, H, W, 3]."""
 
     frames: np.ndarray
     flow: Dis
@@ -28,19 +30,36 @@ class WindowFlows:
     threads: int
     device: torch.device | str
 
-    def complete(self, windows: Sequence[range], stored: Path | None = None) -> Iterator[tuple[LiveFlows, np.ndarray]]:
-        """All flows and the frames of each window. ``stored`` is a folder of :meth:`write_short`."""
+    def complete(
+        self, windows: Sequence[range], stored: Path | None = None
+    ) -> Iterator[tuple[LiveFlows, np.ndarray, DirectMatches | None]]:
+        """The flows, frames and direct matches of each window. ``stored`` is a folder of :meth:`write_short`."""
         for window, flows, images in self._in_turn(windows, self.flow.gaps):
             if stored and self.options.raft:
                 flows.adopt(self._read_short(images, _file(stored, window)), 0)
             flows.prepare(self.threads, with_network=True)
-            yield flows, images
+            yield flows, images, self._direct_matches(window, flows, images, stored)
 
     def write_short(self, windows: Sequence[range], folder: Path) -> None:
         """Write RAFT's flows, and those between neighbouring frames from which it starts."""
-        for window, flows, _ in self._in_turn(windows, self._short_gaps):
+        for window, flows, images in self._in_turn(windows, self._short_gaps):
             flows.prepare(self.threads, with_network=True)
             atomic.save_npz(_file(folder, window), compressed=False, **flows.held.arrays())
+            if direct := self.options.direct:
+                raft = DirectRaft(images, flows.sample, direct, self.device)
+                for anchor in direct.anchor_frames(len(window)):
+                    arrays = raft.flows_from(anchor)._asdict()
+                    atomic.save_npz(_direct_file(folder, window, anchor), compressed=False, **arrays)
+
+    def _direct_matches(
+        self, window: range, flows: LiveFlows, images: np.ndarray, stored: Path | None
+    ) -> DirectMatches | None:
+        if (options := self.options.direct) is None:
+            return None
+        if stored is None:
+            return DirectMatches.by_raft(images, flows, options, self.device)
+        files = {anchor: _direct_file(stored, window, anchor) for anchor in options.anchor_frames(len(window))}
+        return DirectMatches(list(files), lambda anchor: AnchorFlows(**atomic.load_npz(files[anchor])), flows.size)
 
     def _read_short(self, images: np.ndarray, path: Path) -> LiveFlows:
         flows = self._open(images, self._short_gaps)
@@ -66,6 +85,10 @@ class WindowFlows:
         raft = self.options.raft
         network = ComposedRaft(EncodedFrames(images, raft.weights, self.device), raft.iterations) if raft else None
         return LiveFlows(images, self.flow, plan_pairs(len(images), gaps), network=network)
+
+
+def _direct_file(folder: Path, window: range, anchor: int) -> Path:
+    return folder / f"direct-{window.start}-{anchor}.npz"
 
 
 def _file(folder: Path, window: range) -> Path:

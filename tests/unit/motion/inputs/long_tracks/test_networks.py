@@ -34,7 +34,7 @@ def all_networks(tmp_path, monkeypatch, encoded):
     raft = {"weights": str(tmp_path / "raft.pth"), "iterations": 1}
     changes = {
         "features": {"weights": random_resnet(tmp_path)[1], "precision": "float32"},  # as on a GPU
-        "long_tracks": {"raft": raft, "span": 8, "per_frame": 40},
+        "long_tracks": {"raft": raft, "span": 8, "per_frame": 40, "selected": 50},
         "sparse": {"cotracker": {"weights": str(cotracker_weights(tmp_path / "cotracker.pth")), "grid": 4}},
     }
     clip = everypoint.open_clip(test_semantic.covered()[4:14], "draft", on_cut="ignore")
@@ -47,7 +47,7 @@ def test_stored_outputs_give_the_same_tracks_without_any_network(all_networks, t
     expected = long_tracks_of(networks, None, None, 0, threads=1)
     networks.write_all(tmp_path / "stored", threads=2)
     encoded.clear()
-    monkeypatch.delattr(torch.nn.Module, "__call__")
+    monkeypatch.delattr(torch.nn.functional, "conv2d")  # only the selection's small networks have no convolution
     found = long_tracks_of(StoredNetworks(*all_networks, tmp_path / "stored"), None, None, 0, threads=3)
     assert not encoded
     assert expected.key_times is not None
