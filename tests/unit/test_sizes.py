@@ -96,13 +96,12 @@ def test_quick(seed, size, tmp_path):
 
 @slow
 @pytest.mark.parametrize(("preset", "seed"), [("chain", 18), ("chain", 23), ("best", 0), ("best", 19), ("best", 21)])
-def test_other_trackers(preset, seed, monkeypatch):
+@pytest.mark.parametrize("recipe", [{"looks": None}, {"features": None}], ids=["points", "direct"])
+def test_other_trackers(preset, seed, recipe, monkeypatch):
     """``best`` has a RAFT of random weights, and no DINOv2."""
     monkeypatch.setattr("everypoint.flow.raft.frames.locate", str)
     monkeypatch.setattr("everypoint.flow.raft.frames.load_weights", lambda _: (random_network(False)[1], False))
-    monkeypatch.setattr(
-        "everypoint.config.variants.load_preset", lambda name, *_: load_preset(name, {"best": {"looks": None}})
-    )
+    monkeypatch.setattr("everypoint.config.variants.load_preset", lambda name, *_: load_preset(name, {"best": recipe}))
     frames, options = drawn(seed)
     assert np.isfinite(everypoint.track(frames, grid=2, preset=preset, device="cpu", **options).xy).all()
 

@@ -86,7 +86,7 @@ def test_only_the_search_for_lost_points_does_without_dinov2(plan_of, monkeypatc
     plan = plan_of("quick", "cadex-fast")
     fetch_weights(plan, every_stage(plan))
     assert ["not searched with DINOv2" in text for text in warned] == [True]
-    plan = plan_of("quick", "best")
+    plan = plan_of("quick", "best", overrides={"best": {"looks": {}}})
     with pytest.raises(AssetError):
         fetch_weights.__wrapped__(plan, every_stage(plan))
 

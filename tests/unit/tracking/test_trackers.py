@@ -94,7 +94,7 @@ def test_a_model_refined_by_flows(model, flows):
 @pytest.mark.parametrize("name", preset_names())
 def test_every_preset_runs_and_returns_its_queries(name, model, flows, tmp_path, monkeypatch):
     install_cotracker(monkeypatch)
-    chosen, encoded = load_preset(name), None
+    chosen = load_preset(name)
     if chosen.tracker == "cotracker":
         weights = cotracker_weights(tmp_path / "cotracker.pth", chosen.model)
         chosen = load_preset(name, {name: {"weights": str(weights)}})
@@ -108,10 +108,9 @@ def test_every_preset_runs_and_returns_its_queries(name, model, flows, tmp_path,
     if chosen.tracker == "imported":
         published(model := tmp_path / "model.pth", frames=FRAMES)
     if chosen.tracker == "walk":
-        encoded = EncodedFrames(VIDEO, "not read")
-        encoded.__dict__["network"] = random_network(small=True)[0]
-    features = np.ones((FRAMES, 4, 4, 1), np.float16) if name == "quick" else None
-    found = run(chosen, flows=flows, model=model, encoded=encoded, features=features)
+        monkeypatch.setattr(EncodedFrames, "network", random_network(small=True)[0])
+    features = np.ones((FRAMES, 4, 4, 1), np.float16) if chosen.tracker == "walk" else None
+    found = run(chosen, flows=flows, model=model, features=features)
     rows = QUERIES[:, 0].astype(int), np.arange(3)
     assert found.tracks.shape == (FRAMES, 3, 2)
     np.testing.assert_array_equal(found.tracks[rows], QUERIES[:, 1:])

@@ -29,7 +29,7 @@ def prepared(name: str) -> tuple[TrackInputs, np.ndarray, np.ndarray, np.ndarray
     """What the tracker reads, queries, their true tracks and visibility."""
     made = scene(name, FRAMES, SIZE)
     frames, queries = render(made, samples=2), queries_of(made, 60)
-    flow = load_preset("best").flow
+    flow = load_preset("best", {"best": QUICK}).flow
     flows = LiveFlows(frames, flow, plan_pairs(FRAMES, flow.gaps))
     return TrackInputs(frames, flows=flows, features=object_features(made)), queries, *truth_of(made, queries)
 
