@@ -172,7 +172,7 @@ class WalkPreset(FlowPreset):
         None, description="Search lost points with DINOv2. Needs `patches`, and `features` or `points`. Null: do not."
     )
     direct: Added[DirectOptions | None] = Field(
-        None, description="RAFT's direct flows, whose matches are further candidates of the selection. Null: none."
+        None, description="With `patches`: RAFT's direct matches, as further candidates of the selection. Null: none."
     )
     alltracker: AllTrackerOptions | None = Field(
         None, description="AllTracker, whose tracks are further candidates of the selection. Null: none."

@@ -21,7 +21,7 @@ class Tracker(models.TrackingModel):
     """One preset. Occluded points get no row, because merging would make labels of them."""
 
     preset: str
-    info_text = "everypoint needs no GPU. draft is the fastest, best the most accurate.\nOccluded points are left out."
+    info_text = "everypoint needs no GPU. draft is the fastest, best the most thorough.\nOccluded points are left out."
 
     def load_model(self, device: str) -> None:
         """Nothing: the preset loads what it needs."""

@@ -62,7 +62,7 @@ class FlowTracker:
         if preset.alltracker is not None:
             self._trained = base.open_tracker(AllTrackerPreset(**preset.alltracker.model_dump()), inputs, device)
         self._direct = None
-        if preset.direct is not None:
+        if preset.direct is not None and preset.patches:
             from everypoint.selection.direct import DirectMatches  # torch is needed for networks only
 
             self._direct = DirectMatches.by_raft(inputs.frames, self._walk.evidence.store, preset.direct, device)

@@ -104,3 +104,10 @@ def test_best_follows_a_point_alone_as_among_others():
     np.testing.assert_allclose(together.xy, expected, atol=0.3)
     np.testing.assert_allclose(alone.xy, together.xy[:, 1:], atol=1e-3)
     np.testing.assert_allclose(alone.confidence, together.confidence[:, 1:], atol=1e-3)
+
+
+def test_best_without_patches_runs_no_raft(monkeypatch):
+    monkeypatch.delattr(DirectRaft, "flows_from")
+    frames, options = shifted_texture(3, (48, 64), (3, 1)), {"patches": False, "features": None}
+    found = everypoint.track(frames, [(0, 20, 20)], preset="best", options=options)
+    np.testing.assert_allclose(found.xy[2, 0], (26, 22), atol=0.5)
