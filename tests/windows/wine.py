@@ -24,7 +24,10 @@ from tests.shared import ROOT
 
 FOLDER = Path(os.environ.get("EVERYPOINT_WINE") or ROOT / ".venv-windows").absolute()
 HOME = FOLDER / "Jörg Müller"
-PYTHON = ["wine", str(HOME / "python.exe")]
+# Debian's Wine has no preloader. With random addresses, the heap of about one process in 1,500 lies where Windows has
+# its shared user data, and that process does not start. Child processes inherit the setting.
+WINE = ["setarch", "--addr-no-randomize", "wine"]
+PYTHON = [*WINE, str(HOME / "python.exe")]
 LINKER = "x86_64-w64-mingw32-ld"
 PACKAGES = ("wine", "wine64", "binutils-mingw-w64-x86-64")
 EXTRA = ("pytest", "h5py", "openexr", "pandas", "tables")  # for the tests, and exports that are written by C libraries
@@ -124,7 +127,7 @@ def server() -> Iterator[None]:
     try:
         with contextlib.suppress(subprocess.CalledProcessError):  # it is running already
             _run("wineserver", f"-p{LIMIT}", **quiet)
-        _run("wine", "winecfg", "-v", "win10", **quiet)
+        _run(*WINE, "winecfg", "-v", "win10", **quiet)
         yield
     finally:
         with contextlib.suppress(subprocess.CalledProcessError):
