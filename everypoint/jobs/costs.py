@@ -211,7 +211,7 @@ def chaining(size: Size, preset: ModelPreset) -> Cost:
     if preset.features is not None:  # the discriminant features, and the searches for lost tracks
         single = (0.06 * size.frames + 1e-5 * positions * (size.frames > JOINED_ABOVE)) * size.megapixels
         memory += 7 * (size.frames + min(size.frames, 32)) * size.megapixels
-    if preset.flow:  # the selection, as if the camera stood still
+    if preset.flow and preset.long_tracks.selected:  # the selection, as if the camera stood still
         sampled = preset.long_tracks.selected * span * len(sliding_windows(size.frames, preset.long_tracks.span))
         single += 1e-4 * min(positions, sampled)
     if direct := preset.long_tracks.direct:
@@ -299,6 +299,8 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
         walk = _tracking(size, preset.model_copy(update={"alltracker": None}), points)
         seconds = walk.seconds + TRAINED * size.frames * size.megapixels
         return walk._replace(seconds=seconds, megabytes=walk.megabytes + TRAINED_MB, start=START_TORCH)
+    if isinstance(preset, WalkPreset):
+        return _quick_and_best(size, preset, points)
     video, (flows, memory) = 4 * size.frames * size.megapixels, _live_flows(size, preset)
     carried = size.frames * points
     if isinstance(preset, ModelPreset) and preset.long_tracks:
@@ -310,10 +312,8 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
     if isinstance(preset, ModelPreset):
         walk, held = _walk(size, preset, points) if preset.refine else (0.0, 0.0)
         return Cost((1e-4 if preset.refine else 5e-4) * carried, TORCH_MB + 300 + 0.05 * points + held, single=walk)
-    if not isinstance(preset, WalkPreset):
-        each = 4e-4 if isinstance(preset, DraftPreset) else 3e-5  # patches that are aligned, flows that are added
-        return Cost(each * carried + flows, PLAIN_MB + video + memory, START)
-    return _quick_and_best(size, preset, points)
+    each = 4e-4 if isinstance(preset, DraftPreset) else 3e-5  # patches that are aligned, flows that are added
+    return Cost(each * carried + flows, PLAIN_MB + video + memory, START)
 
 
 def _quick_and_best(size: Size, preset: WalkPreset, points: int) -> Cost:

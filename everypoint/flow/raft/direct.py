@@ -63,6 +63,7 @@ class DirectRaft:
         )
         out.cosine[anchor] = 1
         source = encoded.code(anchor, source=True)
+        anchor_image = self._shrunk(anchor)
         with Progress(count - 1, "direct flows", unit="pairs") as progress:
             for t in [*range(anchor + 1, count), *range(anchor - 1, -1, -1)]:
                 target, before = encoded.code(t, source=False), t - 1 if t > anchor else t + 1
@@ -73,7 +74,7 @@ class DirectRaft:
                 flow = self._in_pixels(F.avg_pool2d(fine, CELL // NODES_PER_CELL) / CELL)
                 out.flow[t] = flow.transpose(2, 0, 1)
                 out.cosine[t] = self._cosine(source.features, target.features, coarse[t])
-                out.misfit[t] = self._misfit(anchor, t, flow)
+                out.misfit[t] = self._misfit(anchor_image, self._shrunk(t), flow)
                 out.correction[t] = length(coarse[t] - start)
                 progress.advance(1)
         return out
@@ -93,11 +94,12 @@ class DirectRaft:
         there = sample_resized(target, torch.from_numpy(self._centres + flow).to(target.device), self._size)
         return _blurred(F.cosine_similarity(source.permute(1, 2, 0), there, dim=-1).cpu().numpy())
 
-    def _misfit(self, anchor: int, t: int, flow: np.ndarray) -> np.ndarray:
-        """How much the colours of two frames differ along a flow on the grid of nodes, per cell [h, w]."""
-        first, second = (
-            cv2.resize(self._frames[k], self._grid[::-1], interpolation=cv2.INTER_AREA) for k in (anchor, t)
-        )
+    def _shrunk(self, t: int) -> np.ndarray:
+        """Frame t on the grid of nodes."""
+        return cv2.resize(self._frames[t], self._grid[::-1], interpolation=cv2.INTER_AREA)
+
+    def _misfit(self, first: np.ndarray, second: np.ndarray, flow: np.ndarray) -> np.ndarray:
+        """How much the colours of two shrunk frames differ along a flow on the grid of nodes, per cell [h, w]."""
         x, y = scale_index(self._nodes + flow, self._size, self._grid).astype(np.float32).transpose(2, 0, 1)
         warped = cv2.remap(second, x, y, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
         difference = cv2.absdiff(first, warped).max(-1).astype(np.float32)

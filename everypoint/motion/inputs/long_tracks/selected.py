@@ -79,7 +79,7 @@ class WindowSelection:
         votes = consensus(tracks, in_video, tracks.first[rows], tracks.span, NEIGHBOURS)
         proposed = [
             tracked("track", xy, visible),
-            tracked("chained", *(of[:, rows] for of in self.chained)),
+            tracked("chained", *self.chained.columns(rows)),
             by_neighbours(votes.xy.swapaxes(0, 1), None, xy),
         ]
         return proposed if self.direct is None else [*proposed, self.direct.candidate(queries, xy, visible)]
