@@ -24,7 +24,8 @@ SIDE_PX = 854  # in frames with a longer side than this, all lengths grow in pro
 AROUND_PX = np.array([(r * np.cos(a), r * np.sin(a)) for r in (8, 20) for a in np.arange(8) * np.pi / 4])
 AGREE_PX = 4.0  # between a track and its neighbours' consensus at which they half agree
 MIN_AGREEMENT_GAIN = 0.04  # by which another depth must beat a query's own
-ANCHOR_FRAMES = 8  # from a query to the other frames in which it may enter the model
+ANCHOR_GAPS_FRAMES = (8, -8, 16, -16, 32, -32)  # from a query to the other frames in which it may enter the model
+FADE_FRAMES = 8  # over which such a track is bent to pass through its query
 RING_PX = 16 * np.array([(1, 0), (0, 1), (-1, 0), (0, -1)])  # places from which a point should stand out
 NEIGHBOURS = 16  # long tracks that vote
 POSITIONS_AT_ONCE = 2**17  # whose predictors are in memory
@@ -76,11 +77,12 @@ class ConfidenceEstimator:
     def _anchor_elsewhere(self, queries: np.ndarray, votes: Consensus, xy: np.ndarray, z: np.ndarray) -> None:
         """Replace tracks in ``xy`` and ``z`` by those through a place of the consensus, if these agree with it better.
 
-        A model may not separate a point from an occluder beside it. Some frames later, the occluder has moved on.
+        A model may not separate a point from an occluder beside it. Some frames later, the occluder has moved on; a
+        slow one needs more of them.
         """
         own, frames = queries[:, 0].astype(int), np.arange(len(xy))[:, None]
         to_beat = self._agreement(xy, votes) + MIN_AGREEMENT_GAIN
-        for gap in (ANCHOR_FRAMES, -ANCHOR_FRAMES):
+        for gap in ANCHOR_GAPS_FRAMES:
             t = (own + gap).clip(0, len(xy) - 1)
             shown = votes.support[np.arange(len(t)), t] > 0.5
             if not len(rows := np.flatnonzero(shown & (votes.support.mean(1) > to_beat))):
@@ -88,7 +90,7 @@ class ConfidenceEstimator:
             anchors = votes.xy[rows, t[rows]]
             places, depths = map_points(self._model, anchors, depths_at(self._model, anchors, t[rows]), t[rows], frames)
             missed = queries[rows, 1:] - places[own[rows], np.arange(len(rows))]
-            places += (1 - np.abs(frames - own[rows]) / ANCHOR_FRAMES).clip(0)[..., None] * missed
+            places += (1 - np.abs(frames - own[rows]) / FADE_FRAMES).clip(0)[..., None] * missed
             score = self._agreement(places, Consensus(*(of[rows] for of in votes)))
             better = score > to_beat[rows]
             rows = rows[better]

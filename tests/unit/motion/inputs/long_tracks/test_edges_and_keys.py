@@ -35,21 +35,24 @@ def test_a_query_that_has_just_come_out_stays_on_its_surface(dragged):
     assert share_right(dragged) > 0.85
 
 
-def test_a_query_that_the_model_takes_for_its_occluder_enters_it_later(dragged, monkeypatch):
-    """The mock model moves all that lies left of x = 60 in frame 1 with the square, at any depth."""
+@pytest.mark.parametrize("confused_until", [1, 12, 24])
+def test_a_query_that_the_model_takes_for_its_occluder_enters_it_later(confused_until, monkeypatch):
+    """In its first frames, the mock model moves all that lies left of x = 60 with the square, at any depth."""
+    frames = 40
 
     def map_points(model, xy, z, i, j):
-        velocity = np.where(((i == 1) & (xy[..., 0] < 60))[..., None], (4, 0), BACKGROUND[4:])
+        velocity = np.where(((i <= confused_until) & (xy[..., 0] < 60))[..., None], (4, 0), BACKGROUND[4:])
         z = z + 0 * j
         return xy + (j - i + 0 * z)[..., None] * velocity, z
 
     monkeypatch.setattr(confidence, "map_points", map_points)
     monkeypatch.setattr(confidence, "depths_at", lambda model, xy, t: np.zeros(len(xy)))
     monkeypatch.setattr(confidence, "depths_around", lambda model, xy, *_: np.zeros((5, len(xy))))
-    estimator = confidence.ConfidenceEstimator(SimpleNamespace(video=None), replace(exact_tracks(), luma=dragged.luma))
-    queries = np.float32([(1, 14, 30), (1, 80, 10)])
+    tracks = replace(exact_tracks(frames=frames), luma=np.stack(list(map(half_size_luma, images(frames=frames)))))
+    estimator = confidence.ConfidenceEstimator(SimpleNamespace(video=None), tracks)
+    queries = np.float32([(1, 55, 5), (1, 80, 10)])
     xy, _ = estimator.follow(queries, estimator.votes(queries))
-    np.testing.assert_allclose(xy.swapaxes(0, 1), truth(queries)[0], atol=0.1)
+    np.testing.assert_allclose(xy.swapaxes(0, 1), truth(queries, frames=frames)[0], atol=0.1)
 
 
 def test_surface_weights_are_those_of_plain_numpy(dragged):
