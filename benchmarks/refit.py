@@ -44,8 +44,7 @@ def fits(step: str, workspace: Workspace) -> Iterator[tuple[str, Weights]]:
         yield "semantic", semantic_calibration.refit(workspace)
     elif step == "models":
         yield from model_calibration.refit(workspace)
-        for kind in ("refined model", "model"):
-            yield kind, visibility.refit(kind, whole_clips)
+        yield "model", visibility.refit(whole_clips)
     else:
         yield "draft", calibration.refit(workspace)
 

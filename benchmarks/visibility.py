@@ -1,10 +1,10 @@
 """Are points that are in their place far from their query also called visible? This also fits the weights for that.
 
-    python benchmarks/visibility.py motion-model cadex-fast omnimotion-fast     # the held-out whole clips
+    python benchmarks/visibility.py alone cadex-fast omnimotion-fast     # the held-out whole clips
 
-Each cell has two figures: by the confidence of single frames, and by the history of each track. Both are before the
-semantic search, which rates its own matches. Models are kept in benchmarks/out/whole; delete it after a change to their
-training. refit.py fits the weights on tuning clips and scenes, and stores them.
+`alone` is motion-model without its refinement. Each cell has two figures: by the confidence of single frames, and by
+the history of each track. Models are kept in benchmarks/out/whole; delete it after a change to their training.
+refit.py fits the weights on tuning clips and scenes, and stores them.
 """
 
 from __future__ import annotations
@@ -28,11 +28,9 @@ from everypoint.evaluate.tapvid import SCORED_SIZE
 from everypoint.geometry import length, scale_raster
 
 SCENES = ("occluder", "rotation")
-TEACHING = ("bmx-trees", "camel", "car-roundabout", "dog", "horsejump-high", "libby", *SCENES)
-# By the kind of weights: presets, and their clips. `alone` is motion-model without its refinement.
-FITTED = {
-    "refined model": {"motion-model": (*TEACHING, "soapbox")},
-    "model": {"alone": (*TEACHING, "soapbox"), "cadex-fast": ("bmx-trees", "horsejump-high", "libby", "soapbox")},
+FITTED = {  # the clips of each preset, on which the weights are fitted
+    "alone": ("bmx-trees", "camel", "car-roundabout", "dog", "horsejump-high", "libby", *SCENES, "soapbox"),
+    "cadex-fast": ("bmx-trees", "horsejump-high", "libby", "soapbox"),
 }
 PREDICTORS = "always", "confidence", "like the query", "like lately"
 PER_CLIP, FAR, OFF_MASK_PX = 1500, 32, 4  # positions that a clip counts as; frames from which they count thrice
@@ -122,9 +120,9 @@ def fit(seen: list[dict[str, np.ndarray]]) -> dict[str, float]:
     return weights
 
 
-def refit(kind: str, workspace: Workspace) -> Weights:
-    """The weights of visibility of one kind of ``FITTED``."""
-    clips = [(name, preset) for preset, names in FITTED[kind].items() for name in workspace.select(names)]
+def refit(workspace: Workspace) -> Weights:
+    """The weights of visibility."""
+    clips = [(name, preset) for preset, names in FITTED.items() for name in workspace.select(names)]
     return {"visible": fit([observed(name, preset, workspace) for name, preset in clips])}
 
 
@@ -154,14 +152,11 @@ def shares(seen: list[dict[str, np.ndarray]], weights: dict[str, float] | None) 
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("presets", nargs="+", metavar="PRESET")
+    parser.add_argument("presets", nargs="+", choices=("alone", "cadex-fast", "omnimotion-fast"))
     asked, rows = parser.parse_args(), []
     for preset in asked.presets:
-        seen, kind = (
-            [observed(name, preset, Workspace(WORK)) for name in HELD_OUT],
-            next((of for of in FITTED if preset in FITTED[of]), "model"),
-        )
-        pairs = zip(shares(seen, None), shares(seen, weights_of(kind)["visible"]), strict=True)
+        seen = [observed(name, preset, Workspace(WORK)) for name in HELD_OUT]
+        pairs = zip(shares(seen, None), shares(seen, weights_of("model")["visible"]), strict=True)
         rows.append([preset, *(f"{before:.1f}, {after:.1f}" for before, after in pairs)])
     header = [
         "preset",

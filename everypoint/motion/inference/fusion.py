@@ -17,7 +17,7 @@ from everypoint.alignment.full_resolution import POINTS_PER_DECODING, at_full_re
 from everypoint.alignment.templates import SAME_PX, align_templates
 from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.confidence.history import with_history
-from everypoint.confidence.regression import Predictors, weighted
+from everypoint.confidence.regression import MODEL_VISIBLE_ABOVE, Predictors, weighted
 from everypoint.features.compact import as_features
 from everypoint.geometry import length
 from everypoint.motion.inference.confidence import ConfidenceEstimator
@@ -50,8 +50,7 @@ class RefinedModelTracker:
         if estimator.features is None:
             return found
         lost = ~found.visible & estimator.possible(queries, found.tracks)
-        found = redetect(ByMutualMatch(found, queries, lost, estimator.features, estimator.median), self._fused)
-        return with_history(found, queries, estimator.features, estimator.weights("refined model"))
+        return redetect(ByMutualMatch(found, queries, lost, estimator.features, estimator.median), self._fused)
 
     def _fused(self, queries: np.ndarray) -> TracksWithError:
         estimator, votes = self._estimator, self._estimator.votes(queries)
@@ -77,14 +76,18 @@ class RefinedModelTracker:
     ) -> TracksWithError:
         """Check the model's tracks ``found`` by the selection.
 
-        Where it chooses a distant place, that and its rating count. Elsewhere the two positions are averaged, and the
-        model's own visibility, confidence and error stay.
+        Where the two agree, they rate the same place by different evidence, so positions and ratings are averaged.
+        A distant place has only the selection's rating, and its appearance decides whether it is visible.
         """
+        estimator = self._estimator
         selected = self._selector.select([tracked("track", found.tracks, found.visible), *others], queries, exact)
-        leaves = length(selected.tracks - found.tracks) > BLEND_UNITS * self._selector.cues.unit
-        positions = np.where(leaves[..., None], selected.tracks, (found.tracks + selected.tracks) / 2)
-        possible = self._estimator.possible(queries, positions) | (np.arange(len(exact))[:, None] == queries[:, 0])
-        visible, confidence, error = (np.where(leaves, *both) for both in zip(selected[1:], found[1:], strict=True))
+        selected = with_history(selected, queries, estimator.features, estimator.weights("model"))
+        agrees = length(selected.tracks - found.tracks) <= BLEND_UNITS * self._selector.cues.unit
+        positions = np.where(agrees[..., None], (found.tracks + selected.tracks) / 2, selected.tracks)
+        confidence = np.where(agrees, (found.confidence + selected.confidence) / 2, selected.confidence)
+        error = np.where(agrees, (found.error + selected.error) / 2, selected.error)
+        visible = np.where(agrees, confidence > MODEL_VISIBLE_ABOVE, selected.visible)
+        possible = estimator.possible(queries, positions) | (np.arange(len(exact))[:, None] == queries[:, 0])
         return TracksWithError(positions, visible & possible, confidence * possible, error)
 
     def _likeness(self, queries: np.ndarray, xy: np.ndarray) -> Predictors:

@@ -25,7 +25,6 @@ def test_the_recent_appearance_follows_the_point_and_never_its_occluder(way):
     assert found["like lately"][[29, 39, 40]] == pytest.approx([1, 0, np.cos(np.radians(11 + 7 / 3))], abs=3e-3)
 
 
-@pytest.mark.parametrize("kind", ["model", "refined model"])
-def test_a_low_confidence_alone_hides_no_point(kind):
-    visible = with_history(*turning(1), weights_of(kind)).visible[:, 0]
+def test_a_low_confidence_alone_hides_no_point():
+    visible = with_history(*turning(1), weights_of("model")).visible[:, 0]
     assert np.flatnonzero(~visible).tolist() == [*range(30, 40), 49]
