@@ -70,19 +70,25 @@ def figures(folder: Path, group: dict[str, cases.Case], run: str) -> tuple[float
     return (*np.mean(rows, axis=0)[:2], np.sum(rows, axis=0)[2])
 
 
-def compare(folder: Path, commit: str) -> list[str]:
-    """Print the table; returns what has become worse."""
+def write_cases(folder: Path) -> tuple[dict[str, dict[str, cases.Case]], dict[str, tuple[str, ...]]]:
+    """Write the cases for the workers. Returns them, and their presets, by the title of their group."""
     groups = {"scenes": {name: cases.rendered(name, (128, 128), FRAMES) for name in SCENES}}
     groups["long occlusion"] = {"covered": cases.covered((128, 128), 36, range(8, 26))}
-    presets = {"scenes": TRACKERS, "long occlusion": ("quick", MODEL), "real clips": TRACKERS, "real clip": (MODEL,)}
+    presets = {"scenes": TRACKERS, "long occlusion": ("quick", MODEL)}
     if CLIPS.exists():
         groups["real clips"] = {name: cases.real(name, FRAMES) for name in REAL}
-        groups["real clip"] = {"fitted": groups["real clips"]["horsejump-high"]}
+        groups["fitted clip"] = {"fitted": groups["real clips"]["horsejump-high"]}
         groups["small frames"] = {"small": cases.shrunk(cases.real("judo"), SCORED_SIZE)}
-        presets["small frames"] = ("quick", MODEL)
+        presets |= {"real clips": TRACKERS, "fitted clip": (MODEL,), "small frames": ("quick", MODEL)}
     for title, group in groups.items():
         for name, case in group.items():
             np.savez(folder / f"{name}.case.npz", frames=case.frames, queries=case.queries, presets=presets[title])
+    return groups, presets
+
+
+def compare(folder: Path, commit: str) -> list[str]:
+    """Print the table; returns what has become worse."""
+    groups, presets = write_cases(folder)
     if badja.FOLDER.exists():
         animal, joints = badja.clip(ANIMAL, ANIMAL_FRAMES)
         np.savez(folder / "badja.case.npz", frames=animal.frames, queries=animal.queries, presets=["quick"])
@@ -94,7 +100,7 @@ def compare(folder: Path, commit: str) -> list[str]:
         f"{commit} -> this checkout" if archive else f"git has no commit {commit}, so nothing is compared", flush=True
     )
     (folder / "pair").mkdir()
-    for t, frame in enumerate(case.frames[:2]):
+    for t, frame in enumerate(groups["long occlusion"]["covered"].frames[:2]):
         cv2.imwrite(str(folder / "pair" / f"{t}.jpg"), cv2.resize(frame, (854, 480)))
     pair = raft_pair(folder / "pair", 1)
     track(folder, sides)
@@ -118,6 +124,8 @@ def compare(folder: Path, commit: str) -> list[str]:
 
 
 if __name__ == "__main__":
+    if sys.argv[1:] and not git("rev-parse", "--verify", f"{sys.argv[1]}^{{commit}}"):
+        sys.exit(f"accuracy: git has no commit {sys.argv[1]}")
     with tempfile.TemporaryDirectory() as temporary:
         if fallen := compare(Path(temporary), sys.argv[1] if sys.argv[1:] else commit_before()):
             sys.exit(f"accuracy: the score has fallen for {', '.join(fallen)}")

@@ -46,8 +46,10 @@ def shrunk_whole_clips() -> Path:
 
 
 def source_of(name: str) -> tuple[Path | None, Path | None]:
-    """The options ``videos`` and ``dataset``, of which one is None."""
-    path = shrunk_whole_clips() if name == "whole" else DATA / name if name == "robots" else Path(name)
+    """The workflow's options ``videos`` and ``dataset`` for a name or a path. One of them is None."""
+    if name == "whole":
+        return shrunk_whole_clips(), None
+    path = DATA / name if name == "robots" else Path(name)
     return (path.absolute(), None) if any(path.glob("*.annotations.npz")) else (None, dataset_path(path).absolute())
 
 
@@ -58,12 +60,13 @@ def scores(tracks: Tracks, points: np.ndarray, occluded: np.ndarray, mode: Query
     columns = [column_of[name] for name in asked.ids]
     xy = scale_raster(tracks.xy[:, columns], tracks.frame_size, SCORED_SIZE).swapaxes(0, 1)
     arrays = asked.query_points, asked.gt_tracks, asked.gt_occluded, xy, ~tracks.visible[:, columns].T
-    moved = length(asked.gt_tracks - asked.query_points[:, None, :0:-1]) > RESTING_PX
+    starts = asked.query_points[:, None, [2, 1]]  # (t, y, x) -> (x, y)
+    moved = length(asked.gt_tracks - starts) > RESTING_PX
     moves = (moved & ~asked.gt_occluded).any(1)
     found = [tapvid_metrics(*arrays, mode)[key] for key in SCORES]
     found += [tapvid_metrics(*(of[rows] for of in arrays), mode)["average_jaccard"] for rows in (moves, ~moves)]
     occlusions = asked.gt_occluded.cumsum(1)
-    after = occlusions != np.take_along_axis(occlusions, asked.frames[:, None], 1)
+    after = occlusions != np.take_along_axis(occlusions, asked.frames[:, None], 1)  # one lies between it and the query
     scored = evaluation_mask(asked.frames, len(tracks.xy), mode) & ~asked.gt_occluded
     near = length(xy - asked.gt_tracks) < NEAR_PX
     found += [near[labels].mean() if labels.any() else np.nan for labels in (scored & ~after, scored & after)]

@@ -15,7 +15,7 @@ from everypoint.track_arrays import TracksWithError
 
 SURE = 0.8  # cosine with the recent appearance, plus half the confidence, from which a frame renews that appearance
 RENEWAL = 0.3  # share of such a frame
-VISIBLE_ABOVE = (16, 64), (0.5, 0.35)  # probability by frames from the query; far from it, people miss a point more
+VISIBLE_ABOVE = (16, 64), (0.5, 0.35)  # probability by frames from the query; far from it, hiding does more harm
 
 
 def with_history(

@@ -326,7 +326,10 @@ class ModelPreset(Preset):
         return self.refine and not self.long_tracks
 
     def fitted_size(self, size: tuple[int, int]) -> tuple[int, int]:
-        """The size (H, W) at which a new model sees frames of ``size``. Only long tracks of DIS enlarge them."""
+        """The size (H, W) at which a new model sees frames of ``size``.
+
+        Small frames are enlarged only if it learns from long tracks of DIS flows. Stored flows have the working size.
+        """
         return enlarged_size(size) if self.long_tracks and isinstance(self.flow, Dis) else size
 
     def in_windows(self, frames: int) -> bool:

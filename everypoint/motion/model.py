@@ -14,7 +14,7 @@ from everypoint.config.trackers import enlarged_size
 
 
 def covers(frames: int, size: tuple[int, int], video: tuple[int, ...]) -> bool:
-    """Whether a model of so many frames of ``size`` (H, W) can be that of a video (T, H, W), which it may enlarge."""
+    """Whether a model has the frame count of a video (T, H, W), and as its ``size`` the video's own or enlarged one."""
     own = video[1], video[2]
     return frames == video[0] and size in (own, enlarged_size(own))
 

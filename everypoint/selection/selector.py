@@ -50,8 +50,8 @@ class Selector:
     def select(self, proposed: Sequence[Candidate], queries: np.ndarray, exact: np.ndarray) -> TracksWithError:
         """The tracks of queries [N, 3] (t, x, y index), given some candidates. The first is the tracker's own track.
 
-        Where a template has measured that one, it is ``exact`` [T, N], and only a distant candidate replaces it.
-        So a vibration is never mistaken for rest.
+        Where a template has measured that one, it is ``exact`` [T, N], and stays unless the selection moves it by
+        ``SAME_PX`` or more. That preserves small vibrations.
         """
         if len(exact) == 1:  # a single frame has only the queries
             return TracksWithError.empty(1, queries)._replace(error=np.zeros(exact.shape, np.float32))

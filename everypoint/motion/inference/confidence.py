@@ -75,7 +75,7 @@ class ConfidenceEstimator:
         return places, z
 
     def _anchor_elsewhere(self, queries: np.ndarray, votes: Consensus, xy: np.ndarray, z: np.ndarray) -> None:
-        """Replace tracks in ``xy`` and ``z`` by those through a place of the consensus, if these agree with it better.
+        """Restart each track from its consensus position in other frames, and keep the best one in ``xy`` and ``z``.
 
         A model may not separate a point from an occluder beside it. Some frames later, the occluder has moved on; a
         slow one needs more of them.
@@ -85,7 +85,8 @@ class ConfidenceEstimator:
         for gap in ANCHOR_GAPS_FRAMES:
             t = (own + gap).clip(0, len(xy) - 1)
             shown = votes.support[np.arange(len(t)), t] > 0.5
-            if not len(rows := np.flatnonzero(shown & (votes.support.mean(1) > to_beat))):
+            can_improve = votes.support.mean(1) > to_beat  # the upper bound of the agreement
+            if not len(rows := np.flatnonzero(shown & can_improve)):
                 continue
             anchors = votes.xy[rows, t[rows]]
             places, depths = map_points(self._model, anchors, depths_at(self._model, anchors, t[rows]), t[rows], frames)

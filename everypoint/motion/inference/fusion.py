@@ -46,28 +46,29 @@ class RefinedModelTracker:
         return concatenate_tracks(self._redetected(queries[of]) for of in batches(len(queries), POINTS_PER_DECODING))
 
     def _redetected(self, queries: np.ndarray) -> TracksWithError:
-        found, estimator = self._fused(queries), self._estimator
+        found, estimator = self._track_once(queries), self._estimator
         if estimator.features is None:
             return found
         lost = ~found.visible & estimator.possible(queries, found.tracks)
-        return redetect(ByMutualMatch(found, queries, lost, estimator.features, estimator.median), self._fused)
+        return redetect(ByMutualMatch(found, queries, lost, estimator.features, estimator.median), self._track_once)
 
-    def _fused(self, queries: np.ndarray) -> TracksWithError:
+    def _track_once(self, queries: np.ndarray) -> TracksWithError:
+        """Blend the three sources, rate and select, and refine at full resolution. No lost point is searched."""
         estimator, votes = self._estimator, self._estimator.votes(queries)
         model, z = estimator.follow(queries, votes)
-        places = [model, np.where(votes.support.T[..., None] > 0, votes.xy.swapaxes(0, 1), model)]
-        always = np.ones(z.shape)
-        predictors = [self._likeness(queries, places[0]) | {"model": always}, self._likeness(queries, places[1])]
-        start = fused(places, predictors, self._weights)
+        has_votes, always = votes.support.T[..., None] > 0, np.ones(z.shape)
+        consensus = np.where(has_votes, votes.xy.swapaxes(0, 1), model)
+        predictors = [self._likeness(queries, model) | {"model": always}, self._likeness(queries, consensus)]
+        start = fused([model, consensus], predictors, self._weights)
         fits = align_templates(self._inputs.frames, queries, start, self._inputs.threads)
         misfits = {"misfit": fits.misfit, "misfit at the start": fits.on_track, "deviation": fits.deviation.clip(max=2)}
         misfits = {name: _smoothed(np.log(0.02 + of)) for name, of in misfits.items()}
-        places.append(fits.warp[..., 2])
-        predictors.append(self._likeness(queries, places[2]) | misfits | {"template": always})
-        xy = fused(places, predictors, self._weights)
-        evidence = {"held": (length(places[2] - xy) <= SAME_PX) & fits.good, "misfit": np.log(0.02 + fits.on_track)}
+        template = fits.warp[..., 2]
+        of_template = self._likeness(queries, template) | misfits | {"template": always}
+        xy = fused([model, consensus, template], [*predictors, of_template], self._weights)
+        evidence = {"held": (length(template - xy) <= SAME_PX) & fits.good, "misfit": np.log(0.02 + fits.on_track)}
         found = estimator.rated(queries, xy, estimator.predictors(queries, xy, z, votes) | evidence, "refined model")
-        neighbours = by_neighbours(np.where(votes.support.T[..., None] > 0, places[1], np.nan), None, xy)
+        neighbours = by_neighbours(np.where(has_votes, consensus, np.nan), None, xy)
         found = self._selected(found, [by_templates(fits), neighbours], queries, evidence["held"])
         return at_full_resolution(found, queries, fits.warp[..., :2], self._inputs)
 
@@ -77,7 +78,7 @@ class RefinedModelTracker:
         """Check the model's tracks ``found`` by the selection.
 
         Where the two agree, they rate the same place by different evidence, so positions and ratings are averaged.
-        A distant place has only the selection's rating, and its appearance decides whether it is visible.
+        Elsewhere the selection's position and rating count, and :func:`with_history` decides the visibility.
         """
         estimator = self._estimator
         selected = self._selector.select([tracked("track", found.tracks, found.visible), *others], queries, exact)

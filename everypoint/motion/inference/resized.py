@@ -35,9 +35,11 @@ class ResizedTracker:
         return self._converted(self._tracker, queries)
 
     def _converted(self, track: Callable[..., Any], queries: np.ndarray, *frames: range) -> TracksWithError:
+        """Call ``track`` with scaled queries, and scale its result back. Only ``within`` passes a range of frames."""
         asked = queries.astype(np.float32)
         asked[:, 1:] = scale_index(asked[:, 1:], self._outer, self._inner)
         found = TracksWithError.of(track(asked, *frames))
         xy = scale_index(found.tracks, self._inner, self._outer).astype(np.float32)
-        xy[queries[:, 0].astype(int) - (frames[0].start if frames else 0), np.arange(len(queries))] = queries[:, 1:]
+        own = queries[:, 0].astype(int) - (frames[0].start if frames else 0)
+        xy[own, np.arange(len(queries))] = queries[:, 1:]  # scaling twice has rounded the queries
         return found._replace(tracks=xy, error=found.error * (max(self._outer) / max(self._inner)))

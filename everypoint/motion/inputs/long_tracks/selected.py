@@ -39,7 +39,7 @@ class WindowSelection:
     def mend(self, tracks: LongTracks, most: int) -> LongTracks:
         """Replace the tracks that the selection puts elsewhere. It sees the ``most`` contradicted ones."""
         xy, visible = tracks.xy.swapaxes(0, 1), tracks.visible.T
-        share = _share_of(visible, self._may_rest(xy, visible) | self._matched_elsewhere(xy, visible))
+        share = _share_of(visible, self._dragged_away(xy, visible) | self._matched_elsewhere(xy, visible))
         contested = np.argsort(-share, kind="stable")[: min(most, (share > MIN_FRAMES_SHARE).sum())]
         selector = Selector(needed(self.evidence.images, "frames"), None, self.evidence.features, self.evidence.store)
         out = replace(tracks, xy=tracks.xy.copy(), visible=tracks.visible.copy())
@@ -52,8 +52,11 @@ class WindowSelection:
             out.visible[rows[differs]] = found.visible.T[differs]
         return out
 
-    def _may_rest(self, xy: np.ndarray, visible: np.ndarray) -> np.ndarray:
-        """Where [T, N] tracks have left their queries, whose pixels are unchanged; nowhere if the camera moves."""
+    def _dragged_away(self, xy: np.ndarray, visible: np.ndarray) -> np.ndarray:
+        """Where [T, N] a track has moved, although the pixel at its query has kept its colour.
+
+        Nowhere if few tracks rest, which suggests a moving camera.
+        """
         own, distance = self.queries[:, 0].astype(int), length(xy - self.queries[:, 1:])
         rests = visible & (distance < RESTING_PX) & (np.arange(len(xy))[:, None] != own)
         if rests.mean() < MIN_RESTING_SHARE:

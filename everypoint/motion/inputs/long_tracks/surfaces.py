@@ -18,8 +18,8 @@ SIDE_CELLS = 2 * RADIUS_CELLS + 1
 SIGMA_CELLS, SIGMA_LEVELS = 1.2, 20.0  # of its weights: by distance, and by the difference from the point's luma
 GAPS_FRAMES = (2, 4, 6)  # from the point's frame to those that are compared
 NOISE_LEVELS = 2.0  # added to every difference
-UNCOMPARED_LEVELS = 255  # of a track that is too short to compare, which then counts only among its like
-EQUAL_RATIO = 2.0  # to the least difference, up to which neighbours fit equally well
+UNCOMPARED_LEVELS = 255  # of a track that is too short to compare; it has weight only if no neighbour is longer
+EQUAL_RATIO = 2.0  # neighbours whose difference is within this factor of the least one get full weight
 POWER = 5  # of the ratio of two neighbours' differences, which gives that of their weights
 
 
@@ -70,12 +70,12 @@ def _differences(
     near: np.ndarray,
     out: np.ndarray,
 ) -> None:
-    """Lower ``out`` [N, K] to the mean difference in levels of each query's patch if it moves like each neighbour."""
+    """Lower ``out`` [N, K] to the mean change in grey levels of each query's patch if it moves like each neighbour."""
     own, other, weight = np.empty((3, SIDE_CELLS**2), np.float32)
     for n in range(len(queries)):
         t, x, y = int(queries[n, 0]), queries[n, 1], queries[n, 2]
         _patch(luma[t], cells, x, y, own)
-        weights = len(GAPS_FRAMES) * _pixel_weights(own, weight)
+        normaliser = len(GAPS_FRAMES) * _pixel_weights(own, weight)
         for k, m in enumerate(near[n]):
             first, stop = max(begins[m], 0), min(begins[m] + xy.shape[1], len(luma))
             for way in (1, -1):
@@ -87,4 +87,4 @@ def _differences(
                     _patch(luma[t + way * gap], cells, x + there[0] - here[0], y + there[1] - here[1], other)
                     for p in range(len(own)):
                         total += weight[p] * abs(other[p] - own[p])
-                out[n, k] = min(out[n, k], total / weights)
+                out[n, k] = min(out[n, k], total / normaliser)
