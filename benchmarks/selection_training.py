@@ -50,7 +50,8 @@ def train(
     if start is not None:
         network.load_state_dict(with_further_cues(start, names))
     optimizer = torch.optim.AdamW(network.parameters(), rate, weight_decay=WEIGHT_DECAY, fused=True)
-    schedule = torch.optim.lr_scheduler.OneCycleLR(optimizer, rate, steps, pct_start=0.1)
+    warm_up = max(0.1, 1.5 / steps)  # torch divides by zero if it lasts exactly one step
+    schedule = torch.optim.lr_scheduler.OneCycleLR(optimizer, rate, steps, pct_start=warm_up)
     groups = np.array([[any(word in name for word in words) for name in names] for words in OPTIONAL_CUES])
     is_shifted = np.array([any(word in name for word in SHIFTED_CUES) for name in names])
     chance = np.array([REAL_WEIGHT if example.is_real else 1.0 for example in examples])

@@ -45,6 +45,7 @@ def test_training_learns_the_cue_that_marks_the_right_candidate(script):
     ratings = training.train([example], 40)(torch.from_numpy(cues).float(), torch.from_numpy(xy), torch.from_numpy(own))
     assert np.mean((ratings.within.mean(-1).argmax(0).numpy() == right.argmax(0))[1:]) > 0.95
     assert np.mean(((ratings.visible.numpy() > 0) == visible)[1:]) > 0.95
+    assert training.train([example], 10).names == names.tolist()  # the trial run of train_selection.py
 
 
 def test_fine_tuning_starts_from_a_network_that_ignores_the_further_cues(script):
