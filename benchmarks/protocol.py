@@ -3,6 +3,7 @@
     python benchmarks/protocol.py tapvid-davis quick motion-model    # a data set's name, or the path of its pickle
     python benchmarks/protocol.py FOLDER quick                       # videos with NAME.annotations.npz
     python benchmarks/protocol.py whole quick                        # the shared data: whole or robots
+    python benchmarks/protocol.py whole-128 quick --size 128         # whole at 128x128; without --size, enlarged again
 
 A point rests if it stays within 2 px of its query. "Before" and "after" are the shares of the visible labels within
 4 px, on either side of the first occlusion as seen from the query. A stopped run resumes in benchmarks/out/protocol.
@@ -28,27 +29,29 @@ from everypoint.video.discover import discover
 from everypoint.video.sidecars import read_annotations
 
 WORK, DATA = ROOT / "benchmarks" / "out" / "protocol", SHARED / "data"
+WHOLE_SIZES = {"whole": SCORED_SIZE, "whole-128": (128, 128)}
 RESTING_PX, NEAR_PX = 2.0, 4.0
 COLUMNS = [*SCORES.values(), "AJ, moving", "AJ, resting", "before", "after"]
 
 
-def shrunk_whole_clips() -> Path:
+def shrunk_whole_clips(source: str) -> Path:
     """A folder with the shared whole clips of DAVIS, shrunk with Lanczos as TAP-Vid's loader does."""
-    folder = WORK / "whole-videos"
+    folder = WORK / f"{source}-videos"
     for labels in (DATA / "whole").glob("*.annotations.npz"):
         name = labels.name.partition(".")[0]
         if not (folder / labels.name).exists():
             (folder / name).mkdir(parents=True, exist_ok=True)
             for path in [*DATA.glob(f"whole/{name}/color/*"), *DATA.glob(f"davis480*_full/{name}/color/*")]:
-                Image.open(path).resize(SCORED_SIZE, Image.Resampling.LANCZOS).save(folder / name / f"{path.stem}.png")
+                image = Image.open(path).resize(WHOLE_SIZES[source], Image.Resampling.LANCZOS)
+                image.save(folder / name / f"{path.stem}.png")
             shutil.copy(labels, folder)
     return folder
 
 
 def source_of(name: str) -> tuple[Path | None, Path | None]:
     """The workflow's options ``videos`` and ``dataset`` for a name or a path. One of them is None."""
-    if name == "whole":
-        return shrunk_whole_clips(), None
+    if name in WHOLE_SIZES:
+        return shrunk_whole_clips(name), None
     path = DATA / name if name == "robots" else Path(name)
     return (path.absolute(), None) if any(path.glob("*.annotations.npz")) else (None, dataset_path(path).absolute())
 
