@@ -86,19 +86,25 @@ def write_cases(folder: Path) -> tuple[dict[str, dict[str, cases.Case]], dict[st
     return groups, presets
 
 
-def compare(folder: Path, commit: str) -> list[str]:
+def checkouts(folder: Path, commit: str | None) -> dict[str, Path]:
+    """Unpack a commit, by default :func:`commit_before`, into a folder. Returns the packages' roots by their sides."""
+    earlier = commit or commit_before()
+    if archive := git("archive", "--format=zip", earlier, "everypoint"):
+        zipfile.ZipFile(io.BytesIO(archive)).extractall(folder / "before")
+        print(f"{earlier} -> this checkout", flush=True)
+        return {"before": folder / "before", "now": ROOT}
+    if commit:
+        sys.exit(f"accuracy: git has no commit {commit}")
+    print("git has no earlier commit, so nothing is compared", flush=True)
+    return {"now": ROOT}
+
+
+def compare(folder: Path, sides: dict[str, Path]) -> list[str]:
     """Print the table; returns what has become worse."""
     groups, presets = write_cases(folder)
     if badja.FOLDER.exists():
         animal, joints = badja.clip(ANIMAL, ANIMAL_FRAMES)
         np.savez(folder / "badja.case.npz", frames=animal.frames, queries=animal.queries, presets=["quick"])
-    sides = {"now": ROOT}
-    if archive := git("archive", "--format=zip", commit, "everypoint"):
-        zipfile.ZipFile(io.BytesIO(archive)).extractall(folder / "before")
-        sides = {"before": folder / "before", **sides}
-    print(
-        f"{commit} -> this checkout" if archive else f"git has no commit {commit}, so nothing is compared", flush=True
-    )
     (folder / "pair").mkdir()
     for t, frame in enumerate(groups["long occlusion"]["covered"].frames[:2]):
         cv2.imwrite(str(folder / "pair" / f"{t}.jpg"), cv2.resize(frame, (854, 480)))
@@ -124,8 +130,7 @@ def compare(folder: Path, commit: str) -> list[str]:
 
 
 if __name__ == "__main__":
-    if sys.argv[1:] and not git("rev-parse", "--verify", f"{sys.argv[1]}^{{commit}}"):
-        sys.exit(f"accuracy: git has no commit {sys.argv[1]}")
     with tempfile.TemporaryDirectory() as temporary:
-        if fallen := compare(Path(temporary), sys.argv[1] if sys.argv[1:] else commit_before()):
+        sides = checkouts(Path(temporary), sys.argv[1] if sys.argv[1:] else None)
+        if fallen := compare(Path(temporary), sides):
             sys.exit(f"accuracy: the score has fallen for {', '.join(fallen)}")
