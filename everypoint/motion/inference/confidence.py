@@ -82,11 +82,12 @@ class ConfidenceEstimator:
         """
         own, frames = queries[:, 0].astype(int), np.arange(len(xy))[:, None]
         to_beat = self._agreement(xy, votes) + MIN_AGREEMENT_GAIN
-        for gap in ANCHOR_GAPS_FRAMES:
-            t = (own + gap).clip(0, len(xy) - 1)
+        highest_agreement = votes.support.mean(1)
+        anchor_frames = np.add.outer(ANCHOR_GAPS_FRAMES, own).clip(0, len(xy) - 1)
+        for number, t in enumerate(anchor_frames):
+            is_new = (anchor_frames[:number] != t).all(0)  # several gaps may end at the video's first or last frame
             shown = votes.support[np.arange(len(t)), t] > 0.5
-            can_improve = votes.support.mean(1) > to_beat  # the upper bound of the agreement
-            if not len(rows := np.flatnonzero(shown & can_improve)):
+            if not len(rows := np.flatnonzero(is_new & shown & (highest_agreement > to_beat))):
                 continue
             anchors = votes.xy[rows, t[rows]]
             places, depths = map_points(self._model, anchors, depths_at(self._model, anchors, t[rows]), t[rows], frames)

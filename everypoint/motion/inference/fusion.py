@@ -82,8 +82,10 @@ class RefinedModelTracker:
         """
         estimator = self._estimator
         selected = self._selector.select([tracked("track", found.tracks, found.visible), *others], queries, exact)
-        selected = with_history(selected, queries, estimator.features, estimator.weights("model"))
         agrees = length(selected.tracks - found.tracks) <= BLEND_UNITS * self._selector.cues.unit
+        if len(rows := np.flatnonzero(~agrees.all(0))):
+            weights = estimator.weights("model")
+            selected.put(rows, with_history(selected.columns(rows), queries[rows], estimator.features, weights))
         positions = np.where(agrees[..., None], (found.tracks + selected.tracks) / 2, selected.tracks)
         confidence = np.where(agrees, (found.confidence + selected.confidence) / 2, selected.confidence)
         error = np.where(agrees, (found.error + selected.error) / 2, selected.error)

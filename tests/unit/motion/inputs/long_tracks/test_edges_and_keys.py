@@ -35,12 +35,13 @@ def test_a_query_that_has_just_come_out_stays_on_its_surface(dragged):
     assert share_right(dragged) > 0.85
 
 
-@pytest.mark.parametrize("confused_until", [1, 12, 24])
-def test_a_query_that_the_model_takes_for_its_occluder_enters_it_later(confused_until, monkeypatch):
+@pytest.mark.parametrize(("place", "confused_until"), [((14, 30), 1), ((55, 5), 12), ((55, 5), 24)])
+def test_a_query_that_the_model_takes_for_its_occluder_enters_it_later(place, confused_until, monkeypatch):
     """In its first frames, the mock model moves all that lies left of x = 60 with the square, at any depth."""
-    frames = 40
+    frames, mapped_from = 40, []
 
     def map_points(model, xy, z, i, j):
+        mapped_from.extend(i.tolist())
         velocity = np.where(((i <= confused_until) & (xy[..., 0] < 60))[..., None], (4, 0), BACKGROUND[4:])
         z = z + 0 * j
         return xy + (j - i + 0 * z)[..., None] * velocity, z
@@ -50,9 +51,10 @@ def test_a_query_that_the_model_takes_for_its_occluder_enters_it_later(confused_
     monkeypatch.setattr(confidence, "depths_around", lambda model, xy, *_: np.zeros((5, len(xy))))
     tracks = replace(exact_tracks(frames=frames), luma=np.stack(list(map(half_size_luma, images(frames=frames)))))
     estimator = confidence.ConfidenceEstimator(SimpleNamespace(video=None), tracks)
-    queries = np.float32([(1, 55, 5), (1, 80, 10)])
+    queries = np.float32([(1, *place), (1, 80, 10)])
     xy, _ = estimator.follow(queries, estimator.votes(queries))
     np.testing.assert_allclose(xy.swapaxes(0, 1), truth(queries, frames=frames)[0], atol=0.1)
+    assert mapped_from.count(0) <= 1  # where all three gaps before the queries end
 
 
 def test_surface_weights_are_those_of_plain_numpy(dragged):
