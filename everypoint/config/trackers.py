@@ -30,19 +30,20 @@ from everypoint.config.windows import FAST, PUBLISHED, WindowOptions
 
 PIXELS = 2**18  # of the frames in which points are followed by flows, at least
 LARGEST = 3.0  # factor by which their sides grow; more adds nothing but blur
+LARGEST_FOR_MODELS = 4.0  # motion models still gain by it on frames of 128x128
 SMALLEST = 1.25  # factor that is worth its time
 TRAINED, TRAINED_MB = 60.0, 2500  # core seconds per frame of a megapixel, and memory of a trained tracker
 
 
-def enlarged_size(size: tuple[int, int]) -> tuple[int, int]:
-    """The size (H, W) at which our own trackers and models see frames of ``size``.
+def enlarged_size(size: tuple[int, int], largest: float = LARGEST) -> tuple[int, int]:
+    """The size (H, W) at which our own trackers and models see frames of ``size``, at most ``largest`` times it.
 
     Their cells of features, templates and thresholds are in pixels, and too coarse for small frames.
 
     >>> [enlarged_size(size) for size in ((480, 854), (256, 256), (100, 120))]
     [(480, 854), (512, 512), (300, 360)]
     """
-    factor = min(LARGEST, math.sqrt(PIXELS / (size[0] * size[1])))
+    factor = min(largest, math.sqrt(PIXELS / (size[0] * size[1])))
     return size if factor < SMALLEST else (round(factor * size[0]), round(factor * size[1]))
 
 
@@ -330,7 +331,7 @@ class ModelPreset(Preset):
 
         Small frames are enlarged only if it learns from long tracks of DIS flows. Stored flows have the working size.
         """
-        return enlarged_size(size) if self.long_tracks and isinstance(self.flow, Dis) else size
+        return enlarged_size(size, LARGEST_FOR_MODELS) if self.long_tracks and isinstance(self.flow, Dis) else size
 
     def in_windows(self, frames: int) -> bool:
         """Whether a video of so many frames is fitted in temporal windows."""

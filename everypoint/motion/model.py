@@ -10,13 +10,16 @@ from torch import Tensor, nn
 
 from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.artifacts.video import VideoMeta
-from everypoint.config.trackers import enlarged_size
+from everypoint.config.trackers import LARGEST_FOR_MODELS, enlarged_size
 
 
 def covers(frames: int, size: tuple[int, int], video: tuple[int, ...]) -> bool:
-    """Whether a model has the frame count of a video (T, H, W), and as its ``size`` the video's own or enlarged one."""
+    """Whether a model has the frame count of a video (T, H, W), and a ``size`` (H, W) that belongs to that video.
+
+    That is the video's own size, or an enlarged one. Some stored models were enlarged only as much as for trackers.
+    """
     own = video[1], video[2]
-    return frames == video[0] and size in (own, enlarged_size(own))
+    return frames == video[0] and size in (own, enlarged_size(own), enlarged_size(own, LARGEST_FOR_MODELS))
 
 
 class Anchor(NamedTuple):

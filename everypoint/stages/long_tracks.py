@@ -27,7 +27,7 @@ from everypoint.stages.job import Job
 if TYPE_CHECKING:
     from everypoint.motion.inputs.sources.base import SparseVideo
 
-VERSION = 5
+VERSION = 6
 
 
 def run(

@@ -32,9 +32,15 @@ def test_a_small_clip_gives_the_tracks_of_its_enlargement(preset, windows, tmp_p
         np.testing.assert_allclose(found.depth, large.depth, atol=1e-3)
 
 
-def test_a_model_keeps_the_size_of_its_fit(tmp_path, monkeypatch):
+@pytest.mark.parametrize("name", ["motion-model", "best-model", "cadex-fast", "omnimotion-fast"])
+def test_a_model_has_the_same_size_for_all_usual_small_frames(name):
+    assert {load_preset(name).fitted_size((side, side)) for side in (128, 224, 256, 512)} == {(512, 512)}
+
+
+@pytest.mark.parametrize("factor", [1, pytest.param(3, marks=pytest.mark.slow)])
+def test_a_model_keeps_the_size_of_its_fit(factor, tmp_path, monkeypatch):
     with monkeypatch.context() as earlier:
-        earlier.setattr("everypoint.config.trackers.PIXELS", 1)
+        earlier.setattr("everypoint.config.trackers.LARGEST_FOR_MODELS", factor)
         model = everypoint.fit(images(), options=small("motion-model", 5))
         model.save(tmp_path / "model.pt")
         expected = model.track(grid=4)
