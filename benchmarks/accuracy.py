@@ -87,7 +87,7 @@ def write_cases(folder: Path) -> tuple[dict[str, dict[str, cases.Case]], dict[st
 
 
 def checkouts(folder: Path, commit: str | None) -> dict[str, Path]:
-    """Unpack a commit, by default :func:`commit_before`, into a folder. Returns the packages' roots by their sides."""
+    """Unpack a commit, by default :func:`commit_before`, into a folder. Returns the roots before and now."""
     earlier = commit or commit_before()
     if archive := git("archive", "--format=zip", earlier, "everypoint"):
         zipfile.ZipFile(io.BytesIO(archive)).extractall(folder / "before")
@@ -100,7 +100,7 @@ def checkouts(folder: Path, commit: str | None) -> dict[str, Path]:
 
 
 def compare(folder: Path, sides: dict[str, Path]) -> list[str]:
-    """Print the table; returns what has become worse."""
+    """Track all cases with each checkout, and print the table. Returns where AJ or PCK-T has fallen."""
     groups, presets = write_cases(folder)
     if badja.FOLDER.exists():
         animal, joints = badja.clip(ANIMAL, ANIMAL_FRAMES)
@@ -124,7 +124,7 @@ def compare(folder: Path, sides: dict[str, Path]) -> list[str]:
             100 * joint_scores(joints, of["xy"] / animal.frames.shape[2:0:-1], of["visible"])["pck_t"] for of in found
         ]
         print(f"\nPCK-T of quick on {ANIMAL}:", " -> ".join(f"{value:.1f}" for value in pck))
-        if pck[-1] < pck[0] - PCK_TOLERANCE:
+        if not pck[-1] >= pck[0] - PCK_TOLERANCE:
             worse.append("quick on BADJA")
     return worse
 

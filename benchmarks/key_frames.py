@@ -42,7 +42,8 @@ def robot_clip(name: str, every: int = 1, repeat: int = 1, noise: float = 0.0, c
     times = np.arange(0, len(frames), every).repeat(repeat)
     frames = frames[times]
     if noise:
-        frames = np.random.default_rng(0).normal(frames, noise).clip(0, 255).round().astype(np.uint8)
+        random = np.random.default_rng(0)
+        frames = np.array([random.normal(frame, noise).clip(0, 255).round().astype(np.uint8) for frame in frames])
     if crf is not None:
         frames = compressed(frames, crf)
     with np.load(ROBOTS / f"{name}.annotations.npz") as labels:
@@ -50,7 +51,7 @@ def robot_clip(name: str, every: int = 1, repeat: int = 1, noise: float = 0.0, c
 
 
 def measure(clip: Clip, preset: str, options: dict[str, Any]) -> list[float]:
-    """The scores of one clip, and its seconds."""
+    """The scores of one clip, and the processor seconds of fitting and tracking."""
     frames, points, occluded = clip
     asked = sample_queries(points * frames.shape[2:0:-1], occluded, "first")
     started = time.process_time()

@@ -49,7 +49,7 @@ def shrunk_whole_clips(source: str) -> Path:
 
 
 def source_of(name: str) -> tuple[Path | None, Path | None]:
-    """The workflow's options ``videos`` and ``dataset`` for a name or a path. One of them is None."""
+    """The workflow's options ``videos`` and ``dataset`` for a name or a path. One is None. Writes the whole clips."""
     if name in WHOLE_SIZES:
         return shrunk_whole_clips(name), None
     path = DATA / name if name == "robots" else Path(name)

@@ -61,7 +61,7 @@ class ConfidenceEstimator:
         """The positions [T, N, 2] and depths [T, N] of queries.
 
         Depth maps are blurred at edges. So a query also tries the depths around it, and takes the one whose track
-        agrees best with its neighbours. If none does, it may enter the model in another frame.
+        agrees best with its neighbours. It enters the model in another frame if that agrees better still.
         """
         own, xy, columns = queries[:, 0].astype(int), queries[:, 1:], np.arange(len(queries))
         depths = depths_around(self._model, xy, own, self._px * AROUND_PX)
@@ -78,16 +78,16 @@ class ConfidenceEstimator:
         """Restart each track from its consensus position in other frames, and keep the best one in ``xy`` and ``z``.
 
         A model may not separate a point from an occluder beside it. Some frames later, the occluder has moved on; a
-        slow one needs more of them.
+        slow one needs more of them. The new positions are bent to pass through the query.
         """
         own, frames = queries[:, 0].astype(int), np.arange(len(xy))[:, None]
         to_beat = self._agreement(xy, votes) + MIN_AGREEMENT_GAIN
-        highest_agreement = votes.support.mean(1)
+        agreement_bound = votes.support.mean(1)
         anchor_frames = np.add.outer(ANCHOR_GAPS_FRAMES, own).clip(0, len(xy) - 1)
         for number, t in enumerate(anchor_frames):
             is_new = (anchor_frames[:number] != t).all(0)  # several gaps may end at the video's first or last frame
             shown = votes.support[np.arange(len(t)), t] > 0.5
-            if not len(rows := np.flatnonzero(is_new & shown & (highest_agreement > to_beat))):
+            if not len(rows := np.flatnonzero(is_new & shown & (agreement_bound > to_beat))):
                 continue
             anchors = votes.xy[rows, t[rows]]
             places, depths = map_points(self._model, anchors, depths_at(self._model, anchors, t[rows]), t[rows], frames)

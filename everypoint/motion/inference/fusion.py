@@ -75,7 +75,7 @@ class RefinedModelTracker:
     def _selected(
         self, found: TracksWithError, others: list[Candidate], queries: np.ndarray, exact: np.ndarray
     ) -> TracksWithError:
-        """Check the model's tracks ``found`` by the selection.
+        """Blend the model's tracks ``found`` with the selection's. ``exact`` is as in :meth:`Selector.select`.
 
         Where the two agree, they rate the same place by different evidence, so positions and ratings are averaged.
         Elsewhere the selection's position and rating count, and :func:`with_history` decides the visibility.
@@ -83,9 +83,9 @@ class RefinedModelTracker:
         estimator = self._estimator
         selected = self._selector.select([tracked("track", found.tracks, found.visible), *others], queries, exact)
         agrees = length(selected.tracks - found.tracks) <= BLEND_UNITS * self._selector.cues.unit
-        if len(rows := np.flatnonzero(~agrees.all(0))):
+        if len(moved := np.flatnonzero(~agrees.all(0))):
             weights = estimator.weights("model")
-            selected.put(rows, with_history(selected.columns(rows), queries[rows], estimator.features, weights))
+            selected.put(moved, with_history(selected.columns(moved), queries[moved], estimator.features, weights))
         positions = np.where(agrees[..., None], (found.tracks + selected.tracks) / 2, selected.tracks)
         confidence = np.where(agrees, (found.confidence + selected.confidence) / 2, selected.confidence)
         error = np.where(agrees, (found.error + selected.error) / 2, selected.error)
