@@ -65,7 +65,7 @@ def test_a_killed_optimisation_goes_on(workspace, undisturbed):
     folder = prepare(workspace)
     checkpoints = folder.results / "scene" / "optimize" / "motion-model" / "checkpoints"
     process = folder.start(None)
-    while process.poll() is None and not list(checkpoints.glob("*.json")):
+    while process.poll() is None and not list(checkpoints.glob("checkpoint-*.json")):  # no hidden, unfinished one
         with contextlib.suppress(subprocess.TimeoutExpired):
             process.wait(timeout=0.02)
     killed(process)
