@@ -36,7 +36,7 @@ class Clip(NamedTuple):
     occluded: np.ndarray  # bool [N, T]
 
 
-def robot_clip(name: str, every: int = 1, repeat: int = 1, noise: float = 0.0, crf: int | None = None) -> Clip:
+def robot_clip(name: str, every: int, repeat: int, noise: float, crf: int | None) -> Clip:
     """One of the robots' clips, changed as the command's options of the same names say."""
     frames = everypoint.open_clip(ROBOTS / f"{name}.mp4", "draft").frames[:]
     times = np.arange(0, len(frames), every).repeat(repeat)

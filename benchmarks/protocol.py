@@ -40,8 +40,10 @@ def shrunk_whole_clips(source: str) -> Path:
     for labels in (DATA / "whole").glob("*.annotations.npz"):
         name = labels.name.partition(".")[0]
         if not (folder / labels.name).exists():
+            if not (frames := [*DATA.glob(f"whole/{name}/color/*"), *DATA.glob(f"davis480*_full/{name}/color/*")]):
+                raise SystemExit(f"{DATA} has the labels of {name}, but not its frames.")
             (folder / name).mkdir(parents=True, exist_ok=True)
-            for path in [*DATA.glob(f"whole/{name}/color/*"), *DATA.glob(f"davis480*_full/{name}/color/*")]:
+            for path in frames:
                 image = Image.open(path).resize(WHOLE_SIZES[source], Image.Resampling.LANCZOS)
                 image.save(folder / name / f"{path.stem}.png")
             shutil.copy(labels, folder)

@@ -90,7 +90,7 @@ def _of_inputs(preset: ModelPreset) -> Rules:
         chaining = [f"long_tracks.{name}" for name in ("chaining", "per_frame", "moving_share", "selected")]
         yield [*filters, *chaining], "flow is null"
     if not (preset.long_tracks and preset.features and preset.flow):
-        yield ["semantic"], "it needs long_tracks, features and a flow"
+        yield ["semantic", "second_tracker"], "it needs long_tracks, features and a flow"
     if not preset.matches.chain:
         yield ["matches.chain_appearance", "matches.chain_colour"], "matches.chain is false"
     if not preset.matches.rescue_gap:
@@ -124,6 +124,8 @@ def _of_chaining(preset: ModelPreset, section: str, options: WalkOptions) -> Rul
 def _of_refinement(preset: ModelPreset) -> Rules:
     if preset.long_tracks or not preset.refine:
         yield ["rival", "walk", "readout"], ON_TRACKS if preset.long_tracks else "refine is false"
+    if not preset.refine:
+        yield ["second_tracker"], "refine is false"
     yield from _of_chaining(preset, "walk", preset.walk)
     if not preset.readout.companions.every:
         names = type(preset.readout.companions).model_fields.keys() - {"every"}

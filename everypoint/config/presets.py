@@ -103,6 +103,14 @@ def changed_preset(
     return _parsed(value, source)
 
 
+def second_preset(preset: Preset) -> Preset | None:
+    """The tracker whose tracks are averaged with those of a model's preset; None if there is none."""
+    if not (isinstance(preset, ModelPreset) and preset.refine and (second := preset.completed_second_tracker)):
+        return None
+    quick = _parsed(laid_over(_built_in("quick"), second.depends()), "second_tracker")
+    return quick.model_copy(update={"semantic": preset.semantic})
+
+
 def _former_best(preset: Preset, source: str) -> Preset:
     """``best`` with its former recipe in every section that the user has not changed."""
     published = _built_in("best")

@@ -24,13 +24,14 @@ from everypoint.config.optimize import OptimizeOptions
 from everypoint.config.pips import PipsOptions
 from everypoint.config.plugin import PluginOptions
 from everypoint.config.published import PublishedOptions
+from everypoint.config.second_tracker import SecondTrackerOptions
 from everypoint.config.semantic import SemanticOptions
 from everypoint.config.walk import PointOptions, ReadoutOptions, WalkOptions
 from everypoint.config.windows import FAST, PUBLISHED, WindowOptions
 
 PIXELS = 2**18  # of the frames in which points are followed by flows, at least
-LARGEST = 3.0  # factor by which their sides grow; more adds nothing but blur
-LARGEST_FOR_MODELS = 4.0  # motion models still gain by it on frames of 128x128
+LARGEST = 3.0  # factor by which their sides grow for quick and best, which gain nothing from more
+LARGEST_FOR_MODELS = 4.0  # the same for motion models, which need it on frames of 128x128
 SMALLEST = 1.25  # factor that is worth its time
 TRAINED, TRAINED_MB = 60.0, 2500  # core seconds per frame of a megapixel, and memory of a trained tracker
 
@@ -269,6 +270,11 @@ class ModelPreset(Preset):
         description="Refine the model's tracks by the flows; with long tracks, by these and by template alignment. "
         "False: the model alone.",
     )
+    second_tracker: Added[SecondTrackerOptions | None] = Field(
+        None,
+        description="With `refine`, `long_tracks`, `features` and a flow: average the tracks with those of a tracker "
+        "without a model. Null: do not.",
+    )
     walk: WalkOptions = WalkOptions()
     readout: ReadoutOptions = ReadoutOptions()
 
@@ -293,6 +299,15 @@ class ModelPreset(Preset):
     @property
     def semantic_search(self) -> SemanticOptions | None:
         return self.semantic if self.long_tracks and self.features and self.flow else None
+
+    @property
+    def completed_second_tracker(self) -> SecondTrackerOptions | None:
+        """The option ``second_tracker`` with what it inherits from the model. None if that lacks something."""
+        if not (self.second_tracker and self.long_tracks and self.features and self.flow):
+            return None
+        own, raft = self.second_tracker, self.long_tracks.raft
+        direct = own.direct or (raft and DirectOptions(weights=raft.weights))
+        return SecondTrackerOptions(features=own.features or self.features, direct=direct)
 
     @property
     def long_tracks_need_device(self) -> bool:

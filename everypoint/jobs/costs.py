@@ -33,6 +33,7 @@ from everypoint.config.features import ResNet
 from everypoint.config.flow import Dis, count_pairs
 from everypoint.config.long_tracks import JOINED_ABOVE
 from everypoint.config.matches import CotrackerMatches, MatchSource, SparseOptions
+from everypoint.config.presets import second_preset
 from everypoint.config.semantic import KEPT_WINDOWS
 from everypoint.config.trackers import TRAINED, TRAINED_MB, DraftPreset, ModelPreset, Preset, WalkPreset
 from everypoint.windows.ranges import sliding_windows, windows_of
@@ -260,7 +261,8 @@ def tracks_in_windows(size: Size, preset: ModelPreset, points: int) -> Cost:
     one = tracks(window, preset, points)
     search = preset.features.cost(window).seconds / 4 if preset.features else 0.0
     memory = one.megabytes + 400 + 2 * optimize(window, preset).disk / 1e6 + 60e-6 * size.frames * points
-    return Cost(count * (one.seconds + search), memory, disk=tracks(size, preset, points).disk)
+    disk = tracks(size, preset, points).disk
+    return Cost(count * (one.seconds + search), memory, single=count * one.single, disk=disk)
 
 
 def pseudo_depth(size: Size, preset: ModelPreset) -> Cost:
@@ -283,6 +285,10 @@ def tracks(size: Size, preset: Preset, points: int) -> Cost:
         frames = min(2 * size.frames, KEPT_WINDOWS * WINDOW_FRAMES)  # a frame lies in two windows at most
         held = search.megabytes(size._replace(frames=frames))
         cost = cost._replace(seconds=cost.seconds + search.seconds(size), megabytes=cost.megabytes + held)
+    if second := second_preset(preset):
+        more = tracks(size, second, points)
+        memory = cost.megabytes + more.megabytes - TORCH_MB
+        cost = cost._replace(seconds=cost.seconds + more.seconds, single=cost.single + more.single, megabytes=memory)
     return cost._replace(disk=points * (size.frames * (IN_TABLE + IN_CSV) + 44) + NOTES)
 
 

@@ -9,6 +9,7 @@ from typing import Any
 from everypoint.artifacts.result import Result
 from everypoint.config.cost import SNAKEMAKES_MB, START, Cost, Size
 from everypoint.config.features import ResNet
+from everypoint.config.presets import second_preset
 from everypoint.config.trackers import ModelPreset
 from everypoint.config.user import Config
 from everypoint.jobs import costs, devices
@@ -67,8 +68,9 @@ class Needs:
         elif stage in ("window", "tracks", "pseudo_depth"):
             preset = self.plan.preset(wildcards.video, wildcards.preset)
             fast = isinstance(preset, ModelPreset) and preset.long_tracks is not None
-            if fast and stage == "tracks" and preset.refine:  # the refinement runs on the CPU anyway
-                return False
+            if fast and stage == "tracks" and preset.refine:  # the model's own refinement runs on the CPU anyway
+                second = second_preset(preset)
+                return second is not None and second.needs_device
         else:
             return True
         return not fast or self.cost(stage, wildcards).seconds > costs.GPU_PAYS

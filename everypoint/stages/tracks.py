@@ -13,7 +13,8 @@ from everypoint.clip.footage import Footage
 from everypoint.clip.objects import objects_in
 from everypoint.clip.queries import load_request
 from everypoint.config.cost import Cost
-from everypoint.config.trackers import parse_preset
+from everypoint.config.presets import second_preset
+from everypoint.config.trackers import Preset, parse_preset
 from everypoint.jobs import costs
 from everypoint.jobs.device import prepare
 from everypoint.stages.declaration import ENTRY, JOB_OPTIONS, SEED, Frames, Stage, Step
@@ -81,6 +82,12 @@ def original_of(step: Step) -> Entry | None:
     return None if step.config.frames.resize else step.video.entry
 
 
+def _with_weights(preset: Preset) -> list[Preset]:
+    """The presets whose weights the job loads. A fitted model needs none itself."""
+    tracker = second_preset(preset) if preset.fits_model else preset
+    return [tracker] if tracker else []
+
+
 def _cost(step: Step) -> Cost:
     size, points = step.video.size, step.video.points
     tracking: Any = costs.tracks_in_windows if step.video.window_jobs(step.recipe) else costs.tracks
@@ -97,7 +104,7 @@ STAGE = Stage(
     outputs={"tracks": "tracks.npz", "table": "tracks.csv"},
     options=JOB_OPTIONS | SEED,
     arguments=ENTRY | {"original": original_of},
-    weights=lambda _, job: [] if job.of.fits_model else [job.of],
+    weights=lambda _, job: _with_weights(job.of),
     gpu_speed=8.0,
     needs_device=lambda step: step.recipe.preset.needs_device,
     cost=_cost,

@@ -20,6 +20,7 @@ from everypoint.artifacts.stored_dense import Dense
 from everypoint.artifacts.stored_tracks import Tracks, describe
 from everypoint.artifacts.video import VideoMeta
 from everypoint.config.cost import OVERLAP_FRAMES, WINDOW_FRAMES
+from everypoint.config.presets import second_preset
 from everypoint.config.semantic import MIN_SIDE_PX
 from everypoint.config.trackers import FlowPreset, Preset, WalkPreset
 from everypoint.errors import InputError, TrainingError
@@ -104,9 +105,15 @@ class ClipTracker:
         """The tracker that knows these objects. Motion models and the semantic search use them."""
         if self._inputs.model is None and not self.preset.semantic_search:
             return self
-        given = replace(self._inputs, labels=labels), self.meta, self.preset, self.name
+        return self._with(replace(self._inputs, labels=labels), self.preset)
+
+    def _with(self, inputs: TrackInputs, preset: Preset) -> ClipTracker:
+        """Another tracker of the same video, on the same device."""
         return ClipTracker(
-            *given,
+            inputs,
+            self.meta,
+            preset,
+            self.name,
             seed=self._seed,
             device=self.device,
             threads=self.threads,
@@ -124,6 +131,8 @@ class ClipTracker:
         _ = self._follow
         if self.grows:
             self._windowed.prepare()
+        if self._second:
+            self._second.prepare()
 
     def track(self, queries: np.ndarray, ids: Sequence[str], corrections: Corrections | None = None) -> Tracks:
         """Follow queries [N, 3] (t, x, y), each named by an id, through all frames, both ways in time.
@@ -140,9 +149,9 @@ class ClipTracker:
         asked, corrected = self._to_index(queries, corrections)
         if len(corrections.column):
             excerpts = self.preset.fits_model  # a model's tracks depend on the frames that it sees
-            found = correct(asked, corrected, self._follow, self._images, self._within, fixed_ranges=excerpts)
+            found = correct(asked, corrected, self._joint, self._images, self._within, fixed_ranges=excerpts)
         else:
-            found = self._follow(asked)
+            found = self._joint(asked)
         positions, visible, confidence, error = found = self.in_original(TracksWithError.of(found))
         pin(found, with_queries(queries, corrections), range(len(self.frames)))
         if not np.isfinite(positions).all():
@@ -163,6 +172,10 @@ class ClipTracker:
     def within(self, queries: np.ndarray, frames: range) -> TracksWithError:
         """The tracks of queries [N, 3] in some frames around them. Both are index points of the working frames."""
         self._expect_many_points()
+        return self._in_working_frames(queries, frames)
+
+    def _in_working_frames(self, queries: np.ndarray, frames: range) -> TracksWithError:
+        """The same as :meth:`within`, but lost points may be searched with DINOv2."""
         asked = queries.astype(np.float32)
         asked[:, 1:] = scale_index(asked[:, 1:], self.meta.size, self._size)
         if self._within and len(frames) < len(self.frames):
@@ -170,6 +183,21 @@ class ClipTracker:
         else:
             found = cut(TracksWithError.of(self._follow(asked)), frames, np.arange(len(asked)))
         return found._replace(tracks=scale_index(found.tracks, self._size, self.meta.size))
+
+    def _joint(self, queries: np.ndarray) -> TracksWithError:
+        """The tracks of index points through the whole video, averaged with those of a model's second tracker."""
+        found = TracksWithError.of(self._follow(queries))
+        if self._second is None or not len(queries):
+            return found
+        from everypoint.tracking.averaged import averaged  # imports torch
+
+        return averaged(found, self._second._in_working_frames(queries, range(len(self.frames))), self._size)
+
+    @functools.cached_property
+    def _second(self) -> ClipTracker | None:
+        """The second tracker of a model, if it has one."""
+        preset = second_preset(self.preset)
+        return preset and self._with(replace(self._inputs, model=None), preset)
 
     @property
     def _within(self) -> Callable[[np.ndarray, range], TracksWithError] | None:
@@ -240,6 +268,8 @@ class ClipTracker:
     def _expect_many_points(self) -> None:
         if isinstance(self.preset, WalkPreset):
             self.preparation.at_once = True
+        elif self._second:
+            self._second._expect_many_points()
 
     @functools.cached_property
     def _images(self) -> np.ndarray:
@@ -257,7 +287,9 @@ class ClipTracker:
         """Whether DINOv2 was wanted, but had no weights here or took no part in the model's fit."""
         if not self.preset.semantic_search or min(self.meta.size) < MIN_SIDE_PX:
             return False
-        return self.preparation.lacks_weights if isinstance(self.preset, WalkPreset) else self._fitted_without_search
+        if isinstance(self.preset, WalkPreset):
+            return self.preparation.lacks_weights
+        return self._fitted_without_search or bool(self._second and self._second._lacks_search)
 
     @functools.cached_property
     def _fitted_without_search(self) -> bool:

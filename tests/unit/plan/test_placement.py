@@ -40,7 +40,7 @@ def grouped(placement, needs, video="short"):
 def test_only_short_jobs_without_a_gpu_are_grouped():
     assert grouped(*on_cluster()) == BEFORE + AFTER
     assert grouped(*on_cluster(), "long") == AFTER
-    assert grouped(*on_cluster("best-model")) == AFTER
+    assert grouped(*on_cluster("best-model", overrides={"best-model": {"second_tracker": None}})) == AFTER
     assert grouped(*on_cluster(device="cuda")) == ()
 
 
@@ -68,6 +68,12 @@ def test_no_gpu_waits_for_the_chaining(preset, apart):
     job = wildcards(needs, "long_tracks")
     assert bool(needs.networks(job)) == apart
     assert needs.of("long_tracks")["gpu"](job) == 0
+
+
+@pytest.mark.parametrize(("preset", "gpus"), [("motion-model", 0), ("best-model", 1)])
+def test_the_tracks_of_a_model_request_a_gpu_only_for_raft(preset, gpus):
+    _, needs = on_cluster(preset)
+    assert needs.of("tracks")["gpu"](wildcards(needs, "tracks")) == gpus
 
 
 def test_omnimotion_requests_the_time_that_its_authors_report():

@@ -48,6 +48,11 @@ def test_a_finished_model_needs_no_weights(plan_of):
     assert weights_of(plan_of("omnimotion"), [("tracks", "omnimotion"), ("overlay", "omnimotion")]) == []
 
 
+def test_the_tracks_of_a_model_need_the_weights_of_its_second_tracker(plan_of):
+    expected = weights_of(plan_of("best"), [("tracks", "best")])
+    assert weights_of(plan_of("best-model"), [("tracks", "best-model")]) == expected != []
+
+
 def test_the_demo_gets_no_model_from_a_wheel(plan_of):
     plan, known = (
         plan_of(*yaml.safe_load((ROOT / "demo" / "config.yaml").read_text())["methods"]),

@@ -1,0 +1,34 @@
+"""Joins the tracks of a motion model with those of its second tracker, which makes other mistakes."""
+
+from __future__ import annotations
+
+import numpy as np
+
+from everypoint.geometry import length
+from everypoint.selection.cues import unit_px
+from everypoint.selection.selector import BLEND_UNITS, steady_path
+from everypoint.track_arrays import TracksWithError
+
+
+def averaged(model: TracksWithError, second: TracksWithError, size: tuple[int, int]) -> TracksWithError:
+    """The joint tracks of the same queries in frames of ``size`` (H, W). A point is visible where both see it.
+
+    Where the two agree, their positions and ratings are averaged. Elsewhere one steady path follows the more confident
+    of them. At most one can be right there, so its confidence is halved. What the second tracker does not see is placed
+    by the model, which has learned where occluded points go.
+    """
+    unit = unit_px(size)
+    agree = length(model.tracks - second.tracks) <= BLEND_UNITS * unit
+    path = steady_path(np.array([model.confidence, second.confidence]), np.array([model.tracks, second.tracks]) / unit)
+    by_second = (path == 1) & second.visible
+    chosen = TracksWithError(
+        tracks=np.where(by_second[..., None], second.tracks, model.tracks),
+        visible=model.visible & second.visible,
+        confidence=np.where(by_second, second.confidence, model.confidence) / 2,
+        error=np.where(by_second, second.error, model.error),
+    )
+    return chosen._replace(
+        tracks=np.where(agree[..., None], (model.tracks + second.tracks) / 2, chosen.tracks),
+        confidence=np.where(agree, (model.confidence + second.confidence) / 2, chosen.confidence),
+        error=np.where(agree, (model.error + second.error) / 2, chosen.error),
+    )
