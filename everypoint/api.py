@@ -190,24 +190,31 @@ def open_clip(
     if checkpoint is not None and is_model_file(checkpoint):
         if published:
             raise ConfigError(f"{checkpoint} is a model of everypoint", "it has no published options", "leave them out")
-        return _with_model(video, Path(checkpoint), device, fps, frames, options)
+        return _with_model(video, Path(checkpoint), device, fps, frames, options, reuse=reuse)
     name = successor(preset) if checkpoint is None else "imported"
     if not options and (model := finished_model(video, name)):
-        return _with_model(video, model, device, fps, frames, None)
+        return _with_model(video, model, device, fps, frames, None, reuse=reuse)
     chosen = preset_in_force(video, name, {**(published or {}), **(options or {})}, "open_clip")
     footage = open_footage(video, fps, frames, "open_clip", chosen).on(device)
     if not isinstance(chosen, ModelPreset):
         return Clip.of(footage, name, chosen, model=checkpoint and Path(checkpoint), reuse=reuse)
     from everypoint.plan import in_process  # which the other presets never load
 
-    return in_process.fit(footage, name, chosen, objects)
+    return in_process.fit(footage, name, chosen, objects, reuse=reuse)
 
 
 def _with_model(
-    video: Video, path: Path, device: str, fps: float, frames: Mapping[str, Any], options: Mapping[str, Any] | None
+    video: Video,
+    path: Path,
+    device: str,
+    fps: float,
+    frames: Mapping[str, Any],
+    options: Mapping[str, Any] | None,
+    *,
+    reuse: bool,
 ) -> Clip:
     from everypoint.clip.models import footage_for, open_model
 
     device = options_in_force(video).device if device == "auto" else device
     saved = open_model(path, device, options)
-    return Clip.of_model(footage_for(saved, video, fps, frames).on(device), saved)
+    return Clip.of_model(footage_for(saved, video, fps, frames).on(device), saved, reuse=reuse)

@@ -151,6 +151,7 @@ def load_model(path: str | os.PathLike[str], video: Video | None = None, device:
     """Read what :meth:`Model.save` has written, or a ``model.pt`` of the workflow.
 
     The file is all that the model needs. With its ``video``, tracks are also refined if they were before it was saved.
+    A second tracker, as that of ``best-model``, then needs the weights of its networks.
     Raises :class:`everypoint.errors.EverypointError` for another file, or for another video than the model's.
     """
     saved = open_model(Path(path), checked_device(device))

@@ -193,12 +193,12 @@ class Clip:
         return cls(footage.frames, footage.meta, preset, name, stored=stored, footage=footage, **more)
 
     @classmethod
-    def of_model(cls, footage: Footage, saved: Saved) -> Self:
+    def of_model(cls, footage: Footage, saved: Saved, *, reuse: bool = True) -> Self:
         """A video with a saved model; raises :class:`InputError` if that has other frames."""
         from everypoint.clip.models import check_frames
 
         check_frames(saved, footage.meta)
-        return cls.of(footage, saved.name, saved.preset, model=saved.model)
+        return cls.of(footage, saved.name, saved.preset, model=saved.model, reuse=reuse)
 
     @functools.cached_property
     def unrefined(self) -> Clip:

@@ -18,7 +18,7 @@ from everypoint.clip.opening import Video, changed, frames_options, open_footage
 from everypoint.clip.runs import is_results, results_around
 from everypoint.config.base import method_from
 from everypoint.config.checking import checked, deep_merge
-from everypoint.config.features import FeatureMethod
+from everypoint.config.features import FeatureMethod, ResNet
 from everypoint.config.inference import inference_options
 from everypoint.config.presets import load_preset, preset_names
 from everypoint.config.trackers import ModelPreset
@@ -63,6 +63,7 @@ def open_model(path: Path, device: str, changes: Mapping[str, Any] | None = None
         if (run := runs_of(config).get(name)) and isinstance(run.preset, ModelPreset):
             options = inference_options(run.preset)
     options = deep_merge(options, changes or {}) | {"model": single.options, "long_tracks": {}}
+    options.setdefault("features", ResNet())  # which the file does not name, and a second tracker would inherit
     if single.long_tracks is None:  # only flows could refine it, and the file has none
         options["refine"] = False
     if isinstance(model, WindowedModel):

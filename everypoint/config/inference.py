@@ -18,7 +18,7 @@ TRAINING = frozenset(
 def inference_options(preset: ModelPreset) -> dict[str, Any]:
     """Those options of a preset that change the tracks of a finished model, as plain values."""
     options = {name: value for name, value in preset.depends().items() if name not in TRAINING}
-    if preset.second_tracker:  # it inherits from options that the file does not store
-        completed = preset.completed_second_tracker
-        options["second_tracker"] = completed and completed.depends()
+    if preset.second_tracker:  # with what it inherits, since the file omits features and long_tracks
+        resolved = preset.resolved_second_tracker
+        options["second_tracker"] = resolved and resolved.depends()
     return options | {"windows": {"align": preset.windows.align}, "optimize": {"matmul": preset.optimize.matmul}}

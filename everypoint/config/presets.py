@@ -104,11 +104,10 @@ def changed_preset(
 
 
 def second_preset(preset: Preset) -> Preset | None:
-    """The tracker whose tracks are averaged with those of a model's preset; None if there is none."""
-    if not (isinstance(preset, ModelPreset) and preset.refine and (second := preset.completed_second_tracker)):
+    """The tracker whose tracks are averaged with those of a model's preset, if any. No overrides apply to it."""
+    if not (isinstance(preset, ModelPreset) and preset.refine and (second := preset.resolved_second_tracker)):
         return None
-    quick = _parsed(laid_over(_built_in("quick"), second.depends()), "second_tracker")
-    return quick.model_copy(update={"semantic": preset.semantic})
+    return _built_in("quick").model_copy(update=dict(second, semantic=preset.semantic))
 
 
 def _former_best(preset: Preset, source: str) -> Preset:

@@ -301,13 +301,11 @@ class ModelPreset(Preset):
         return self.semantic if self.long_tracks and self.features and self.flow else None
 
     @property
-    def completed_second_tracker(self) -> SecondTrackerOptions | None:
-        """The option ``second_tracker`` with what it inherits from the model. None if that lacks something."""
+    def resolved_second_tracker(self) -> SecondTrackerOptions | None:
+        """The option ``second_tracker`` with what it inherits from the model. None if the model cannot have one."""
         if not (self.second_tracker and self.long_tracks and self.features and self.flow):
             return None
-        own, raft = self.second_tracker, self.long_tracks.raft
-        direct = own.direct or (raft and DirectOptions(weights=raft.weights))
-        return SecondTrackerOptions(features=own.features or self.features, direct=direct)
+        return self.second_tracker.inheriting(self.features, self.long_tracks.raft)
 
     @property
     def long_tracks_need_device(self) -> bool:

@@ -258,11 +258,11 @@ def windows(size: Size, preset: ModelPreset) -> tuple[Size, int]:
 def tracks_in_windows(size: Size, preset: ModelPreset, points: int) -> Cost:
     """Tracking through the models of all windows, with the search for lost points between them."""
     window, count = windows(size, preset)
-    one = tracks(window, preset, points)
+    one = _tracking(window, preset, points)
     search = preset.features.cost(window).seconds / 4 if preset.features else 0.0
     memory = one.megabytes + 400 + 2 * optimize(window, preset).disk / 1e6 + 60e-6 * size.frames * points
-    disk = tracks(size, preset, points).disk
-    return Cost(count * (one.seconds + search), memory, single=count * one.single, disk=disk)
+    cost = Cost(count * (one.seconds + search), memory, disk=tracks(size, preset, points).disk)
+    return _with_second_tracker(cost, size, preset, points)
 
 
 def pseudo_depth(size: Size, preset: ModelPreset) -> Cost:
@@ -278,18 +278,24 @@ def pseudo_depth(size: Size, preset: ModelPreset) -> Cost:
 
 
 def tracks(size: Size, preset: Preset, points: int) -> Cost:
-    """Tracking of ``points`` queries."""
+    """Tracking of ``points`` queries, with the semantic search and a model's second tracker."""
     height, width = preset.tracked_size((size.height, size.width))
     cost = _tracking(size._replace(height=height, width=width), preset, points)
     if not preset.fits_model and (search := preset.semantic_search):  # a model has stored DINOv2's features
         frames = min(2 * size.frames, KEPT_WINDOWS * WINDOW_FRAMES)  # a frame lies in two windows at most
         held = search.megabytes(size._replace(frames=frames))
         cost = cost._replace(seconds=cost.seconds + search.seconds(size), megabytes=cost.megabytes + held)
-    if second := second_preset(preset):
-        more = tracks(size, second, points)
-        memory = cost.megabytes + more.megabytes - TORCH_MB
-        cost = cost._replace(seconds=cost.seconds + more.seconds, single=cost.single + more.single, megabytes=memory)
+    cost = _with_second_tracker(cost, size, preset, points)
     return cost._replace(disk=points * (size.frames * (IN_TABLE + IN_CSV) + 44) + NOTES)
+
+
+def _with_second_tracker(cost: Cost, size: Size, preset: Preset, points: int) -> Cost:
+    """The ``cost`` of a model's tracks, and that of its second tracker if it has one. They share one process."""
+    if (second := second_preset(preset)) is None:
+        return cost
+    more = tracks(size, second, points)
+    memory = cost.megabytes + more.megabytes - TORCH_MB
+    return cost._replace(seconds=cost.seconds + more.seconds, single=cost.single + more.single, megabytes=memory)
 
 
 def _tracking(size: Size, preset: Preset, points: int) -> Cost:

@@ -52,7 +52,13 @@ logger = logging.getLogger(__name__)
 
 @default_modes()
 def fit(
-    footage: Footage, name: str, preset: ModelPreset, objects: Objects | None = None, folder: Path | None = None
+    footage: Footage,
+    name: str,
+    preset: ModelPreset,
+    objects: Objects | None = None,
+    folder: Path | None = None,
+    *,
+    reuse: bool = True,
 ) -> Clip:
     """Fit the model of a preset, and return the clip that tracks with it. See :func:`everypoint.fit`."""
     meta, frames = footage.meta, footage.frames
@@ -69,7 +75,7 @@ def fit(
         with _in_callers_process():
             make = _in_windows if preset.in_windows(len(frames)) else _whole
             inputs = make(tracks, replace(footage, frames=frames), work, labels)
-        clip = Clip.of(footage, name, preset, **inputs)
+        clip = Clip.of(footage, name, preset, **inputs, reuse=reuse)
         clip.model.inference = stored_options(preset, footage)  # a model in the folder may have had others
         if "flow" in inputs or isinstance(clip.model, WindowedModel):  # their files are read on demand
             weakref.finalize(clip.model, cleaning.pop_all().close)

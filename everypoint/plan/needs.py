@@ -68,7 +68,7 @@ class Needs:
         elif stage in ("window", "tracks", "pseudo_depth"):
             preset = self.plan.preset(wildcards.video, wildcards.preset)
             fast = isinstance(preset, ModelPreset) and preset.long_tracks is not None
-            if fast and stage == "tracks" and preset.refine:  # the model's own refinement runs on the CPU anyway
+            if fast and stage == "tracks" and preset.refine:  # the refinement runs on the CPU; only `best` gains
                 second = second_preset(preset)
                 return second is not None and second.needs_device
         else:

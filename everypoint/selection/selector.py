@@ -105,7 +105,10 @@ def chosen_tracks(
 
 
 def steady_path(score: np.ndarray, xy: np.ndarray) -> np.ndarray:
-    """The candidate [T, N] in each frame, such that their scores [K, T, N] are high and changes between them small."""
+    """The candidate [T, N] in each frame, such that their scores [K, T, N] are high and changes between them small.
+
+    Their positions ``xy`` [K, T, N, 2] are in units of :func:`unit_px`.
+    """
     apart = length(xy[:, None] - xy).transpose(2, 3, 0, 1)  # [T, N, K, K]
     jumps = SWITCH_COST * np.log1p(np.minimum(apart[:-1], apart[1:]))
     return cheapest_path(-score.transpose(1, 2, 0), lambda t: jumps[t - 1])

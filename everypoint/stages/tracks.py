@@ -82,7 +82,7 @@ def original_of(step: Step) -> Entry | None:
     return None if step.config.frames.resize else step.video.entry
 
 
-def _with_weights(preset: Preset) -> list[Preset]:
+def _presets_with_weights(preset: Preset) -> list[Preset]:
     """The presets whose weights the job loads. A fitted model needs none itself."""
     tracker = second_preset(preset) if preset.fits_model else preset
     return [tracker] if tracker else []
@@ -104,7 +104,7 @@ STAGE = Stage(
     outputs={"tracks": "tracks.npz", "table": "tracks.csv"},
     options=JOB_OPTIONS | SEED,
     arguments=ENTRY | {"original": original_of},
-    weights=lambda _, job: _with_weights(job.of),
+    weights=lambda _, job: _presets_with_weights(job.of),
     gpu_speed=8.0,
     needs_device=lambda step: step.recipe.preset.needs_device,
     cost=_cost,

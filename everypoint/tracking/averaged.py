@@ -13,9 +13,9 @@ from everypoint.track_arrays import TracksWithError
 def averaged(model: TracksWithError, second: TracksWithError, size: tuple[int, int]) -> TracksWithError:
     """The joint tracks of the same queries in frames of ``size`` (H, W). A point is visible where both see it.
 
-    Where the two agree, their positions and ratings are averaged. Elsewhere one steady path follows the more confident
-    of them. At most one can be right there, so its confidence is halved. What the second tracker does not see is placed
-    by the model, which has learned where occluded points go.
+    Where the two agree, their positions, confidences and errors are averaged. Elsewhere one steady path follows the
+    more confident of them, or the model if the second tracker calls the point occluded. At most one of them can be
+    right there, so the confidence is halved.
     """
     unit = unit_px(size)
     agree = length(model.tracks - second.tracks) <= BLEND_UNITS * unit

@@ -105,10 +105,10 @@ class ClipTracker:
         """The tracker that knows these objects. Motion models and the semantic search use them."""
         if self._inputs.model is None and not self.preset.semantic_search:
             return self
-        return self._with(replace(self._inputs, labels=labels), self.preset)
+        return self._sibling(replace(self._inputs, labels=labels), self.preset)
 
-    def _with(self, inputs: TrackInputs, preset: Preset) -> ClipTracker:
-        """Another tracker of the same video, on the same device."""
+    def _sibling(self, inputs: TrackInputs, preset: Preset) -> ClipTracker:
+        """Another tracker of the same video, on the same device. It shares nothing that this one has computed."""
         return ClipTracker(
             inputs,
             self.meta,
@@ -149,9 +149,9 @@ class ClipTracker:
         asked, corrected = self._to_index(queries, corrections)
         if len(corrections.column):
             excerpts = self.preset.fits_model  # a model's tracks depend on the frames that it sees
-            found = correct(asked, corrected, self._joint, self._images, self._within, fixed_ranges=excerpts)
+            found = correct(asked, corrected, self._averaged, self._images, self._within, fixed_ranges=excerpts)
         else:
-            found = self._joint(asked)
+            found = self._averaged(asked)
         positions, visible, confidence, error = found = self.in_original(TracksWithError.of(found))
         pin(found, with_queries(queries, corrections), range(len(self.frames)))
         if not np.isfinite(positions).all():
@@ -172,10 +172,6 @@ class ClipTracker:
     def within(self, queries: np.ndarray, frames: range) -> TracksWithError:
         """The tracks of queries [N, 3] in some frames around them. Both are index points of the working frames."""
         self._expect_many_points()
-        return self._in_working_frames(queries, frames)
-
-    def _in_working_frames(self, queries: np.ndarray, frames: range) -> TracksWithError:
-        """The same as :meth:`within`, but lost points may be searched with DINOv2."""
         asked = queries.astype(np.float32)
         asked[:, 1:] = scale_index(asked[:, 1:], self.meta.size, self._size)
         if self._within and len(frames) < len(self.frames):
@@ -184,20 +180,21 @@ class ClipTracker:
             found = cut(TracksWithError.of(self._follow(asked)), frames, np.arange(len(asked)))
         return found._replace(tracks=scale_index(found.tracks, self._size, self.meta.size))
 
-    def _joint(self, queries: np.ndarray) -> TracksWithError:
+    def _averaged(self, queries: np.ndarray) -> TracksWithError:
         """The tracks of index points through the whole video, averaged with those of a model's second tracker."""
-        found = TracksWithError.of(self._follow(queries))
-        if self._second is None or not len(queries):
+        found, second = TracksWithError.of(self._follow(queries)), self._second
+        if second is None or not len(queries):
             return found
-        from everypoint.tracking.averaged import averaged  # imports torch
+        from everypoint.motion.inference.resized import ResizedTracker  # which the other presets never load
+        from everypoint.tracking.averaged import averaged
 
-        return averaged(found, self._second._in_working_frames(queries, range(len(self.frames))), self._size)
+        return averaged(found, ResizedTracker(second._follow, second._size, self._size)(queries), self._size)
 
     @functools.cached_property
     def _second(self) -> ClipTracker | None:
         """The second tracker of a model, if it has one."""
         preset = second_preset(self.preset)
-        return preset and self._with(replace(self._inputs, model=None), preset)
+        return preset and self._sibling(replace(self._inputs, model=None), preset)
 
     @property
     def _within(self) -> Callable[[np.ndarray, range], TracksWithError] | None:
@@ -287,9 +284,7 @@ class ClipTracker:
         """Whether DINOv2 was wanted, but had no weights here or took no part in the model's fit."""
         if not self.preset.semantic_search or min(self.meta.size) < MIN_SIDE_PX:
             return False
-        if isinstance(self.preset, WalkPreset):
-            return self.preparation.lacks_weights
-        return self._fitted_without_search or bool(self._second and self._second._lacks_search)
+        return self.preparation.lacks_weights if isinstance(self.preset, WalkPreset) else self._fitted_without_search
 
     @functools.cached_property
     def _fitted_without_search(self) -> bool:

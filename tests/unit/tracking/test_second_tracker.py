@@ -4,13 +4,15 @@ import numpy as np
 import pytest
 
 import everypoint
+from everypoint.clip.models import open_model
 from everypoint.config.cost import Size
 from everypoint.config.presets import load_preset, second_preset
 from everypoint.jobs import costs
+from everypoint.motion.files import save_model
 from everypoint.track_arrays import TracksWithError
 from everypoint.tracking.averaged import averaged
 from tests.unit.features.test_resnet import random_resnet
-from tests.unit.motion.inputs.long_tracks.made import images, random_queries, small
+from tests.unit.motion.inputs.long_tracks.made import images, random_queries, small, trained
 
 SIZE, FRAMES = (256, 256), 12  # in which tracks agree within 3 px
 
@@ -65,16 +67,31 @@ def test_it_loads_no_other_weights_than_the_model():
     assert second_of("best-model", long_tracks={"raft": None}).direct is None
 
 
+def test_its_own_options_count():
+    second = second_of(
+        "best-model", second_tracker={"features": {"kind": "resnet", "scale": 1}, "direct": {"anchors": 5}}
+    )
+    assert (second.features.scale, second.direct.anchors) == (1, 5)
+
+
 @pytest.mark.parametrize("changes", [{"refine": False}, {"features": None}, {"source": "cotracker"}], ids=str)
 def test_it_needs_refinement_features_and_flows(changes):
     assert second_of("best-model", **changes) is None
 
 
-def test_its_cost_is_added():
-    presets = load_preset("best-model", {"best-model": {"second_tracker": None}}), load_preset("best")
-    alone, best, both = (costs.tracks(Size(80, 480, 854), of, 500) for of in (*presets, load_preset("best-model")))
+@pytest.mark.parametrize(("cost_of", "frames"), [(costs.tracks, 80), (costs.tracks_in_windows, 2000)])
+def test_its_cost_is_added(cost_of, frames):
+    size = Size(frames, 480, 854)
+    alone = cost_of(size, load_preset("best-model", {"best-model": {"second_tracker": None}}), 500)
+    best, both = costs.tracks(size, load_preset("best"), 500), cost_of(size, load_preset("best-model"), 500)
     assert both.elapsed(1) - both.start == pytest.approx(sum(of.elapsed(1) - of.start for of in (alone, best)))
     assert both.megabytes > max(alone.megabytes, best.megabytes)
+
+
+def test_a_saved_model_can_get_one(tmp_path):
+    save_model(tmp_path / "model.pt", trained("motion-model", 1))
+    saved = open_model(tmp_path / "model.pt", "cpu", {"refine": True, "second_tracker": {}})
+    assert second_preset(saved.preset).depends() == load_preset("quick").depends()
 
 
 @pytest.mark.slow
@@ -92,6 +109,8 @@ def test_a_model_gives_the_mean_of_both_trackers_also_after_it_is_saved(windows,
     near = (distance > 0.05) & (distance < 0.5)
     assert near.sum() > 20
     np.testing.assert_allclose(found.xy[near], (alone.xy + quick.xy)[near] / 2, atol=1e-3)
+    seen = near & found.visible
+    np.testing.assert_allclose(found.error[seen], (alone.error + quick.error)[seen] / 2, atol=1e-3)
     np.testing.assert_array_equal(found.visible, alone.visible & quick.visible)
     np.testing.assert_array_equal(everypoint.load_model(path, images()).track(queries).xy, found.xy)
     np.testing.assert_allclose(model.track(queries[:1]).xy, found.xy[:, :1], atol=1e-2)
