@@ -1,5 +1,5 @@
 # The published OmniMotion on 16 frames that are spread over a robot's clip of 250, with small batches and a compressed
-# schedule. It takes about three hours of one core, and a stopped run resumes. The videos need annotations.
+# schedule. It takes three to four hours of one core, and a stopped run resumes. The videos need annotations.
 #   everypoint run videos --config benchmarks/robot_trainings.yaml
 results: results-robot-trainings
 frames: {stride: 16, max_frames: 16}
@@ -10,7 +10,7 @@ variants:
   short-omnimotion:
     preset: omnimotion
     model: {field: {samples: 8}, sampler: {pairs: 4, points: 32}}
-    optimize: {steps: 2000}
+    optimize: {steps: 4300}
   short-lite:
     preset: omnimotion-lite
     model: {field: {samples: 8}, sampler: {pairs: 4, points: 32}}
