@@ -30,7 +30,7 @@ from everypoint.config.walk import PointOptions, ReadoutOptions, WalkOptions
 from everypoint.config.windows import FAST, PUBLISHED, WindowOptions
 
 PIXELS = 2**18  # of the frames in which points are followed by flows, at least
-LARGEST = 3.0  # factor by which their sides grow for quick and best, which gain nothing from more
+LARGEST = 3.0  # factor by which their sides grow for trackers without a model; quick gains nothing from more
 LARGEST_FOR_MODELS = 4.0  # the same for motion models, which need it on frames of 128x128
 SMALLEST = 1.25  # factor that is worth its time
 TRAINED, TRAINED_MB = 60.0, 2500  # core seconds per frame of a megapixel, and memory of a trained tracker
