@@ -47,6 +47,14 @@ class TracksWithError(NamedTuple):
         for whole, part in zip(self, new, strict=True):
             whole[:, chosen] = part
 
+    def with_mean_of(self, first: TracksWithError, second: TracksWithError, where: np.ndarray) -> TracksWithError:
+        """These tracks with the mean positions, confidences and errors of two others ``where`` [T, N] is true."""
+        return self._replace(
+            tracks=np.where(where[..., None], (first.tracks + second.tracks) / 2, self.tracks),
+            confidence=np.where(where, (first.confidence + second.confidence) / 2, self.confidence),
+            error=np.where(where, (first.error + second.error) / 2, self.error),
+        )
+
 
 Follow = Callable[[np.ndarray], TrackArrays | TracksWithError]  # queries [N, 3] (t, x, y index) -> their tracks
 

@@ -27,8 +27,4 @@ def averaged(model: TracksWithError, second: TracksWithError, size: tuple[int, i
         confidence=np.where(by_second, second.confidence, model.confidence) / 2,
         error=np.where(by_second, second.error, model.error),
     )
-    return chosen._replace(
-        tracks=np.where(agree[..., None], (model.tracks + second.tracks) / 2, chosen.tracks),
-        confidence=np.where(agree, (model.confidence + second.confidence) / 2, chosen.confidence),
-        error=np.where(agree, (model.error + second.error) / 2, chosen.error),
-    )
+    return chosen.with_mean_of(model, second, where=agree)

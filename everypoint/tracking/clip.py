@@ -152,7 +152,7 @@ class ClipTracker:
             found = correct(asked, corrected, self._averaged, self._images, self._within, fixed_ranges=excerpts)
         else:
             found = self._averaged(asked)
-        positions, visible, confidence, error = found = self.in_original(TracksWithError.of(found))
+        positions, visible, confidence, error = found = self.in_original(found)
         pin(found, with_queries(queries, corrections), range(len(self.frames)))
         if not np.isfinite(positions).all():
             raise TrainingError(f"preset {self.name} gave positions of {self.meta.name} that are not numbers")

@@ -86,9 +86,7 @@ class RefinedModelTracker:
         if len(moved := np.flatnonzero(~agrees.all(0))):
             weights = estimator.weights("model")
             selected.put(moved, with_history(selected.columns(moved), queries[moved], estimator.features, weights))
-        positions = np.where(agrees[..., None], (found.tracks + selected.tracks) / 2, selected.tracks)
-        confidence = np.where(agrees, (found.confidence + selected.confidence) / 2, selected.confidence)
-        error = np.where(agrees, (found.error + selected.error) / 2, selected.error)
+        positions, _, confidence, error = selected.with_mean_of(found, selected, where=agrees)
         visible = np.where(agrees, confidence > MODEL_VISIBLE_ABOVE, selected.visible)
         possible = estimator.possible(queries, positions) | (np.arange(len(exact))[:, None] == queries[:, 0])
         return TracksWithError(positions, visible & possible, confidence * possible, error)

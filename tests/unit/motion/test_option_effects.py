@@ -168,9 +168,12 @@ def test_every_other_option_reaches_a_stage_that_reads_it_or_is_named(name, monk
     monkeypatch.setattr(effects, "_warn_once", warnings.append)
     preset = load_preset(name)
     refining = ("walk", "readout") if preset.refine and not preset.long_tracks else ()
+    of_tracker = (*inference_options(preset), *refining)
     for path in paths_of(preset):
         if not TRAINING.match(path) and (other := changed(preset, path)):
-            of_tracker = (*inference_options(preset), *inference_options(other), *refining)
+            if path == "second_tracker":  # which a model's file stores only if it is set
+                assert path in inference_options(other)
+                continue
             warnings.clear()
             effects.warn_of_ignored(name, preset, other)
             assert inputs(other) != inputs(preset) or path.startswith(of_tracker) or path in "".join(warnings), path
