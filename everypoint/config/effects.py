@@ -89,7 +89,7 @@ def _of_inputs(preset: ModelPreset) -> Rules:
         filters = [f"matches.{name}" for name in type(preset.matches).model_fields if name != "depth_mask"]
         chaining = [f"long_tracks.{name}" for name in ("chaining", "per_frame", "moving_share", "selected")]
         yield [*filters, *chaining], "flow is null"
-    if not (preset.long_tracks and preset.features and preset.flow):
+    if not preset.chains_with_features:
         yield ["semantic", "second_tracker"], "it needs long_tracks, features and a flow"
     if not preset.matches.chain:
         yield ["matches.chain_appearance", "matches.chain_colour"], "matches.chain is false"

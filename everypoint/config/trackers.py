@@ -297,13 +297,18 @@ class ModelPreset(Preset):
         return self.features if needed else None
 
     @property
+    def chains_with_features(self) -> bool:
+        """Whether its long tracks come from flows and features. DINOv2's search and a second tracker need that."""
+        return bool(self.long_tracks and self.features and self.flow)
+
+    @property
     def semantic_search(self) -> SemanticOptions | None:
-        return self.semantic if self.long_tracks and self.features and self.flow else None
+        return self.semantic if self.chains_with_features else None
 
     @property
     def resolved_second_tracker(self) -> SecondTrackerOptions | None:
         """The option ``second_tracker`` with what it inherits from the model. None if the model cannot have one."""
-        if not (self.second_tracker and self.long_tracks and self.features and self.flow):
+        if not (self.second_tracker and self.chains_with_features):
             return None
         return self.second_tracker.inheriting(self.features, self.long_tracks.raft)
 

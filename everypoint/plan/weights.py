@@ -33,6 +33,7 @@ from everypoint.trained.cotracker.install import CURE
 
 Stages = Collection[tuple[str, str]]  # of jobs, each with its key or preset
 WITHOUT_WEIGHTS = '"semantic": "not searched"'  # in the description of tracks
+SECOND_WITHOUT_WEIGHTS = '"second_tracker": "not searched"'  # the same for a model's second tracker
 
 logger = logging.getLogger(__name__)
 
@@ -95,10 +96,10 @@ def fitted_without_weights(videos: list[str]) -> str:
     )
 
 
-def made_without_weights(tracks: str) -> bool:
-    """Whether a file of tracks records that they were missing."""
+def made_without_weights(tracks: str, record: str = WITHOUT_WEIGHTS) -> bool:
+    """Whether the description in a file of tracks has a ``record`` of missing weights."""
     with contextlib.suppress(EverypointError):  # the job that reads the file explains that
-        return WITHOUT_WEIGHTS in str(atomic.load_npz(tracks, ["meta"]).get("meta"))
+        return record in str(atomic.load_npz(tracks, ["meta"]).get("meta"))
     return False
 
 

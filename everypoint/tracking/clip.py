@@ -277,7 +277,8 @@ class ClipTracker:
     def made(self) -> dict[str, Any]:
         """What tracks record about their origin."""
         made = describe(self.meta, self.name, self.preset, self._seed)
-        return made | ({"semantic": "not searched"} if self._lacks_search else {})
+        trackers = {"semantic": self, "second_tracker": self._second}
+        return made | {key: "not searched" for key, tracker in trackers.items() if tracker and tracker._lacks_search}
 
     @property
     def _lacks_search(self) -> bool:

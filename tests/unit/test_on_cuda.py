@@ -10,6 +10,7 @@ import logging
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import numpy as np
 import pytest
@@ -35,6 +36,7 @@ from everypoint.config.matches import (
 )
 from everypoint.config.presets import load_preset, preset_names
 from everypoint.errors import ResourceError
+from everypoint.flow.raft.direct import DirectRaft
 from everypoint.jobs.device import prepare
 from everypoint.motion.files import save_model
 from everypoint.motion.inputs.long_tracks.chained import chained_tracks
@@ -54,7 +56,7 @@ from tests.unit.flow.weights import formula_weights
 from tests.unit.motion import checkpoints
 from tests.unit.motion.inputs.depth import test_networks as depth_networks
 from tests.unit.motion.inputs.depth.videos import depth_of, frames_and_meta
-from tests.unit.motion.inputs.long_tracks.made import images
+from tests.unit.motion.inputs.long_tracks.made import images, trained
 from tests.unit.motion.inputs.sources.xfeat_made import formula_file
 from tests.unit.motion.training.made import SIZE
 from tests.unit.motion.training.test_no_sync import trainer_of
@@ -252,7 +254,7 @@ def test_networks(method, variant, tmp_path, monkeypatch, small):
 
 
 MODELS = [name for name in preset_names() if load_preset(name).tracker == "model"]
-MODELS.remove("best-model")  # it differs from motion-model in its long tracks alone
+MODELS.remove("best-model")  # it differs from motion-model in its long tracks and its second tracker
 
 
 def _tracked(name: str, changes: dict[str, Any], device: Any, frames: np.ndarray, **inputs: Any) -> np.ndarray:
@@ -275,6 +277,24 @@ def test_long_tracks_by_raft(tmp_path):
     expected, found = on_both(lambda device: work(device, raft))
     assert np.allclose(found, expected, atol=1e-2)
     assert not np.array_equal(expected, work("cpu", None))
+
+
+@pytest.mark.slow
+def test_a_model_with_its_second_tracker(tmp_path):
+    save_model(tmp_path / "model.pt", trained("motion-model", 2))
+    direct = {"weights": _raft(tmp_path, small=True), "iterations": 1}
+    changes = {"features": {"weights": random_resnet(tmp_path)[1]}, "second_tracker": {"direct": direct}}
+    devices = []
+
+    def work(device: Any) -> np.ndarray:
+        with mock.patch("everypoint.selection.direct.DirectRaft", wraps=DirectRaft) as raft:
+            tracks = _tracked("best-model", changes, device, images(), model=tmp_path / "model.pt")
+        devices.append(torch.device(raft.call_args.args[-1]).type)
+        return tracks
+
+    expected, found = on_both(work)
+    assert devices == ["cpu", "cuda"]
+    assert np.allclose(found, expected, atol=0.1)
 
 
 @pytest.mark.slow

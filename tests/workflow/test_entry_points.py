@@ -183,6 +183,7 @@ FEW_PATCHES = {"semantic": {"cells": 100}}
 REFINED = {
     "quick": FEW_PATCHES | {"flow": {"quality": "ultrafast"}, "readout": {"companions": {"points": 200}}},
     MODEL: small(MODEL, 10, features={"kind": "resnet"}, **FEW_PATCHES),
+    "best-model": small(MODEL, 10, features={"kind": "resnet"}, long_tracks={"raft": None}, **FEW_PATCHES),
 }
 WALKER, LIMBS = walker(8, pan=3), [(0, *FOOT), (0, *HEAD)]
 
@@ -209,7 +210,7 @@ def assert_same_tracks(found, workflow, name, column=slice(None)):
 
 @pytest.mark.parametrize("name", REFINED)
 def test_python_searches_and_refines_as_the_workflow_does(walking, name):
-    if name == MODEL:
+    if name != "quick":
         clip = everypoint.fit(WALKER, name, options=REFINED[name])
     else:
         clip = everypoint.open_clip(WALKER, name, options=REFINED[name])
@@ -222,5 +223,5 @@ def test_python_searches_and_refines_as_the_workflow_does(walking, name):
 def test_clicks_one_after_another_give_the_tracks_of_the_workflow(walking, name):
     with contextlib.closing(Opened(find_videos(walking.results / "clip")[0], 0, in_a_thread)) as viewer:
         for n, (t, x, y) in enumerate(LIMBS):
-            click = Marked(f"click {n}", [Place(t, x, y)], model=name if name == MODEL else "")
+            click = Marked(f"click {n}", [Place(t, x, y)], model="" if name == "quick" else name)
             assert_same_tracks(viewer.track([click]), walking, name, slice(n, n + 1))

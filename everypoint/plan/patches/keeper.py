@@ -22,7 +22,13 @@ from everypoint.plan.patches.previous import PreviousResults
 from everypoint.plan.plan import Plan
 from everypoint.plan.results import check_free
 from everypoint.plan.rule_names import rule_of
-from everypoint.plan.weights import fitted_without_weights, gains_from_weights, made_without_weights
+from everypoint.plan.weights import (
+    SECOND_WITHOUT_WEIGHTS,
+    WITHOUT_WEIGHTS,
+    fitted_without_weights,
+    gains_from_weights,
+    made_without_weights,
+)
 
 PREVIOUS = "model.previous.pt"  # a model that is being replaced, until its successor is complete
 logger = logging.getLogger(__name__)
@@ -47,6 +53,7 @@ class Keeper:
         self._unrestored: set[Job] = set()  # those of them whose files are not yet in place
         self.damaged_outputs = functools.cache(ends_with_a_sentence()(self._find_damage))
         self._finds_weights = functools.cache(self._read_lack_of_weights)
+        self._warn_once = functools.cache(functools.partial(logger.warning, "%s"))
         self._incomplete: set[Job] = set()
         self._requested: dict[Job, bool] = {}  # to be made again on the user's wish
         self._kept: set[Job] = set()
@@ -89,10 +96,17 @@ class Keeper:
         self._kept = kept
         if self._begun:  # after a checkpoint
             self.begin()
-        elif self._unrestored and not dag.workflow.dryrun and not any(dag.needrun_jobs()):  # no run will start
-            with ends_with_a_sentence():
-                check_free(Path(self._plan.results))
-                self._restore()
+        elif not dag.workflow.dryrun and not any(dag.needrun_jobs()):
+            self._end_without_jobs()
+
+    @ends_with_a_sentence()
+    def _end_without_jobs(self) -> None:
+        """Do the part of :meth:`begin` that is also due if no run starts. Snakemake may choose its jobs repeatedly."""
+        if self._unrestored:
+            check_free(Path(self._plan.results))
+            self._restore()
+        for sentence in self._fitted_without_weights():
+            self._warn_once(sentence)
 
     def must_run(self, job: Job) -> bool:
         """Whether a job's outputs are to be replaced, although Snakemake's record of it may fit."""
@@ -114,13 +128,17 @@ class Keeper:
 
     def lacked_weights(self, job: Job) -> bool:
         """Whether tracks are made again because optional weights have arrived. Models are fitted only on request."""
-        return self._finds_weights(job) and job.wildcards.preset not in self._plan.jobs["optimize"]
+        return self._finds_weights(job, SECOND_WITHOUT_WEIGHTS if self._has_model(job) else WITHOUT_WEIGHTS)
 
-    def _read_lack_of_weights(self, job: Job) -> bool:
+    def _has_model(self, job: Job) -> bool:
+        return job.wildcards.get("preset") in self._plan.jobs["optimize"]
+
+    def _read_lack_of_weights(self, job: Job, record: str) -> bool:
+        """Whether a job's stored tracks have this record of missing weights, and the weights are there now."""
         if rule_of(job) != "tracks" or not os.path.exists(job.output[0]):
             return False
         preset = self._plan.presets[job.wildcards.preset]
-        return gains_from_weights(self._plan.config, preset) and made_without_weights(job.output[0])
+        return gains_from_weights(self._plan.config, preset) and made_without_weights(job.output[0], record)
 
     def _can_be_restored(self, job: Job) -> bool:
         if rule_of(job) not in EXPENSIVE or not self.previous.has(job) or self._is_renewed(job):
@@ -167,9 +185,7 @@ class Keeper:
 
     def notice(self, *, again: bool = True) -> list[str]:
         """Sentences about results that are kept although they could be better; ``again`` also for known ones."""
-        tracks = [job for job in self._dag.jobs if self._finds_weights(job) and not self.lacked_weights(job)]
-        unmended = {job.wildcards.video for job in tracks if not self._is_renewed(job)}
-        weights = [fitted_without_weights(sorted(unmended))] if unmended else []
+        weights = self._fitted_without_weights()
         jobs = [job for job in self._outdated() if again or not self._origins.was_told(job)]
         if not jobs:
             return weights
@@ -181,6 +197,12 @@ class Keeper:
             "frames it computes flows and models again only where the pixels differ.",
             *weights,
         ]
+
+    def _fitted_without_weights(self) -> list[str]:
+        """The sentence about models that lacked weights which are there now, if there are such models."""
+        tracks = [job for job in self._dag.jobs if self._has_model(job) and self._finds_weights(job, WITHOUT_WEIGHTS)]
+        unmended = {job.wildcards.video for job in tracks if not self._is_renewed(job)}
+        return [fitted_without_weights(sorted(unmended))] if unmended else []
 
     def _outdated(self) -> list[Job]:
         return [

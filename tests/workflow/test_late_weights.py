@@ -1,0 +1,78 @@
+"""DINOv2's weights are optional. When they arrive, tracks that lacked them are made again, and no model is."""
+
+import shutil
+
+import pytest
+
+import everypoint
+from tests.shared import cached
+from tests.unit.features.test_resnet import random_resnet
+from tests.unit.motion.inputs.long_tracks.made import small
+from tests.unit.segmentation.made import saved
+from tests.unit.tracking.walker import FOOT, walker
+from tests.workflow.conftest import Workflow, sha256
+
+pytestmark = pytest.mark.slow
+MODEL = "motion-model"
+NOTICE = "were fitted without DINOv2"
+
+
+class Machine:
+    """A workflow on a figure whose foot the flows lose, with a cache of weights that is empty at first."""
+
+    def __init__(self, folder, preset, options):
+        self._weights = cached("dinov2-vits14")
+        options = options | {
+            "features": {"kind": "resnet", "weights": random_resnet(folder)[1]},
+            "semantic": {"cells": 100},
+        }
+        self.workflow = Workflow(folder, methods=[preset], overrides={preset: options})
+        self.tracks = self.workflow.tracks("clip", preset)
+        self._copy = folder / "assets" / "dinov2-vits14" / self._weights.name
+        self._copy.parent.mkdir(parents=True)
+        saved(self.workflow.videos / "clip", walker(8, pan=3))
+        (self.workflow.videos / "clip.queries.csv").write_text(f"t,x,y\n0,{FOOT[0]},{FOOT[1]}\n")
+
+    def run(self, *, with_weights):
+        self._copy.unlink(missing_ok=True)
+        if with_weights:
+            shutil.copy(self._weights, self._copy)
+        folder = self.workflow.folder
+        caches = {"EVERYPOINT_ASSETS": str(folder / "assets"), "HF_HUB_CACHE": str(folder / "hub")}
+        target = str(self.tracks.relative_to(folder))
+        return self.workflow.finished("--", target, environment=caches | {"EVERYPOINT_OFFLINE": "1"})
+
+    def lacks(self):
+        """The parts that the tracks record as being without weights."""
+        return {key for key, value in everypoint.load_tracks(self.tracks).meta.items() if value == "not searched"}
+
+
+def test_quick_tracks_again(tmp_path):
+    machine = Machine(tmp_path, "quick", {"flow": {"quality": "ultrafast"}})
+    machine.run(with_weights=False)
+    assert machine.lacks() == {"semantic"}
+    assert machine.run(with_weights=False).rules == []
+    assert machine.run(with_weights=True).rules == ["tracks"]
+    assert machine.lacks() == set()
+
+
+def test_a_second_tracker_tracks_again_and_its_model_stays(tmp_path):
+    machine = Machine(tmp_path, MODEL, small(MODEL, 10, second_tracker={}))
+    machine.run(with_weights=True)
+    complete = sha256(machine.tracks)
+    machine.tracks.unlink()
+    machine.run(with_weights=False)
+    assert machine.lacks() == {"second_tracker"}
+    again = machine.run(with_weights=True)
+    assert (again.rules, sha256(machine.tracks)) == (["tracks"], complete)
+    assert NOTICE not in again.output
+
+
+@pytest.mark.parametrize(("second", "rules"), [(None, []), ({}, ["tracks"])], ids=["alone", "with a second tracker"])
+def test_a_model_that_was_fitted_without_them_is_only_named(tmp_path, second, rules):
+    machine = Machine(tmp_path, MODEL, small(MODEL, 10, second_tracker=second))
+    machine.run(with_weights=False)
+    again = machine.run(with_weights=True)
+    assert (again.rules, machine.lacks()) == (rules, {"semantic"})
+    assert NOTICE in again.output
+    assert machine.run(with_weights=True).rules == []
