@@ -81,8 +81,8 @@ def imitated_tracker(
     Where it fails, it errs as our ``track`` does, or moves like another point. ``own`` [N] are the queries' frames.
     """
 
-    def smooth_noise(shape: tuple[int, ...], frames: float) -> np.ndarray:
-        noise = gaussian_filter1d(random.normal(size=shape), frames, axis=0)
+    def smooth_noise(shape: tuple[int, ...], sigma_frames: float) -> np.ndarray:
+        noise = gaussian_filter1d(random.normal(size=shape), sigma_frames, axis=0)
         return np.asarray(noise / noise.std())
 
     asked, other = (own, np.arange(len(own))), truth[:, random.permutation(len(own))]

@@ -76,21 +76,28 @@ def with_further_cues(network: SelectionNetwork, names: list[str]) -> dict[str, 
 
 
 def drawn(example: Example, groups: np.ndarray, is_shifted: np.ndarray, random: np.random.Generator) -> Example:
-    """Some points of an example, without some of its candidates and of the ``groups`` of cues, bool [G, F]."""
+    """Some points of an example, without some of its candidates and of the ``groups`` of cues, bool [G, F].
+
+    Each point's cues for which ``is_shifted`` [F] holds get a random offset.
+    """
     rows = random.integers(len(example.own), size=POINTS_PER_VIDEO)
     kept = np.flatnonzero(random.random(len(example.kinds)) >= [DROPOUT.get(kind, 0.1) for kind in example.kinds])
     missing = (groups[:, None] & (random.random((len(groups), len(rows), 1)) < CUE_DROPOUT)).any(0)
-    cues = torch.from_numpy(example.cues[:, :, rows][kept]).float().numpy() * ~missing
+    cues = torch.from_numpy(example.cues[:, :, rows][kept]).float().numpy() * ~missing  # torch converts float16 faster
     cues += random.normal(0, CUE_SHIFT, cues.shape[2:]).astype(np.float32) * is_shifted * ~missing
-    truth = {"own": example.own[rows], "truth": example.truth[:, rows], "visible": example.visible[:, rows]}
-    return example._replace(kinds=example.kinds[kept], cues=cues, xy=example.xy[:, :, rows][kept], **truth)
+    points = {"own": example.own[rows], "truth": example.truth[:, rows], "visible": example.visible[:, rows]}
+    return example._replace(kinds=example.kinds[kept], cues=cues, xy=example.xy[:, :, rows][kept], **points)
 
 
 def loss_of(ratings: Ratings, example: Example) -> Tensor:
-    """Cross entropies of all probabilities, the error of the blended position, and a gamma likelihood of that error."""
+    """The loss in all frames but those of the queries.
+
+    It adds cross entropies of all probabilities, the blended position's error, the expected miss of a soft choice
+    among the candidates, and the negative log-likelihood of that error under an exponential distribution.
+    """
     xy, truth, visible = map(torch.from_numpy, (example.xy, example.truth, example.visible))
-    asked = torch.arange(len(truth))[:, None] != torch.from_numpy(example.own)
-    placed = asked * torch.where(visible, 1.0, 0.0 if example.is_real else OCCLUDED_WEIGHT)
+    scored = torch.arange(len(truth))[:, None] != torch.from_numpy(example.own)
+    placed = scored * torch.where(visible, 1.0, 0.0 if example.is_real else OCCLUDED_WEIGHT)
     within = ((xy - truth).norm(dim=-1)[..., None] < torch.tensor(THRESHOLDS)).float()
     score = ratings.within.sigmoid().mean(-1)
     chosen = score.argmax(0)
@@ -101,7 +108,7 @@ def loss_of(ratings: Ratings, example: Example) -> Tensor:
     of_positions += 1 - ((8 * score).softmax(0) * within.mean(-1)).sum(0)  # the order of the candidates matters most
     of_errors = (log_error + error.detach().clamp(max=64) / log_error.exp()) * visible
     of_visibility = _entropy(ratings.visible, visible.float()) + 0.5 * _entropy(right, is_right)
-    return (placed * of_positions + asked * (0.5 * of_visibility + 0.03 * of_errors)).mean()
+    return (placed * of_positions + scored * (0.5 * of_visibility + 0.03 * of_errors)).mean()
 
 
 def _entropy(log_odds: Tensor, target: Tensor) -> Tensor:

@@ -6,7 +6,8 @@
 
 The first networks serve quick. Copies of them are then fine-tuned with RAFT's direct matches, for best.
 Each video of selection_cases.py is tracked by quick, and its candidates are kept in benchmarks/out/selection. Delete
-that folder after a change to the tracker or the cues. Debian's package libosmesa6 lets MuJoCo render without a display.
+that folder after a change to the videos, the tracker or the cues. Debian's package libosmesa6 lets MuJoCo render
+without a display.
 """
 
 from __future__ import annotations
@@ -83,10 +84,14 @@ def main() -> None:
     """The command line."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--share", type=float, default=1.0, help="of the simulated videos that is used")
-    parser.add_argument("--steps", type=int, default=STEPS)
+    parser.add_argument("--steps", type=int, default=STEPS, help=f"per network; {DIRECT_STEPS} at most in fine-tuning")
     parser.add_argument("--output", type=Path, default=network.WEIGHTS, help="default: the package's weights")
-    parser.add_argument("--only-direct", action="store_true")
+    parser.add_argument("--only-direct", action="store_true", help="write only direct.safetensors, beside the output")
     given = parser.parse_args()
+    if given.steps < 2:
+        parser.error("--steps must be at least 2")
+    if (given.share < 1 or given.steps < STEPS) and given.output.resolve().parent == network.WEIGHTS.resolve().parent:
+        parser.error("a shorter training needs --output in another folder, so that the package keeps its weights")
     given.output.parent.mkdir(parents=True, exist_ok=True)
     if given.only_direct:
         first = network.load_network(network.WEIGHTS)
