@@ -307,7 +307,7 @@ class ModelPreset(Preset):
 
     @property
     def resolved_second_tracker(self) -> SecondTrackerOptions | None:
-        """The option ``second_tracker`` with what it inherits from the model. None if the model cannot have one."""
+        """The option ``second_tracker`` with what it inherits from the model, even if ``refine`` is false."""
         if not (self.second_tracker and self.chains_with_features):
             return None
         return self.second_tracker.inheriting(self.features, self.long_tracks.raft)

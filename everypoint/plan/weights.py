@@ -92,14 +92,14 @@ def fitted_without_weights(videos: list[str]) -> str:
     """The sentence about models that are kept although DINOv2's weights have arrived since."""
     return (
         f"The models of {some(videos, 2)} were fitted without DINOv2, whose weights are there now. "
-        "`snakemake --forcerun long_tracks` fits them again."
+        "`snakemake --forcerun long_tracks` fits them again; for a long video, force `window`."
     )
 
 
-def made_without_weights(tracks: str, record: str = WITHOUT_WEIGHTS) -> bool:
-    """Whether the description in a file of tracks has a ``record`` of missing weights."""
+def made_without_weights(tracks: str, mark: str) -> bool:
+    """Whether the description in a file of tracks has a ``mark``: ``WITHOUT_WEIGHTS`` or ``SECOND_WITHOUT_WEIGHTS``."""
     with contextlib.suppress(EverypointError):  # the job that reads the file explains that
-        return record in str(atomic.load_npz(tracks, ["meta"]).get("meta"))
+        return mark in str(atomic.load_npz(tracks, ["meta"]).get("meta"))
     return False
 
 

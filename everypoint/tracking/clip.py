@@ -275,7 +275,7 @@ class ClipTracker:
 
     @property
     def made(self) -> dict[str, Any]:
-        """What tracks record about their origin."""
+        """What tracks record about their origin. A tracker notices missing DINOv2 weights only while it tracks."""
         made = describe(self.meta, self.name, self.preset, self._seed)
         trackers = {"semantic": self, "second_tracker": self._second}
         return made | {key: "not searched" for key, tracker in trackers.items() if tracker and tracker._lacks_search}

@@ -52,7 +52,7 @@ class Keeper:
         self.restored: set[Job] = set()
         self._unrestored: set[Job] = set()  # those of them whose files are not yet in place
         self.damaged_outputs = functools.cache(ends_with_a_sentence()(self._find_damage))
-        self._finds_weights = functools.cache(self._read_lack_of_weights)
+        self._weights_arrived = functools.cache(self._read_weights_arrived)
         self._warn_once = functools.cache(functools.partial(logger.warning, "%s"))
         self._incomplete: set[Job] = set()
         self._requested: dict[Job, bool] = {}  # to be made again on the user's wish
@@ -97,16 +97,16 @@ class Keeper:
         if self._begun:  # after a checkpoint
             self.begin()
         elif not dag.workflow.dryrun and not any(dag.needrun_jobs()):
-            self._end_without_jobs()
+            self._begin_without_jobs()
 
     @ends_with_a_sentence()
-    def _end_without_jobs(self) -> None:
-        """Do the part of :meth:`begin` that is also due if no run starts. Snakemake may choose its jobs repeatedly."""
+    def _begin_without_jobs(self) -> None:
+        """Do the part of :meth:`begin` that is also due if no run starts."""
         if self._unrestored:
             check_free(Path(self._plan.results))
             self._restore()
-        for sentence in self._fitted_without_weights():
-            self._warn_once(sentence)
+        for sentence in self._notice_of_models():
+            self._warn_once(sentence)  # Snakemake chooses its jobs several times
 
     def must_run(self, job: Job) -> bool:
         """Whether a job's outputs are to be replaced, although Snakemake's record of it may fit."""
@@ -127,18 +127,21 @@ class Keeper:
         return damaged
 
     def lacked_weights(self, job: Job) -> bool:
-        """Whether tracks are made again because optional weights have arrived. Models are fitted only on request."""
-        return self._finds_weights(job, SECOND_WITHOUT_WEIGHTS if self._has_model(job) else WITHOUT_WEIGHTS)
+        """Whether tracks are made again because optional weights have arrived.
 
-    def _has_model(self, job: Job) -> bool:
+        Of a model's tracks, only the second tracker gains from that. The model is fitted again only on request.
+        """
+        return self._weights_arrived(job, SECOND_WITHOUT_WEIGHTS if self._fits_model(job) else WITHOUT_WEIGHTS)
+
+    def _fits_model(self, job: Job) -> bool:
         return job.wildcards.get("preset") in self._plan.jobs["optimize"]
 
-    def _read_lack_of_weights(self, job: Job, record: str) -> bool:
-        """Whether a job's stored tracks have this record of missing weights, and the weights are there now."""
+    def _read_weights_arrived(self, job: Job, mark: str) -> bool:
+        """Whether a job's stored tracks have this mark of missing weights, and the weights are there now."""
         if rule_of(job) != "tracks" or not os.path.exists(job.output[0]):
             return False
         preset = self._plan.presets[job.wildcards.preset]
-        return gains_from_weights(self._plan.config, preset) and made_without_weights(job.output[0], record)
+        return gains_from_weights(self._plan.config, preset) and made_without_weights(job.output[0], mark)
 
     def _can_be_restored(self, job: Job) -> bool:
         if rule_of(job) not in EXPENSIVE or not self.previous.has(job) or self._is_renewed(job):
@@ -185,7 +188,7 @@ class Keeper:
 
     def notice(self, *, again: bool = True) -> list[str]:
         """Sentences about results that are kept although they could be better; ``again`` also for known ones."""
-        weights = self._fitted_without_weights()
+        weights = self._notice_of_models()
         jobs = [job for job in self._outdated() if again or not self._origins.was_told(job)]
         if not jobs:
             return weights
@@ -198,9 +201,10 @@ class Keeper:
             *weights,
         ]
 
-    def _fitted_without_weights(self) -> list[str]:
+    def _notice_of_models(self) -> list[str]:
         """The sentence about models that lacked weights which are there now, if there are such models."""
-        tracks = [job for job in self._dag.jobs if self._has_model(job) and self._finds_weights(job, WITHOUT_WEIGHTS)]
+        of_models = filter(self._fits_model, self._dag.jobs)
+        tracks = [job for job in of_models if self._weights_arrived(job, WITHOUT_WEIGHTS)]
         unmended = {job.wildcards.video for job in tracks if not self._is_renewed(job)}
         return [fitted_without_weights(sorted(unmended))] if unmended else []
 

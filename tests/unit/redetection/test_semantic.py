@@ -156,6 +156,16 @@ def test_long_tracks_are_mended_and_store_their_key_frames(encoded, tmp_path):
     np.testing.assert_equal(stored_key_frames(new).known, keys.known)
 
 
+def test_long_tracks_store_their_key_frames_also_if_none_is_lost(encoded):
+    """Otherwise their model would count as fitted without DINOv2."""
+    appearance = np.zeros((FRAMES, 1, 1, 0), np.int8)
+    tracks = LongTracks(FOOT[None], np.ones((1, FRAMES), bool), np.zeros(1, int), appearance, SIZE)
+    keys = search_in(video()).keys
+    new = mended(tracks, 1, video(), keys, [])
+    np.testing.assert_array_equal(stored_key_frames(new).times, keys.times)
+    np.testing.assert_array_equal(new.xy, tracks.xy)
+
+
 @pytest.fixture
 def offline(monkeypatch, tmp_path):
     monkeypatch.setenv("EVERYPOINT_OFFLINE", "1")

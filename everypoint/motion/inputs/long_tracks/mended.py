@@ -9,7 +9,7 @@ import numpy as np
 
 from everypoint.artifacts.long_tracks import LongTracks
 from everypoint.features.key_frames import KeyFrames
-from everypoint.redetection.semantic.search import MIN_LOST_FRAMES, MIN_MOTION, SemanticSearch
+from everypoint.redetection.semantic.search import MIN_MOTION, SemanticSearch
 from everypoint.track_arrays import TrackArrays
 
 CONFIDENCE = 0.55  # of a visible long track, which has none of its own: an example of its point, but not a sure one
@@ -21,10 +21,13 @@ SEARCHED_SHARE = 0.25  # of the tracks, at most
 def mended(
     tracks: LongTracks, count: int, images: np.ndarray, keys: KeyFrames, cuts: Sequence[int], threads: int = 1
 ) -> LongTracks:
-    """The tracks with their key frames, in which those of the first ``count`` that move and get lost were searched."""
-    lost_frames = (~tracks.visible[:count]).sum(1)
-    if (lost_frames < MIN_LOST_FRAMES).all() or not keys.provide(range(len(keys.times))):
+    """The tracks with their key frames, in which those of the first ``count`` that move and get lost were searched.
+
+    The key frames are stored even if no track is lost. A query may be, and their absence means missing weights.
+    """
+    if not keys.provide(range(len(keys.times))):
         return tracks
+    lost_frames = (~tracks.visible[:count]).sum(1)
     out = replace(tracks, xy=tracks.xy.copy(), visible=tracks.visible.copy(), **keys.arrays())
     home, motion = _on_key_frames(tracks, keys)
     lost = np.flatnonzero((lost_frames > BRIDGED_FRAMES) & (motion[:count] >= MIN_MOTION))
