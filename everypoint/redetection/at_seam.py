@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from everypoint.alignment.appearance import FeatureVolume
+from everypoint.alignment.texture import surfaces_of
 from everypoint.config.features import FeatureMethod
 from everypoint.config.walk import PointOptions
 from everypoint.geometry import length
@@ -87,7 +88,8 @@ def redetect_at_seam(
 
     A point that the template or a match of its query finds near its track is put there if the track has drifted. All
     others are searched in the whole window, and stay where their tracks have led if they are not found. A point that
-    still rests at its query has not drifted, and is left there: on a plain surface, a search would find a look-alike.
+    still rests at its query has not drifted, and is left there. A point on a plain surface or a bare edge is searched
+    in the whole window only if it is lost, since the search often finds a look-alike.
 
     Args:
         open_redetector: of the frames with these numbers. None: only templates are tried.
@@ -120,8 +122,9 @@ def redetect_at_seam(
         exact = finder.match(given, here)
         sure, near = np.isfinite(exact[:, 0]) | rough[rows], length((exact - here)[:, 1:]) < finder.matcher.error
         exact[np.where(rough[rows], finder.matcher.error >= WIDE_SPACING_PX, near)] = np.nan  # these stay
+        stays_near = sure | (np.isfinite(tracked[rows, 0]) & surfaces_of(images, queries[rows]).plain)
         elsewhere = np.arange(len(some) + len(searched)) >= len(some) + len(entries)
-        found = np.where(sure[:, None], exact, finder.find(given, elsewhere[:, None] & ~sure))
+        found = np.where(stays_near[:, None], exact, finder.find(given, elsewhere[:, None] & ~stays_near))
         new = np.isfinite(found[:, 0])
         places[rows[new]] = np.column_stack([searched[found[new, 0].astype(int) - len(some)], found[new, 1:]])
     return places

@@ -20,7 +20,7 @@ from everypoint.stages.video import job_footage
 from everypoint.video.beside import has_layers
 from everypoint.video.discover import Entry
 
-VERSION = 6
+VERSION = 7
 
 
 def run(

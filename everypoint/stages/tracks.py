@@ -21,7 +21,7 @@ from everypoint.stages.declaration import ENTRY, JOB_OPTIONS, SEED, Frames, Stag
 from everypoint.stages.video import job_footage
 from everypoint.video.discover import Entry
 
-VERSION = 25
+VERSION = 26
 
 logger = logging.getLogger(__name__)
 

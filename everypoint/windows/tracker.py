@@ -28,6 +28,7 @@ from everypoint.windows.ranges import Windows
 
 OPENING_POINTS = 3000  # per megapixel, that take as long to follow as the tracker takes to open
 MOST_OPENING = 0.75  # share of the time; even a single point may need support points and DINOv2 afterwards
+HAND_OVER_SHARE = 0.75  # of its highest confidence in an overlap, which a point needs to pass to the next window
 MAX_FADED_PX = 8.0  # up to which two windows mean the same point; a larger step corrects a mismatch
 
 logger = logging.getLogger(__name__)
@@ -152,10 +153,16 @@ class WindowedTracker:
     def _hand_over(
         self, out: TracksWithError, queries: np.ndarray, rows: np.ndarray, number: int, direction: int
     ) -> _Entry:
-        """Where points enter a window from the one before it. Lost ones stay occluded at their last place."""
+        """Where points enter a window from the one before it. Lost ones stay occluded at their last place.
+
+        Each passes in the confident frame that is nearest to the middle of the overlap. In a doubtful frame it may lie
+        on an occluder, which the next window would follow.
+        """
         frames, overlap = self.windows[number], np.array(self.windows.overlap(number, number - direction), int)
         last = overlap[len(overlap) // 2] if len(overlap) else frames[::direction][0] - direction
-        away = np.where(out.visible[overlap][:, rows], np.abs(overlap - last)[:, None], np.inf)  # [S, n]
+        visible, confidence = out.visible[overlap][:, rows], out.confidence[overlap][:, rows]
+        sure = visible & (confidence >= HAND_OVER_SHARE * confidence.max(0, where=visible, initial=0))
+        away = np.where(sure, np.abs(overlap - last)[:, None], np.inf)  # [S, n]
         lost = away.min(0, initial=np.inf) == np.inf
         since = np.where(lost, last, overlap[away.argmin(0)]) if len(overlap) else np.full(len(rows), last)
         beyond = slice(last + 1, frames.stop) if direction == 1 else slice(frames.start, last)
@@ -183,7 +190,7 @@ class WindowedTracker:
         """Write the tracks of points in a window. None is surer or more exact than where it has entered."""
         (rows, places, since), frames = entry, self.windows[number]
         overlap = self.windows.overlap(number, number - direction) if (since >= 0).any() else range(0)
-        fading = np.ix_(np.array(overlap[len(overlap) // 2 :: direction][1:], int), rows[since >= 0])
+        fading = np.ix_(np.array(overlap, int), rows[since >= 0])
         before, seen = out.tracks[fading], out.visible[fading]
         found, cases = self._follow(number, places), [since < 0, out.visible[since, rows]]
         trust = np.select(cases, [1, out.confidence[since, rows]], REDETECTED_CONFIDENCE)
@@ -195,4 +202,6 @@ class WindowedTracker:
             whole[frames.start + t, rows[n]] = piece[t, n]
         step = before - out.tracks[fading]
         same = (length(step) < MAX_FADED_PX) & (seen == out.visible[fading])
-        out.tracks[fading] += (np.linspace(1, 0, len(step) + 2)[1:-1, None] * same)[..., None] * step
+        end = overlap.stop if direction == 1 else overlap.start - 1
+        old_share = (end - fading[0]) / (end - since[since >= 0])  # until a point has passed, its step is 0
+        out.tracks[fading] += (old_share * same)[..., None] * step

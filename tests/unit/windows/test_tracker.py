@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import weakref
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -125,6 +126,40 @@ def test_no_track_is_surer_than_where_it_comes_from():
 
     confidence = WindowedTracker(numbered(), WINDOWS, unsure)(some_queries([0, 25])).confidence
     assert (confidence == 1).sum(0).tolist() == [1, 1]
+
+
+@pytest.mark.parametrize(("off_px", "faded_px"), [(20, [0, 0, 0, 0]), (5, [4, 3, 2, 1])])
+def test_a_point_passes_to_the_next_window_where_it_is_confident_and_fades_from_there(off_px, faded_px):
+    exact, queries = open_exact(), some_queries([0])
+
+    def on_an_occluder(images, first):
+        def follow(places):
+            found = exact(images, first)(places)
+            if first == 0:  # the middle of its overlap is frame 12
+                found.tracks[11:] += off_px
+                found.confidence[11:] = 0.4
+            return found
+
+        return follow
+
+    found = WindowedTracker(numbered(), WINDOWS, on_an_occluder)(queries)
+    expected = truth(queries).tracks
+    expected[11:15] += np.reshape(faded_px, (4, 1, 1))
+    np.testing.assert_allclose(found.tracks, expected, atol=1e-4)
+
+
+def test_a_textureless_point_is_searched_in_whole_frames_only_if_it_is_lost():
+    images = np.full((20, 80, 160, 3), 120, np.uint8)
+    images[0, :, 80:] = np.random.default_rng(0).integers(256, size=(80, 80, 1))
+    queries = np.float32([(0, 30, 40), (0, 30, 40), (0, 120, 40)])
+    tracked, look_alike = np.float32([(12, 35, 40), (np.nan,) * 3, (12, 125, 40)]), np.float32([2, 5, 5])
+    finder = SimpleNamespace(
+        matcher=SimpleNamespace(error=1.0),
+        match=lambda _, expected: np.full_like(expected, np.nan),
+        find=lambda _, asked: np.where(asked.any(0)[:, None], look_alike, np.nan),
+    )
+    places = redetect_at_seam(lambda _: finder, images, range(10, 20), queries, tracked)
+    assert places[:, 1:].tolist() == [[35, 40], [5, 5], [5, 5]]
 
 
 def test_a_point_that_is_hidden_between_two_windows_is_searched_for():
