@@ -18,26 +18,34 @@ from everypoint.video.images import read_image
 REAL = ("goat", "car-roundabout", "soapbox", "dog", "libby", "horsejump-high")
 VERSIONS = {"large": (None, 1), "small": ((256, 256), 1), "fast": ((256, 256), -2)}  # size, and step between frames
 SCENES = tuple(name for name in THIN | PRESETS if name not in ("wheel", "cables"))  # those two are left for tests
-SEEDS = {"table": range(12, 95, 2), "field": range(13, 95, 2), "studio": range(100, 120)}  # lower ones validate
+SEEDS = {"table": range(12, 142, 2), "field": range(13, 123, 2), "studio": range(300, 320), "workshop": range(400, 435)}
+# These videos also get RAFT's direct matches, which take three times as long.
+DIRECT_REAL = (*(f"real.{name}.fast" for name in REAL), "real.goat.large", "real.libby.large", "real.soapbox.large")
 DIRECT_SEEDS = {
     "workshop": range(200, 212),
     "table": range(216, 224),
     "field": range(228, 231),
     "studio": range(234, 236),
 }
+DRAWS = {"real": 4, "scene": 2}  # see draws_of
+DIRECT_DRAWS = 3  # of a simulated video with direct matches
 QUERIES = 160  # per video, at most
 
 
 def names(share: float = 1.0) -> list[str]:
     """The names of all training videos, or with only a share of the simulated ones."""
     real = [f"real.{name}.{version}" for name in REAL for version in VERSIONS]
-    return [*real, *(f"scene.{name}" for name in SCENES), *_simulated(SEEDS, share)]
+    return [*real, *(f"scene.{name}" for name in SCENES), *_simulated(SEEDS, share), *_simulated(DIRECT_SEEDS, share)]
 
 
-def direct_names(share: float = 1.0) -> list[str]:
-    """The names of the videos that also get RAFT's direct matches, which take three times as long."""
-    real = [f"real.{name}.{version}" for name in REAL for version in ("large", "fast")]
-    return [*real, *_simulated(DIRECT_SEEDS, share)]
+def has_direct_matches(name: str) -> bool:
+    """Whether RAFT's direct matches are among the candidates of a video."""
+    return name in DIRECT_REAL or name in _simulated(DIRECT_SEEDS, 1.0)
+
+
+def draws_of(name: str) -> int:
+    """How often the training draws a video, relative to a simulated one without direct matches."""
+    return DRAWS.get(name.partition(".")[0], DIRECT_DRAWS if has_direct_matches(name) else 1)
 
 
 def _simulated(seeds_by_kind: dict[str, range], share: float) -> list[str]:
@@ -49,7 +57,7 @@ def case_of(name: str) -> cases.Case:
     (kind, which, *version), random = name.split("."), np.random.default_rng(zlib.crc32(name.encode()))
     if kind == "scene":
         return cases.rendered(which, (480, 854), 16) if which in THIN else cases.rendered(which, (256, 256), 24)
-    if kind in SEEDS | DIRECT_SEEDS:
+    if kind in SEEDS:
         from simulation.video import simulate  # only these need MuJoCo
 
         return with_queries(*simulate(kind, int(which), photos()), random)

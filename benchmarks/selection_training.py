@@ -10,19 +10,25 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
-from everypoint.selection.network import THRESHOLDS, Ratings, SelectionNetwork
+from everypoint.selection.network import CHANNELS, THRESHOLDS, Ratings, SelectionNetwork
 from everypoint.selection.selector import blended, of_chosen
 
-VIDEOS_PER_STEP, POINTS_PER_VIDEO = 3, 10
-LEARNING_RATE, FINE_TUNING_RATE, WEIGHT_DECAY = 4e-3, 1e-3, 0.15
+VIDEOS_PER_STEP, POINTS_PER_VIDEO = 6, 10
+MUON_RATE, ADAM_RATE, WEIGHT_DECAY, WARM_UP_STEPS = 8e-3, 4e-3, 0.25, 25
 OCCLUDED_WEIGHT = 0.15  # of the position of an occluded point, where it is known
-REAL_WEIGHT = 2.5  # how much more often a real video is drawn
-DROPOUT = {"track": 0.0, "trained": 0.85, "chained": 0.2}  # of a candidate, by its kind; 0.1 for the others
-CUE_DROPOUT = 0.15
-# Cues that some users of the network lack. Each group is left out as a whole.
-OPTIONAL_CUES = (("flow",), ("has features", "like ", "stands out"))
+DROPOUT = {"track": 0.0, "trained": 0.88}  # of a candidate, by its kind
+OTHER_DROPOUT, CUE_DROPOUT = 0.06, 0.08
+# Cues that some users of the network lack, by parts of their names. Each group is left out as a whole.
+OPTIONAL_CUES = {"flows": ("flow",), "features": ("has features", "like ", "stands out"), "support": ("support ",)}
+# Sets of few candidates, like those of a motion model and of the geometry, with the groups of cues that they lack.
+SMALL_SETS = (
+    (("track", "template", "neighbours", "rest"), ("flows", "support")),
+    (("track", "camera", "rest"), ("flows", "features", "support")),
+)
+SMALL_SET_SHARES = (0.14, 0.04)  # of the batches
 # Cues whose level differs between renderings and real videos. Each point's are shifted at random by about this much.
-SHIFTED_CUES, CUE_SHIFT = ("fine ", "coarse ", "like ", "stands out", "flow", "misfit", "deviation"), 0.12
+SHIFTED_CUES = ("fine ", "coarse ", "outline ", "like ", "stands out", "flow", "misfit", "deviation")
+CUE_SHIFT = 0.16
 
 
 class Example(NamedTuple):
@@ -39,54 +45,64 @@ class Example(NamedTuple):
     is_real: np.ndarray  # then occluded points have no position
 
 
-def train(
-    examples: Sequence[Example], steps: int, seed: int = 0, start: SelectionNetwork | None = None
-) -> SelectionNetwork:
-    """A network for the cues of these examples. It may be fine-tuned from a ``start`` that knows only some of them."""
-    names = examples[0].names.tolist()
+def train(examples: Sequence[Example], steps: int, seed: int = 0) -> SelectionNetwork:
+    """A network for all cues of these examples. One that is listed twice is drawn twice as often."""
+    names = sorted({name for example in examples for name in example.names.tolist()})
     torch.manual_seed(seed)
     network, random = SelectionNetwork(names), np.random.default_rng(seed)
-    rate = LEARNING_RATE if start is None else FINE_TUNING_RATE
-    if start is not None:
-        network.load_state_dict(with_further_cues(start, names))
-    optimizer = torch.optim.AdamW(network.parameters(), rate, weight_decay=WEIGHT_DECAY, fused=True)
-    warm_up = max(0.1, 1.5 / steps)  # torch divides by zero if it lasts exactly one step
-    schedule = torch.optim.lr_scheduler.OneCycleLR(optimizer, rate, steps, pct_start=warm_up)
-    groups = np.array([[any(word in name for word in words) for name in names] for words in OPTIONAL_CUES])
-    is_shifted = np.array([any(word in name for word in SHIFTED_CUES) for name in names])
-    chance = np.array([REAL_WEIGHT if example.is_real else 1.0 for example in examples])
+    schedules = [
+        torch.optim.lr_scheduler.LambdaLR(optimizer, lambda step: min((step + 1) / WARM_UP_STEPS, 1 - step / steps))
+        for optimizer in optimizers_of(network)
+    ]
     for _ in range(steps):
-        optimizer.zero_grad()
-        for number in random.choice(len(examples), VIDEOS_PER_STEP, p=chance / chance.sum()):
-            batch = drawn(examples[number], groups, is_shifted, random)
+        network.zero_grad()
+        for number in random.integers(len(examples), size=VIDEOS_PER_STEP):
+            batch = augmented(drawn(examples[number], names, random), random)
             loss_of(network(*map(torch.from_numpy, (batch.cues, batch.xy, batch.own))), batch).backward()
-        torch.nn.utils.clip_grad_norm_(network.parameters(), 3.0)
-        optimizer.step()
-        schedule.step()
+        torch.nn.utils.clip_grad_norm_(network.parameters(), VIDEOS_PER_STEP)
+        for schedule in schedules:
+            schedule.optimizer.step()
+            schedule.step()
     return network.requires_grad_(False)
 
 
-def with_further_cues(network: SelectionNetwork, names: list[str]) -> dict[str, Tensor]:
-    """The state of a network that takes the cues ``names``, and ignores those that ``network`` does not know."""
-    state, known = network.state_dict(), len(network.names)
-    old = state["embed.0.weight"]
-    of_cues = old.new_zeros(len(old), len(names))
-    of_cues[:, [names.index(name) for name in network.names]] = old[:, :known]
-    return state | {"embed.0.weight": torch.cat([of_cues, old[:, known:]], 1)}
+def optimizers_of(network: SelectionNetwork) -> list[torch.optim.Optimizer]:
+    """Muon for all matrices but those of the outputs, since it needs fewer steps, and AdamW for the rest."""
+    hidden, others = [], []
+    for parameter in network.parameters():
+        (hidden if parameter.ndim == 2 and len(parameter) >= CHANNELS else others).append(parameter)
+    return [
+        torch.optim.Muon(hidden, MUON_RATE, weight_decay=WEIGHT_DECAY, adjust_lr_fn="match_rms_adamw"),
+        torch.optim.AdamW(others, ADAM_RATE, weight_decay=WEIGHT_DECAY, fused=True),
+    ]
 
 
-def drawn(example: Example, groups: np.ndarray, is_shifted: np.ndarray, random: np.random.Generator) -> Example:
-    """Some points of an example, without some of its candidates and of the ``groups`` of cues, bool [G, F].
-
-    Each point's cues for which ``is_shifted`` [F] holds get a random offset.
-    """
+def drawn(example: Example, names: list[str], random: np.random.Generator) -> Example:
+    """Random points of an example, with the sorted cues ``names`` in float32. Those that it lacks are 0."""
     rows = random.integers(len(example.own), size=POINTS_PER_VIDEO)
-    kept = np.flatnonzero(random.random(len(example.kinds)) >= [DROPOUT.get(kind, 0.1) for kind in example.kinds])
-    missing = (groups[:, None] & (random.random((len(groups), len(rows), 1)) < CUE_DROPOUT)).any(0)
-    cues = torch.from_numpy(example.cues[:, :, rows][kept]).float().numpy() * ~missing  # torch converts float16 faster
-    cues += random.normal(0, CUE_SHIFT, cues.shape[2:]).astype(np.float32) * is_shifted * ~missing
+    known = torch.from_numpy(example.cues[:, :, rows]).float()  # torch converts float16 faster
+    cues = np.zeros((*known.shape[:-1], len(names)), np.float32)
+    cues[..., np.searchsorted(names, example.names)] = known.numpy()
     points = {"own": example.own[rows], "truth": example.truth[:, rows], "visible": example.visible[:, rows]}
-    return example._replace(kinds=example.kinds[kept], cues=cues, xy=example.xy[:, :, rows][kept], **points)
+    return example._replace(names=np.array(names), cues=cues, xy=example.xy[:, :, rows], **points)
+
+
+def augmented(example: Example, random: np.random.Generator) -> Example:
+    """An example without some of its candidates and optional cues, and with random offsets of the ``SHIFTED_CUES``."""
+
+    def named(words: Sequence[str]) -> np.ndarray:
+        return np.array([any(word in name for word in words) for name in example.names.tolist()])
+
+    kept = random.random(len(example.kinds)) >= [DROPOUT.get(kind, OTHER_DROPOUT) for kind in example.kinds]
+    lacks_group = random.random((len(example.own), len(OPTIONAL_CUES))) < CUE_DROPOUT
+    if (number := np.searchsorted(np.cumsum(SMALL_SET_SHARES), random.random())) < len(SMALL_SETS):
+        kinds, groups = SMALL_SETS[number]
+        kept = np.isin(example.kinds, kinds)
+        lacks_group |= np.isin(list(OPTIONAL_CUES), groups)
+    missing = lacks_group @ np.array([named(words) for words in OPTIONAL_CUES.values()])  # [N, F]
+    offsets = random.normal(0, CUE_SHIFT, missing.shape).astype(np.float32) * named(SHIFTED_CUES)
+    cues = (example.cues[kept] + offsets) * ~missing
+    return example._replace(kinds=example.kinds[kept], cues=cues, xy=example.xy[kept])
 
 
 def loss_of(ratings: Ratings, example: Example) -> Tensor:

@@ -1,10 +1,8 @@
-"""Train the networks of the selection (everypoint/selection/*.safetensors). Needs the shared data and OSMesa.
+"""Train the networks of the selection (everypoint/selection/weights.safetensors). Needs the shared data and OSMesa.
 
-    python benchmarks/train_selection.py                  # about two hours on one core
-    python benchmarks/train_selection.py --only-direct    # fine-tunes the package's networks again, in half of that
+    python benchmarks/train_selection.py    # about an hour on two cores
     python benchmarks/train_selection.py --share 0.05 --steps 10 --output try/weights.safetensors
 
-The first networks serve quick. Copies of them are then fine-tuned with RAFT's direct matches, for best.
 Each video of selection_cases.py is tracked by quick, and its candidates are kept in benchmarks/out/selection. Delete
 that folder after a change to the videos, the tracker or the cues. Debian's package libosmesa6 lets MuJoCo render
 without a display.
@@ -13,13 +11,17 @@ without a display.
 from __future__ import annotations
 
 import argparse
+import functools
 import zlib
 from collections.abc import Mapping
+from concurrent.futures import ProcessPoolExecutor
+from multiprocessing import get_context
 from pathlib import Path
 from unittest import mock
 
 import numpy as np
 import selection_cases
+import torch
 from cases import Case
 from runs import ROOT
 from selection_training import Example, train
@@ -31,10 +33,11 @@ from everypoint.geometry import raster_to_index, scale_raster
 from everypoint.selection import network
 from everypoint.selection.candidates import Candidate, tracked
 from everypoint.selection.selector import Selector
+from everypoint.stages import tracks
 from everypoint.track_arrays import TracksWithError
 
-WORK = ROOT / "benchmarks" / "out" / "selection"
-MEMBERS, STEPS, DIRECT_STEPS = 2, 2200, 400
+WORK = ROOT / "benchmarks" / "out" / "selection" / f"tracks-{tracks.VERSION}"
+MEMBERS, STEPS = 2, 1700
 EVERY_FRAME_WHOLE = {"focus": False, "semantic": None}  # so that one call selects among all points in all frames
 WITH_DIRECT = EVERY_FRAME_WHOLE | {"direct": {"anchors": 1}}
 
@@ -70,41 +73,43 @@ def example_of(name: str, case: Case, selector: Selector, proposed: list[Candida
     )
 
 
-def cached_example(name: str, folder: Path, options: Mapping[str, object]) -> Example:
-    """The example of a training video, which is computed unless the folder has it."""
-    if not (path := folder / f"{name}.npz").exists():
+def stored_example(name: str) -> Path:
+    """The file with the example of a training video. It is computed unless it exists."""
+    if not (path := WORK / f"{name}.npz").exists():
         case = selection_cases.case_of(name)
-        folder.mkdir(parents=True, exist_ok=True)
+        options = WITH_DIRECT if selection_cases.has_direct_matches(name) else EVERY_FRAME_WHOLE
+        WORK.mkdir(parents=True, exist_ok=True)
         atomic.save_npz(path, **example_of(name, case, *proposals(case, options))._asdict())
         print(f"tracked {name}", flush=True)
-    return Example(**atomic.load_npz(path))
+    return path
+
+
+def trained_member(files: list[Path], steps: int, seed: int) -> network.SelectionNetwork:
+    """One network of the ensemble, trained on the examples in some files."""
+    examples = []
+    for path in files:
+        examples += [Example(**atomic.load_npz(path))] * selection_cases.draws_of(path.stem)
+    return train(examples, steps, seed)
 
 
 def main() -> None:
     """The command line."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--share", type=float, default=1.0, help="of the simulated videos that is used")
-    parser.add_argument("--steps", type=int, default=STEPS, help=f"per network; {DIRECT_STEPS} at most in fine-tuning")
+    parser.add_argument("--steps", type=int, default=STEPS, help="per network")
     parser.add_argument("--output", type=Path, default=network.WEIGHTS, help="default: the package's weights")
-    parser.add_argument("--only-direct", action="store_true", help="write only direct.safetensors, beside the output")
+    parser.add_argument("--cores", type=int, default=2, help="videos or networks at once")
     given = parser.parse_args()
-    if given.steps < 2:
-        parser.error("--steps must be at least 2")
+    if min(given.steps, given.cores) < 1:
+        parser.error("--steps and --cores must be positive")
     if (given.share < 1 or given.steps < STEPS) and given.output.resolve().parent == network.WEIGHTS.resolve().parent:
         parser.error("a shorter training needs --output in another folder, so that the package keeps its weights")
     given.output.parent.mkdir(parents=True, exist_ok=True)
-    if given.only_direct:
-        first = network.load_network(network.WEIGHTS)
-    else:
-        examples = [cached_example(name, WORK, EVERY_FRAME_WHOLE) for name in selection_cases.names(given.share)]
-        first = network.Ensemble([train(examples, given.steps, seed) for seed in range(MEMBERS)])
-        first.save(given.output)
-    examples = [
-        cached_example(name, WORK / "direct", WITH_DIRECT) for name in selection_cases.direct_names(given.share)
-    ]
-    tuned = [train(examples, min(given.steps, DIRECT_STEPS), seed, member) for seed, member in enumerate(first)]
-    network.Ensemble(tuned).save(given.output.with_name(network.DIRECT_WEIGHTS.name))
-    print(f"The weights are in {given.output.parent}.")
+    with ProcessPoolExecutor(given.cores, get_context("spawn"), torch.set_num_threads, (1,)) as pool:
+        files = list(pool.map(stored_example, selection_cases.names(given.share)))
+        members = list(pool.map(functools.partial(trained_member, files, given.steps), range(MEMBERS)))
+    network.Ensemble(members).save(given.output)
+    print(f"The weights are in {given.output}.")
 
 
 if __name__ == "__main__":

@@ -24,7 +24,7 @@ class Scene(NamedTuple):
 
 def table(random: np.random.Generator, times: np.ndarray, photos: Sequence[np.ndarray]) -> Scene:
     """An arm that moves things, seen from a tripod, from a hand-held camera, or from its own wrist."""
-    materials, speed = Materials(random, random.uniform(0.25, 1), photos), log_uniform(random, 0.012, 0.09)
+    materials, speed = Materials(random, random.uniform(0.25, 1), photos), log_uniform(random, 0.018, 0.12)
     top = Shape("box", (*random.uniform(0.4, 0.8, 2), 0.02), materials.draw(), (0, 0, -0.02))
     parts = [_room(materials, 2.0, -0.5), Part([top], np.zeros(3), Rotation.identity())]
     parts += [_resting(random, materials, log_uniform(random, 0.02, 0.12), 0.6) for _ in range(random.integers(8))]
@@ -46,7 +46,7 @@ def table(random: np.random.Generator, times: np.ndarray, photos: Sequence[np.nd
 
 def workshop(random: np.random.Generator, times: np.ndarray, photos: Sequence[np.ndarray]) -> Scene:
     """Large, plain things that move slowly before a still camera, so that their middles seem to rest."""
-    materials, speed = Materials(random, random.uniform(0.75, 1), photos), log_uniform(random, 0.012, 0.04)
+    materials, speed = Materials(random, random.uniform(0.75, 1), photos), log_uniform(random, 0.018, 0.055)
     azimuth = random.uniform(0, 2 * np.pi)
     loads = [_resting(random, materials, random.uniform(0.04, 0.09), REACH) for _ in range(random.integers(2, 4))]
     hand, loads = actors.pick_and_place(random, times, speed, loads)

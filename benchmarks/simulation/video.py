@@ -13,7 +13,7 @@ from simulation.spoiling import spoiled
 from simulation.world import World, mujoco
 
 SIZES = ((256, 256), (128, 128), (192, 256), (320, 560))  # (H, W)
-SIZE_SHARES = (0.55, 0.1, 0.15, 0.2)
+SIZE_SHARES = (0.5, 0.2, 0.15, 0.15)
 POINTS, MOVING_SHARE = 160, 0.62
 SAMPLED_FRAMES, RAYS_PER_FRAME = 4, 1200  # from which the points are drawn
 EXPOSURES = 3  # that are averaged for motion blur
@@ -33,7 +33,7 @@ def simulate(kind: str, seed: int, photos: Sequence[np.ndarray] = ()) -> Video:
     Things move as far per frame as they do between two key frames, or farther, since the selection sees only those.
     """
     random = np.random.default_rng(seed)
-    size, frames = SIZES[random.choice(len(SIZES), p=SIZE_SHARES)], round(log_uniform(random, 14, 44))
+    size, frames = SIZES[random.choice(len(SIZES), p=SIZE_SHARES)], round(log_uniform(random, 11, 34))
     shutter = np.linspace(0, random.uniform(0.1, 0.4), EXPOSURES) if random.random() < 0.25 else np.zeros(1)
     times = (np.arange(frames)[:, None] + shutter).ravel()
     scene = getattr(scenes, kind)(random, times, photos)

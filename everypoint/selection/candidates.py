@@ -14,7 +14,6 @@ from everypoint.confidence.regression import Predictors
 
 CAMERA_GRID = 16  # points along each side of a frame, whose flows give the camera's motion
 CAMERA_TOLERANCE_PX = 1.0
-DIRECT = "direct"  # the kind of the candidate of :mod:`everypoint.selection.direct`
 
 
 class Candidate(NamedTuple):

@@ -20,6 +20,8 @@ from everypoint.chaining.cycle import Flows
 from everypoint.confidence.regression import Predictors
 from everypoint.geometry import length, scale_index
 from everypoint.selection.candidates import Candidate
+from everypoint.selection.outline import Outlines
+from everypoint.selection.support import SupportBlock, support_cues
 
 UNIT_CELLS = 256  # a unit of length is a pixel of a frame with this many pixels squared, as in TAP-Vid's metrics
 RADIUS_SAMPLES = 4  # of a patch
@@ -44,10 +46,12 @@ def unit_px(size: Sequence[int]) -> float:
 
 
 class Cues:
-    """Computes the cues of candidates in ``images`` uint8 [T, H, W, 3]. Features and flows are optional."""
+    """Computes the cues of candidates in ``images`` uint8 [T, H, W, 3]. All other evidence is optional."""
 
-    def __init__(self, images: np.ndarray, features: FeatureVolume | None, flows: Flows | None) -> None:
-        self._images, self._features, self._flows = images, features, flows
+    def __init__(
+        self, images: np.ndarray, features: FeatureVolume | None, flows: Flows | None, support: Sequence[SupportBlock]
+    ) -> None:
+        self._images, self._features, self._flows, self._support = images, features, flows, support
         self.size = images.shape[1], images.shape[2]
         self.unit = unit_px(self.size)
 
@@ -64,10 +68,13 @@ class Cues:
         starts = np.column_stack([own, coarse(queries[:, 1:])])
         coarse_warps = warps(coarse(xy), COARSE_SPACING_PX / COARSE_SHRINK * shapes)
         cues |= _of_patches("coarse", self._small, starts, coarse_warps)
+        cues |= self._of_outlines(Outlines.around(self._images, queries), xy, shapes)
         if self._features is not None:
             cues |= _of_features(Appearance(self._features, queries), xy, own)
         if self._flows is not None:
             cues |= self._of_flows(self._flows, xy, own)
+        cues |= support_cues(self._support, xy, own)
+        cues["shown by the tracker"] = (candidates[0].cues or {}).get("visible", np.zeros(1))
         for number, candidate in enumerate(candidates):
             is_own = (np.arange(len(candidates)) == number)[:, None, None]
             cues[candidate.kind] = is_own
@@ -88,6 +95,15 @@ class Cues:
             "jolt": self._logged(np.diff(np.pad(steps, ((0, 0), (1, 1), (0, 0), (0, 0)), "edge"), axis=1)),
             **_on_both_sides("speed", self._logged(steps), own),
         }
+
+    def _of_outlines(self, outlines: Outlines, xy: np.ndarray, shapes: np.ndarray) -> Predictors:
+        """How large the queries' surfaces are, and whether their edges lie where each candidate expects them."""
+        poses = outlines.poses(xy, shapes)
+        shares = [outlines.compare(self._images[t], poses[:, t]) for t in range(xy.shape[1])]
+        cues = {f"outline {name}": 4 * np.stack([of[name] for of in shares], 1) - 2 for name in shares[0]}
+        cues["outline radius"] = np.log(outlines.radius / self.unit) - 2.5
+        cues["outline contrast"] = 4 * outlines.weight.mean(1) - 3
+        return cues
 
     def _of_flows(self, flows: Flows, xy: np.ndarray, own: np.ndarray) -> Predictors:
         """How far the flows to the next frame and back miss each candidate, and how much they vary around the track."""

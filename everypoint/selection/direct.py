@@ -12,7 +12,7 @@ from everypoint.chaining.cycle import Flows
 from everypoint.config.direct import DirectOptions
 from everypoint.flow.raft.direct import AnchorFlows, DirectRaft
 from everypoint.geometry import length, sample_resized
-from everypoint.selection.candidates import DIRECT, Candidate
+from everypoint.selection.candidates import Candidate
 from everypoint.selection.cues import unit_px
 
 INVERSION_STEPS = 4
@@ -50,7 +50,7 @@ class DirectMatches:
             xy[:, rows], shape[:, rows] = found.xy, found.shape
             for name, values in (found.cues or {}).items():
                 cues[name][:, rows] = values
-        return Candidate(DIRECT, xy, shape, cues)
+        return Candidate("direct", xy, shape, cues)
 
     def _from_anchor(self, anchor: int, queries: np.ndarray, guess: np.ndarray) -> Candidate:
         """The matches of queries [N, 3] that lie near ``guess`` [N, 2] in an anchor. Its cues broadcast to [T, N]."""
@@ -74,7 +74,7 @@ class DirectMatches:
             "misses the query": np.log1p(length(missed) / self._unit),
             "cosine at the query": 3 * cosine[asked] - 1.5,
         }
-        return Candidate(DIRECT, xy + missed, jacobian @ np.linalg.pinv(jacobian[asked]), cues)
+        return Candidate("direct", xy + missed, jacobian @ np.linalg.pinv(jacobian[asked]), cues)
 
     def _origin(self, flow: np.ndarray, queries: np.ndarray, guess: np.ndarray) -> np.ndarray:
         """The points [N, 2] of the anchor that its flows carry to the queries, by fixed-point iteration from a guess.

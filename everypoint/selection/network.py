@@ -19,10 +19,9 @@ from everypoint.artifacts import atomic
 from everypoint.confidence.regression import Predictors
 
 WEIGHTS = Path(__file__).with_name("weights.safetensors")
-DIRECT_WEIGHTS = WEIGHTS.with_name("direct.safetensors")  # fine-tuned from those, with RAFT's direct matches
 THRESHOLDS = (1.0, 2.0, 4.0, 8.0, 16.0)  # TAP-Vid's, in the units of `cues.unit_px`
 AGREEMENT_UNITS = (1.0, 4.0)  # distances at which two candidates half agree
-CHANNELS = 48
+CHANNELS, MESSAGE_CHANNELS = 48, 16  # of a state, and those of them that the candidates nearby see
 REACHES = (1, 2, 4)  # frames to either side that the blocks see, one block each
 
 
@@ -70,6 +69,7 @@ class SelectionNetwork(nn.Module):
         super().__init__()
         self.names = list(names)
         self.embed = nn.Sequential(nn.Linear(len(names) + len(AGREEMENT_UNITS), 64), nn.ReLU(), nn.Linear(64, CHANNELS))
+        self.messages = nn.Linear(MESSAGE_CHANNELS, CHANNELS)
         self.blocks = nn.ModuleList(map(Block, REACHES))
         self.norm = nn.LayerNorm(CHANNELS)
         self.head = nn.Linear(CHANNELS, len(THRESHOLDS) + 3)
@@ -79,8 +79,11 @@ class SelectionNetwork(nn.Module):
         """Rate candidates [K, T, N, 2], in units, by their :func:`stacked` cues. ``own`` [N] are query frames."""
         x, y = xy.unbind(-1)
         apart = (x[:, None] - x).square() + (y[:, None] - y).square()  # [K, K, T, N]
-        agreement = torch.stack([3 * (1 / (1 + apart / scale**2)).mean(0) - 1.5 for scale in AGREEMENT_UNITS], -1)
-        state = self.embed(torch.cat([cues, agreement], -1))
+        agreement = torch.stack([1 / (1 + apart / scale**2) for scale in AGREEMENT_UNITS], -1)
+        state = self.embed(torch.cat([cues, 3 * agreement.mean(0) - 1.5], -1))
+        # Each candidate sends a part of its state to those near it, so that they know which sources support them.
+        sent = agreement.mean(-1, keepdim=True) * state[:, None, ..., :MESSAGE_CHANNELS]  # [sender, receiver, T, N, C]
+        state = state + self.messages(sent.mean(0))
         away = (torch.arange(cues.shape[1])[:, None] - own)[..., None].float()
         for block in self.blocks:
             state = block(state, away)

@@ -16,14 +16,18 @@ from everypoint.confidence.regression import RIGHT_SHARE
 from everypoint.geometry import inside_index, length
 from everypoint.numerics.reproducible import one_thread
 from everypoint.selection import network
-from everypoint.selection.candidates import DIRECT, Candidate, at_rest, with_camera
+from everypoint.selection.candidates import Candidate, at_rest, with_camera
 from everypoint.selection.cues import Cues, unit_px
 from everypoint.selection.network import Ratings
+from everypoint.selection.outline import by_outline
+from everypoint.selection.support import SupportBlock
 from everypoint.track_arrays import TracksWithError, batches, cheapest_path, concatenate_tracks
 
-SWITCH_COST = 0.04  # of the expected share of the thresholds, per logarithm of the units by which a change jumps
+SWITCH_COST = 0.4  # of the expected share of the thresholds, per logarithm of the units by which a change jumps
 BLEND_UNITS = 3.0  # from the chosen candidate, at which another one has half of its weight in their mean
-VISIBLE_ABOVE = 0.33  # expected share of the thresholds; a point that is shown then raises the Average Jaccard
+VISIBLE_ABOVE = 0.36  # expected share of the thresholds; a point that is shown then raises the Average Jaccard
+TRACKER_VOTE = 0.08  # lowers that where the tracker shows a point, and raises it elsewhere; renderings underrate this
+TEMPERATURE = 1.3  # of the confidence, whose log-odds are too extreme on real videos
 POSITIONS_AT_ONCE = 2**13  # whose cues are in memory, 5 kB each
 
 
@@ -33,7 +37,7 @@ class Selector:
     Args:
         images: uint8 [T, H, W, 3].
         camera: as in :func:`with_camera`. None: rest against the camera is no candidate.
-        features, flows: give further cues, if there are any.
+        features, flows, support: give further cues, if there are any. With flows, the outline's track is a candidate.
         head_start: is added to the score, from 0 to 1, of the tracker's own track.
     """
 
@@ -44,8 +48,10 @@ class Selector:
         features: FeatureVolume | None,
         flows: Flows | None = None,
         head_start: float = 0.0,
+        support: Sequence[SupportBlock] = (),
     ) -> None:
-        self.cues, self._camera, self._head_start = Cues(images, features, flows), camera, head_start
+        self.cues, self._camera, self._head_start = Cues(images, features, flows, support), camera, head_start
+        self._images, self._flows = images, flows
 
     def select(self, proposed: Sequence[Candidate], queries: np.ndarray, exact: np.ndarray) -> TracksWithError:
         """The tracks of queries [N, 3] (t, x, y index), given some candidates. The first is the tracker's own track.
@@ -74,43 +80,53 @@ class Selector:
     def completed(self, proposed: Sequence[Candidate], queries: np.ndarray) -> list[Candidate]:
         """The proposed candidates, and those that need no tracker."""
         against_camera = [] if self._camera is None else [with_camera(queries, self._camera)]
-        return [*proposed, at_rest(queries, len(proposed[0].xy)), *against_camera]
+        outline = [] if self._flows is None else [by_outline(self._images, self._flows, queries)]
+        return [*proposed, at_rest(queries, len(proposed[0].xy)), *against_camera, *outline]
 
     def _select(self, proposed: Sequence[Candidate], queries: np.ndarray) -> TracksWithError:
-        weights = network.DIRECT_WEIGHTS if any(of.kind == DIRECT for of in proposed) else network.WEIGHTS
-        candidates, rate = self.completed(proposed, queries), network.load_network(weights)
-        cues = torch.from_numpy(network.stacked(self.cues.of(candidates, queries), rate.names))
+        candidates, rate = self.completed(proposed, queries), network.load_network(network.WEIGHTS)
+        named = self.cues.of(candidates, queries)
+        cues = torch.from_numpy(network.stacked(named, rate.names))
+        visible_above = VISIBLE_ABOVE - TRACKER_VOTE * named["shown by the tracker"]
         xy, own = np.array([of.xy for of in candidates], np.float32), torch.from_numpy(queries[:, 0].astype(np.int64))
         with torch.inference_mode(), one_thread(cues):
             ratings = rate(cues, torch.from_numpy(xy / self.cues.unit), own)
-            return chosen_tracks(ratings, xy, queries, self.cues.size, self._head_start)
+            return chosen_tracks(ratings, xy, queries, self.cues.size, self._head_start, visible_above)
 
 
 def chosen_tracks(
-    ratings: Ratings, xy: np.ndarray, queries: np.ndarray, size: tuple[int, int], head_start: float = 0.0
+    ratings: Ratings,
+    xy: np.ndarray,
+    queries: np.ndarray,
+    size: tuple[int, int],
+    head_start: float,
+    visible_above: np.ndarray,
 ) -> TracksWithError:
-    """The tracks through rated candidates [K, T, N, 2] in frames of ``size`` (H, W)."""
+    """The tracks through rated candidates [K, T, N, 2] in frames of ``size`` (H, W).
+
+    A position is visible if its expected share of TAP-Vid's thresholds exceeds ``visible_above`` [T, N].
+    """
     unit, score = unit_px(size), ratings.within.sigmoid().mean(-1)
     favoured = score.numpy() + head_start * (np.arange(len(xy)) == 0)[:, None, None]
-    chosen = torch.from_numpy(steady_path(favoured, xy / unit))
+    in_sight = ratings.visible.sigmoid().numpy()  # the scores say little in the other frames
+    chosen = torch.from_numpy(steady_path(favoured * in_sight, xy / unit, SWITCH_COST))
     tracks = unit * blended(torch.from_numpy(xy / unit), ratings.weight, chosen).numpy()
-    near, right, error = (of_chosen(of, chosen).numpy() for of in (score, ratings.right.sigmoid(), ratings.error.exp()))
+    confidence = (ratings.right / TEMPERATURE).sigmoid()
+    near, right, error = (of_chosen(of, chosen).numpy() for of in (score, confidence, ratings.error.exp()))
     inside = inside_index(tracks, *size)
-    found = TracksWithError(
-        tracks, inside & (near * ratings.visible.sigmoid().numpy() > VISIBLE_ABOVE), inside * right, unit * error
-    )
+    found = TracksWithError(tracks, inside & (near * in_sight > visible_above), inside * right, unit * error)
     asked = queries[:, 0].astype(int), np.arange(len(queries))
     found.tracks[asked], found.visible[asked], found.confidence[asked], found.error[asked] = queries[:, 1:], True, 1, 0
     return found
 
 
-def steady_path(score: np.ndarray, xy: np.ndarray) -> np.ndarray:
+def steady_path(score: np.ndarray, xy: np.ndarray, switch_cost: float) -> np.ndarray:
     """The candidate [T, N] in each frame, such that their scores [K, T, N] are high and changes between them small.
 
-    Their positions ``xy`` [K, T, N, 2] are in units of :func:`unit_px`.
+    Their positions ``xy`` [K, T, N, 2] are in units of :func:`unit_px`. A jump of d costs ``switch_cost`` log(1 + d).
     """
     apart = length(xy[:, None] - xy).transpose(2, 3, 0, 1)  # [T, N, K, K]
-    jumps = SWITCH_COST * np.log1p(np.minimum(apart[:-1], apart[1:]))
+    jumps = switch_cost * np.log1p(np.minimum(apart[:-1], apart[1:]))
     return cheapest_path(-score.transpose(1, 2, 0), lambda t: jumps[t - 1])
 
 

@@ -9,6 +9,8 @@ from everypoint.selection.cues import unit_px
 from everypoint.selection.selector import BLEND_UNITS, steady_path
 from everypoint.track_arrays import TracksWithError
 
+SWITCH_COST = 0.04  # in confidence; see steady_path
+
 
 def averaged(model: TracksWithError, second: TracksWithError, size: tuple[int, int]) -> TracksWithError:
     """The joint tracks of the same queries in frames of ``size`` (H, W). A point is visible where both see it.
@@ -19,7 +21,8 @@ def averaged(model: TracksWithError, second: TracksWithError, size: tuple[int, i
     """
     unit = unit_px(size)
     agree = length(model.tracks - second.tracks) <= BLEND_UNITS * unit
-    path = steady_path(np.array([model.confidence, second.confidence]), np.array([model.tracks, second.tracks]) / unit)
+    confidences = np.array([model.confidence, second.confidence])
+    path = steady_path(confidences, np.array([model.tracks, second.tracks]) / unit, SWITCH_COST)
     by_second = (path == 1) & second.visible
     chosen = TracksWithError(
         tracks=np.where(by_second[..., None], second.tracks, model.tracks),

@@ -121,4 +121,5 @@ class FlowTracker:
         from everypoint.selection.selector import Selector  # torch is needed for networks only
 
         images, evidence = self._inputs.frames, self._walk.evidence
-        return Selector(images, camera_by_flows(evidence.store, len(images)), evidence.features, evidence.store)
+        camera, support = camera_by_flows(evidence.store, len(images)), list(self._walk.support or ())
+        return Selector(images, camera, evidence.features, evidence.store, support=support)

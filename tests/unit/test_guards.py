@@ -105,8 +105,8 @@ def test_no_large_or_weight_like_file_is_tracked():
     """Clips and the weights of others are downloaded, never committed."""
     assert [name for name in tracked() if (ROOT / name).stat().st_size > 2_000_000] == []
     weights = [name for name in tracked() if name.endswith((".pt", ".pth", ".ckpt", ".safetensors", ".pkl", ".whl"))]
-    # These two are our own, from benchmarks/train_selection.py.
-    assert weights == ["everypoint/selection/direct.safetensors", "everypoint/selection/weights.safetensors"]
+    # These are our own, from benchmarks/train_selection.py.
+    assert weights == ["everypoint/selection/weights.safetensors"]
 
 
 # ------------------------------------------------------------------------------- every check can find a violation

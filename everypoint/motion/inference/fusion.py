@@ -3,7 +3,7 @@
 Each of the three is best somewhere: the model behind occluders, the consensus at joints, the template on rigid texture
 and on things that turn. Their weights are a softmax over a few predictors in every frame, chiefly how much each place
 looks like the query. ``benchmarks/model_calibration.py`` fits it. The selection then checks that mean against rest and
-against its sources.
+against the consensus. The template is no candidate there: at the rim of a subject, it fits the background well.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from everypoint.geometry import length
 from everypoint.motion.inference.confidence import ConfidenceEstimator
 from everypoint.redetection.by_mutual_match import ByMutualMatch
 from everypoint.redetection.loop import redetect
-from everypoint.selection.candidates import Candidate, by_neighbours, by_templates, tracked
+from everypoint.selection.candidates import Candidate, by_neighbours, tracked
 from everypoint.selection.selector import BLEND_UNITS, Selector
 from everypoint.track_arrays import TracksWithError, batches, concatenate_tracks
 from everypoint.track_inputs import TrackInputs
@@ -69,7 +69,7 @@ class RefinedModelTracker:
         evidence = {"held": (length(template - xy) <= SAME_PX) & fits.good, "misfit": np.log(0.02 + fits.on_track)}
         found = estimator.rated(queries, xy, estimator.predictors(queries, xy, z, votes) | evidence, "refined model")
         neighbours = by_neighbours(np.where(has_votes, consensus, np.nan), None, xy)
-        found = self._selected(found, [by_templates(fits), neighbours], queries, evidence["held"])
+        found = self._selected(found, [neighbours], queries, evidence["held"])
         return at_full_resolution(found, queries, fits.warp[..., :2], self._inputs)
 
     def _selected(

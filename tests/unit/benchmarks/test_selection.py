@@ -48,9 +48,30 @@ def test_training_learns_the_cue_that_marks_the_right_candidate(script):
     assert training.train([example], 10).names == names.tolist()  # the trial run of train_selection.py
 
 
-def test_fine_tuning_starts_from_a_network_that_ignores_the_further_cues(script):
+def example_of_ones(training, kinds, names):
+    """Three frames of two points, whose cues count from 1."""
+    cues = np.ones((len(kinds), 3, 2, len(names)), np.float16).cumsum(-1)
+    xy, visible = np.zeros((len(kinds), 3, 2, 2), np.float32), np.ones((3, 2), bool)
+    return training.Example(np.array(kinds), np.array(names), cues, xy, np.zeros(2, int), xy[0], visible, 2.0, False)
+
+
+def test_a_video_without_some_cues_has_zeros_in_their_columns(script):
     training = script("selection_training")
-    old, new = training.SelectionNetwork(["a", "c"]), training.SelectionNetwork(["a", "b", "c"])
-    new.load_state_dict(training.with_further_cues(old, new.names))
-    cues, xy, own = torch.randn(2, 5, 4, 3), torch.randn(2, 5, 4, 2), torch.arange(4)
-    torch.testing.assert_close(new(cues, xy, own), old(cues[..., [0, 2]], xy, own))
+    batch = training.drawn(example_of_ones(training, ["track"], ["a", "c"]), list("abcd"), np.random.default_rng(0))
+    assert (batch.cues == [1, 0, 2, 0]).all()
+
+
+def test_the_training_also_sees_few_candidates_without_flows(script):
+    training, random = script("selection_training"), np.random.default_rng(0)
+    few = ["track", "template", "neighbours", "rest"]
+    example = example_of_ones(training, [*few, "chained", "camera", "outline"], ["has flows", "time"])
+    batches = [training.augmented(example, random) for _ in range(100)]
+    small = [batch.cues for batch in batches if batch.kinds.tolist() == few]
+    assert 5 < len(small) < 25
+    assert (np.array(small) == [0, 2]).all()
+
+
+def test_no_reported_clip_is_a_training_video(script):
+    names = script("selection_cases").names()
+    assert len(set(names)) == len(names)
+    assert not {name.split(".")[1] for name in names} & {"camel", "bmx-trees", *script("cases").FURTHER}

@@ -9,7 +9,7 @@ from everypoint.config.direct import DirectOptions
 from everypoint.flow.raft.direct import AnchorFlows, DirectRaft
 from everypoint.geometry import cell_centres
 from everypoint.selection.direct import DirectMatches
-from everypoint.selection.network import DIRECT_WEIGHTS, WEIGHTS, load_network
+from everypoint.selection.network import WEIGHTS, load_network
 from tests.fakes.cuda import fake_cuda
 from tests.shared import cached
 from tests.unit.flow.scenes import shifted_texture
@@ -65,9 +65,9 @@ def test_a_point_that_no_anchor_shows_keeps_its_track(exact):
     assert found.cues["known"].all(0).tolist() == [True, False, True]
 
 
-def test_the_fine_tuned_weights_know_exactly_the_further_cues(exact):
+def test_the_weights_know_exactly_the_cues_of_direct_matches(exact):
     further = ["direct", *(f"direct: {name}" for name in exact[0].candidate(QUERIES, TRUTH, VISIBLE).cues)]
-    assert load_network(DIRECT_WEIGHTS).names == sorted(load_network(WEIGHTS).names + further)
+    assert [name for name in load_network(WEIGHTS).names if name.startswith("direct")] == sorted(further)
 
 
 @pytest.mark.slow

@@ -84,7 +84,8 @@ def test_the_weights_know_exactly_the_cues_that_the_code_computes():
     flows.sample = lambda _, __, points: np.zeros_like(points)
     chooser = Selector(frames, STILL, features, flows)
     cues = chooser.cues.of(chooser.completed([*proposed, by_neighbours(xy, None, xy)], ON_ARM), ON_ARM)
-    assert sorted(cues) == network.load_network(network.WEIGHTS).names
+    known = network.load_network(network.WEIGHTS).names
+    assert sorted(cues) == [name for name in known if not name.startswith("direct")]  # test_direct.py has those
 
 
 def test_a_path_ignores_one_better_frame_far_away_but_follows_a_lasting_gain():
@@ -92,7 +93,7 @@ def test_a_path_ignores_one_better_frame_far_away_but_follows_a_lasting_gain():
     xy[1] = 30
     score = np.stack([np.full((9, 2), 0.5), np.full((9, 2), 0.3)])
     score[1, 4, 0], score[1, 4:, 1] = 0.6, 0.6
-    assert steady_path(score, xy).T.tolist() == [[0] * 9, [0] * 4 + [1] * 5]
+    assert steady_path(score, xy, 0.04).T.tolist() == [[0] * 9, [0] * 4 + [1] * 5]
 
 
 @pytest.mark.slow

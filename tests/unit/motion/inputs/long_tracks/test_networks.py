@@ -13,7 +13,7 @@ from everypoint.motion.inputs.long_tracks.assembly import long_tracks_of
 from everypoint.motion.inputs.long_tracks.networks import Networks, StoredNetworks
 from everypoint.motion.inputs.sources.base import SparseVideo
 from everypoint.plan.preset_jobs import jobs_of
-from everypoint.selection.network import DIRECT_WEIGHTS, load_network
+from everypoint.selection.network import WEIGHTS, load_network
 from tests.fakes import cotracker_weights, install_cotracker
 from tests.fakes.cuda import fake_cuda
 from tests.unit.features.test_resnet import random_resnet
@@ -48,7 +48,7 @@ def test_stored_outputs_give_the_same_tracks_without_any_network(all_networks, t
     expected = long_tracks_of(networks, None, None, 0, threads=1)
     networks.write_all(tmp_path / "stored", threads=2)
     encoded.clear()
-    selection = set(load_network(DIRECT_WEIGHTS).modules())
+    selection = set(load_network(WEIGHTS).modules())
 
     def only_the_selection(module, *inputs):
         assert module in selection
