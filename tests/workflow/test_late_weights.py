@@ -9,7 +9,7 @@ from tests.shared import cached
 from tests.unit.features.test_resnet import random_resnet
 from tests.unit.motion.inputs.long_tracks.made import small
 from tests.unit.segmentation.made import saved
-from tests.unit.tracking.walker import FOOT, walker
+from tests.unit.tracking.walker import FOOT, HEAD, walker
 from tests.workflow.conftest import Workflow, sha256
 
 pytestmark = pytest.mark.slow
@@ -18,7 +18,7 @@ NOTICE = "were fitted without DINOv2"
 
 
 class Machine:
-    """A workflow on a figure whose foot the flows lose, with a cache of weights that is empty at first."""
+    """A workflow in which a point gets lost behind a head, with a cache of weights that is empty at first."""
 
     def __init__(self, folder, preset, options):
         self._weights = cached("dinov2-vits14")
@@ -30,8 +30,9 @@ class Machine:
         self.tracks = self.workflow.tracks("clip", preset)
         self._copy = folder / "assets" / "dinov2-vits14" / self._weights.name
         self._copy.parent.mkdir(parents=True)
-        saved(self.workflow.videos / "clip", walker(8, pan=3))
-        (self.workflow.videos / "clip.queries.csv").write_text(f"t,x,y\n0,{FOOT[0]},{FOOT[1]}\n")
+        saved(self.workflow.videos / "clip", walker(8, pan=5))
+        rows = f"0,{FOOT[0]},{FOOT[1]}\n0,{HEAD[0] + 24},{HEAD[1]}\n"
+        (self.workflow.videos / "clip.queries.csv").write_text(f"t,x,y\n{rows}")
 
     def run(self, *, with_weights):
         self._copy.unlink(missing_ok=True)
