@@ -52,13 +52,14 @@ class Block(nn.Module):
         before, after = padded[:, : len(away)], padded[:, -len(away) :]
         in_time = torch.cat([before + after, (after - before) * away.sign(), _mean_since_query(far, away)], -1)
         shared = self.rivals(state.mean(0)) + self.whole(state.mean(1, keepdim=True))
-        return x + self.out(F.relu(self.own(state) + self.in_time(in_time) + shared))
+        return x + self.out(self.own(state).add_(self.in_time(in_time)).add_(shared).relu_())
 
 
 def _mean_since_query(values: Tensor, away: Tensor) -> Tensor:
     """The means of values [K, T, N, C] over the frames from each query's, exclusive, to each frame."""
-    later, earlier = values * (away > 0), values * (away < 0)
-    sums = later.cumsum(1) + earlier.flip(1).cumsum(1).flip(1)
+    sums = (values * (away > 0)).cumsum(1)
+    if (away < 0).any():
+        sums += (values * (away < 0)).flip(1).cumsum(1).flip(1)
     return sums / away.abs().clamp(min=1)
 
 

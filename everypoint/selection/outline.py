@@ -46,25 +46,25 @@ class Outlines(NamedTuple):
     normals: np.ndarray  # [N, R, 2], which point away from the query
     inner: np.ndarray  # [N, R, 3], the colour on the query's side
     outer: np.ndarray  # [N, R, 3], and on the other
-    profile: np.ndarray  # [N, R, PROFILE_SAMPLES], see :func:`_profile`
+    profile: np.ndarray  # [N, PROFILE_SAMPLES, R], see :func:`_profile`
     weight: np.ndarray  # [N, R], 0 to 1
 
     @classmethod
     def around(cls, images: np.ndarray, queries: np.ndarray) -> Outlines:
         """Detect the outlines of queries [N, 3] (t, x, y index) in ``images`` uint8 [T, H, W, 3]."""
         offsets, normals = np.empty((2, len(queries), RAYS, 2), np.float32)
-        colours = np.empty((len(queries), RAYS, PROFILE_SAMPLES, 3), np.float32)
+        colours = np.empty((PROFILE_SAMPLES, len(queries), RAYS, 3), np.float32)
         for t in np.unique(queries[:, 0]).astype(int):
             rows, smooth = queries[:, 0] == t, cv2.GaussianBlur(images[t], (0, 0), BLUR_PX)
             offsets[rows] = _first_edges(smooth, queries[rows, 1:])
             edges = queries[rows, None, 1:] + offsets[rows]
             normals[rows] = _edge_normals(smooth, edges, offsets[rows])
-            colours[rows] = _colours_along(images[t], edges, normals[rows], _centred_steps(PROFILE_SAMPLES))
+            colours[:, rows] = _colours_along(images[t], edges, normals[rows], _centred_steps(PROFILE_SAMPLES))
         radius = np.sqrt((length(offsets) ** 2).mean(1))
         places = np.insert(offsets / radius[:, None, None], 2, 1, axis=-1)
-        inner, outer = colours[:, :, 0], colours[:, :, -1]
+        inner, outer = colours[0], colours[-1]
         weight = 1 - _falloff(_norm(outer - inner) / NOISE_LEVELS)
-        return cls(radius, places, normals, inner, outer, _profile(colours, inner, outer), weight)
+        return cls(radius, places, normals, inner, outer, _profile(colours, inner, outer).swapaxes(0, 1), weight)
 
     def part(self, rows: np.ndarray) -> Outlines:
         """The outlines of some queries."""
@@ -78,7 +78,8 @@ class Outlines(NamedTuple):
     def edges_at(self, poses: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
         """The index points and the normals of the edges, both [..., N, R, 2], at poses [..., N, 3, 2]."""
         tangents = _perpendicular(self.normals) @ poses[..., :2, :]
-        return self.places @ poses, -_perpendicular(tangents) / (length(tangents)[..., None] + 1e-6)
+        norm = length(tangents) + 1e-6
+        return self.places @ poses, np.stack([-tangents[..., 1] / norm, tangents[..., 0] / norm], -1)
 
     def share(self, values: np.ndarray) -> np.ndarray:
         """The weighted mean [..., N] of values [..., N, R] of the edges. It tends to 0 if all edges are faint."""
@@ -91,8 +92,8 @@ class Outlines(NamedTuple):
         colours, as a resting thing has.
         """
         colours = _colours_along(image, *self.edges_at(poses), _centred_steps(PROFILE_SAMPLES)[[0, -1]])
-        inside_unlike, outside_unlike = np.moveaxis(_profile(colours, self.inner, self.outer), -1, 0)
-        outer_change = _norm(colours[..., 1, :] - self.outer) / (_norm(self.outer - self.inner) + NOISE_LEVELS)
+        inside_unlike, outside_unlike = _profile(colours, self.inner, self.outer)
+        outer_change = _norm(colours[1] - self.outer) / (_norm(self.outer - self.inner) + NOISE_LEVELS)
         return {
             "same inside": self.share(1 - inside_unlike),
             "same edge": self.share((outside_unlike - inside_unlike).clip(0)),
@@ -129,17 +130,17 @@ def _first_edges(image: np.ndarray, xy: np.ndarray) -> np.ndarray:
     angles, distances = np.arange(RAYS) * 2 * np.pi / RAYS, np.arange(2 * STEP_PX, RAY_PX, STEP_PX)
     directions = np.column_stack([np.cos(angles), np.sin(angles)])
     colours = _colours_along(image, xy[:, None], directions, distances)
-    in_frame = inside_index(xy[:, None, None] + directions[:, None] * distances[2:, None], *image.shape[:2])
-    gradient = _norm(colours[:, :, 2:] - colours[:, :, :-2]) * in_frame
-    threshold = np.minimum(EDGE_LEVELS, FAINT_SHARE * gradient.max(-1, keepdims=True))
-    is_peak = gradient[..., :-1] >= np.maximum(threshold, gradient[..., 1:])
-    return directions * distances[1 + is_peak.argmax(-1), None]
+    in_frame = inside_index(xy[:, None] + directions * distances[2:, None, None, None], *image.shape[:2])
+    gradient = _norm(colours[2:] - colours[:-2]) * in_frame
+    threshold = np.minimum(EDGE_LEVELS, FAINT_SHARE * gradient.max(0))
+    is_peak = gradient[:-1] >= np.maximum(threshold, gradient[1:])
+    return directions * distances[1 + is_peak.argmax(0), None]
 
 
 def _edge_normals(image: np.ndarray, edges: np.ndarray, outwards: np.ndarray) -> np.ndarray:
     """The directions [N, R, 2] in which the colour changes most at ``edges``, with the sign of ``outwards``."""
     sides = np.array([-STEP_PX, STEP_PX])
-    across, down = (np.diff(_colours_along(image, edges, axis, sides), axis=-2)[:, :, 0] for axis in np.eye(2))
+    across, down = (np.diff(_colours_along(image, edges, axis, sides), axis=0)[0] for axis in np.eye(2))
     angle = np.arctan2(2 * np.vecdot(across, down), np.vecdot(across, across) - np.vecdot(down, down)) / 2
     normals = np.stack([np.cos(angle), np.sin(angle)], -1)
     return np.where(np.vecdot(normals, outwards)[..., None] < 0, -normals, normals)
@@ -166,11 +167,11 @@ def _aligned_with_edges(
     """Fit poses [N, 3, 2] to the nearby edges of an image. Also returns how well each edge [N, R] fits, 0 to 1."""
     (edges, normals), shifts = outlines.edges_at(poses), _centred_steps(2 * SEARCH_STEPS + 1)
     colours = _colours_along(image, edges, normals, _centred_steps(2 * SEARCH_STEPS + PROFILE_SAMPLES))
-    seen, misfit = _profile(colours, outlines.inner, outlines.outer), np.zeros((*weight.shape, len(shifts)), np.float32)
+    seen, misfit = _profile(colours, outlines.inner, outlines.outer), np.zeros((len(shifts), *weight.shape), np.float32)
     for sample in range(PROFILE_SAMPLES):
-        misfit += (seen[..., sample : sample + len(shifts)] - outlines.profile[..., sample, None]) ** 2
-    best = 1 + (misfit + SHIFT_COST * shifts**2)[..., 1:-1].argmin(-1)  # the parabola needs two neighbours
-    before, least, after = np.moveaxis(np.take_along_axis(misfit, best[..., None] + [-1, 0, 1], -1), -1, 0)
+        misfit += (seen[sample : sample + len(shifts)] - outlines.profile[:, sample]) ** 2
+    best = 1 + (misfit + SHIFT_COST * shifts[:, None, None] ** 2)[1:-1].argmin(0)  # the parabola needs two neighbours
+    before, least, after = np.take_along_axis(misfit, np.array([best - 1, best, best + 1]), 0)
     vertex = ((before - after) / np.maximum(before + after - 2 * least, 1e-3)).clip(-1, 1) / 2  # of their parabola
     shift, matches = shifts[best] + STEP_PX * vertex, _falloff(least / HALF_MISFIT)
     change, residual = _robust_affine(outlines.places, normals, shift, weight * matches, EDGE_OUTLIERS_PX)
@@ -184,7 +185,8 @@ def _robust_affine(
 
     It is found by iteratively reweighted least squares. Also returns the residuals [N, M].
     """
-    jacobian, residual = (places[..., None] * directions[:, :, None]).reshape(*shifts.shape, 6), shifts
+    derivatives = [places[..., row] * directions[..., axis] for row in range(3) for axis in range(2)]
+    jacobian, residual = np.stack(derivatives, -1), shifts
     for scale in scales:
         weighted = jacobian.swapaxes(1, 2) * (weight * _falloff(residual / scale) ** 2)[:, None]
         change = np.linalg.solve(weighted @ jacobian + DAMPING, weighted @ shifts[..., None])
@@ -193,17 +195,21 @@ def _robust_affine(
 
 
 def _profile(colours: np.ndarray, inner: np.ndarray, outer: np.ndarray) -> np.ndarray:
-    """How much colours [..., N, R, S, 3] differ from an edge's ``inner`` colour, relative to its contrast.
+    """How much colours [S, ..., N, R, 3] differ from an edge's ``inner`` colour, relative to its contrast.
 
     The result is at most 1, so an edge keeps its profile in front of another background.
     """
-    return np.minimum(_norm(colours - inner[:, :, None]) / (_norm(outer - inner) + NOISE_LEVELS)[..., None], 1)
+    return np.minimum(_norm(colours - inner) / (_norm(outer - inner) + NOISE_LEVELS), 1)
 
 
 def _colours_along(image: np.ndarray, xy: np.ndarray, directions: np.ndarray, distances: np.ndarray) -> np.ndarray:
-    """The colours [..., N, R, S, 3] at S ``distances`` from points along ``directions``; both [..., N, R, 2]."""
-    x, y = ((xy[..., axis, None] + directions[..., axis, None] * distances).astype(np.float32) for axis in (0, 1))
-    rows = x.shape[-3]  # any layout does, but OpenCV takes fewer than 32,767 rows or columns
+    """The colours [S, ..., N, R, 3] at S ``distances`` from points along ``directions``; both [..., N, R, 2].
+
+    The distances come first, because numpy broadcasts slowly along a short last axis.
+    """
+    distances = distances.reshape(-1, *[1] * (xy.ndim - 1))
+    x, y = ((xy[..., axis] + directions[..., axis] * distances).astype(np.float32) for axis in (0, 1))
+    rows = x.shape[-2]  # any layout does, but OpenCV takes fewer than 32,767 rows or columns
     pixels = bilinear.read(image, x.reshape(rows, -1), y.reshape(rows, -1))
     return (pixels.astype(np.float32) @ _TO_COLOURS).reshape(*x.shape, 3)
 
