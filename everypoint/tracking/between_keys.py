@@ -29,6 +29,9 @@ MISFIT_FLOOR = 0.2  # added where a misfit becomes a weight
 MAX_MISFIT = 0.65  # of a template that confirms a position
 OCCLUDED_MISFIT = 1.0  # by which templates must fit worse than in each other's key frames to reveal an occlusion
 SAME_PX = 8.0  # up to which the measurements from both key frames mean the same point
+REST_PX = 1.0  # between its positions in two key frames, below which a point rests
+MOTION_MISFIT = 0.05  # by which a template must fit better elsewhere to show that a resting point has moved
+TEXTURE_CORRELATION = 0.8  # of an aligned template, which noise on a plain surface does not reach
 UNCONFIRMED_CONFIDENCE = 0.5  # at most, of a point that one of its key frames does not show
 POINTS_AT_ONCE = 512
 
@@ -52,8 +55,12 @@ class Templates:
         """Their misfits [N] at points [N, 2] of another image."""
         return self._patches.misfit(sample(image, self._warps(xy), RADIUS_SAMPLES))
 
-    def measure(self, image: np.ndarray, *predictions: np.ndarray) -> Measurement:
-        """Align each in another image, from the prediction [N, 2] that fits best. Without texture, that one stays."""
+    def measure(self, image: np.ndarray, *predictions: np.ndarray, margin: np.ndarray | float = -np.inf) -> Measurement:
+        """Align each in another image, from the prediction [N, 2] that fits best. Without texture, that one stays.
+
+        The first prediction is kept unless the result's misfit is lower by more than a ``margin`` [N], or texture
+        shows a vibration, which is too small to change the misfit much.
+        """
         misfits = np.array([self.misfit(image, xy) for xy in predictions])
         start = np.array(predictions)[misfits.argmin(0), np.arange(misfits.shape[1])]
         found = align(self._patches, image, self._warps(start), STIFFNESS)
@@ -61,7 +68,11 @@ class Templates:
         holds = (found.relit < MAX_MISFIT) & (length(step) < MAX_STEP_PX)
         trust = 1 / (1 + (found.deviation / PREDICTION_PX) ** 4)
         xy = np.where(holds[:, None], start + trust[:, None] * step, start)
-        return Measurement(xy, np.where(holds, np.minimum(found.misfit, misfits.min(0)), misfits.min(0)))
+        misfit = np.where(holds, np.minimum(found.misfit, misfits.min(0)), misfits.min(0))
+        has_texture = self._patches.correlation(found.colours) > TEXTURE_CORRELATION
+        vibrates = has_texture & (length(xy - predictions[0]) < REST_PX)
+        stays = (misfits[0] - misfit <= margin) & ~vibrates
+        return Measurement(np.where(stays[:, None], predictions[0], xy), np.where(stays, misfits[0], misfit))
 
     def _warps(self, xy: np.ndarray) -> np.ndarray:
         return warps(scale_index(xy, self._size, self._image_size), self._spacing * np.eye(2))
@@ -102,10 +113,23 @@ class BetweenKeys:
         for interval, images in self._with_images(self._intervals):
             for rows in batches(len(queries), POINTS_AT_ONCE):
                 _fill(out.columns(rows), interval, images)
+        self._shift_onto_queries(out, queries)
         np.minimum(out.confidence, np.where(misfit > MAX_MISFIT, UNCONFIRMED_CONFIDENCE, 1), out=out.confidence)
         own = queries[:, 0].astype(int), np.arange(len(queries))
         out.tracks[own], out.visible[own], out.confidence[own], out.error[own] = queries[:, 1:], True, 1, 0
         return out
+
+    def _shift_onto_queries(self, out: TracksWithError, queries: np.ndarray) -> None:
+        """Shift the tracks that rest in the key frames on both sides of their queries, so that they pass through these.
+
+        On a plain surface, the flow of a passing thing may have dragged a query on the way to its key frame.
+        """
+        own = queries[:, 0].astype(int)
+        rows = np.flatnonzero((own > self._times[0]) & (own < self._times[-1]) & ~np.isin(own, self._times))
+        after = np.searchsorted(self._times, own[rows])
+        rows = rows[length(out.tracks[self._times[after], rows] - out.tracks[self._times[after - 1], rows]) < REST_PX]
+        out.tracks[:, rows] += queries[rows, 1:] - out.tracks[own[rows], rows]
+        out.visible[:, rows] &= inside_index(out.tracks[:, rows], *self._inputs.frames.shape[1:3])
 
     def _on_key_frames(self, queries: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
         """Each query in the adjacent key frame where its template fits better, as (k, x, y), and that misfit [N]."""
@@ -176,6 +200,9 @@ def _fill(out: TracksWithError, interval: Interval, images: dict[int, np.ndarray
     # How well each key frame's template fits in the other one: the misfit that is usual for the point.
     across = np.array([of.misfit(images[key], out.tracks[key]) for of, key in zip(templates, keys[::-1], strict=True)])
     starts = [interval.carry(out.tracks[key], key, interval.first) for key in keys]  # where the flows begin
+    # Where the flows move a point that rests in both key frames, something passes it, and may also drag its templates.
+    is_passed = (length(ends.tracks[0] - ends.tracks[1]) < REST_PX) & (length(starts[0] - starts[1]) > REST_PX)
+    margins = np.where(is_passed, across + MOTION_MISFIT, -np.inf)
     # An occluded position gets the confidence of a key frame that also hides the point, and otherwise none.
     occluded_confidence = np.where(ends.visible, 0, ends.confidence).max(0)
     for t in sorted(images.keys() - keys):
@@ -189,8 +216,8 @@ def _fill(out: TracksWithError, interval: Interval, images: dict[int, np.ndarray
         # The progress comes from the flows, so only this prediction holds where they have failed.
         uniform = ends.tracks[0] + (t - interval.first) / len(interval.flows) * (ends.tracks[1] - ends.tracks[0])
         found = [
-            of.measure(images[t], straight, uniform, interval.carry(start, interval.first, t))
-            for of, start in zip(templates, starts, strict=True)
+            of.measure(images[t], straight, uniform, interval.carry(start, interval.first, t), margin=margin)
+            for of, start, margin in zip(templates, starts, margins, strict=True)
         ]
         xy, misfit = map(np.array, zip(*found, strict=True))
         confirmed = ends.visible & (misfit < MAX_MISFIT)

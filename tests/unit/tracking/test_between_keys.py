@@ -56,6 +56,19 @@ def test_steady_motion_is_measured_where_the_flows_have_failed():
     np.testing.assert_allclose(found.tracks[:, 0], truth(shifts, QUERIES)[:, 0], atol=0.06)
 
 
+@pytest.mark.parametrize("noise", [0, 3])
+def test_the_flow_of_a_passing_thing_drags_no_point_across_a_plain_table(noise):
+    table = np.random.default_rng(0).normal(120, noise, (25, 128, 160, 3)).astype(np.uint8)
+    found = tracked(table, 0.0 * TIMES, scanned=panned(1.0 * TIMES))
+    assert np.abs(found.tracks - QUERIES[:, 1:]).max() < 0.01
+    assert found.visible.all()
+
+
+def test_a_swing_is_measured_although_the_flows_follow_a_passing_thing():
+    found = tracked(panned(SWING), SWING, scanned=panned(1.0 * TIMES))
+    np.testing.assert_allclose(found.tracks, truth(SWING, QUERIES), atol=0.06)
+
+
 def test_the_original_frames_are_measured_if_there_are_any():
     large = panned(2 * SWING, (256, 320))
     still = np.stack([cv2.resize(large[0], (160, 128), interpolation=cv2.INTER_AREA)] * len(large))
