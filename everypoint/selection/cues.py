@@ -169,7 +169,10 @@ def _on_both_sides(name: str, steps: np.ndarray, own: np.ndarray) -> Predictors:
 
 
 def _of_features(features: FeatureVolume, xy: np.ndarray, queries: np.ndarray) -> Predictors:
-    """The cosines of candidates [K, T, N, 2] with their queries, and with themselves in the adjacent frames."""
+    """The cosines of candidates [K, T, N, 2] with their queries, and with themselves in the adjacent frames.
+
+    A candidate stands out if it is more like its query than all places on a ring around the first candidate.
+    """
     own, places = queries[:, 0].astype(int), np.concatenate([xy, xy[0] + RING_PX[:, None, None]])
     query, cosines, steps, before = features.at(own, queries[:, 1:]), [], [], None
     for t in range(xy.shape[1]):

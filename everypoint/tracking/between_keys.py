@@ -6,6 +6,7 @@ key frame refines it. So a vibration or a bounce survives, and a template that d
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
@@ -58,8 +59,8 @@ class Templates:
     def measure(self, image: np.ndarray, *predictions: np.ndarray, margin: np.ndarray | float = -np.inf) -> Measurement:
         """Align each in another image, from the prediction [N, 2] that fits best. Without texture, that one stays.
 
-        The first prediction is kept unless the result's misfit is lower by more than a ``margin`` [N], or texture
-        shows a vibration, which is too small to change the misfit much.
+        Where a ``margin`` [N] is finite, the result must fit that much better than the first prediction, which replaces
+        it otherwise. A vibration of a textured point is exempt, because it is too small to change the misfit much.
         """
         misfits = np.array([self.misfit(image, xy) for xy in predictions])
         start = np.array(predictions)[misfits.argmin(0), np.arange(misfits.shape[1])]
@@ -122,14 +123,18 @@ class BetweenKeys:
     def _shift_onto_queries(self, out: TracksWithError, queries: np.ndarray) -> None:
         """Shift the tracks that rest in the key frames on both sides of their queries, so that they pass through these.
 
-        On a plain surface, the flow of a passing thing may have dragged a query on the way to its key frame.
+        On a plain surface, the flow of a passing thing may have dragged a query on the way to its key frame. A track
+        that looks unlike its query in that frame has missed a bounce instead, and is not shifted.
         """
-        own = queries[:, 0].astype(int)
-        rows = np.flatnonzero((own > self._times[0]) & (own < self._times[-1]) & ~np.isin(own, self._times))
-        after = np.searchsorted(self._times, own[rows])
-        rows = rows[length(out.tracks[self._times[after], rows] - out.tracks[self._times[after - 1], rows]) < REST_PX]
-        out.tracks[:, rows] += queries[rows, 1:] - out.tracks[own[rows], rows]
-        out.visible[:, rows] &= inside_index(out.tracks[:, rows], *self._inputs.frames.shape[1:3])
+        frames, own = self._inputs.frames, queries[:, 0].astype(int)
+        size = frames.shape[1], frames.shape[2]
+        for before, after in itertools.pairwise(self._times):
+            rests = length(out.tracks[after] - out.tracks[before]) < REST_PX
+            for t in np.intersect1d(own[rests], range(before + 1, after)).tolist():
+                rows, image = np.flatnonzero(rests & (own == t)), frames[t]
+                rows = rows[Templates(image, queries[rows, 1:], size).misfit(image, out.tracks[t, rows]) < MAX_MISFIT]
+                out.tracks[:, rows] += queries[rows, 1:] - out.tracks[t, rows]
+                out.visible[:, rows] &= inside_index(out.tracks[:, rows], *size)
 
     def _on_key_frames(self, queries: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
         """Each query in the adjacent key frame where its template fits better, as (k, x, y), and that misfit [N]."""
@@ -201,6 +206,7 @@ def _fill(out: TracksWithError, interval: Interval, images: dict[int, np.ndarray
     across = np.array([of.misfit(images[key], out.tracks[key]) for of, key in zip(templates, keys[::-1], strict=True)])
     starts = [interval.carry(out.tracks[key], key, interval.first) for key in keys]  # where the flows begin
     # Where the flows move a point that rests in both key frames, something passes it, and may also drag its templates.
+    # That alone changes their misfits by about as much as between the key frames, so a motion must explain more.
     is_passed = (length(ends.tracks[0] - ends.tracks[1]) < REST_PX) & (length(starts[0] - starts[1]) > REST_PX)
     margins = np.where(is_passed, across + MOTION_MISFIT, -np.inf)
     # An occluded position gets the confidence of a key frame that also hides the point, and otherwise none.

@@ -69,6 +69,21 @@ def test_a_swing_is_measured_although_the_flows_follow_a_passing_thing():
     np.testing.assert_allclose(found.tracks, truth(SWING, QUERIES), atol=0.06)
 
 
+def test_a_bounce_that_is_lost_at_its_query_leaves_the_key_frames_as_they_are():
+    still, shifts = panned(0.0 * TIMES), 5 * (3 - np.abs(TIMES % 6 - 3))
+    frames = still.copy()
+    for frame, shift in zip(frames, shifts):
+        cv2.circle(frame, (60 + int(shift), 64), 6, (250, 20, 20), -1)
+
+    def exact(queries):
+        shown = np.ones((len(KEYS), 1))
+        return TracksWithError(shown[..., None] * (60, 64), shown > 0, shown, shown)
+
+    keys = WindowKeys.of(KeyMotion(still, chosen=KEYS), range(len(frames)))
+    found = keys.extend(exact, TrackInputs(frames))(np.float32([(9, 75, 64)]))
+    assert (found.tracks[KEYS] == (60, 64)).all()
+
+
 def test_the_original_frames_are_measured_if_there_are_any():
     large = panned(2 * SWING, (256, 320))
     still = np.stack([cv2.resize(large[0], (160, 128), interpolation=cv2.INTER_AREA)] * len(large))
