@@ -7,12 +7,13 @@ depend on the video and on its own candidates alone.
 from __future__ import annotations
 
 import functools
+import itertools
 from collections.abc import Sequence
 
 import cv2
 import numpy as np
 
-from everypoint.alignment.appearance import FeatureVolume
+from everypoint.alignment.appearance import Appearance, FeatureVolume
 from everypoint.alignment.patch_loops import sample
 from everypoint.alignment.patches import grid, warps
 from everypoint.chaining.cycle import Flows
@@ -69,7 +70,7 @@ class Cues:
         cues |= _of_patches("coarse", self._small, starts, coarse_warps)
         cues |= self._of_outlines(Outlines.around(self._images, queries), xy, shapes)
         if self._features is not None:
-            cues |= _of_features(self._features, xy, queries)
+            cues |= _of_features(Appearance(self._features, queries), xy, own)
         if self._flows is not None:
             cues |= self._of_flows(self._flows, xy, own)
         cues |= support_cues(self._support, xy, own)
@@ -168,24 +169,19 @@ def _on_both_sides(name: str, steps: np.ndarray, own: np.ndarray) -> Predictors:
     return {f"{name}, inwards": np.where(later, before, after), f"{name}, outwards": np.where(later, after, before)}
 
 
-def _of_features(features: FeatureVolume, xy: np.ndarray, queries: np.ndarray) -> Predictors:
+def _of_features(appearance: Appearance, xy: np.ndarray, own: np.ndarray) -> Predictors:
     """The cosines of candidates [K, T, N, 2] with their queries, and with themselves in the adjacent frames.
 
     A candidate stands out if it is more like its query than all places on a ring around the first candidate.
     """
-    own, places = queries[:, 0].astype(int), np.concatenate([xy, xy[0] + RING_PX[:, None, None]])
-    query, cosines, steps, before = features.at(own, queries[:, 1:]), [], [], None
-    for t in range(xy.shape[1]):
-        seen = features.at(t, places[:, t].reshape(-1, 2)).reshape(len(places), *query.shape)
-        cosines.append(np.vecdot(query, seen))
-        if before is not None:
-            steps.append(np.vecdot(before, seen[: len(xy)]))
-        before = seen[: len(xy)]
-    cosine, ring = np.split(np.stack(cosines, 1), [len(xy)])
+    cosine = np.array([appearance.like_queries(candidate) for candidate in xy])
+    ring = np.max([appearance.like_queries(xy[0] + offset) for offset in RING_PX], axis=0)
+    features = (appearance.at(t, xy[:, t].reshape(-1, 2)) for t in range(xy.shape[1]))
+    steps = [np.vecdot(before, after).reshape(len(xy), -1) for before, after in itertools.pairwise(features)]
     return {
         "has features": np.ones(1),
         "like the query": 3 * cosine - 1.5,
-        "stands out": 4 * (cosine - ring.max(0)),
+        "stands out": 4 * (cosine - ring),
         **_on_both_sides("like itself", 3 * np.stack(steps, 1) - 2, own),
     }
 

@@ -70,9 +70,10 @@ class Templates:
         trust = 1 / (1 + (found.deviation / PREDICTION_PX) ** 4)
         xy = np.where(holds[:, None], start + trust[:, None] * step, start)
         misfit = np.where(holds, np.minimum(found.misfit, misfits.min(0)), misfits.min(0))
-        has_texture = self._patches.correlation(found.colours) > TEXTURE_CORRELATION
-        vibrates = has_texture & (length(xy - predictions[0]) < REST_PX)
-        stays = (misfits[0] - misfit <= margin) & ~vibrates
+        stays = misfits[0] - misfit <= margin
+        near = np.flatnonzero(stays & (length(xy - predictions[0]) < REST_PX))
+        vibrates = self._patches.of(near).correlation(found.colours[near]) > TEXTURE_CORRELATION
+        stays[near[vibrates]] = False
         return Measurement(np.where(stays[:, None], predictions[0], xy), np.where(stays, misfits[0], misfit))
 
     def _warps(self, xy: np.ndarray) -> np.ndarray:
