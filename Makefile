@@ -20,9 +20,8 @@ UV := $(BIN)/uv pip install -q --python $(BIN)/python
 PARALLEL = tests/workflow tests/unit tests/gpu -n $(THREADS) --dist loadfile --no-loadscope-reorder
 # A test that hangs for ten minutes prints the stacks of its threads and ends the run.
 WATCHDOG := -o faulthandler_timeout=600 -o faulthandler_exit_on_timeout=true --max-worker-restart 0
-# Types are checked in files that are younger than this check; renamed ones count as old.
-TYPED = $(or $(shell git diff --name-only --diff-filter=A --find-renames=30% -l0 b5fb520 -- 'everypoint/*.py' 2>/dev/null),$(error $(NO_HISTORY)))
-NO_HISTORY := the type check needs commit b5fb520 to tell new files from old ones; in a shallow clone, run: git fetch --unshallow
+# Types are checked in all files but those that are older than this check. Their list gets no new entries.
+TYPED = $(filter-out $(shell cat .ci/untyped.txt),$(shell find everypoint -name '*.py'))
 ITSELF := --no-deps --no-build-isolation --editable .
 
 # THREADS tests at once, each on one thread: their arrays are tiny, and two threads on one of them wait for each other.
@@ -78,14 +77,14 @@ check: docs ## Check format, style and types of Python and Snakemake files, and 
 	@$(BIN)/ruff format --check .
 	@$(BIN)/ruff check .
 	@$(BIN)/mypy $(TYPED) tests/typed_program.py tests/suites.py
-	@$(BIN)/snakefmt --check Snakefile rules pips_training everypoint/commands/check
+	@$(BIN)/snakefmt --check Snakefile rules pips_training everypoint/interfaces/commands/check
 	@$(BIN)/snakemake --lint --config videos=tests/workflow/lint
 	@$(BIN)/snakemake --lint -s pips_training/Snakefile
 
 format: $(STAMP) ## Rewrite Python and Snakemake files in the project's style.
 	@$(BIN)/ruff format .
 	@$(BIN)/ruff check --fix .
-	@$(BIN)/snakefmt Snakefile rules pips_training everypoint/commands/check
+	@$(BIN)/snakefmt Snakefile rules pips_training everypoint/interfaces/commands/check
 
 lock: $(STAMP) ## Update requirements.lock from pyproject.toml, and keep locked versions that still fit.
 	@$(BIN)/uv pip compile -q pyproject.toml --extra all --extra dev --extra slurm --universal --python-version 3.11 \

@@ -4,8 +4,8 @@
 #   snakemake -n                                what would be done, how long it takes and how much disk it needs
 #   snakemake --configfile my.yaml --directory elsewhere
 
-import everypoint.jobs.startup
-from everypoint.plan.snakefile import load_plan, start_run
+import everypoint.pipeline.jobs.startup
+from everypoint.pipeline.plan.snakefile import load_plan, start_run
 
 # plan: the videos and presets of workflow_config.yaml. needs: the time, memory and GPUs of each job.
 # This also sets the path variable <results>.

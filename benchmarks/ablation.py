@@ -27,17 +27,17 @@ from runs import add_overrides, markdown, options_of, provenance, read_overrides
 from tracking import NAMES
 
 import everypoint
-from everypoint.chaining.boundary import Alternatives
+from everypoint.base.track_arrays import TrackArrays, TracksWithError
+from everypoint.data.scenes.presets import PRESETS
 from everypoint.evaluate.joints import joint_scores
 from everypoint.evaluate.tapvid import SCORED_SIZE
 from everypoint.geometry import length, scale_raster
-from everypoint.scenes.presets import PRESETS
-from everypoint.selection.candidates import Candidate
-from everypoint.track_arrays import TrackArrays, TracksWithError
+from everypoint.trackers.chaining.boundary import Alternatives
+from everypoint.trackers.selection.candidates import Candidate
 
 SCENES, GRID = (*PRESETS, "covered"), 32
 NO_ALTERNATIVES = Alternatives(np.zeros(0, int), np.zeros((0, 2), np.float32), np.zeros(0, np.float32))
-QUICK, REFINEMENT = "everypoint.tracking.quick_and_best", "everypoint.tracking.refinement.steps"
+QUICK, REFINEMENT = "everypoint.trackers.quick.quick_and_best", "everypoint.trackers.quick.refinement.steps"
 
 Measure = Callable[[], list[float]]  # tracks an open clip, and returns the scores from 0 to 1 that a column averages
 
@@ -58,9 +58,12 @@ def unselected(_: Any, proposed: list[Candidate], *__: Any, exact: np.ndarray) -
 
 # In the tracker's order: the function that carries out each step, and a replacement that changes nothing.
 STEPS: dict[str, tuple[str, Callable[..., Any]]] = {
-    "competing flows at boundaries": ("everypoint.chaining.evidence.alternatives", lambda *_: NO_ALTERNATIVES),
-    "drift check": ("everypoint.chaining.intervals.drifted", lambda _, __, xy, *___: np.zeros(len(xy), bool)),
-    "mismatch check": ("everypoint.chaining.intervals.mismatched", lambda _, point, *__: np.zeros(len(point), bool)),
+    "competing flows at boundaries": ("everypoint.trackers.chaining.evidence.alternatives", lambda *_: NO_ALTERNATIVES),
+    "drift check": ("everypoint.trackers.chaining.intervals.drifted", lambda _, __, xy, *___: np.zeros(len(xy), bool)),
+    "mismatch check": (
+        "everypoint.trackers.chaining.intervals.mismatched",
+        lambda _, point, *__: np.zeros(len(point), bool),
+    ),
     "search by support points": (f"{REFINEMENT}._Around.with_support_points", lambda _, found: found),
     "search by local correlation": (f"{REFINEMENT}.redetect_by_matching", unchanged),
     "least-squares adjustment": (f"{REFINEMENT}.adjust", unchanged),
@@ -68,14 +71,14 @@ STEPS: dict[str, tuple[str, Callable[..., Any]]] = {
     "squeeze check": (f"{REFINEMENT}.dragged_by_occluder", lambda found, *_: np.zeros_like(found.visible)),
     "search in whole frames": (f"{QUICK}.redetect", lambda search, _: search.found),
     "placing by templates": (f"{QUICK}.placed", lambda _, found, *__: (found, np.zeros_like(found.visible))),
-    "selection": ("everypoint.selection.selector.Selector.select", unselected),
+    "selection": ("everypoint.trackers.selection.selector.Selector.select", unselected),
     "search with DINOv2": (f"{QUICK}.SemanticSearch.redetect", lambda _, found, __: found),
 }
 # What several steps read, so that it cannot be left out alone.
 INPUTS = {
-    "flows": "everypoint.flow.live.LiveFlows.prepare",
-    "ResNet": "everypoint.features.base.FeatureBackend.features",
-    "support points": "everypoint.tracking.flow_chains.track_support_points",
+    "flows": "everypoint.correspondences.flow.live.LiveFlows.prepare",
+    "ResNet": "everypoint.correspondences.features.base.FeatureBackend.features",
+    "support points": "everypoint.trackers.quick.flow_chains.track_support_points",
     "template alignment": f"{QUICK}.align_templates",
 }
 

@@ -24,9 +24,9 @@ from runs import ROOT, markdown
 from speed import raft_pair
 from tracking import CLIPS
 
+from everypoint.data.scenes.presets import PRESETS as SCENES
 from everypoint.evaluate.joints import joint_scores
 from everypoint.evaluate.tapvid import SCORED_SIZE
-from everypoint.scenes.presets import PRESETS as SCENES
 
 TRACKERS, MODEL = ("draft", "quick", "chain"), "motion-model"
 REAL, FRAMES = ("dog", "goat", "horsejump-high", "libby"), 10

@@ -49,10 +49,10 @@ def measure(arguments: argparse.Namespace, published: bool) -> Run:
     sys.path.insert(0, str(ROOT))
     import torch
 
-    from everypoint.config.alltracker import AllTrackerOptions
-    from everypoint.trained.alltracker.video import AllTrackerVideo
-    from tests.unit.trained.alltracker_weights import alltracker_weights, formula_state
-    from tests.unit.trained.published_alltracker import Published
+    from everypoint.config.trained.alltracker import AllTrackerOptions
+    from everypoint.trackers.trained.alltracker.video import AllTrackerVideo
+    from tests.unit.trackers.trained.alltracker_weights import alltracker_weights, formula_state
+    from tests.unit.trackers.trained.published_alltracker import Published
 
     torch.set_num_threads(arguments.threads)
     video = clip(arguments.frames, tuple(arguments.size))

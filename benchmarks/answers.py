@@ -31,7 +31,7 @@ from playwright.sync_api import Browser, Page
 from reading import FFMPEG, HEIGHT, WIDTH
 from runs import ROOT, markdown, provenance, there_and_back
 
-from everypoint.video.encode import write_mp4
+from everypoint.data.video.writing.encode import write_mp4
 
 sys.path.insert(0, str(ROOT))
 

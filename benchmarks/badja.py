@@ -19,9 +19,9 @@ from runs import SHARED, add_overrides, markdown, options_of, provenance, read_o
 import everypoint
 from everypoint.config.presets import load_preset
 from everypoint.config.trackers import ModelPreset
+from everypoint.data.video.decoding.images import read_image
+from everypoint.data.video.sources.badja import Joints
 from everypoint.evaluate.joints import joint_scores
-from everypoint.video.badja import Joints
-from everypoint.video.images import read_image
 
 FOLDER = SHARED / "data" / "badja"
 TUNING = ("camel", "dog", "horsejump-high")

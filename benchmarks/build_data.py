@@ -51,14 +51,14 @@ from PIL import Image
 from runs import SHARED
 from whole_clips import HELD_OUT, TUNING
 
-from everypoint.artifacts import atomic
-from everypoint.assets.datasets import dataset_path
-from everypoint.assets.fetch import fetch
+from everypoint.base.artifacts import atomic
+from everypoint.data.assets.datasets import dataset_path
+from everypoint.data.assets.fetch import fetch
+from everypoint.data.video.paths import image_files
+from everypoint.data.video.sources.badja import FOLDER, LABELLED
+from everypoint.data.video.sources.tapvid import Item, load_item
 from everypoint.errors import EverypointError, InputError
 from everypoint.evaluate.tapvid import SCORED_SIZE
-from everypoint.video.badja import FOLDER, LABELLED
-from everypoint.video.paths import image_files
-from everypoint.video.tapvid import Item, load_item
 
 SEPARATE_OBJECTS = ("gold-fish", "india")  # the masks of all other clips join their objects, such as horse and rider
 BADJA_SIDES = (1920, 1080)  # (W, H) of the frames in which its joints were labelled
@@ -155,7 +155,7 @@ def write_masks(data: Path, davis: Path) -> None:
 def write_badja(data: Path, archive: Path, davis: Path) -> None:
     """Write badja/, and the joints of davis480_full/.
 
-    :func:`everypoint.video.badja.read_joints` cannot be used, because it needs DAVIS at full resolution.
+    :func:`everypoint.data.video.sources.badja.read_joints` cannot be used, because it needs DAVIS at full resolution.
     """
     for name in badja.TUNING + badja.HELD_OUT:
         with zipfile.ZipFile(archive) as opened:
@@ -225,7 +225,7 @@ def main() -> None:
     parser.add_argument("folder", nargs="?", type=Path, default=SHARED, metavar="FOLDER")
     folder = parser.parse_args().folder.resolve()
     logging.basicConfig(format="%(message)s")
-    logging.getLogger("everypoint.assets").setLevel(logging.INFO)  # licences and progress
+    logging.getLogger("everypoint.data.assets").setLevel(logging.INFO)  # licences and progress
     try:
         build(folder / "data")
     except EverypointError as error:

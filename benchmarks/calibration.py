@@ -16,12 +16,12 @@ from runs import ROOT, markdown, percent, provenance
 from selection_cases import SCENES
 from tracking import NAMES
 
-from everypoint.artifacts.stored_tracks import DOUBTFUL, Tracks
-from everypoint.confidence.regression import RIGHT_SHARE, Predictors, Weights
-from everypoint.config.draft import DraftOptions
+from everypoint.base.artifacts.stored_tracks import DOUBTFUL, Tracks
+from everypoint.base.track_arrays import empty_tracks
+from everypoint.config.tracking.draft import DraftOptions
 from everypoint.geometry import index_to_raster, inside_index, length, queries_to_index
-from everypoint.track_arrays import empty_tracks
-from everypoint.tracking.draft import Draft, tracker
+from everypoint.trackers.confidence.regression import RIGHT_SHARE, Predictors, Weights
+from everypoint.trackers.draft import Draft, tracker
 
 
 class Observed(NamedTuple):

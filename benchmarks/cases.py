@@ -8,18 +8,18 @@ from typing import NamedTuple
 import numpy as np
 from tracking import ANNOTATIONS, CLIPS, MORE
 
-from everypoint.artifacts.pickles import load_arrays_pickle
+from everypoint.base.artifacts.pickles import load_arrays_pickle
+from everypoint.data.scenes import truth
+from everypoint.data.scenes.light import relit
+from everypoint.data.scenes.motion import Curve, Pose
+from everypoint.data.scenes.presets import preset
+from everypoint.data.scenes.render import render
+from everypoint.data.scenes.scene import Camera
+from everypoint.data.video.decoding.images import read_image
+from everypoint.data.video.decoding.pixels import resize_frame
 from everypoint.evaluate.sampling import sample_queries
 from everypoint.evaluate.tapvid import SCORED_SIZE, tapvid_metrics
 from everypoint.geometry import scale_raster
-from everypoint.scenes import truth
-from everypoint.scenes.light import relit
-from everypoint.scenes.motion import Curve, Pose
-from everypoint.scenes.presets import preset
-from everypoint.scenes.render import render
-from everypoint.scenes.scene import Camera
-from everypoint.video.images import read_image
-from everypoint.video.pixels import resize_frame
 
 POINTS = 72  # of a scene, equally many on each object
 FURTHER = ("motocross-jump", "judo", "bike-packing", "gold-fish", "drift-chicane", "dance-twirl", "india", "kite-surf")

@@ -32,10 +32,10 @@ sys.path.insert(0, str(ROOT))
 
 from tracking import ANNOTATIONS, CLIPS, MORE  # noqa: E402
 
-from everypoint.artifacts.atomic import load_npz  # noqa: E402
-from everypoint.artifacts.pickles import load_arrays_pickle  # noqa: E402
+from everypoint.base.artifacts.atomic import load_npz  # noqa: E402
+from everypoint.base.artifacts.pickles import load_arrays_pickle  # noqa: E402
 from everypoint.config.load import deep_merge  # noqa: E402
-from everypoint.video.images import read_image  # noqa: E402
+from everypoint.data.video.decoding.images import read_image  # noqa: E402
 from tests.fakes.datasets import DAVIS_FRAMES, dump  # noqa: E402
 from tests.slurm.cluster import Cluster, commands, descendants  # noqa: E402
 

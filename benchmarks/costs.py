@@ -1,4 +1,4 @@
-"""What jobs took, against what everypoint/jobs/costs.py estimates: from the records of any finished run.
+"""What jobs took, against what everypoint/pipeline/jobs/costs.py estimates: from the records of any finished run.
 
     python benchmarks/costs.py CONFIG    in the working directory of the run
 
@@ -17,9 +17,9 @@ from typing import Any
 
 from everypoint.config.load import read_yaml
 from everypoint.errors import EverypointError
-from everypoint.plan.make import make_plan
-from everypoint.plan.needs import Needs
-from everypoint.plan.plan import Plan
+from everypoint.pipeline.plan.make import make_plan
+from everypoint.pipeline.plan.plan import Plan
+from everypoint.pipeline.plan.resources.needs import Needs
 
 KEYED = ("flow", "features", "features_part", "depth", "sparse", "matches", "networks", "long_tracks")
 

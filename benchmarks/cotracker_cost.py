@@ -12,7 +12,7 @@ from unittest import mock
 import torch
 from torch import nn
 
-from everypoint.trained.pips import encoder
+from everypoint.trackers.trained.pips import encoder
 
 SIZE, STRIDE = (384, 512), 4  # it resizes every video; its encoder is that of PIPs++ with a finer output
 UPDATES, LEVELS, BLOCKS = 6, 4, 3

@@ -15,11 +15,11 @@ from scipy.special import expit
 from tracking import NAMES
 
 import everypoint
-from everypoint.confidence.regression import Predictors
 from everypoint.config.presets import load_preset
 from everypoint.config.trackers import ModelPreset
+from everypoint.data.scenes.thin import THIN
 from everypoint.geometry import scale_raster
-from everypoint.scenes.thin import THIN
+from everypoint.trackers.confidence.regression import Predictors
 
 RIDGE = 2.5  # draws weights towards 0; the frames of a track are far from independent
 TINY_SIZE, TINY_FRAMES, TINY_STEPS = (72, 128), 8, 10  # of a dry run

@@ -27,7 +27,7 @@ GROUPS = {"head, thorax, eyes": ("head", "thorax", "eye"), "abdomen, wings": ("a
 def measure(preset: str, count: int, options: dict[str, Any]) -> tuple[list[str], float]:
     """The cells of a row, and the seconds."""
     import everypoint
-    from everypoint.artifacts.points import Corrections
+    from everypoint.base.artifacts.points import Corrections
 
     with np.load(FOOTAGE / "flies.truth.npz") as file:
         truth, names = file["xy"], file["names"].tolist()

@@ -19,14 +19,14 @@ import numpy as np
 from runs import ROOT, there_and_back
 from tracking import ANNOTATIONS, CLIPS, NAMES
 
-from everypoint.artifacts.pickles import load_arrays_pickle
-from everypoint.config.draft import DraftOptions
+from everypoint.base.artifacts.pickles import load_arrays_pickle
+from everypoint.config.tracking.draft import DraftOptions
+from everypoint.data.video.decoding.images import read_image
 from everypoint.evaluate.sampling import sample_queries
 from everypoint.evaluate.tapvid import SCORED_SIZE, tapvid_metrics
 from everypoint.geometry import index_to_raster, queries_to_index, raster_to_index, scale_raster
-from everypoint.tracking.base import TrackInputs
-from everypoint.tracking.draft import open_tracker
-from everypoint.video.images import read_image
+from everypoint.trackers.base import TrackInputs
+from everypoint.trackers.draft import open_tracker
 
 HEADER = ["tracker", "1 point: frames per second (shown)", "100 points: frames per second (shown)", "AJ"]
 NOTE = "Shown: in how many frames the points are visible. The others cost little or nothing."

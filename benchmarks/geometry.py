@@ -29,11 +29,11 @@ from scipy.stats import spearmanr
 from tracking import NAMES
 
 import everypoint
+from everypoint.applications.reconstruction.camera import Camera
+from everypoint.applications.reconstruction.cameras import solve_cameras
+from everypoint.applications.reconstruction.result import Geometry
+from everypoint.data.video.paths import image_files
 from everypoint.geometry import length, resize_nearest
-from everypoint.reconstruction.camera import Camera
-from everypoint.reconstruction.cameras import solve_cameras
-from everypoint.reconstruction.result import Geometry
-from everypoint.video.paths import image_files
 
 DATA = SHARED / "data" / "geometry"
 CLIPS = "room", "sitting", "kitti", "halfsphere", "walking", "standing", "bandage"

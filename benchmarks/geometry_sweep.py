@@ -28,9 +28,9 @@ from scipy.spatial.transform import Rotation
 from scipy.stats import spearmanr
 
 import everypoint
-from everypoint.artifacts import atomic
-from everypoint.reconstruction.at_rest import with_geometry
-from everypoint.reconstruction.result import Geometry, Shot
+from everypoint.applications.reconstruction.at_rest import with_geometry
+from everypoint.applications.reconstruction.result import Geometry, Shot
+from everypoint.base.artifacts import atomic
 
 MAX_DEGREES, MAX_FOCAL_ERROR, MIN_SOLVED_SHARE = 3.0, 0.07, 0.9
 OUTCOMES = "right", "unsolved", "wrong"

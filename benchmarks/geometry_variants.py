@@ -10,8 +10,8 @@ import imageio_ffmpeg
 import numpy as np
 from runs import SHARED
 
-from everypoint.video.images import read_image
-from everypoint.video.paths import image_files
+from everypoint.data.video.decoding.images import read_image
+from everypoint.data.video.paths import image_files
 
 DATA = SHARED / "data" / "geometry"
 SHARES = {

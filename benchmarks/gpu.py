@@ -26,12 +26,12 @@ import torch
 from runs import ROOT, SHARED, markdown, provenance
 from step import PRESETS
 
-from everypoint.artifacts import atomic
+from everypoint.base.artifacts import atomic
 
 HERE = Path(__file__).parent
 OUT = HERE / "out" / "gpu"
 PARTS = ("tests", "steps", "presets")
-TESTS = ("tests/gpu", "tests/unit/test_numerics.py", "tests/unit/motion/omnimotion/test_nvp.py")
+TESTS = ("tests/gpu", "tests/unit/base/numerics/test_numerics.py", "tests/unit/motion/omnimotion/test_nvp.py")
 Measurement = tuple[str, Callable[[], str]]  # its name, and the work that returns its result in words
 
 

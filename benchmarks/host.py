@@ -32,13 +32,13 @@ from tracking import CLIPS
 
 from everypoint.config.flow import Dis
 from everypoint.config.presets import load_preset
-from everypoint.flow.raft.backend import RaftSession
-from everypoint.plan.alone import job_of
-from everypoint.plan.files import workflow_folder
-from everypoint.plan.preset_jobs import jobs_of
+from everypoint.correspondences.flow.raft.backend import RaftSession
+from everypoint.pipeline.plan.alone import job_of
+from everypoint.pipeline.plan.files import workflow_folder
+from everypoint.pipeline.plan.preset_jobs import jobs_of
 
 CLIP, CONFIG = "goat", "config.yaml"
-LOADED = ("timm", "everypoint.motion.fit", "everypoint.tracking.clip")  # before the clock starts
+LOADED = ("timm", "everypoint.motion.fit", "everypoint.trackers.clip")  # before the clock starts
 fake_cuda = runpy.run_path(str(ROOT / "tests/fakes/cuda.py"))["fake_cuda"]
 
 

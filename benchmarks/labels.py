@@ -21,7 +21,7 @@ import numpy as np
 import psutil
 import sleap_io
 
-from everypoint.artifacts.stored_tracks import load_tracks
+from everypoint.base.artifacts.stored_tracks import load_tracks
 
 FOOTAGE = Path(os.environ.get("EVERYPOINT_SHARED", Path(__file__).parents[2] / "shared")) / "data" / "footage"
 NEAR = 6.0  # px

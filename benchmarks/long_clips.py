@@ -5,7 +5,7 @@ from __future__ import annotations
 import numpy as np
 from runs import SHARED
 
-from everypoint.artifacts import atomic
+from everypoint.base.artifacts import atomic
 
 FULL = SHARED / "data" / "davis480_full"
 ANNOTATED = 32  # frames from the first on

@@ -22,10 +22,10 @@ from runs import ROOT, markdown, provenance
 from whole_clips import HELD_OUT, TUNING, folder_of, true_masks
 
 import everypoint
-from everypoint.config.segmentation import Segmentation
-from everypoint.segmentation.prompts import Mark, objects_of
-from everypoint.segmentation.segment import segment
-from everypoint.segmentation.views import overlap
+from everypoint.applications.segmentation.prompts import Mark, objects_of
+from everypoint.applications.segmentation.segment import segment
+from everypoint.applications.segmentation.views import overlap
+from everypoint.config.applications.segmentation import Segmentation
 
 WORK = ROOT / "benchmarks" / "out" / "corrections"
 ROUNDS = 5

@@ -15,15 +15,15 @@ import numpy as np
 from runs import markdown, provenance
 
 import everypoint
-from everypoint.measure.curves import Curve as Measured
-from everypoint.measure.homography import mapped
-from everypoint.scenes.motion import Curve, Pose
-from everypoint.scenes.render import render
-from everypoint.scenes.scene import Camera, Layer, Scene, at
-from everypoint.scenes.shapes import Disc, Plane, Rectangle
-from everypoint.scenes.textures import make_texture
-from everypoint.scenes.truth import ground_truth
-from everypoint.video.encode import write_mp4
+from everypoint.applications.measure.curves import Curve as Measured
+from everypoint.applications.measure.homography import mapped
+from everypoint.data.scenes.motion import Curve, Pose
+from everypoint.data.scenes.render import render
+from everypoint.data.scenes.scene import Camera, Layer, Scene, at
+from everypoint.data.scenes.shapes import Disc, Plane, Rectangle
+from everypoint.data.scenes.textures import make_texture
+from everypoint.data.scenes.truth import ground_truth
+from everypoint.data.video.writing.encode import write_mp4
 
 SIZE, FRAMES, FPS, G = (480, 854), 40, 30, 9.81
 CORNERS = np.array([(-1.0, -1), (1, -1), (1, 1), (-1, 1)])

@@ -22,10 +22,10 @@ from runs import ROOT, markdown, percent, provenance
 from tracking import NAMES
 
 import everypoint
-from everypoint.confidence.regression import Predictors, Weights
 from everypoint.geometry import inside_index, length
 from everypoint.motion.inference import fusion
 from everypoint.motion.inference.confidence import ConfidenceEstimator
+from everypoint.trackers.confidence.regression import Predictors, Weights
 
 PRESETS = ("motion-model", "cadex-fast", "omnimotion-fast")
 TUNING = ("bmx-trees", "car-roundabout", "dog", "horsejump-high", "libby")

@@ -26,11 +26,11 @@ from runs import ROOT, markdown, provenance
 from whole_clips import HELD_OUT, TUNING, folder_of, true_masks
 
 import everypoint
-from everypoint.artifacts import atomic
-from everypoint.clip.arguments import asked_objects
-from everypoint.config.segmentation import Segmentation
-from everypoint.segmentation.sam2 import Sam2
-from everypoint.segmentation.segment import segment
+from everypoint.applications.segmentation.sam2 import Sam2
+from everypoint.applications.segmentation.segment import segment
+from everypoint.base.artifacts import atomic
+from everypoint.config.applications.segmentation import Segmentation
+from everypoint.pipeline.clip.arguments import asked_objects
 
 WORK = ROOT / "benchmarks" / "out" / "objects"
 NEAR = 0.008  # of the diagonal, within which two boundaries match, as in DAVIS's evaluation

@@ -17,10 +17,10 @@ from runs import ROOT, provenance
 from whole_clips import tracker_of
 
 import everypoint
-from everypoint.scenes.light import relit
-from everypoint.scenes.presets import preset
-from everypoint.scenes.render import render
-from everypoint.scenes.scene import Scene, surface_at
+from everypoint.data.scenes.light import relit
+from everypoint.data.scenes.presets import preset
+from everypoint.data.scenes.render import render
+from everypoint.data.scenes.scene import Scene, surface_at
 
 WORK = ROOT / "benchmarks" / "out" / "paint"
 SCENES = {"two_planes": (400, 90), "parallax": (250, 30)}  # the corner of a sign on the wall

@@ -28,7 +28,7 @@ from runs import ROOT, markdown, provenance
 from speed import measure_pair
 from tracking import CLIPS
 
-from everypoint.plan.driver import set_up_threads
+from everypoint.pipeline.plan.driver import set_up_threads
 
 CLIP = CLIPS / "goat" / "color"  # 32 frames of 854x480
 GRID = 32  # points along the longer side
@@ -56,9 +56,9 @@ def quick(point: tuple[float, float] | None) -> float:
 def alltracker() -> float:
     """Processor seconds for all pixels of the first frame, with made-up weights."""
     sys.path.insert(0, str(ROOT))
-    from everypoint.config.alltracker import AllTrackerOptions
-    from everypoint.trained.alltracker.video import AllTrackerVideo
-    from tests.unit.trained.alltracker_weights import alltracker_weights
+    from everypoint.config.trained.alltracker import AllTrackerOptions
+    from everypoint.trackers.trained.alltracker.video import AllTrackerVideo
+    from tests.unit.trackers.trained.alltracker_weights import alltracker_weights
 
     frames = followers.read(CLIP)
     with tempfile.TemporaryDirectory() as folder:

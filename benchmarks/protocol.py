@@ -19,14 +19,14 @@ import numpy as np
 from PIL import Image
 from runs import ROOT, SCORES, SHARED, add_overrides, markdown, provenance, read_overrides, run_workflow
 
-from everypoint.artifacts.stored_tracks import Tracks, load_tracks
-from everypoint.artifacts.video import load_meta
-from everypoint.assets.datasets import dataset_path
+from everypoint.base.artifacts.stored_tracks import Tracks, load_tracks
+from everypoint.base.artifacts.video import load_meta
+from everypoint.data.assets.datasets import dataset_path
+from everypoint.data.video.sidecars import read_annotations
+from everypoint.data.video.sources.discover import discover
 from everypoint.evaluate.sampling import sample_queries
 from everypoint.evaluate.tapvid import SCORED_SIZE, QueryMode, evaluation_mask, tapvid_metrics
 from everypoint.geometry import length, scale_raster
-from everypoint.video.discover import discover
-from everypoint.video.sidecars import read_annotations
 
 WORK, DATA = ROOT / "benchmarks" / "out" / "protocol", SHARED / "data"
 WHOLE_SIZES = {"whole": SCORED_SIZE, "whole-128": (128, 128)}

@@ -18,11 +18,11 @@ import numpy as np
 
 import everypoint
 from everypoint.config.sections import FramesOptions
-from everypoint.video.decode import read_frames
-from everypoint.video.discover import Entry
-from everypoint.video.identity import read_hashed_range
-from everypoint.video.listing import Listing
-from everypoint.video.process import ffmpeg_path
+from everypoint.data.video.decoding.decode import read_frames
+from everypoint.data.video.decoding.process import ffmpeg_path
+from everypoint.data.video.sources.discover import Entry
+from everypoint.data.video.sources.identity import read_hashed_range
+from everypoint.data.video.sources.listing import Listing
 
 CODECS = {"AV1": "-c:v libsvtav1 -preset 12 -g 2 -crf 30", "H.264": "-c:v libx264 -preset veryfast -g 30"}
 EPISODE, HORIZON = 90, 16

@@ -22,8 +22,8 @@ import cv2
 import numpy as np
 from runs import SHARED, markdown, provenance
 
-from everypoint.video.encode import write_mp4
-from everypoint.video.process import ffmpeg_path
+from everypoint.data.video.decoding.process import ffmpeg_path
+from everypoint.data.video.writing.encode import write_mp4
 
 FRAMES, HEIGHT, WIDTH = 300, 1080, 1920
 FFMPEG = [ffmpeg_path(), "-v", "error", "-i"]
@@ -32,9 +32,9 @@ OPEN = """if True:
     import sys, time
     from pathlib import Path
     from everypoint.config.sections import FramesOptions
-    from everypoint.video.decode import read_frames
-    from everypoint.video.discover import Entry
-    from everypoint.video.reader import Reader
+    from everypoint.data.video.decoding.decode import read_frames
+    from everypoint.data.video.sources.discover import Entry
+    from everypoint.data.video.reader import Reader
     entry, options = Entry("clip", "video", Path(sys.argv[1])), FramesOptions()
 """
 ALL = OPEN + "    read_frames(entry, options)"

@@ -1,4 +1,4 @@
-"""Fit all weights of confidence, error and visibility (everypoint/confidence/weights.json) on the tuning clips.
+"""Fit all weights of confidence, error and visibility (trackers/confidence/weights.json) on the tuning clips.
 
     python benchmarks/refit.py                              # everything; hours on a CPU
     python benchmarks/refit.py semantic models              # some steps; they always run in the order below
@@ -30,9 +30,9 @@ import semantic_calibration
 import visibility
 from fitting import Workspace
 
-from everypoint.artifacts import atomic
-from everypoint.confidence import regression
-from everypoint.confidence.regression import WEIGHTS, Weights
+from everypoint.base.artifacts import atomic
+from everypoint.trackers.confidence import regression
+from everypoint.trackers.confidence.regression import WEIGHTS, Weights
 
 STEPS = ("draft", "semantic", "models")
 

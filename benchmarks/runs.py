@@ -19,8 +19,8 @@ from typing import Any, NamedTuple
 import numpy as np
 import yaml
 
-from everypoint.artifacts import atomic
-from everypoint.artifacts.stored_tracks import load_tracks
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.stored_tracks import load_tracks
 from everypoint.config.load import deep_merge
 from everypoint.config.presets import check_overrides_for_all, load_preset, preset_names
 from everypoint.errors import ConfigError

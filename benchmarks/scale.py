@@ -23,7 +23,7 @@ import numpy as np
 import yaml
 from runs import ROOT, markdown, provenance
 
-from everypoint.video.encode import write_mp4
+from everypoint.data.video.writing.encode import write_mp4
 
 
 class Measured(NamedTuple):

@@ -30,8 +30,8 @@ from runs import (
     training_seconds,
 )
 
-from everypoint.artifacts import atomic
-from everypoint.scenes.presets import PRESETS
+from everypoint.base.artifacts import atomic
+from everypoint.data.scenes.presets import PRESETS
 
 
 def measure(

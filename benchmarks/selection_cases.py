@@ -10,9 +10,9 @@ import numpy as np
 from scipy.ndimage import gaussian_filter1d
 from tracking import CLIPS
 
-from everypoint.scenes.presets import PRESETS
-from everypoint.scenes.thin import THIN
-from everypoint.video.images import read_image
+from everypoint.data.scenes.presets import PRESETS
+from everypoint.data.scenes.thin import THIN
+from everypoint.data.video.decoding.images import read_image
 
 # The tuning clips without camel and bmx-trees, on whose whole length the selection is scored.
 REAL = ("goat", "car-roundabout", "soapbox", "dog", "libby", "horsejump-high")

@@ -9,12 +9,12 @@ from fitting import TINY_FRAMES, WITHOUT_SEARCH, Workspace, gamma_regression, lo
 from tracking import NAMES
 
 import everypoint
-from everypoint.confidence.regression import RIGHT_SHARE, Predictors, Weights
-from everypoint.config.semantic import SemanticOptions
-from everypoint.features.key_frames import LiveKeyFrames
+from everypoint.base.track_arrays import TracksWithError
+from everypoint.config.tracking.semantic import SemanticOptions
+from everypoint.correspondences.features.key_frames import LiveKeyFrames
 from everypoint.geometry import length, raster_to_index
-from everypoint.redetection.semantic.search import SIDE_PX, SemanticSearch
-from everypoint.track_arrays import TracksWithError
+from everypoint.trackers.confidence.regression import RIGHT_SHARE, Predictors, Weights
+from everypoint.trackers.redetection.semantic.search import SIDE_PX, SemanticSearch
 
 SAME_PART_PX = 32.0  # within which a match is worth showing
 JOINT_FRAMES = 5  # for which a label of BADJA stands

@@ -25,24 +25,24 @@ import yaml
 from runs import ROOT, markdown, provenance
 
 import everypoint
-from everypoint.artifacts.stored_tracks import Tracks
-from everypoint.dataset.clip_tables import write_table
-from everypoint.dataset.layout import DONE, Layout
-from everypoint.dataset.track_files import CLIPS_PER_FILE, write_tracks
-from everypoint.plan.shards.estimate import Estimator
-from everypoint.plan.shards.orders import Order
-from everypoint.plan.shards.planner import plan_shards
-from everypoint.plan.shards.workflow import RUN, plan_without_videos
-from everypoint.scenes.presets import preset
-from everypoint.scenes.render import render
-from everypoint.shards.tracking import columns_of
-from everypoint.video.encode import write_mp4
+from everypoint.base.artifacts.stored_tracks import Tracks
+from everypoint.data.scenes.presets import preset
+from everypoint.data.scenes.render import render
+from everypoint.data.video.writing.encode import write_mp4
+from everypoint.pipeline.dataset.clip_tables import write_table
+from everypoint.pipeline.dataset.layout import DONE, Layout
+from everypoint.pipeline.dataset.track_files import CLIPS_PER_FILE, write_tracks
+from everypoint.pipeline.plan.shards.estimate import Estimator
+from everypoint.pipeline.plan.shards.orders import Order
+from everypoint.pipeline.plan.shards.planner import plan_shards
+from everypoint.pipeline.plan.shards.workflow import RUN, plan_without_videos
+from everypoint.pipeline.shards.tracking import columns_of
 
 SIZE, PER_FOLDER = 200, 1000
 SNAKEMAKE = [sys.executable, "-m", "snakemake", "--snakefile", str(ROOT / "Snakefile"), "--configfile", "my.yaml"]
 LOOP = "import everypoint, glob, sys\nfor path in glob.glob('videos/*/*'): everypoint.track(path, preset=sys.argv[1])"
 JOB = (
-    "import everypoint.jobs.startup\nfrom everypoint.shards.job import run\n"
+    "import everypoint.pipeline.jobs.startup\nfrom everypoint.pipeline.shards.job import run\n"
     "run(results='results', output='results/.work/run/{}.00000.done', device='cpu', threads=1)"
 )
 

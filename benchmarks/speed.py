@@ -21,7 +21,7 @@ from typing import Any
 
 from runs import run_workflow
 
-from everypoint.plan.driver import set_up_threads
+from everypoint.pipeline.plan.driver import set_up_threads
 
 
 @dataclass(frozen=True)
@@ -70,8 +70,8 @@ def measure_pair(clip: Path, cores: int, clock: Callable[[], float] = time.perf_
     import torch
 
     from everypoint.config.flow import Raft
-    from everypoint.flow.raft.backend import RaftBackend
-    from everypoint.video.images import read_image
+    from everypoint.correspondences.flow.raft.backend import RaftBackend
+    from everypoint.data.video.decoding.images import read_image
 
     torch.set_num_threads(cores)
     frames = np.stack([read_image(path)[..., :3] for path in sorted(clip.iterdir())[:2]])

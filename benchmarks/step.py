@@ -20,11 +20,11 @@ import torch
 from problem import long_tracks, problem, with_long_range
 from runs import add_overrides, markdown, provenance, read_overrides
 
-from everypoint.artifacts.matches import Matches
+from everypoint.base.artifacts.matches import Matches
+from everypoint.base.numerics.reproducible import products_in
 from everypoint.config.load import deep_merge
 from everypoint.config.presets import load_preset
 from everypoint.motion.fit import prepare
-from everypoint.numerics.reproducible import products_in
 
 PRESETS = ("planes", "omnimotion", "omnimotion-lite", "omnimotion-depth", "cadex", "cadex-nomatch")
 PRESETS += ("motion-model", "cadex-fast", "omnimotion-fast")

@@ -22,9 +22,9 @@ import numpy as np
 import psutil
 from runs import markdown, provenance
 
-from everypoint.artifacts.stored_tracks import load_tracks
-from everypoint.video.encode import write_mp4
-from everypoint.video.process import ffmpeg_path
+from everypoint.base.artifacts.stored_tracks import load_tracks
+from everypoint.data.video.decoding.process import ffmpeg_path
+from everypoint.data.video.writing.encode import write_mp4
 
 SIZE, PERIOD, RADIUS, POINTS = (1080, 1920), 240, 100, 10
 TRACK = """

@@ -39,8 +39,8 @@ from runs import (
 )
 from speed import cost_of, raft_pair
 
-from everypoint.artifacts import atomic
-from everypoint.artifacts.pickles import load_arrays_pickle
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.pickles import load_arrays_pickle
 from everypoint.evaluate.protocol import mean_over_videos
 
 CLIPS = SHARED / "data" / "davis480"

@@ -1,4 +1,4 @@
-"""Train the networks of the selection (everypoint/selection/weights.safetensors). Needs the shared data and OSMesa.
+"""Train the networks of the selection (trackers/selection/weights.safetensors). Needs the shared data and OSMesa.
 
     python benchmarks/train_selection.py    # about an hour on two cores
     python benchmarks/train_selection.py --share 0.05 --steps 10 --output try/weights.safetensors
@@ -27,14 +27,14 @@ from runs import ROOT
 from selection_training import Example, train
 
 import everypoint
-from everypoint.artifacts import atomic
-from everypoint.confidence.regression import RIGHT_SHARE
+from everypoint.base.artifacts import atomic
+from everypoint.base.track_arrays import TracksWithError
 from everypoint.geometry import raster_to_index, scale_raster
-from everypoint.selection import network
-from everypoint.selection.candidates import Candidate, tracked
-from everypoint.selection.selector import Selector
-from everypoint.stages import tracks
-from everypoint.track_arrays import TracksWithError
+from everypoint.pipeline.stages import tracks
+from everypoint.trackers.confidence.regression import RIGHT_SHARE
+from everypoint.trackers.selection import network
+from everypoint.trackers.selection.candidates import Candidate, tracked
+from everypoint.trackers.selection.selector import Selector
 
 WORK = ROOT / "benchmarks" / "out" / "selection" / f"tracks-{tracks.VERSION}"
 MEMBERS, STEPS = 2, 1700

@@ -21,11 +21,11 @@ from long_clips import FULL, NEAR, joints_of
 from runs import markdown, provenance
 from whole_clips import HELD_OUT, TUNING, WORK, folder_of, true_ends, true_masks
 
-from everypoint.artifacts import atomic
-from everypoint.confidence import history
-from everypoint.confidence.regression import Weights, weights_of
+from everypoint.base.artifacts import atomic
 from everypoint.evaluate.tapvid import SCORED_SIZE
 from everypoint.geometry import length, scale_raster
+from everypoint.trackers.confidence import history
+from everypoint.trackers.confidence.regression import Weights, weights_of
 
 SCENES = ("occluder", "rotation")
 FITTED = {  # the clips of each preset, on which the weights are fitted

@@ -20,8 +20,8 @@ from PIL import Image
 from runs import ROOT, SHARED, add_overrides, markdown, options_of, provenance, read_overrides
 
 import everypoint
-from everypoint.artifacts import atomic
-from everypoint.artifacts.folder import fingerprint_of
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.config.presets import load_preset
 from everypoint.config.trackers import ModelPreset
 from everypoint.evaluate.tapvid import SCORED_SIZE

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import everypoint
-from everypoint.artifacts import atomic
+from everypoint.base.artifacts import atomic
 
 PAGE = Path(__file__).with_name("python.md")
 FIRST = ("track", "open_clip", "segment", "fit", "load_model", "load_tracks", "load_dense", "Clip", "Model", "Tracks")

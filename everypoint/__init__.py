@@ -25,13 +25,13 @@ if TYPE_CHECKING:
         segment,
         track,
     )
-    from everypoint.artifacts.points import Corrections
-    from everypoint.dataset.dataset import Dataset, open_dataset
+    from everypoint.applications.propagate.result import Propagated
+    from everypoint.applications.segmentation.objects import Objects
+    from everypoint.base.artifacts.points import Corrections
+    from everypoint.data.video.sources.listed_clip import ListedClip
     from everypoint.fitted import Model, fit, load_model
-    from everypoint.plan.selection import list_clips
-    from everypoint.propagate.result import Propagated
-    from everypoint.segmentation.objects import Objects
-    from everypoint.video.listed_clip import ListedClip
+    from everypoint.pipeline.dataset.dataset import Dataset, open_dataset
+    from everypoint.pipeline.plan.lists.selection import list_clips
 
 __version__ = "0.2.0"
 __all__ = [
@@ -58,16 +58,16 @@ __all__ = [
     "track",
 ]
 _MODULES = {  # of the names that api.py does not load
-    "Corrections": "artifacts.points",
-    "Dataset": "dataset.dataset",
-    "ListedClip": "video.listed_clip",
+    "Corrections": "base.artifacts.points",
+    "Dataset": "pipeline.dataset.dataset",
+    "ListedClip": "data.video.sources.listed_clip",
     "Model": "fitted",
-    "Objects": "segmentation.objects",
-    "Propagated": "propagate.result",
+    "Objects": "applications.segmentation.objects",
+    "Propagated": "applications.propagate.result",
     "fit": "fitted",
-    "list_clips": "plan.selection",
+    "list_clips": "pipeline.plan.lists.selection",
     "load_model": "fitted",
-    "open_dataset": "dataset.dataset",
+    "open_dataset": "pipeline.dataset.dataset",
 }
 sys.meta_path.append(legacy.Moved())
 

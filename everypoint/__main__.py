@@ -22,20 +22,20 @@ import os
 from collections.abc import Sequence
 
 from everypoint import __version__
+from everypoint.base.host import system
 from everypoint.errors import EXIT_INTERRUPTED, EverypointError
-from everypoint.host import system
 
 MODULES = (  # in the order of the help page
-    "plan.cli",
-    "commands.check.cli",
-    "viewer.cli",
-    "assets.cli",
+    "interfaces.commands.run.cli",
+    "interfaces.commands.check.cli",
+    "interfaces.viewer.cli",
+    "data.assets.cli",
     "evaluate.cli",
-    "commands.propagate",
-    "commands.export",
-    "commands.importing",
-    "trained.cli",
-    "scenes.cli",
+    "interfaces.commands.propagate",
+    "interfaces.commands.export",
+    "interfaces.commands.importing",
+    "pipeline.pips_training.cli",
+    "data.scenes.cli",
 )
 EVERYDAY = {  # with an example of each
     "run": "everypoint run clip.mp4",

@@ -16,27 +16,27 @@ from typing import TYPE_CHECKING, Any, Never
 
 from numpy.typing import ArrayLike
 
-from everypoint.artifacts.weights import is_model_file
-from everypoint.clip.arguments import Marks, Points, checked_device
-from everypoint.clip.clip import DRAFT, Clip
-from everypoint.clip.opening import DEFAULTS as FRAMES
-from everypoint.clip.opening import Video, open_footage, open_results, options_in_force, preset_in_force
-from everypoint.clip.runs import finished_model, is_results
+from everypoint.applications.reconstruction import result as stored_geometry
+from everypoint.base.artifacts.weights import is_model_file
+from everypoint.base.host import system
+from everypoint.base.numerics.modes import default_modes
+from everypoint.config.applications.reconstruction import GeometryOptions
+from everypoint.config.applications.segmentation import Segmentation
 from everypoint.config.legacy import successor
-from everypoint.config.reconstruction import GeometryOptions
-from everypoint.config.segmentation import Segmentation
 from everypoint.config.trackers import ModelPreset
+from everypoint.data.video.decoding.decode import STILL_FPS
+from everypoint.data.video.lazy import LazyFrames
 from everypoint.errors import ConfigError, InputError
-from everypoint.host import system
-from everypoint.numerics.modes import default_modes
-from everypoint.reconstruction import result as stored_geometry
+from everypoint.pipeline.clip.arguments import Marks, Points, checked_device
+from everypoint.pipeline.clip.clip import DRAFT, Clip
+from everypoint.pipeline.clip.opening import DEFAULTS as FRAMES
+from everypoint.pipeline.clip.opening import Video, open_footage, open_results, options_in_force, preset_in_force
+from everypoint.pipeline.clip.runs import finished_model, is_results
 from everypoint.results import Dense, Geometry, Tracks, load_dense, load_tracks
-from everypoint.video.decode import STILL_FPS
-from everypoint.video.lazy import LazyFrames
 
 if TYPE_CHECKING:
-    from everypoint.segmentation.objects import Objects
-    from everypoint.video.masks import Picture
+    from everypoint.applications.segmentation.objects import Objects
+    from everypoint.data.video.masks import Picture
 
 __all__ = [
     "Clip",
@@ -198,7 +198,7 @@ def open_clip(
     footage = open_footage(video, fps, frames, "open_clip", chosen).on(device)
     if not isinstance(chosen, ModelPreset):
         return Clip.of(footage, name, chosen, model=checkpoint and Path(checkpoint), reuse=reuse)
-    from everypoint.plan import in_process  # which the other presets never load
+    from everypoint.pipeline.plan import in_process  # which the other presets never load
 
     return in_process.fit(footage, name, chosen, objects, reuse=reuse)
 
@@ -213,7 +213,7 @@ def _with_model(
     *,
     reuse: bool,
 ) -> Clip:
-    from everypoint.clip.models import footage_for, open_model
+    from everypoint.pipeline.clip.models import footage_for, open_model
 
     device = options_in_force(video).device if device == "auto" else device
     saved = open_model(path, device, options)

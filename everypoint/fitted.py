@@ -11,26 +11,26 @@ from typing import Any
 import numpy as np
 from numpy.typing import ArrayLike
 
-from everypoint.artifacts.points import Corrections
-from everypoint.clip.arguments import checked_device
-from everypoint.clip.clip import Clip
-from everypoint.clip.dense import dense_depth
-from everypoint.clip.models import blank_footage, footage_for, open_model
-from everypoint.clip.opening import Video, open_footage, preset_in_force
+from everypoint.applications.propagate.result import Propagated
+from everypoint.applications.segmentation.objects import Objects
+from everypoint.base.artifacts.points import Corrections
+from everypoint.base.host import system
+from everypoint.base.numerics.modes import default_modes
 from everypoint.config.legacy import successor
 from everypoint.config.trackers import ModelPreset
+from everypoint.data.video.decoding.decode import STILL_FPS
+from everypoint.data.video.masks import Picture
 from everypoint.errors import ConfigError, InputError
-from everypoint.host import system
 from everypoint.motion import files
 from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel
-from everypoint.numerics.modes import default_modes
-from everypoint.plan import in_process
-from everypoint.propagate.result import Propagated
+from everypoint.pipeline.clip.arguments import checked_device
+from everypoint.pipeline.clip.clip import Clip
+from everypoint.pipeline.clip.dense import dense_depth
+from everypoint.pipeline.clip.models import blank_footage, footage_for, open_model
+from everypoint.pipeline.clip.opening import Video, open_footage, preset_in_force
+from everypoint.pipeline.plan import in_process
 from everypoint.results import Dense, Geometry, Tracks
-from everypoint.segmentation.objects import Objects
-from everypoint.video.decode import STILL_FPS
-from everypoint.video.masks import Picture
 
 __all__ = ["Model", "fit", "load_model"]
 system.allow_forks()  # by which multiprocessing starts its workers on Linux

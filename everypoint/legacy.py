@@ -35,5 +35,8 @@ class Moved(importlib.abc.MetaPathFinder, importlib.abc.Loader):
         return ModuleSpec(name, self, origin=new, is_package=spec.submodule_search_locations is not None)
 
     def exec_module(self, module: ModuleType) -> None:
-        if not hasattr(module, "__path__"):  # a former package stays empty, so that its modules are looked up here too
-            sys.modules[module.__name__] = importlib.import_module(str(new_name(module.__name__)))
+        new = importlib.import_module(str(new_name(module.__name__)))
+        if hasattr(module, "__path__"):  # a former package gets no modules, so that they are looked up here too
+            vars(module).update({name: getattr(new, name) for name in getattr(new, "__all__", ())})
+        else:
+            sys.modules[module.__name__] = new

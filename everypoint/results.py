@@ -9,20 +9,20 @@ from typing import Any, Self
 import numpy as np
 from numpy.typing import ArrayLike
 
-from everypoint.artifacts import horizons, stored_dense, stored_tracks
-from everypoint.config.exports import TAPVID3D
+from everypoint.applications.exports.cameras import save_tapvid3d, write_cameras
+from everypoint.applications.exports.derived import DERIVED, write_derived
+from everypoint.applications.exports.formats import write
+from everypoint.applications.exports.stmap import save_stmaps
+from everypoint.applications.measure.curves import Measures, measures_of
+from everypoint.applications.measure.plane import Plane, plane_of
+from everypoint.applications.reconstruction import result as stored_geometry
+from everypoint.applications.report.overlay import draw_overlay
+from everypoint.base.artifacts import horizons, stored_dense, stored_tracks
+from everypoint.config.applications.exports import TAPVID3D
+from everypoint.config.applications.measure import MeasureOptions
 from everypoint.config.load import checked
-from everypoint.config.measure import MeasureOptions
 from everypoint.config.sections import OverlayOptions
 from everypoint.errors import InputError
-from everypoint.exports.cameras import save_tapvid3d, write_cameras
-from everypoint.exports.derived import DERIVED, write_derived
-from everypoint.exports.formats import write
-from everypoint.exports.stmap import save_stmaps
-from everypoint.measure.curves import Measures, measures_of
-from everypoint.measure.plane import Plane, plane_of
-from everypoint.reconstruction import result as stored_geometry
-from everypoint.report.overlay import draw_overlay
 
 logger = logging.getLogger(__name__)
 

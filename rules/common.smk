@@ -1,12 +1,12 @@
 # What several rules share. A rule's inputs and parameters come from the declaration at the end of its stage's module,
-# everypoint/stages/RULE.py. Its docstring names the rules whose results it reads.
+# everypoint/pipeline/stages/RULE.py. Its docstring names the rules whose results it reads.
 
 import re
 
-from everypoint.jobs.expected_files import ExpectedFiles
-from everypoint.plan.partial import partial as partial_report
-from everypoint.plan.placement import Placement
-from everypoint.plan.plan import stage_module
+from everypoint.pipeline.jobs.expected_files import ExpectedFiles
+from everypoint.pipeline.plan.partial import partial as partial_report
+from everypoint.pipeline.plan.resources.placement import Placement
+from everypoint.pipeline.plan.plan import stage_module
 
 
 wildcard_constraints:

@@ -1,5 +1,5 @@
 # What trackers and models work from: flows, features, depth, matches and long tracks. Presets with equal
-# options share them; everypoint/plan/preset_jobs.py tells which job reads which.
+# options share them; everypoint/pipeline/plan/preset_jobs.py tells which job reads which.
 
 
 use rule torch_stage as flow with:

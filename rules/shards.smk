@@ -1,10 +1,10 @@
-# A run with shards, in place of all other rules: one job tracks many clips. See everypoint/plan/shards/__init__.py.
+# A run with shards, in place of all other rules: one job tracks many clips. See everypoint/pipeline/plan/shards/__init__.py.
 # The rules keep the names tracks and report, so the resources that a profile sets for these still apply.
 
 import re
 
-from everypoint.plan.weights import every_stage, packages_of
-from everypoint.stages.registry import all_stages
+from everypoint.pipeline.plan.weights import every_stage, packages_of
+from everypoint.pipeline.stages.framework.registry import all_stages
 
 PACKAGES = packages_of(plan, every_stage(plan))
 
@@ -63,7 +63,7 @@ onsuccess:
 
 
 onerror:
-    from everypoint.shards.report import write_partial_report
+    from everypoint.pipeline.shards.report import write_partial_report
 
     write_partial_report(needs.results, needs.report_options())
     needs.end(failed=True)

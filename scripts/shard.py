@@ -1,14 +1,14 @@
 """The rules of a run with shards."""
 
-import everypoint.jobs.startup  # noqa: F401
+import everypoint.pipeline.jobs.startup  # noqa: F401
 
 # isort: split
 import importlib
 
-from everypoint.jobs import job
+from everypoint.pipeline.jobs import job
 
 snakemake.rule = snakemake.config["runtime"]["rules"][snakemake.rule]  # an importing workflow may have renamed it
 stage = importlib.import_module(
-    "everypoint.shards.report" if snakemake.rule == "report" else "everypoint.shards.job"
+    "everypoint.pipeline.shards.report" if snakemake.rule == "report" else "everypoint.pipeline.shards.job"
 ).run
 job.run(snakemake, stage, **job.arguments_of(snakemake, stage, {}))

@@ -1,15 +1,15 @@
 """Every rule: the stage that has its name."""
 
-import everypoint.jobs.startup  # noqa: F401
+import everypoint.pipeline.jobs.startup  # noqa: F401
 
 # isort: split
 import importlib
 
-from everypoint.jobs import job
+from everypoint.pipeline.jobs import job
 
 snakemake.rule = snakemake.config["runtime"]["rules"][snakemake.rule]  # an importing workflow may have renamed it
 name = snakemake.rule.removesuffix("_part")
 key = snakemake.wildcards.get("key", snakemake.wildcards.get("preset"))
 runtime = snakemake.config["runtime"]["options"].get(name, {}).get(key, {})
-stage = importlib.import_module(f"everypoint.stages.{name}").run
+stage = importlib.import_module(f"everypoint.pipeline.stages.{name}").run
 job.run(snakemake, stage, **job.arguments_of(snakemake, stage, runtime))

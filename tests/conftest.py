@@ -14,8 +14,8 @@ from unittest import mock
 
 import pytest
 
-from everypoint.assets.cache import cached_file
-from everypoint.assets.registry import asset
+from everypoint.data.assets.cache import cached_file
+from everypoint.data.assets.registry import asset
 
 os.environ.setdefault("EVERYPOINT_REGISTRY", str(Path(__file__).with_name("registry.yaml")))
 
@@ -64,7 +64,7 @@ def environment_restored():
 def locks_released():
     """A run holds its locks until its process ends, and a thread keeps touching a file for each."""
     yield
-    if results := sys.modules.get("everypoint.plan.results"):
+    if results := sys.modules.get("everypoint.pipeline.plan.results"):
         results.held_locks.close()
     assert "heartbeat" not in [thread.name for thread in threading.enumerate()]
 
@@ -72,7 +72,7 @@ def locks_released():
 @pytest.fixture(scope="session", autouse=True)
 def textures_cached():
     """Most scenes have the same few seeds, and their textures take longer than rendering a small video."""
-    from everypoint.scenes import presets
+    from everypoint.data.scenes import presets
 
     with mock.patch.object(presets, "make_texture", functools.lru_cache(24)(presets.make_texture)):
         yield

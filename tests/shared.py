@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from everypoint.assets.fetch import fetch
+from everypoint.data.assets.fetch import fetch
 from everypoint.errors import EverypointError
 
 ROOT = Path(__file__).resolve().parents[1]

@@ -7,7 +7,7 @@ import numpy as np
 from PIL import Image
 
 import everypoint
-from everypoint.assets.fetch import fetch
+from everypoint.data.assets.fetch import fetch
 
 model = everypoint.fit(fetch("bikes"), start=187, max_frames=32)
 paint = np.zeros((*model.meta.original_size, 4), np.uint8)

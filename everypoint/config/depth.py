@@ -102,7 +102,7 @@ class ParallaxDepth(DepthMethod):
     """Depth from the camera's own motion, as in the stage geometry. It needs no network, but a camera that moves."""
 
     kind: Literal["parallax"] = "parallax"
-    implementation: ClassVar[str] = "everypoint.motion.inputs.depth.parallax"
+    implementation: ClassVar[str] = "everypoint.applications.reconstruction.depth_prior"
     needs_device: ClassVar[bool] = False
     has_outliers: ClassVar[bool] = False
 

@@ -15,7 +15,7 @@ from everypoint.config.features import Vit
 from everypoint.config.flow import Dis
 from everypoint.config.models import Cadex, Lattice, Pixels, Planes, RayField
 from everypoint.config.trackers import ModelPreset, Preset
-from everypoint.config.walk import WalkOptions
+from everypoint.config.tracking.walk import WalkOptions
 
 Rules = Iterator[tuple[list[str], str]]  # options or whole sections, and why they are ignored
 ON_TRACKS = "it learns from long tracks"

@@ -33,7 +33,7 @@ class RaftEncoder(FeatureMethod):
     """RAFT's own feature map at 1/8 of the frame, for machines without the weights of a vision transformer."""
 
     kind: Literal["raft-encoder"] = "raft-encoder"
-    implementation: ClassVar[str] = "everypoint.features.raft_encoder"
+    implementation: ClassVar[str] = "everypoint.correspondences.features.raft_encoder"
 
     weights: Weights = Field("raft-things", description="An asset's name or the path of a weight file.")
 
@@ -48,7 +48,7 @@ class ResNet(FeatureMethod):
     """The first two stages of ResNet-18, with timm's weights: the cheapest features, at 1/8 of the frame."""
 
     kind: Literal["resnet"] = "resnet"
-    implementation: ClassVar[str] = "everypoint.features.resnet"
+    implementation: ClassVar[str] = "everypoint.correspondences.features.resnet"
 
     weights: Weights = Field("resnet18", description="An asset's name or the path of a weight file.")
     scale: Added[float] = Field(
@@ -75,7 +75,7 @@ class Vit(FeatureMethod):
     """A vision transformer trained without labels, through timm: DINO or DINOv2."""
 
     kind: Literal["vit"] = "vit"
-    implementation: ClassVar[str] = "everypoint.features.vit"
+    implementation: ClassVar[str] = "everypoint.correspondences.features.vit"
 
     model: Literal[
         "dino-vits16", "dino-vits8", "dinov2-vits14", "dinov2-vits14-reg", "dinov2-vitb14", "dinov2-vitb14-reg"

@@ -58,7 +58,7 @@ class Raft(FlowMethod):
     """RAFT, large or small depending on the weights. OmniMotion: all gaps, warm start, 20 updates."""
 
     kind: Literal["raft"] = "raft"
-    implementation: ClassVar[str] = "everypoint.flow.raft.backend"
+    implementation: ClassVar[str] = "everypoint.correspondences.flow.raft.backend"
 
     weights: Weights = Field("raft-things", description="An asset's name or the path of a weight file.")
     iterations: PositiveInt = Field(12, description="Updates of the network.")
@@ -90,7 +90,7 @@ class Dis(FlowMethod):
     """OpenCV's dense inverse search. It needs no weights and is a hundred times faster than RAFT."""
 
     kind: Literal["dis"] = "dis"
-    implementation: ClassVar[str] = "everypoint.flow.dis"
+    implementation: ClassVar[str] = "everypoint.correspondences.flow.dis"
     needs_device: ClassVar[bool] = False
 
     quality: Literal["ultrafast", "fast", "lean", "medium"] = Field(

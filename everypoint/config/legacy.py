@@ -5,7 +5,7 @@ import logging
 from collections.abc import Mapping
 from typing import Any
 
-from everypoint.config.checking import deep_merge
+from everypoint.config.reading.checking import deep_merge
 
 RENAMED = {"chain-multi": "quick", "cpu": "best", "fast": "best"}  # former names, and what replaces them
 FORMER = {"motion-model": "planes"}  # presets whose recipe has changed, and the preset that has the former one

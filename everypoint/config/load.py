@@ -6,11 +6,11 @@ import os
 from collections.abc import Mapping
 from typing import Any
 
-from everypoint.config.checking import checked, deep_merge
-from everypoint.config.measure import MeasureOptions
+from everypoint.config.applications.measure import MeasureOptions
+from everypoint.config.reading.checking import checked, deep_merge
+from everypoint.config.reading.yaml_file import read_yaml
 from everypoint.config.trackers import ModelPreset
 from everypoint.config.user import Config
-from everypoint.config.yaml_file import read_yaml
 from everypoint.errors import ConfigError, nearest
 
 

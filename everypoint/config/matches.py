@@ -8,11 +8,11 @@ from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import Field, PositiveFloat, PositiveInt
 
-from everypoint.config.alltracker import AllTrackerOptions
 from everypoint.config.base import Added, Options, Weights
 from everypoint.config.cost import Cost, Size
 from everypoint.config.features import Features, Vit
-from everypoint.config.plugin import PluginOptions
+from everypoint.config.trained.alltracker import AllTrackerOptions
+from everypoint.config.trained.plugin import PluginOptions
 
 
 class MatchOptions(Options):

@@ -9,8 +9,8 @@ from pydantic import Field, PositiveFloat, PositiveInt, field_validator, model_v
 
 from everypoint.config.base import Distinct, Options, Runtime
 from everypoint.config.load import checked
-from everypoint.config.pips import Size
 from everypoint.config.sections import ResourceOptions
+from everypoint.config.trained.pips import Size
 
 ClipSide = Annotated[int, Field(ge=32, multiple_of=8)]
 TrainedSide = Annotated[int, Field(ge=128, multiple_of=8)]

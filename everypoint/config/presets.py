@@ -9,15 +9,15 @@ from pathlib import Path
 from typing import Any
 
 from everypoint.config.base import Method, Options
-from everypoint.config.checking import TOP_LEVEL, checked
-from everypoint.config.direct import DirectOptions
 from everypoint.config.effects import warn_of_ignored
 from everypoint.config.features import Vit
 from everypoint.config.legacy import FORMER, FORMER_BEST, FORMER_SECTIONS, successor, with_successors
-from everypoint.config.plugin import PluginOptions
+from everypoint.config.reading.checking import TOP_LEVEL, checked
+from everypoint.config.reading.yaml_file import read_yaml
 from everypoint.config.trackers import TRACKERS, ModelPreset, Preset
+from everypoint.config.tracking.direct import DirectOptions
+from everypoint.config.trained.plugin import PluginOptions
 from everypoint.config.user import Config
-from everypoint.config.yaml_file import read_yaml
 from everypoint.errors import ConfigError, nearest
 from everypoint.plugins import load_plugin, plugin_names
 

@@ -8,25 +8,25 @@ from typing import Any, ClassVar, Literal
 
 from pydantic import Field, PositiveFloat, model_validator
 
-from everypoint.config.alltracker import AllTrackerOptions
 from everypoint.config.base import Added, Options, Runtime
 from everypoint.config.cost import PLAIN_MB, START, TORCH_MB, Cost, Size
 from everypoint.config.cotracker_cost import tracking_cost
 from everypoint.config.depth import Depth, DepthFiles, DepthMethod
-from everypoint.config.direct import DirectOptions
-from everypoint.config.draft import DraftOptions
 from everypoint.config.features import FeatureMethod, Features, RaftEncoder, ResNet
 from everypoint.config.flow import Dis, Flow, FlowMethod, Raft, gaps_within
-from everypoint.config.long_tracks import MOST_FRAMES, LongTrackOptions
 from everypoint.config.matches import CotrackerOptions, MatchOptions, MatchSource, SparseOptions
 from everypoint.config.models import MotionModel, Planes
 from everypoint.config.optimize import OptimizeOptions
-from everypoint.config.pips import PipsOptions
-from everypoint.config.plugin import PluginOptions
 from everypoint.config.published import PublishedOptions
-from everypoint.config.second_tracker import SecondTrackerOptions
-from everypoint.config.semantic import SemanticOptions
-from everypoint.config.walk import PointOptions, ReadoutOptions, WalkOptions
+from everypoint.config.tracking.direct import DirectOptions
+from everypoint.config.tracking.draft import DraftOptions
+from everypoint.config.tracking.long_tracks import MOST_FRAMES, LongTrackOptions
+from everypoint.config.tracking.second_tracker import SecondTrackerOptions
+from everypoint.config.tracking.semantic import SemanticOptions
+from everypoint.config.tracking.walk import PointOptions, ReadoutOptions, WalkOptions
+from everypoint.config.trained.alltracker import AllTrackerOptions
+from everypoint.config.trained.pips import PipsOptions
+from everypoint.config.trained.plugin import PluginOptions
 from everypoint.config.windows import FAST, PUBLISHED, WindowOptions
 
 PIXELS = 2**18  # of the frames in which points are followed by flows, at least
@@ -84,7 +84,7 @@ class Preset(Options):
         return False
 
     def tracking_cost(self, size: Size, points: int) -> Cost | None:
-        """The cost of its job. None: :mod:`everypoint.jobs.costs` adds it up from its flows, features and model."""
+        """The cost of its job. None: :mod:`.jobs.costs` adds it up from its flows, features and model."""
         return None
 
     @property
@@ -146,7 +146,7 @@ class ChainPreset(FlowPreset):
     """Adjacent flows added up. Once a check fails the point counts as occluded for good."""
 
     tracker: Literal["chain"] = "chain"
-    implementation: ClassVar[str] = "everypoint.tracking.chain"
+    implementation: ClassVar[str] = "everypoint.trackers.chain"
 
     flow: Flow = Field(Dis(gaps=(1,)), description="Optical flow between neighbouring frames.")
     cycle_threshold: PositiveFloat = Field(
@@ -162,7 +162,7 @@ class WalkPreset(FlowPreset):
     """Multi-interval flow chaining: the best candidate in each frame, refined in both directions of time."""
 
     tracker: Literal["walk"] = "walk"
-    implementation: ClassVar[str] = "everypoint.tracking.quick_and_best"
+    implementation: ClassVar[str] = "everypoint.trackers.quick.quick_and_best"
 
     features: Added[Features | None] = Field(
         None,
@@ -282,7 +282,7 @@ class ModelPreset(Preset):
     def implementation(self) -> str:  # type: ignore[override]
         """Without long tracks, stored flows refine the model's tracks."""
         by_flows = self.refine and not self.long_tracks
-        return "everypoint.tracking.model_with_flows" if by_flows else "everypoint.motion.inference.tracker"
+        return "everypoint.trackers.model_with_flows" if by_flows else "everypoint.motion.inference.tracker"
 
     @property
     def stored_flows(self) -> dict[str, FlowMethod]:
@@ -416,7 +416,7 @@ class DraftPreset(Preset, DraftOptions):
     """Template tracking alone: a first answer while the video plays."""
 
     tracker: Literal["draft"] = "draft"
-    implementation: ClassVar[str] = "everypoint.tracking.draft"
+    implementation: ClassVar[str] = "everypoint.trackers.draft"
     reads_on_demand: ClassVar[bool] = True
 
     @property
@@ -428,7 +428,7 @@ class CotrackerPreset(TrainedPreset, CotrackerOptions):
     """CoTracker alone, a baseline. You install it yourself (CC-BY-NC 4.0: not for commercial use)."""
 
     tracker: Literal["cotracker"] = "cotracker"
-    implementation: ClassVar[str] = "everypoint.trained.cotracker.tracker"
+    implementation: ClassVar[str] = "everypoint.trackers.trained.cotracker.tracker"
 
     def tracking_cost(self, size: Size, points: int) -> Cost:
         own = tracking_cost(self, size.frames, points)
@@ -439,7 +439,7 @@ class AllTrackerPreset(TrainedPreset, AllTrackerOptions):
     """AllTracker alone: a trained network that follows every pixel of a frame, with its own visibility."""
 
     tracker: Literal["alltracker"] = "alltracker"
-    implementation: ClassVar[str] = "everypoint.trained.alltracker.tracker"
+    implementation: ClassVar[str] = "everypoint.trackers.trained.alltracker.tracker"
     follows_all: ClassVar[bool] = True
 
 
@@ -447,7 +447,7 @@ class PipsPreset(TrainedPreset, PipsOptions):
     """PIPs++ alone, a baseline. It predicts no visibility, so points are tracked back and compared."""
 
     tracker: Literal["pips2"] = "pips2"
-    implementation: ClassVar[str] = "everypoint.trained.pips.tracker"
+    implementation: ClassVar[str] = "everypoint.trackers.trained.pips.tracker"
     visibility_note: ClassVar[str] = "forward-backward consistency: PIPs++ itself predicts no visibility"
 
 
@@ -455,7 +455,7 @@ class PluginPreset(PluginOptions, Preset):
     """A [tracker of another package](plugins.md). Its function gives the defaults."""
 
     tracker: Literal["plugin"] = "plugin"
-    implementation: ClassVar[str] = "everypoint.trained.plugin"
+    implementation: ClassVar[str] = "everypoint.trackers.trained.plugin"
 
     def tracking_cost(self, size: Size, points: int) -> Cost:
         own = self.calls_cost(size, points)

@@ -7,11 +7,12 @@ from typing import Annotated, Any, Literal
 
 from pydantic import Field, model_validator
 
+from everypoint.config.applications.exports import FormatName
+from everypoint.config.applications.measure import MeasureOptions
+from everypoint.config.applications.reconstruction import GeometryOptions
+from everypoint.config.applications.segmentation import Segmentation
 from everypoint.config.base import Distinct, Options
 from everypoint.config.experiment import Seed, TableOptions, Variant
-from everypoint.config.exports import FormatName
-from everypoint.config.measure import MeasureOptions
-from everypoint.config.reconstruction import GeometryOptions
 from everypoint.config.sections import (
     EvaluateOptions,
     FramesOptions,
@@ -21,7 +22,6 @@ from everypoint.config.sections import (
     QueryOptions,
     ReportOptions,
 )
-from everypoint.config.segmentation import Segmentation
 from everypoint.config.shards import ShardOptions, VideoChoice
 from everypoint.config.sources import ContainerOptions, ListOptions
 

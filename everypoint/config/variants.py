@@ -10,12 +10,12 @@ from typing import NamedTuple
 
 from everypoint.config.depth import DepthFiles
 from everypoint.config.effects import changed_options, flat_options, warn_of_ignored
+from everypoint.config.file_names import windows_refuses
 from everypoint.config.legacy import RENAMED, successor
 from everypoint.config.presets import changed_preset, load_preset, preset_names
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.user import Config
 from everypoint.errors import ConfigError, nearest
-from everypoint.host.system import windows_refuses
 
 MAX_NAME_BYTES = 48
 NAME = re.compile(r"\w[\w.+-]*")

@@ -10,8 +10,8 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from everypoint.data.scenes.cli import frame_size
 from everypoint.errors import InputError
-from everypoint.scenes.cli import frame_size
 
 if TYPE_CHECKING:
     from everypoint.evaluate.files import GroundTruth
@@ -89,11 +89,11 @@ def write_queries(arguments: argparse.Namespace) -> None:
     """Write the queries of each video in raster pixels of ``--size``, in the order that ``evaluate`` expects."""
     import numpy as np
 
-    from everypoint.artifacts.atomic import save_npz
+    from everypoint.base.artifacts.atomic import save_npz
+    from everypoint.data.video.sources.badja import is_joints, read_joints
     from everypoint.evaluate.files import load_ground_truth
     from everypoint.evaluate.joints import joint_queries
     from everypoint.evaluate.sampling import sample_queries
-    from everypoint.video.badja import is_joints, read_joints
 
     size = frame_size(arguments.size)
     if is_joints(arguments.truth):
@@ -121,10 +121,10 @@ def _file_stem(video: str) -> str:
 
 def run(arguments: argparse.Namespace) -> None:
     """Score and print. Raises :class:`everypoint.errors.EverypointError` if the files do not match."""
-    from everypoint.artifacts.atomic import plain
+    from everypoint.base.artifacts.atomic import plain
+    from everypoint.data.video.sources.badja import is_joints
     from everypoint.evaluate.files import load_ground_truth
     from everypoint.evaluate.protocol import mean_over_videos, protocol_line
-    from everypoint.video.badja import is_joints
 
     if is_joints(arguments.truth):
         results = [_evaluate_joints(arguments)]
@@ -151,7 +151,7 @@ def run(arguments: argparse.Namespace) -> None:
 
 def _file_of(arguments: argparse.Namespace, truths: list[GroundTruth], truth: GroundTruth) -> Path:
     """The prediction for one video: PRED itself, or what is named after the video in the folder PRED."""
-    from everypoint.artifacts.external.containers import SUFFIXES
+    from everypoint.base.artifacts.external.containers import SUFFIXES
 
     if arguments.prediction.is_dir():
         paths = [arguments.prediction / f"{_file_stem(truth.name)}{suffix}" for suffix in (*SUFFIXES, "")]
@@ -187,9 +187,9 @@ def _evaluate(path: Path, truth: GroundTruth, arguments: argparse.Namespace) -> 
 
 
 def _evaluate_joints(arguments: argparse.Namespace) -> dict[str, Any]:
+    from everypoint.data.video.sources.badja import read_joints
     from everypoint.evaluate.joints import evaluate_joints, joint_queries
     from everypoint.evaluate.predictions import load_prediction
-    from everypoint.video.badja import read_joints
 
     joints = read_joints(arguments.truth)
     found = load_prediction(arguments.prediction, joint_queries(joints), _layout(arguments), joints=True)

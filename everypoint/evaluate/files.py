@@ -10,11 +10,11 @@ from typing import Any
 
 import numpy as np
 
-from everypoint.assets.datasets import dataset_path
-from everypoint.assets.registry import registry
+from everypoint.data.assets.datasets import dataset_path
+from everypoint.data.assets.registry import registry
+from everypoint.data.video.annotations import load_annotations
+from everypoint.data.video.sources.tapvid import check_annotations, entries_of, pickles_of
 from everypoint.errors import InputError
-from everypoint.video.annotations import load_annotations
-from everypoint.video.tapvid import check_annotations, entries_of, pickles_of
 
 SUFFIX = ".annotations.npz"
 

@@ -10,11 +10,11 @@ from typing import Any
 
 import numpy as np
 
-from everypoint.artifacts.stored_tracks import Tracks
+from everypoint.base.artifacts.stored_tracks import Tracks
+from everypoint.data.video.sources.badja import LABELLED, Joints
 from everypoint.errors import InputError
 from everypoint.evaluate.sampling import SampledQueries
 from everypoint.geometry import length
-from everypoint.video.badja import LABELLED, Joints
 
 MODE = "badja"  # beside the query modes of TAP-Vid
 IDS = [f"joint-{number}" for number in LABELLED]

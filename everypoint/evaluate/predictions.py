@@ -11,9 +11,9 @@ from typing import Literal
 
 import numpy as np
 
-from everypoint.artifacts.external.containers import load_arrays
-from everypoint.artifacts.external.tracks import ExternalTracks, is_own_file, tracks_in
-from everypoint.artifacts.stored_tracks import Tracks, load_tracks
+from everypoint.base.artifacts.external.containers import load_arrays
+from everypoint.base.artifacts.external.tracks import ExternalTracks, is_own_file, tracks_in
+from everypoint.base.artifacts.stored_tracks import Tracks, load_tracks
 from everypoint.errors import InputError, shown
 from everypoint.evaluate.protocol import RowsBy, rows_by_query
 from everypoint.evaluate.query_check import MIN_GAIN, Targets, check_tracks, check_visibility, median_miss
@@ -52,7 +52,7 @@ class Prediction:
 
 
 def load_prediction(path: Path, sampled: SampledQueries, layout: Layout, *, joints: bool = False) -> Prediction:
-    """Read a ``tracks.npz`` of everypoint, or anything that :mod:`everypoint.artifacts.external` reads.
+    """Read a ``tracks.npz`` of everypoint, or anything that :mod:`everypoint.base.artifacts.external` reads.
 
     ``sampled`` are the benchmark's queries, divided by (W, H). BADJA's ``joints`` may be occluded in their query frame.
     Raises :class:`InputError` with the likely cause if the tracks do not belong to these queries.

@@ -12,7 +12,7 @@ from typing import Any, Literal
 import numpy as np
 
 from everypoint import geometry
-from everypoint.artifacts.stored_tracks import Tracks
+from everypoint.base.artifacts.stored_tracks import Tracks
 from everypoint.errors import InputError
 from everypoint.evaluate.sampling import SampledQueries, sample_queries
 from everypoint.evaluate.survival import pips_metrics

@@ -11,11 +11,11 @@ from typing import NamedTuple
 
 import numpy as np
 
-from everypoint.artifacts.video import VideoMeta
+from everypoint.base.artifacts.video import VideoMeta
+from everypoint.correspondences.flow.agreement import MIN_AGREEING_SHARE, Agreement, FlowReference
+from everypoint.data.video.sidecars import used_frames
 from everypoint.errors import InputError
-from everypoint.flow.agreement import MIN_AGREEING_SHARE, Agreement, FlowReference
 from everypoint.geometry import raster_to_index, scale_raster
-from everypoint.video.sidecars import used_frames
 
 # Ground truth has few points. A few steps are enough if one reading fails and another one clearly succeeds.
 MIN_STEPS, MIN_SHARE_OF_CAUSE = 8, 0.75

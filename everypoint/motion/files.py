@@ -10,11 +10,11 @@ from typing import Any, BinaryIO
 
 import torch
 
-from everypoint.artifacts import atomic
-from everypoint.artifacts.long_tracks import LongTracks, checked
-from everypoint.artifacts.video import VideoMeta
-from everypoint.artifacts.weights import first_sentence
-from everypoint.artifacts.window_models import copy_windows, has_windows
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.long_tracks import LongTracks, checked
+from everypoint.base.artifacts.video import VideoMeta
+from everypoint.base.artifacts.weights import first_sentence
+from everypoint.base.artifacts.window_models import copy_windows, has_windows
 from everypoint.config.base import method_from
 from everypoint.config.models import ModelMethod
 from everypoint.errors import ArtifactError

@@ -9,13 +9,15 @@ from pathlib import Path
 import numpy as np
 import torch
 
-from everypoint.artifacts.checkpoint import Checkpoints
-from everypoint.artifacts.folder import fingerprint_of, sha256_of
-from everypoint.artifacts.long_tracks import LongTracks, load_long_tracks
-from everypoint.artifacts.matches import Matches, load_matches
-from everypoint.artifacts.video import VideoMeta, load_frames, load_meta
+from everypoint.base.artifacts.checkpoint import Checkpoints
+from everypoint.base.artifacts.folder import fingerprint_of, sha256_of
+from everypoint.base.artifacts.long_tracks import LongTracks, load_long_tracks
+from everypoint.base.artifacts.matches import Matches, load_matches
+from everypoint.base.artifacts.video import VideoMeta, load_frames, load_meta
+from everypoint.base.numerics.reproducible import products_in
 from everypoint.config.inference import inference_options
 from everypoint.config.trackers import ModelPreset
+from everypoint.data.video.views import enlarged
 from everypoint.errors import ArtifactError, InputError
 from everypoint.motion.files import load_model, save_model
 from everypoint.motion.inputs.depth.prior import load_depth
@@ -27,8 +29,6 @@ from everypoint.motion.training.setup import Prior, Setup
 from everypoint.motion.training.snapshots import Annotations, Snapshots
 from everypoint.motion.training.trainer import Trainer
 from everypoint.motion.windows import WindowedModel
-from everypoint.numerics.reproducible import products_in
-from everypoint.video.views import enlarged
 
 LEAST_MATCHES = 64
 CHECKPOINTS = "0.1.0"  # the release that last changed what a checkpoint holds; others continue each other's fits

@@ -11,7 +11,9 @@ from typing import Any, NamedTuple
 import numpy as np
 import torch
 
-from everypoint.artifacts import atomic
+from everypoint.base.artifacts import atomic
+from everypoint.base.numerics.reproducible import full_precision
+from everypoint.base.track_arrays import Follow, TrackArrays
 from everypoint.config.load import checked
 from everypoint.config.published import DEFAULTS, PublishedOptions
 from everypoint.config.trackers import ImportedPreset
@@ -22,9 +24,7 @@ from everypoint.motion.inference.readout import model_tracks
 from everypoint.motion.layers.published import Tensors
 from everypoint.motion.model import VideoModel
 from everypoint.motion.omnimotion.published import PublishedPixels, PublishedRays
-from everypoint.numerics.reproducible import full_precision
-from everypoint.track_arrays import Follow, TrackArrays
-from everypoint.track_inputs import TrackInputs
+from everypoint.trackers.track_inputs import TrackInputs
 
 FORMAT = 1
 PARTS = ("deform_mlp", "feature_mlp", "color_mlp", "depth_mem", "depths", "num_imgs")
@@ -116,7 +116,7 @@ def _model(content: dict[str, Any], options: PublishedOptions) -> VideoModel:
 
 
 def open_tracker(preset: ImportedPreset, inputs: TrackInputs, device: torch.device | str) -> Follow:
-    """See :func:`everypoint.tracking.base.open_tracker`. The frames may have another size than in training."""
+    """See :func:`everypoint.trackers.base.open_tracker`. The frames may have another size than in training."""
     if inputs.model is None:
         raise InputError("this video has no imported model", cure="run `everypoint import MODEL.pth --video VIDEO`")
     size = inputs.frames.shape[1:3]

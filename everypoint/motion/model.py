@@ -8,8 +8,8 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
-from everypoint.artifacts.long_tracks import LongTracks
-from everypoint.artifacts.video import VideoMeta
+from everypoint.base.artifacts.long_tracks import LongTracks
+from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.trackers import LARGEST_FOR_MODELS, enlarged_size
 
 

@@ -11,20 +11,20 @@ from typing import Any, BinaryIO, TypeVar
 
 import numpy as np
 
-from everypoint.artifacts.stored_tracks import Tracks
-from everypoint.artifacts.window_models import load_index, read_window
+from everypoint.base.artifacts.stored_tracks import Tracks
+from everypoint.base.artifacts.window_models import load_index, read_window
 from everypoint.errors import ArtifactError
 from everypoint.geometry import queries_to_index, raster_to_index, scale_index, scale_raster
 from everypoint.motion.inference.readout import Nearness, model_depths
 from everypoint.motion.model import VideoModel, covers
-from everypoint.windows.ranges import Windows
+from everypoint.trackers.windows.ranges import Windows
 
 LOADED = 2  # windows that stay in memory
 Found = TypeVar("Found", bound=Tracks)
 
 
 class WindowedModel:
-    """The models in an archive of :mod:`everypoint.artifacts.window_models`, which ``load`` reads when needed.
+    """The models in an archive of :mod:`everypoint.base.artifacts.window_models`, which ``load`` reads when needed.
 
     Each window has a canonical space and a scale of depths of its own. It answers for its frames up to the middle of
     those that it shares with a neighbour.

@@ -26,7 +26,7 @@ from torch.multiprocessing.reductions import StorageWeakRef
 from torch.overrides import TorchFunctionMode
 from torch.utils._pytree import tree_leaves, tree_map
 
-from everypoint.jobs import devices
+from everypoint.pipeline.jobs import devices
 
 CPU, CUDA = "cpu", "cuda"
 GETTERS = {

@@ -13,8 +13,8 @@ import torch
 from torch.overrides import TorchFunctionMode
 from torch.utils._pytree import tree_leaves
 
-from everypoint.jobs import devices
 from everypoint.motion.training.cuda_graph import CudaGraph
+from everypoint.pipeline.jobs import devices
 from tests.fakes import cuda
 
 NO_KERNEL = (

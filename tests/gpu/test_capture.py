@@ -15,9 +15,9 @@ from collections.abc import Iterator
 import pytest
 import torch
 
+from everypoint.base.numerics.reproducible import products_in
 from everypoint.motion.training.cuda_graph import WARM_UP, CapturedStep
 from everypoint.motion.training.trainer import Trainer
-from everypoint.numerics.reproducible import products_in
 from tests.unit.motion.training.test_no_sync import FROM_TRACKS, VARIANTS, trainer_of
 
 pytestmark = [pytest.mark.gpu, pytest.mark.skipif(not torch.cuda.is_available(), reason="there is no CUDA device")]

@@ -7,13 +7,13 @@ import copy
 import pytest
 import torch
 
-from everypoint.numerics.reproducible import full_precision
-from everypoint.trained.pips.network import PipsInference
-from everypoint.trained.pips.train_data import Samples, batches
-from everypoint.trained.pips.trainer import PipsTrainer
-from tests.unit.trained.pips.made import Sliding, options
-from tests.unit.trained.pips.test_network import small
-from tests.unit.trained.pips.weights import formula_network
+from everypoint.base.numerics.reproducible import full_precision
+from everypoint.pipeline.pips_training.train_data import Samples, batches
+from everypoint.pipeline.pips_training.trainer import PipsTrainer
+from everypoint.trackers.trained.pips.network import PipsInference
+from tests.unit.trackers.trained.pips.made import Sliding, options
+from tests.unit.trackers.trained.pips.test_network import small
+from tests.unit.trackers.trained.pips.weights import formula_network
 
 pytestmark = [pytest.mark.gpu, pytest.mark.skipif(not torch.cuda.is_available(), reason="there is no CUDA device")]
 

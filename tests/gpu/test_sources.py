@@ -9,14 +9,14 @@ import pytest
 import torch
 import torch.nn.functional as F
 
-from everypoint.artifacts import atomic
+from everypoint.base.artifacts import atomic
 from everypoint.config.flow import Raft
 from everypoint.config.matches import MatchOptions
+from everypoint.correspondences.filter.table import build_matches
+from everypoint.correspondences.filter.video import MatchVideo
 from everypoint.motion import fit as run
-from everypoint.motion.inputs.match.table import build_matches
-from everypoint.motion.inputs.match.video import MatchVideo
-from tests.unit.flow.weights import formula_weights
-from tests.unit.motion.inputs.match.worlds import translation
+from tests.unit.correspondences.filter.worlds import translation
+from tests.unit.correspondences.flow.weights import formula_weights
 from tests.unit.motion.omnimotion import test_ray_trainers as rays
 from tests.unit.motion.training.made import terms_of
 

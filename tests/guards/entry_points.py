@@ -1,10 +1,10 @@
-"""Entry points only translate: they leave it to ``everypoint/clip/`` to assemble a tracker."""
+"""Entry points only translate: they leave it to ``everypoint/pipeline/clip/`` to assemble a tracker."""
 
 import ast
 
 from tests.guards import Finding
 
-PACKAGES = ("stages", "commands", "viewer", "napari_plugin", "plan", "api.py", "fitted.py")
+PACKAGES = ("pipeline/stages", "pipeline/plan", "interfaces", "api.py", "fitted.py")
 ENGINE = {"TrackInputs", "ClipTracker"}
 
 

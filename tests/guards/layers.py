@@ -6,51 +6,106 @@ import ast
 import functools
 import graphlib
 from collections.abc import Iterator, Mapping
-from pathlib import PurePosixPath
 
 from everypoint.legacy import new_name
 from tests.guards import Finding
 
-LAYERS = (  # from the lowest to the highest; packages in the same layer do not import each other
-    ("errors", "host", "legacy"),
-    ("numerics", "plugins"),
-    ("geometry", "track_arrays"),
-    ("config",),
-    ("artifacts",),
-    ("networks", "scenes", "video"),
-    ("assets",),
-    ("features", "flow", "points"),
-    ("alignment", "marks", "track_inputs"),
-    ("chaining",),
-    ("confidence",),
-    ("redetection", "selection"),
-    ("windows",),
-    ("evaluate", "measure"),
-    ("reconstruction",),
-    ("exports", "report"),
-    ("jobs",),
-    ("segmentation", "trained"),
-    ("motion",),
-    ("tracking",),  # above the models and trained trackers, which it opens by the names of their modules
-    ("propagate",),
-    ("live", "results"),
-    ("clip", "dataset"),
-    ("stages",),
-    ("plan",),
-    ("api", "shards"),
-    ("fitted",),
-    ("commands", "napari_plugin", "viewer"),
-    ("__main__",),
-)
+# Each order goes from the lowest layer to the highest. Names in one string share a layer, and do not import each other.
+ORDERS = {
+    "everypoint": (
+        "errors geometry legacy",
+        "plugins",
+        "config",
+        "base",
+        "data",
+        "correspondences",
+        "evaluate",
+        "trackers",
+        "motion",
+        "applications",
+        "results",
+        "pipeline",
+        "api",
+        "fitted",
+        "interfaces",
+        "__main__",
+    ),
+    "everypoint.config": (
+        "cost file_names precision",
+        "base",
+        "depth experiment features flow models optimize published reading sections shards sources trained windows",
+        "applications legacy matches tracking",
+        "cotracker_cost user",
+        "trackers",
+        "effects inference",
+        "presets",
+        "variants",
+        "load",
+        "pips_training",
+        "reference",
+    ),
+    "everypoint.base": ("host track_arrays", "numerics", "artifacts", "networks"),
+    "everypoint.data": ("scenes video", "assets", "points", "marks"),
+    "everypoint.correspondences": ("features flow", "filter"),
+    "everypoint.evaluate": (
+        "files tapvid video_check",
+        "sampling survival",
+        "joints protocol",
+        "query_check",
+        "predictions",
+        "cli",
+    ),
+    "everypoint.trackers": (
+        "alignment track_inputs",
+        "base chaining confidence resized trained",
+        "chain corrections draft redetection selection",
+        "averaged preview refill windows",
+        "growing quick",
+        "dense model_with_flows",
+        "clip",
+    ),
+    "everypoint.motion": (
+        "inputs layers model",
+        "inference",
+        "windows",
+        "files training",
+        "fit inference.tracker lattice omnimotion",  # the tracker opens stored models
+        "cadex",
+        "imported planes",
+    ),
+    "everypoint.applications": ("measure", "reconstruction", "exports report", "segmentation", "propagate"),
+    "everypoint.pipeline": ("dataset jobs", "clip pips_training", "stages", "plan", "shards"),
+    "everypoint.interfaces": ("commands napari_plugin viewer",),
+}
 # The packages from which everypoint/__init__.py offers names.
-OFFERED = ("api", "artifacts", "dataset", "fitted", "legacy", "plan", "propagate", "segmentation", "video")
-LAYER_OF = {package: number for number, packages in enumerate(LAYERS, 1) for package in packages}
+OFFERED = ("api", "applications", "base", "data", "fitted", "legacy", "pipeline")
 
 
-def package_of(path: str) -> str:
-    """The package or module of a file: ``everypoint/tracking/chain.py`` -> ``tracking``; '' for the library."""
-    part = PurePosixPath(path).parts[1].removesuffix(".py")
-    return "" if part == "__init__" else part
+def module_of(path: str) -> str:
+    """The dotted name of a file."""
+    return path.removesuffix(".py").removesuffix("/__init__").replace("/", ".")
+
+
+def place_in(folder: str, name: str) -> tuple[str, int | None]:
+    """The member of a folder that contains a dotted name, and its layer. The layer is None if the order omits it."""
+    layers = {member: number for number, layer in enumerate(ORDERS[folder]) for member in layer.split()}
+    parts = name.removeprefix(f"{folder}.").split(".")
+    member = ".".join(parts[:2]) if ".".join(parts[:2]) in layers else parts[0]
+    return member, layers.get(member)
+
+
+def _objection(module: str, imported: str) -> str:
+    """Why a module may not import a name; empty if it may."""
+    if module == "everypoint":
+        return "" if imported.split(".")[1] in OFFERED else f"everypoint does not offer names from {imported}"
+    for folder in ORDERS:
+        if module.startswith(f"{folder}.") and imported.startswith(f"{folder}."):
+            (source, layer), (target, target_layer) = place_in(folder, module), place_in(folder, imported)
+            if layer is None or target_layer is None:
+                return f"{source} or {target} is in no layer of {folder}; see ORDERS in tests/guards/layers.py"
+            if source != target and target_layer >= layer:
+                return f"{source} imports {target}, which is not in a lower layer of {folder}"
+    return ""
 
 
 def upward_imports(path: str, tree: ast.Module) -> Iterator[Finding]:
@@ -58,14 +113,9 @@ def upward_imports(path: str, tree: ast.Module) -> Iterator[Finding]:
 
     ``everypoint/__init__.py`` alone may name the interface that it offers.
     """
-    package = package_of(path)
-    layer = LAYER_OF.get(package, 0)
     for node in _imports(tree):
-        for target in sorted({name.split(".")[1] for name in _imported(node)}):
-            if target not in LAYER_OF:
-                yield Finding(node.lineno, f"{target} is in no layer; add it to LAYERS in tests/guards/layers.py")
-            elif target != package and LAYER_OF[target] >= layer and (package or target not in OFFERED):
-                yield Finding(node.lineno, f"{package or 'everypoint'} imports {target}, which is not in a lower layer")
+        for objection in sorted({_objection(module_of(path), name) for name in _imported(node)} - {""}):
+            yield Finding(node.lineno, objection)
         if any(map(new_name, _imported(node))):
             yield Finding(node.lineno, "a former import path, which may lead to any layer; see everypoint/moved.json")
         if isinstance(node, ast.ImportFrom) and node.level:
@@ -78,7 +128,7 @@ def circle(trees: Mapping[str, ast.Module]) -> list[str]:
     ``trees`` are by path. All imports count here too, except those with which ``everypoint/__init__.py`` offers the
     interface: it carries them out on first use.
     """
-    modules = {path.removesuffix(".py").removesuffix("/__init__").replace("/", "."): trees[path] for path in trees}
+    modules = {module_of(path): trees[path] for path in trees}
     imports = {
         module: sorted(
             name if name in modules else name.rpartition(".")[0] for node in _imports(tree) for name in _imported(node)

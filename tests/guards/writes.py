@@ -1,4 +1,4 @@
-"""Writes that bypass ``everypoint.artifacts``, so that a killed process could leave half a file.
+"""Writes that bypass ``everypoint.base.artifacts``, so that a killed process could leave half a file.
 
 Writing is allowed inside ``with atomic_path(...)``, and in a function that is passed to ``write_with`` or to a folder
 writer's ``add``.
@@ -24,7 +24,7 @@ WRITING_METHODS = {"write_text", "write_bytes", "tofile", "savefig", "imwrite", 
 OPENERS = {"open", "io.open", "codecs.open", "gzip.open", "bz2.open", "lzma.open", "os.fdopen"}
 WITH_MODE = {"numpy.memmap": 2, "numpy.lib.format.open_memmap": 1, "zipfile.ZipFile": 1, "tarfile.open": 1}
 TAKERS = {"write_with", "add"}  # functions that call the function passed to them with a file or path to write to
-OURS = "everypoint.artifacts."
+OURS = "everypoint.base.artifacts."
 
 
 def direct_writes(tree: ast.Module) -> Iterator[Finding]:

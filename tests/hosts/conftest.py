@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 import everypoint
-from everypoint.video.process import ffmpeg_path
+from everypoint.data.video.decoding.process import ffmpeg_path
 from tests.shared import ROOT
 
 OTHERS = ROOT / ".venv-hosts/others/bin/python"

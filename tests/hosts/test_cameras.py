@@ -4,10 +4,10 @@ import numpy as np
 import pytest
 
 import everypoint
-from everypoint.config.measure import Lens
-from everypoint.reconstruction.camera import Camera
+from everypoint.applications.reconstruction.camera import Camera
+from everypoint.config.applications.measure import Lens
 from tests.hosts.conftest import EXACT, elsewhere
-from tests.unit.reconstruction.room import path, projected, render
+from tests.unit.applications.reconstruction.room import path, projected, render
 
 
 def geometry_with(distortion):

@@ -4,10 +4,10 @@ import cv2
 import numpy as np
 import pytest
 
-from everypoint.artifacts.points import Role
-from everypoint.video.encode import write_mp4
+from everypoint.base.artifacts.points import Role
+from everypoint.data.video.writing.encode import write_mp4
 from tests.hosts.conftest import SIZE, elsewhere, spot
-from tests.unit.measure.made import CORNERS, GRID, moved, tracks_of
+from tests.unit.applications.measure.made import CORNERS, GRID, moved, tracks_of
 
 ROLES = {"a/nose": Role("a"), "a/tail": Role("a", ("a/nose",)), "b/tail": Role("b")}
 MICE = tracks_of(moved(CORNERS[:3]) / 6, ROLES, size=SIZE).with_roles(ROLES)

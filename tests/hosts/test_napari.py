@@ -4,9 +4,9 @@ import cv2
 import numpy as np
 import pytest
 
-from everypoint.scenes.presets import preset
-from everypoint.scenes.render import render
-from everypoint.scenes.truth import ground_truth
+from everypoint.data.scenes.presets import preset
+from everypoint.data.scenes.render import render
+from everypoint.data.scenes.truth import ground_truth
 from tests.hosts.conftest import elsewhere
 
 napari = pytest.importorskip("napari")
@@ -23,7 +23,7 @@ def viewer(qtbot):
 
 
 def test_napari_deeplabcut_tracks_both_ways_and_saves_labels_in_its_project(viewer, qtbot, tmp_path, monkeypatch):
-    from everypoint.video.encode import write_mp4
+    from everypoint.data.video.writing.encode import write_mp4
 
     write_mp4(tmp_path / "clip.mp4", frames := render(SCENE), 25)
     config = tmp_path / elsewhere("in_deeplabcut.py", "create", tmp_path / "clip.mp4", "")["config"]

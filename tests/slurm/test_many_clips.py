@@ -8,8 +8,8 @@ import pyarrow.parquet as pq
 import pytest
 
 import everypoint
-from everypoint.artifacts.journal import read_records
-from everypoint.dataset.layout import Layout
+from everypoint.base.artifacts.journal import read_records
+from everypoint.pipeline.dataset.layout import Layout
 from tests.slurm.cluster import NODES
 from tests.workflow.conftest import add_mp4, frames_of, sha256
 

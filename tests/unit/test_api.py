@@ -12,18 +12,18 @@ import numpy as np
 import pytest
 
 import everypoint
-from everypoint.artifacts.points import Corrections
-from everypoint.artifacts.video import load_frames
+from everypoint.base.artifacts.points import Corrections
+from everypoint.base.artifacts.video import load_frames
 from everypoint.config.presets import load_preset
 from everypoint.config.sections import FramesOptions
+from everypoint.data.scenes import presets
+from everypoint.data.scenes.render import render
+from everypoint.data.scenes.truth import ground_truth
+from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import EverypointError
-from everypoint.scenes import presets
-from everypoint.scenes.render import render
-from everypoint.scenes.truth import ground_truth
-from everypoint.stages import frames as frames_stage
-from everypoint.stages import queries as queries_stage
-from everypoint.stages import tracks as tracks_stage
-from everypoint.video.discover import Entry
+from everypoint.pipeline.stages import frames as frames_stage
+from everypoint.pipeline.stages import queries as queries_stage
+from everypoint.pipeline.stages import tracks as tracks_stage
 
 SIZE, FRAMES = (48, 64), 6
 
@@ -75,8 +75,8 @@ def test_tracks_equal_those_of_the_workflow_byte_for_byte(video, tmp_path):
 
 
 def test_a_shrunk_video_is_tracked_at_its_own_size_in_all_its_parts(monkeypatch):
-    monkeypatch.setattr("everypoint.tracking.clip.WINDOW_FRAMES", 5)
-    monkeypatch.setattr("everypoint.tracking.clip.OVERLAP_FRAMES", 2)
+    monkeypatch.setattr("everypoint.trackers.clip.WINDOW_FRAMES", 5)
+    monkeypatch.setattr("everypoint.trackers.clip.OVERLAP_FRAMES", 2)
     scene = presets.preset("two_planes", (384, 384), 40)
     large, points = render(scene, range(8), samples=1), [(1, x, y) for x in (80, 190, 300) for y in (50, 90, 230)]
     true = ground_truth(scene, points)[0][:8]

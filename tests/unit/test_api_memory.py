@@ -9,9 +9,9 @@ import pytest
 
 import everypoint
 from everypoint import api
-from everypoint.video import lazy
-from everypoint.video.lazy import LazyFrames
-from tests.unit.video.clips import encode, pattern
+from everypoint.data.video import lazy
+from everypoint.data.video.lazy import LazyFrames
+from tests.unit.data.video.clips import encode, pattern
 
 POINTS = [(0, 16, 18), (5, 10, 10)]
 

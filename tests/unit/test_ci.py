@@ -20,11 +20,11 @@ ALWAYS = ["venv", "check", "test", "test-all ONLY=slow"]
 @pytest.mark.parametrize(
     ("paths", "suites"),
     [
-        ("README.md tests/unit/video/test_cuts.py", set()),
-        ("everypoint/chaining/drift.py pips_training/Snakefile", {"accuracy", "pips"}),
-        ("tests/slurm/test_slurm.py tests/unit/viewer/test_page.py", {"slurm", "browser"}),
+        ("README.md tests/unit/data/video/decoding/test_cuts.py", set()),
+        ("everypoint/trackers/chaining/drift.py pips_training/Snakefile", {"accuracy", "pips"}),
+        ("tests/slurm/test_slurm.py tests/unit/interfaces/viewer/test_page.py", {"slurm", "browser"}),
         ("README.md requirements.lock", ALL),
-        ("everypoint/artifacts/atomic.py", ALL),
+        ("everypoint/base/artifacts/atomic.py", ALL),
         ("everypoint/unknown/new.py", ALL),
         ("tests/workflow/conftest.py", ALL),
         (".ci/run", ALL),
@@ -85,7 +85,7 @@ def test_the_quick_tests_always_run_whole(tmp_path):
     assert "--ignore" not in options[2]
     files = [path.as_posix() for path in (ROOT / "tests").rglob("test_*.py")]
     omitted = re.findall(r"--ignore-glob=(\S+)", options[3])
-    assert len(omitted) == 3
+    assert len(omitted) == 4
     assert all(matching(files, pattern) for pattern in omitted)
 
 

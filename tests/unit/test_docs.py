@@ -8,9 +8,9 @@ import pytest
 import yaml
 
 from everypoint.__main__ import parser
-from everypoint.config.common_options import is_common, options_along
 from everypoint.config.effects import flat_options
 from everypoint.config.load import parse_config
+from everypoint.config.reference.common_options import is_common, options_along
 from everypoint.config.trackers import TRACKERS
 from everypoint.config.variants import preset_of
 from tests.shared import ROOT

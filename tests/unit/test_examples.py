@@ -12,21 +12,22 @@ import pytest
 
 import everypoint
 from everypoint import api, geometry, results
-from everypoint.artifacts import flows, stored_tracks
-from everypoint.assets import fetch
-from everypoint.clip import clip
+from everypoint.applications.report import charts
+from everypoint.base.artifacts import flows, stored_tracks
+from everypoint.base.host import progress
 from everypoint.config.presets import load_preset
+from everypoint.correspondences.flow import pairs
+from everypoint.data.assets import fetch
+from everypoint.data.scenes import presets, truth
+from everypoint.data.scenes.render import render
+from everypoint.data.video import paths
+from everypoint.data.video.sources import names
+from everypoint.data.video.writing.encode import write_mp4
 from everypoint.evaluate import sampling as queries
-from everypoint.flow import pairs
-from everypoint.host import progress
-from everypoint.report import charts
-from everypoint.scenes import presets, truth
-from everypoint.scenes.render import render
-from everypoint.video import names, paths
-from everypoint.video.encode import write_mp4
+from everypoint.pipeline.clip import clip
 from tests.shared import ROOT
+from tests.unit.applications.segmentation.made import ByColour
 from tests.unit.motion.inputs.long_tracks.made import small
-from tests.unit.segmentation.made import ByColour
 
 MODULES = (api, clip, results, stored_tracks, geometry, progress, flows, pairs, queries, charts, presets, truth)
 MODULES += (names, paths)
@@ -89,7 +90,7 @@ def test_the_cells_of_the_notebook_run(tmp_path, monkeypatch):
     )
     picture = np.full((272, 640, 3), 128, np.uint8)
     picture[40:200, 80:200] = 250, 20, 20
-    monkeypatch.setattr("everypoint.segmentation.sam2.Sam2", ByColour)
+    monkeypatch.setattr("everypoint.applications.segmentation.sam2.Sam2", ByColour)
     write_mp4("bikes.mp4", itertools.repeat(picture, 187 + 32), 25.0, crf=40)
     monkeypatch.setattr(fetch, "fetch", lambda name: f"{name}.mp4")
     few = {"options": small("motion-model", 2, long_tracks={"per_frame": 10}), "max_side": 64}

@@ -11,9 +11,9 @@ import pytest
 import everypoint
 from everypoint.__main__ import main
 from everypoint.config.presets import load_preset
-from everypoint.scenes import presets
-from everypoint.scenes.render import render
-from everypoint.video.encode import write_mp4
+from everypoint.data.scenes import presets
+from everypoint.data.scenes.render import render
+from everypoint.data.video.writing.encode import write_mp4
 from tests.unit.test_examples import CHEAP
 
 SIZE = (48, 64)

@@ -16,11 +16,11 @@ import torch
 
 import everypoint
 from everypoint.config.presets import load_preset
+from everypoint.data.video.writing.encode import write_mp4
 from everypoint.errors import ConfigError, EverypointError, InputError, TrainingError
 from everypoint.motion.training.on_tracks import TrackTrainer
-from everypoint.plan import in_process
-from everypoint.tracking.base import TrackInputs, open_tracker
-from everypoint.video.encode import write_mp4
+from everypoint.pipeline.plan import in_process
+from everypoint.trackers.base import TrackInputs, open_tracker
 from tests.shared import shared
 from tests.unit.motion.inputs.long_tracks import made
 from tests.unit.motion.inputs.long_tracks.made import small
@@ -215,7 +215,9 @@ def test_models_of_earlier_releases_load(release):
 
 @pytest.mark.slow
 def test_the_default_presets_load_no_motion_model():
-    code = "import sys, everypoint.api, everypoint.viewer.server; sys.exit('everypoint.motion' in sys.modules)"
+    code = (
+        "import sys, everypoint.api, everypoint.interfaces.viewer.server; sys.exit('everypoint.motion' in sys.modules)"
+    )
     assert subprocess.run([sys.executable, "-c", code]).returncode == 0
 
 

@@ -14,18 +14,27 @@ import pytest
 from tests.guards import Finding, entry_points, layers, texts, writes
 from tests.shared import ROOT
 
-# Files that may write without everypoint.artifacts: (file, finding) -> reason.
+# Files that may write without everypoint.base.artifacts: (file, finding) -> reason.
 ALLOWED_WRITES = {
-    ("everypoint/assets/download.py", "open writes to a final name"): "its caller passes a temporary file",
+    ("everypoint/data/assets/download.py", "open writes to a final name"): "its caller passes a temporary file",
     (
-        "everypoint/assets/download.py",
+        "everypoint/data/assets/download.py",
         "shutil.copyfileobj writes to a final name",
     ): "its caller passes a temporary file",
-    ("everypoint/assets/hub.py", "shutil.copyfile writes to a final name"): "its callers pass a temporary file",
-    ("everypoint/assets/hub.py", "os.link writes to a final name"): "its callers pass a temporary file",
-    ("everypoint/assets/web.py", "open writes to a final name"): "an unfinished download, which a later run continues",
-    ("everypoint/plan/watch.py", "?.open writes to a final name"): "a log, written while people read it",
-    ("everypoint/assets/unpack.py", "os.replace writes to a final name"): "publishes a whole folder with its manifest",
+    ("everypoint/data/assets/hub.py", "shutil.copyfile writes to a final name"): "its callers pass a temporary file",
+    ("everypoint/data/assets/hub.py", "os.link writes to a final name"): "its callers pass a temporary file",
+    (
+        "everypoint/data/assets/web.py",
+        "open writes to a final name",
+    ): "an unfinished download, which a later run continues",
+    (
+        "everypoint/interfaces/commands/run/watch.py",
+        "?.open writes to a final name",
+    ): "a log, written while people read it",
+    (
+        "everypoint/data/assets/unpack.py",
+        "os.replace writes to a final name",
+    ): "publishes a whole folder with its manifest",
 }
 
 
@@ -70,7 +79,12 @@ def refuse(names: list[str], check: Callable[[str], Iterator[Finding]]) -> None:
 
 def test_packages_import_only_from_lower_layers():
     refuse(modules("everypoint/"), lambda name: layers.upward_imports(name, tree_of(name)))
-    assert {layers.package_of(name) for name in modules("everypoint/")} - {""} <= set(layers.LAYER_OF)
+
+
+@pytest.mark.parametrize("folder", layers.ORDERS)
+def test_the_order_of_a_folder_lists_exactly_its_members(folder):
+    names = {layers.module_of(name) for name in modules(folder.replace(".", "/") + "/")} - {folder}
+    assert {layers.place_in(folder, name)[0] for name in names} == set(" ".join(layers.ORDERS[folder]).split())
 
 
 def test_no_files_import_each_other_in_a_circle():
@@ -81,7 +95,7 @@ def test_files_are_written_through_artifacts():
     names = [
         name
         for name in modules("everypoint/", "scripts/", "pips_training/")
-        if not name.startswith("everypoint/artifacts/")
+        if not name.startswith("everypoint/base/artifacts/")
     ]
     refuse(names, lambda name: writes.direct_writes(tree_of(name)))
 
@@ -106,7 +120,7 @@ def test_no_large_or_weight_like_file_is_tracked():
     assert [name for name in tracked() if (ROOT / name).stat().st_size > 2_000_000] == []
     weights = [name for name in tracked() if name.endswith((".pt", ".pth", ".ckpt", ".safetensors", ".pkl", ".whl"))]
     # These are our own, from benchmarks/train_selection.py.
-    assert weights == ["everypoint/selection/weights.safetensors"]
+    assert weights == ["everypoint/trackers/selection/weights.safetensors"]
 
 
 # ------------------------------------------------------------------------------- every check can find a violation
@@ -153,8 +167,8 @@ def test_a_direct_write_is_found(snippet):
         "import cv2\nwith atomic_path(p) as t:\n    name = str(t)\n    cv2.imwrite(name, x)",
         "import torch\natomic.write_with(p, lambda file: torch.save(x, file))",
         "import torch\ndef put(file):\n    torch.save(x, file)\nwrite_with(p, put)",
-        "from everypoint.artifacts import atomic\natomic.write_text(p, 'x')",
-        "from everypoint.artifacts.atomic import write_text\nwrite_text(p, 'x')",
+        "from everypoint.base.artifacts import atomic\natomic.write_text(p, 'x')",
+        "from everypoint.base.artifacts.atomic import write_text\nwrite_text(p, 'x')",
         "text.replace('a', 'b')\nimport io\nio.StringIO().write('x')",
     ],
 )
@@ -165,23 +179,28 @@ def test_reading_and_atomic_writes_are_accepted(snippet):
 @pytest.mark.parametrize(
     ("path", "snippet", "refused"),
     [
-        ("everypoint/tracking/chain.py", "from everypoint.stages import flow", True),
-        ("everypoint/measure/plane.py", "import everypoint.evaluate.tapvid", True),  # in the same layer
+        ("everypoint/trackers/chain.py", "from everypoint.pipeline.stages import flow", True),
+        ("everypoint/applications/measure/plane.py", "import everypoint.applications.report.html", True),
+        ("everypoint/data/scenes/render.py", "import everypoint.data.video.paths", True),  # in the same layer
         ("everypoint/motion/fit.py", "def f():\n    from everypoint import tracking", True),
         ("everypoint/geometry.py", "from everypoint.config.options import Options", True),
-        ("everypoint/artifacts/video.py", "from everypoint.video import decode", True),
-        ("everypoint/artifacts/stored_tracks.py", "def f():\n    from everypoint.measure import plane", True),
-        ("everypoint/tracking/chain.py", "from everypoint.artifacts.tracks import Tracks", True),  # a former path
-        ("everypoint/tracking/chain.py", "from everypoint.attic import old", True),
-        ("everypoint/tracking/chain.py", "from . import base", True),
+        ("everypoint/base/artifacts/video.py", "from everypoint.data.video import decode", True),
+        (
+            "everypoint/base/artifacts/stored_tracks.py",
+            "def f():\n    from everypoint.applications.measure import plane",
+            True,
+        ),
+        ("everypoint/trackers/chain.py", "from everypoint.artifacts.tracks import Tracks", True),  # a former path
+        ("everypoint/trackers/chain.py", "from everypoint.attic import old", True),
+        ("everypoint/trackers/chain.py", "from . import base", True),
         ("everypoint/__init__.py", "from everypoint.errors import EverypointError", True),
         ("everypoint/__init__.py", "from everypoint.api import track", False),
-        ("everypoint/stages/tracks.py", "from everypoint.api import track", True),
-        ("everypoint/tracking/chain.py", "from everypoint.tracking.base import Tracker", False),
-        ("everypoint/tracking/chain.py", "from everypoint import __version__, geometry", False),
-        ("everypoint/video/decode.py", "from everypoint.artifacts.video import VideoMeta", False),
-        ("everypoint/stages/flow.py", "from everypoint.tracking import chain\nimport numpy.random", False),
-        ("everypoint/__main__.py", "from everypoint.stages import cli", False),
+        ("everypoint/pipeline/stages/tracks.py", "from everypoint.api import track", True),
+        ("everypoint/trackers/chain.py", "from everypoint.trackers.base import Tracker", False),
+        ("everypoint/trackers/chain.py", "from everypoint import __version__, geometry", False),
+        ("everypoint/data/video/decoding/decode.py", "from everypoint.base.artifacts.video import VideoMeta", False),
+        ("everypoint/pipeline/stages/flow.py", "from everypoint.trackers import chain\nimport numpy.random", False),
+        ("everypoint/__main__.py", "from everypoint.pipeline.stages import cli", False),
     ],
 )
 def test_imports(path, snippet, refused):
@@ -191,16 +210,24 @@ def test_imports(path, snippet, refused):
 @pytest.mark.parametrize(
     ("last", "found"),
     [
-        ("from everypoint.flow.a import name", "flow.a flow.b flow flow.a"),
-        ("def f():\n    from everypoint.flow import a", "flow.a flow.b flow flow.a"),
-        ("if TYPE_CHECKING:\n    import everypoint.flow.b", "flow.b flow flow.b"),
+        ("from everypoint.correspondences.flow.a import name", "flow.a flow.b flow flow.a"),
+        ("def f():\n    from everypoint.correspondences.flow import a", "flow.a flow.b flow flow.a"),
+        ("if TYPE_CHECKING:\n    import everypoint.correspondences.flow.b", "flow.b flow flow.b"),
         ("from everypoint import __version__, errors", ""),
     ],
 )
 def test_a_circle_is_found(last, found):
-    files = {"a": "from everypoint.flow import b", "b": "from everypoint.flow import name", "__init__": last}
-    circle = layers.circle({f"everypoint/flow/{name}.py": ast.parse(text) for name, text in files.items()})
-    assert set(itertools.pairwise(circle)) == set(itertools.pairwise(f"everypoint.{name}" for name in found.split()))
+    files = {
+        "a": "from everypoint.correspondences.flow import b",
+        "b": "from everypoint.correspondences.flow import name",
+        "__init__": last,
+    }
+    circle = layers.circle(
+        {f"everypoint/correspondences/flow/{name}.py": ast.parse(text) for name, text in files.items()}
+    )
+    assert set(itertools.pairwise(circle)) == set(
+        itertools.pairwise(f"everypoint.correspondences.{name}" for name in found.split())
+    )
 
 
 @pytest.mark.parametrize(
@@ -245,7 +272,7 @@ def test_entry_points_assemble_no_tracker():
 @pytest.mark.parametrize(
     ("code", "found"),
     [
-        ("from everypoint.tracking.base import TrackInputs as Inputs", True),
+        ("from everypoint.trackers.base import TrackInputs as Inputs", True),
         ("clip.ClipTracker(inputs)", True),
         ("api.Clip(frames)", True),
         ("Clip.of(footage, name)", False),

@@ -16,6 +16,7 @@ from everypoint import __main__ as main_module
 from everypoint.errors import InputError
 from tests.shared import ROOT
 
+PACKAGE = ROOT / "everypoint"
 HEAVY = ("torch", "torchvision", "timm", "cv2", "matplotlib", "scipy", "pandas", "snakemake", "tensorboard", "jinja2")
 
 
@@ -96,13 +97,14 @@ def test_version_and_reader_that_leaves():
 
 
 def test_every_room_with_commands_is_found():
-    have = {f"{path.parent.name}.cli" for path in (ROOT / "everypoint").glob("*/cli.py")}
+    have = {".".join(path.relative_to(PACKAGE).with_suffix("").parts) for path in PACKAGE.rglob("cli.py")}
     assert have <= set(main_module.MODULES)
 
 
 def test_help_and_every_package_import_without_heavy_modules():
     """A start that imports torch takes seconds; help, and packages by themselves, must not."""
-    packages = [f"everypoint.{path.parent.name}" for path in (ROOT / "everypoint").glob("*/__init__.py")]
+    packages = [".".join(path.parent.relative_to(ROOT).parts) for path in PACKAGE.rglob("__init__.py")]
+    packages.remove("everypoint.trackers.draft")  # it offers its tracker
     code = (
         f"import importlib, json, sys\nfor name in {packages!r}: importlib.import_module(name)\n"
         "from everypoint.__main__ import parser\nparser()\nprint(json.dumps(sorted(sys.modules)))"

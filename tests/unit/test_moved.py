@@ -26,10 +26,9 @@ def test_every_former_path_leads_somewhere_and_no_other():
 
 
 def test_the_former_modules_of_tracks_give_the_classes_that_users_hold():
+    from everypoint.artifacts import stored_dense, stored_tracks
     from everypoint.artifacts.dense import Dense, load_dense, save_dense
     from everypoint.artifacts.tracks import Tracks, load_tracks, save_tracks
-
-    from everypoint.artifacts import stored_dense, stored_tracks
 
     assert (Tracks, load_tracks) == (everypoint.Tracks, everypoint.load_tracks)
     assert (Dense, load_dense) == (everypoint.Dense, everypoint.load_dense)

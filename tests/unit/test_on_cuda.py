@@ -19,8 +19,8 @@ from torch._subclasses import FakeTensorMode
 from torch.utils._pytree import tree_leaves
 
 import everypoint
-from everypoint.artifacts.flows import decode_flow
-from everypoint.artifacts.video import VideoMeta
+from everypoint.base.artifacts.flows import decode_flow
+from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.base import Options, methods_of
 from everypoint.config.depth import DepthAnything, DepthMethod, ZoeDepth
 from everypoint.config.features import FeatureMethod, RaftEncoder, ResNet, Vit
@@ -35,24 +35,24 @@ from everypoint.config.matches import (
     XFeat,
 )
 from everypoint.config.presets import load_preset, preset_names
+from everypoint.correspondences.flow.raft.direct import DirectRaft
 from everypoint.errors import ResourceError
-from everypoint.flow.raft.direct import DirectRaft
-from everypoint.jobs.device import prepare
 from everypoint.motion.files import save_model
 from everypoint.motion.inputs.long_tracks.chained import chained_tracks
 from everypoint.motion.inputs.sources.base import SparseVideo
 from everypoint.motion.training import camera
 from everypoint.motion.training.pictures import Pictures
-from everypoint.tracking.base import TrackInputs
-from everypoint.tracking.clip import ClipTracker
-from everypoint.trained.pips.train_data import Samples, batches
-from everypoint.trained.pips.trainer import PipsTrainer
+from everypoint.pipeline.jobs.device import prepare
+from everypoint.pipeline.pips_training.train_data import Samples, batches
+from everypoint.pipeline.pips_training.trainer import PipsTrainer
+from everypoint.trackers.base import TrackInputs
+from everypoint.trackers.clip import ClipTracker
 from tests.fakes import cotracker_weights, install_cotracker
 from tests.fakes.cuda import fake_cuda
-from tests.unit.features.test_resnet import random_resnet
-from tests.unit.features.test_vit import authors_file
-from tests.unit.flow.scenes import shifted_texture
-from tests.unit.flow.weights import formula_weights
+from tests.unit.correspondences.features.test_resnet import random_resnet
+from tests.unit.correspondences.features.test_vit import authors_file
+from tests.unit.correspondences.flow.scenes import shifted_texture
+from tests.unit.correspondences.flow.weights import formula_weights
 from tests.unit.motion import checkpoints
 from tests.unit.motion.inputs.depth import test_networks as depth_networks
 from tests.unit.motion.inputs.depth.videos import depth_of, frames_and_meta
@@ -60,10 +60,10 @@ from tests.unit.motion.inputs.long_tracks.made import images, trained
 from tests.unit.motion.inputs.sources.xfeat_made import formula_file
 from tests.unit.motion.training.made import SIZE
 from tests.unit.motion.training.test_no_sync import trainer_of
-from tests.unit.tracking.worlds import constant_store
-from tests.unit.trained.alltracker_weights import alltracker_weights
-from tests.unit.trained.pips.made import Sliding, options
-from tests.unit.trained.pips.weights import formula_network, pips_weights
+from tests.unit.trackers.trained.alltracker_weights import alltracker_weights
+from tests.unit.trackers.trained.pips.made import Sliding, options
+from tests.unit.trackers.trained.pips.weights import formula_network, pips_weights
+from tests.unit.trackers.worlds import constant_store
 
 FRAMES = shifted_texture(6, SIZE, (1, 0))
 QUERIES = np.array([[0, 10.0, 8.0], [0, 20.5, 12.25], [2, 33.0, 20.0]], np.float32)
@@ -287,7 +287,7 @@ def test_a_model_with_its_second_tracker(tmp_path):
     devices = []
 
     def work(device: Any) -> np.ndarray:
-        with mock.patch("everypoint.selection.direct.DirectRaft", wraps=DirectRaft) as raft:
+        with mock.patch("everypoint.trackers.selection.direct.DirectRaft", wraps=DirectRaft) as raft:
             tracks = _tracked("best-model", changes, device, images(), model=tmp_path / "model.pt")
         devices.append(torch.device(raft.call_args.args[-1]).type)
         return tracks

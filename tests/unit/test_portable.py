@@ -10,14 +10,14 @@ import pytest
 
 import everypoint
 from everypoint.__main__ import main
-from everypoint.artifacts import atomic
-from everypoint.exports import formats
-from everypoint.host import system
-from everypoint.video.content import content_of
-from everypoint.video.discover import discover
-from everypoint.video.encode import write_mp4
-from everypoint.video.names import Source, names_of
-from tests.unit.report.made import tracks_of
+from everypoint.applications.exports import formats
+from everypoint.base.artifacts import atomic
+from everypoint.base.host import system
+from everypoint.data.video.sources.content import content_of
+from everypoint.data.video.sources.discover import discover
+from everypoint.data.video.sources.names import Source, names_of
+from everypoint.data.video.writing.encode import write_mp4
+from tests.unit.applications.report.made import tracks_of
 from tests.unit.test_guards import modules, tree_of
 
 LITTER = (".DS_Store", "._track-a.nk", "Thumbs.db", "desktop.ini", "Icon\r")
@@ -42,7 +42,9 @@ def posix_only(tree: ast.AST) -> list[str]:
 
 def test_only_one_module_calls_what_windows_lacks():
     found = {name: posix_only(tree_of(name)) for name in modules("everypoint/", "scripts/", "pips_training/")}
-    assert {"resource", "os.killpg", "signal.SIGKILL", "process_group"} <= set(found.pop("everypoint/host/system.py"))
+    assert {"resource", "os.killpg", "signal.SIGKILL", "process_group"} <= set(
+        found.pop("everypoint/base/host/system.py")
+    )
     assert {name: calls for name, calls in found.items() if calls} == {}
 
 

@@ -11,13 +11,13 @@ import numpy as np
 import pytest
 
 import everypoint
-from everypoint.segmentation.objects import Objects
-from everypoint.segmentation.views import CERTAIN, packed
-from everypoint.stages import frames as frames_stage
-from everypoint.stages import overlay as overlay_stage
-from everypoint.video.discover import only_entry
-from tests.unit.video.clips import encode, run
-from tests.unit.video.player import play
+from everypoint.applications.segmentation.objects import Objects
+from everypoint.applications.segmentation.views import CERTAIN, packed
+from everypoint.data.video.sources.discover import only_entry
+from everypoint.pipeline.stages import frames as frames_stage
+from everypoint.pipeline.stages import overlay as overlay_stage
+from tests.unit.data.video.clips import encode, run
+from tests.unit.data.video.player import play
 
 pytestmark = pytest.mark.slow
 

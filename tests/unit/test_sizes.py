@@ -9,10 +9,10 @@ import numpy as np
 import pytest
 
 import everypoint
-from everypoint.config.exports import FORMATS, STABILISED
+from everypoint.config.applications.exports import FORMATS, STABILISED
 from everypoint.config.presets import load_preset
 from everypoint.errors import InputError, MissingPackageError
-from tests.unit.flow.weights import random_network
+from tests.unit.correspondences.flow.weights import random_network
 from tests.unit.motion.inputs.long_tracks.made import KINDS, small
 
 slow = pytest.mark.slow
@@ -99,8 +99,10 @@ def test_quick(seed, size, tmp_path):
 @pytest.mark.parametrize("recipe", [{"looks": None}, {"features": None}], ids=["points", "direct"])
 def test_other_trackers(preset, seed, recipe, monkeypatch):
     """``best`` has a RAFT of random weights, and no DINOv2."""
-    monkeypatch.setattr("everypoint.flow.raft.frames.locate", str)
-    monkeypatch.setattr("everypoint.flow.raft.frames.load_weights", lambda _: (random_network(False)[1], False))
+    monkeypatch.setattr("everypoint.correspondences.flow.raft.frames.locate", str)
+    monkeypatch.setattr(
+        "everypoint.correspondences.flow.raft.frames.load_weights", lambda _: (random_network(False)[1], False)
+    )
     monkeypatch.setattr("everypoint.config.variants.load_preset", lambda name, *_: load_preset(name, {"best": recipe}))
     frames, options = drawn(seed)
     assert np.isfinite(everypoint.track(frames, grid=2, preset=preset, device="cpu", **options).xy).all()

@@ -5,10 +5,10 @@ import sys
 import numpy as np
 
 import everypoint
-from everypoint.artifacts import atomic
-from everypoint.scenes.presets import preset
-from everypoint.scenes.render import render
-from everypoint.scenes.truth import ground_truth
+from everypoint.base.artifacts import atomic
+from everypoint.data.scenes.presets import preset
+from everypoint.data.scenes.render import render
+from everypoint.data.scenes.truth import ground_truth
 
 METHODS = ("draft", "chain", "quick", "fit")
 QUERIES = np.array([(0, x, y) for x in range(10, 256, 18) for y in range(10, 192, 18)], float)

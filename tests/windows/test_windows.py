@@ -19,11 +19,11 @@ import pytest
 import yaml
 
 from everypoint import load_tracks, track
-from everypoint.artifacts import atomic
-from everypoint.assets.cache import cache_entry, cached_file
-from everypoint.assets.registry import asset
+from everypoint.base.artifacts import atomic
+from everypoint.data.assets.cache import cache_entry, cached_file
+from everypoint.data.assets.registry import asset
 from everypoint.evaluate.sampling import sample_queries
-from everypoint.plan.driver import DEEPEST
+from everypoint.pipeline.plan.driver import DEEPEST
 from tests.browser import browser
 from tests.shared import ROOT
 from tests.windows import programs, wine
@@ -108,7 +108,7 @@ def agree_with_linux(folder: Path, linux: Path, *presets: str) -> None:
 
 
 def test_files_locks_and_processes(folder):
-    shutil.copy(ROOT / "tests/unit/test_system.py", folder)
+    shutil.copy(ROOT / "tests/unit/base/host/test_system.py", folder)
     assert " skipped" not in python(folder, "-m", "pytest", "-q", "test_system.py")
 
 
@@ -167,9 +167,8 @@ def test_export_and_evaluate(folder):
     for kind in ("sleap", "deeplabcut"):
         python(folder, "-m", "everypoint", "export", "draft.npz", f"für 猫/{kind}.h5", "--format", kind)
         assert (folder / f"für 猫/{kind}.h5").read_bytes().startswith(b"\x89HDF")
-    write = (
-        "import numpy; from everypoint.exports.stmap import save_exr; save_exr('für 猫/a.exr', numpy.ones((2, 2, 3)))"
-    )
+    write = "import numpy; from everypoint.applications.exports.stmap import save_exr; "
+    write += "save_exr('für 猫/a.exr', numpy.ones((2, 2, 3)))"
     python(folder, "-c", write)
 
 

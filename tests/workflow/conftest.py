@@ -19,10 +19,10 @@ import numpy as np
 import pytest
 import yaml
 
-from everypoint.artifacts import atomic
-from everypoint.scenes.presets import preset
-from everypoint.scenes.render import render
-from everypoint.scenes.truth import annotations
+from everypoint.base.artifacts import atomic
+from everypoint.data.scenes.presets import preset
+from everypoint.data.scenes.render import render
+from everypoint.data.scenes.truth import annotations
 from tests.workflow.zygote import REAL_JOBS, forking_python
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -182,7 +182,7 @@ def add_scene(folder: Path, name: str, scene: str = "two_planes", frames: int = 
 
 
 def add_mp4(folder: Path, name: str, *parts: np.ndarray) -> None:
-    from everypoint.video.encode import write_mp4
+    from everypoint.data.video.writing.encode import write_mp4
 
     write_mp4(folder / f"{name}.mp4", iter(np.concatenate(parts)), 25.0)
 

@@ -20,9 +20,9 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from everypoint.host import system
-from everypoint.plan import alone
-from everypoint.plan.files import workflow_folder
+from everypoint.base.host import system
+from everypoint.pipeline.plan import alone
+from everypoint.pipeline.plan.files import workflow_folder
 
 
 def disturb(how: str, outputs: list[str]) -> None:

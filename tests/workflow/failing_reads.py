@@ -8,7 +8,7 @@ import os
 import re
 import sys
 
-from everypoint.artifacts import read_errors
+from everypoint.base.artifacts import read_errors
 
 OF_THE_RUN = re.compile(r"(^|/)(results|place\d+)/")
 

@@ -14,13 +14,13 @@ import pytest
 import yaml
 
 from everypoint.__main__ import main
-from everypoint.artifacts import atomic
-from everypoint.artifacts.flows import FlowStore
-from everypoint.artifacts.matches import CYCLE, LONG_RANGE, load_matches
-from everypoint.artifacts.stored_tracks import load_tracks
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.flows import FlowStore
+from everypoint.base.artifacts.matches import CYCLE, LONG_RANGE, load_matches
+from everypoint.base.artifacts.stored_tracks import load_tracks
 from tests.fakes import cotracker_weights
-from tests.unit.motion.inputs.match import omnimotion_folder
-from tests.unit.trained.alltracker_weights import alltracker_weights
+from tests.unit.correspondences.filter import omnimotion_folder
+from tests.unit.trackers.trained.alltracker_weights import alltracker_weights
 from tests.workflow.conftest import ROOT, SIZE, add_scene, truth_of
 
 pytestmark = pytest.mark.slow  # test_on_cuda.py runs each of these methods as a library call
@@ -43,7 +43,7 @@ def weights(tmp_path_factory):
     import timm
     import torch
 
-    from tests.unit.flow.weights import formula_weights
+    from tests.unit.correspondences.flow.weights import formula_weights
     from tests.unit.motion.inputs.sources.xfeat_made import formula_weights as formula_weights_of_xfeat
 
     folder = tmp_path_factory.mktemp("weights")

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from everypoint.artifacts import atomic
+from everypoint.base.artifacts import atomic
 from tests.unit.evaluate.test_joints import write_badja
 from tests.workflow.conftest import Workflow
 

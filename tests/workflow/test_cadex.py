@@ -7,12 +7,12 @@ import json
 import numpy as np
 import pytest
 
-from everypoint.artifacts import atomic
-from everypoint.artifacts.matches import LONG_RANGE, load_matches
-from everypoint.artifacts.stored_tracks import load_tracks
-from everypoint.scenes.presets import preset
-from everypoint.scenes.scene import surface_at
-from tests.unit.flow.weights import formula_weights
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.matches import LONG_RANGE, load_matches
+from everypoint.base.artifacts.stored_tracks import load_tracks
+from everypoint.data.scenes.presets import preset
+from everypoint.data.scenes.scene import surface_at
+from tests.unit.correspondences.flow.weights import formula_weights
 from tests.workflow.conftest import LENGTH, SIZE, add_scene, truth_of
 
 METHODS = ["cadex", "cadex-nomatch"]

@@ -9,9 +9,9 @@ import pandas
 import pytest
 
 import everypoint
-from everypoint.dataset.unpacking import unpack_clip
-from tests.unit.video import containers
-from tests.unit.video.clips import pattern
+from everypoint.pipeline.dataset.unpacking import unpack_clip
+from tests.unit.data.video import containers
+from tests.unit.data.video.clips import pattern
 from tests.workflow.conftest import ROOT
 from tests.workflow.zygote import forking_python
 

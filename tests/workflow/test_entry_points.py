@@ -10,19 +10,19 @@ from PIL import Image
 
 import everypoint
 from everypoint.__main__ import main
-from everypoint.points.queries_csv import Place
-from everypoint.propagate.layers import placed
-from everypoint.redetection.semantic.search import SemanticSearch
-from everypoint.video.masks import encoded
-from everypoint.viewer.opened import Marked, Opened
-from everypoint.viewer.python_code import python_text
-from everypoint.viewer.videos import find_videos
+from everypoint.applications.propagate.layers import placed
+from everypoint.data.points.queries_csv import Place
+from everypoint.data.video.masks import encoded
+from everypoint.interfaces.viewer.opened import Marked, Opened
+from everypoint.interfaces.viewer.python_code import python_text
+from everypoint.interfaces.viewer.videos import find_videos
+from everypoint.trackers.redetection.semantic.search import SemanticSearch
 from tests.shared import cached
-from tests.unit.clip.made import BAR, CUT, FRAMES, video
+from tests.unit.applications.segmentation.made import saved, tiny
+from tests.unit.interfaces.viewer.made import in_a_thread
 from tests.unit.motion.inputs.long_tracks.made import small
-from tests.unit.segmentation.made import saved, tiny
-from tests.unit.tracking.walker import FOOT, HEAD, walker
-from tests.unit.viewer.made import in_a_thread
+from tests.unit.pipeline.clip.made import BAR, CUT, FRAMES, video
+from tests.unit.trackers.walker import FOOT, HEAD, walker
 
 pytestmark = pytest.mark.slow
 

@@ -8,11 +8,11 @@ import cv2
 import pytest
 import yaml
 
-from everypoint.plan.estimate import estimate, jobs_of, total
-from everypoint.plan.make import make_plan
-from everypoint.plan.needs import Needs
-from everypoint.scenes.presets import preset
-from everypoint.scenes.render import render
+from everypoint.data.scenes.presets import preset
+from everypoint.data.scenes.render import render
+from everypoint.pipeline.plan.make import make_plan
+from everypoint.pipeline.plan.resources.estimate import estimate, jobs_of, total
+from everypoint.pipeline.plan.resources.needs import Needs
 from tests.workflow.conftest import ROOT, add_scene
 
 SIZES = {"small": (6, 64, 96), "long": (24, 72, 64), "large": (8, 160, 240)}

@@ -10,18 +10,18 @@ import torch
 from starlette.testclient import TestClient
 
 import everypoint
-from everypoint.artifacts import atomic
-from everypoint.artifacts.fit_log import load_rows
-from everypoint.artifacts.stored_tracks import load_tracks
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.runs.fit_log import load_rows
+from everypoint.base.artifacts.stored_tracks import load_tracks
 from everypoint.config.load import deep_merge, parse_config, read_yaml
 from everypoint.config.variants import idle_options, runs_of
 from everypoint.errors import ConfigError
+from everypoint.interfaces.viewer.server import make_server
+from everypoint.interfaces.viewer.videos import find_videos
 from everypoint.motion.files import load_model
-from everypoint.viewer.server import make_server
-from everypoint.viewer.videos import find_videos
-from tests.unit.features.test_resnet import random_resnet
+from tests.unit.correspondences.features.test_resnet import random_resnet
+from tests.unit.interfaces.viewer.made import open_here
 from tests.unit.motion.inputs.long_tracks.made import small
-from tests.unit.viewer.made import open_here
 from tests.workflow.conftest import ROOT, SIZE, add_scene, frames_of, sha256, truth_of
 
 READY = {path.stem: read_yaml(path) for path in sorted((ROOT / "experiments").glob("*.yaml"))}

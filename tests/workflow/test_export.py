@@ -6,9 +6,9 @@ import numpy as np
 import pytest
 
 import everypoint
-from everypoint.artifacts.folder import check_folder
-from everypoint.artifacts.stored_tracks import load_tracks
-from everypoint.config.exports import FORMATS
+from everypoint.base.artifacts.folder import check_folder
+from everypoint.base.artifacts.stored_tracks import load_tracks
+from everypoint.config.applications.exports import FORMATS
 from everypoint.config.presets import load_preset
 from tests.workflow.conftest import TINY, add_scene
 

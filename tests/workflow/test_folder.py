@@ -9,7 +9,7 @@ import shutil
 import numpy as np
 import pytest
 
-from everypoint.artifacts.stored_tracks import load_tracks
+from everypoint.base.artifacts.stored_tracks import load_tracks
 from tests.workflow.conftest import ROOT, add_gif, add_mp4, add_scene, frames_of
 
 

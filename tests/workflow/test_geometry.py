@@ -6,8 +6,8 @@ import pytest
 import yaml
 
 import everypoint
+from tests.unit.applications.reconstruction.room import FOCAL, path, render
 from tests.unit.motion.inputs.long_tracks.made import small
-from tests.unit.reconstruction.room import FOCAL, path, render
 
 
 @pytest.fixture(scope="module")

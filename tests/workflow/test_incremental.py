@@ -11,11 +11,11 @@ import cv2
 import numpy as np
 import pytest
 
-from everypoint.artifacts.video import load_frames
+from everypoint.base.artifacts.video import load_frames
 from everypoint.config.load import deep_merge
 from tests.workflow.conftest import ROOT, SIZE, Run, add_gif, add_scene, frames_of
 
-pytestmark = pytest.mark.slow  # tests/unit/plan/test_reruns.py asks the plan alone, and is quick
+pytestmark = pytest.mark.slow  # tests/unit/pipeline/plan/test_reruns.py asks the plan alone, and is quick
 METHODS = ["quick", "motion-model"]
 
 
@@ -36,7 +36,7 @@ def jobs_of(run: Run, *rules: str) -> set[str]:
 
 
 MODEL = ("matches", "optimize")
-CHANGES = [  # what tests/unit/plan/test_reruns.py asks of the plan, asked of Snakemake itself
+CHANGES = [  # what tests/unit/pipeline/plan/test_reruns.py asks of the plan, asked of Snakemake itself
     ({"seed": 1}, ("matches", "optimize", "tracks", "evaluate", "report"), ""),
     ({"jobs": {"minutes": 5.0}}, (), ""),
     ({"overrides": {"all": {"flow": {"quality": "fast"}}}}, ("flow", *MODEL, "tracks", "evaluate", "report"), ""),
@@ -69,7 +69,7 @@ def updated(workflow, stage: str, *extra: str) -> Run:
     """A dry run of a release in which a stage has a new version."""
     wrapper = workflow.folder / "raised.smk"
     wrapper.write_text(
-        f"from everypoint.plan.plan import stage_module\n\nstage_module({stage!r}).VERSION += 1\n\n\n"
+        f"from everypoint.pipeline.plan.plan import stage_module\n\nstage_module({stage!r}).VERSION += 1\n\n\n"
         f"include: {str(ROOT / 'Snakefile')!r}\n"
     )
     return workflow.finished("-n", *extra, "-s", str(wrapper), "all")

@@ -6,10 +6,10 @@ import pytest
 
 import everypoint
 from tests.shared import cached
-from tests.unit.features.test_resnet import random_resnet
+from tests.unit.applications.segmentation.made import saved
+from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.motion.inputs.long_tracks.made import small
-from tests.unit.segmentation.made import saved
-from tests.unit.tracking.walker import FOOT, HEAD, walker
+from tests.unit.trackers.walker import FOOT, HEAD, walker
 from tests.workflow.conftest import Workflow, sha256
 
 pytestmark = pytest.mark.slow

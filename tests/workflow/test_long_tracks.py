@@ -9,9 +9,9 @@ import pytest
 import yaml
 
 import everypoint
-from everypoint.artifacts import atomic
+from everypoint.base.artifacts import atomic
 from tests.shared import shared
-from tests.unit.features.test_resnet import random_resnet
+from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.motion.inputs.long_tracks.made import small
 from tests.workflow.conftest import add_scene
 

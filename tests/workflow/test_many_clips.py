@@ -10,12 +10,12 @@ import pytest
 from PIL import Image
 
 import everypoint
-from everypoint.artifacts import atomic
-from everypoint.dataset.unpacking import unpack_clip
-from everypoint.viewer.opened import Opened
-from everypoint.viewer.videos import find_videos
+from everypoint.base.artifacts import atomic
+from everypoint.interfaces.viewer.opened import Opened
+from everypoint.interfaces.viewer.videos import find_videos
+from everypoint.pipeline.dataset.unpacking import unpack_clip
+from tests.unit.interfaces.viewer.made import in_a_thread
 from tests.unit.motion.inputs.long_tracks.made import small
-from tests.unit.viewer.made import in_a_thread
 from tests.workflow.conftest import ROOT, add_mp4, add_scene, frames_of, sha256
 from tests.workflow.zygote import forking_python
 

@@ -3,7 +3,7 @@
 import numpy as np
 import pandas as pd
 
-from everypoint.artifacts.stored_tracks import load_tracks
+from everypoint.base.artifacts.stored_tracks import load_tracks
 from tests.workflow.conftest import add_scene
 
 

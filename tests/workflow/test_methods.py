@@ -8,7 +8,7 @@ import os
 import numpy as np
 import pytest
 
-from everypoint.artifacts.stored_tracks import load_tracks
+from everypoint.base.artifacts.stored_tracks import load_tracks
 from tests.workflow.conftest import Run, add_scene, sha256
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.unit.features.test_resnet import random_resnet
+from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.motion.inputs.long_tracks.made import small
 from tests.workflow.conftest import add_scene, sha256
 

@@ -16,9 +16,9 @@ MODULE = '''"""Stage travel: how far each point travels, in the unit of NAME.sca
 
 import numpy as np
 
-from everypoint.artifacts import atomic
-from everypoint.artifacts.stored_tracks import load_tracks
-from everypoint.stages.declaration import Frames, Stage
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.stored_tracks import load_tracks
+from everypoint.pipeline.stages.framework.declaration import Frames, Stage
 
 VERSION = 1
 
@@ -57,7 +57,7 @@ use rule stage as travel with:
         **params_of("travel"),
 """
 PYTHON = """
-from everypoint.plan.in_process import run_stage
+from everypoint.pipeline.plan.in_process import run_stage
 print(run_stage("travel", "videos/clip", "own", methods=["draft"], queries={"grid": 6}))
 """
 
@@ -66,9 +66,11 @@ print(run_stage("travel", "videos/clip", "own", methods=["draft"], queries={"gri
 def test_one_module_and_one_rule(workspace):
     work = workspace(methods=["draft"], overrides={})
     add_scene(work.videos, "clip", frames=3, truth=False)
-    (added := work.folder / "added").mkdir()  # whose modules count as those of everypoint/stages
+    (added := work.folder / "added").mkdir()  # whose modules count as those of everypoint/pipeline/stages
     (added / "travel.py").write_text(MODULE)
-    (added / "sitecustomize.py").write_text(f"import everypoint.stages as s\ns.__path__.append({str(added)!r})")
+    (added / "sitecustomize.py").write_text(
+        f"import everypoint.pipeline.stages as s\ns.__path__.append({str(added)!r})"
+    )
     for name in ("rules", "scripts", "envs", "report", "profiles"):
         shutil.copytree(ROOT / name, added / name)
     work.snakefile = shutil.copy(ROOT / "Snakefile", added)

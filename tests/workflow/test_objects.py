@@ -4,9 +4,9 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from everypoint.artifacts.stored_tracks import load_tracks
+from everypoint.base.artifacts.stored_tracks import load_tracks
+from tests.unit.applications.segmentation.made import BALL, car, scene, tiny
 from tests.unit.motion.inputs.long_tracks import made
-from tests.unit.segmentation.made import BALL, car, scene, tiny
 from tests.workflow.conftest import add_mp4, sha256
 
 

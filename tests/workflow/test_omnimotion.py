@@ -7,7 +7,7 @@ import json
 import numpy as np
 import pytest
 
-from everypoint.artifacts.stored_tracks import load_tracks
+from everypoint.base.artifacts.stored_tracks import load_tracks
 from tests.workflow.conftest import add_scene
 
 METHODS = ["omnimotion", "omnimotion-lite", "omnimotion-depth"]

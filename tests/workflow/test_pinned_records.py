@@ -10,18 +10,18 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from everypoint.artifacts.video import VideoMeta
-from everypoint.clip.footage import Footage
+from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.load import parse_config
 from everypoint.config.presets import load_preset
-from everypoint.plan.preset_jobs import jobs_of
-from everypoint.plan.shards.planner import plan_shards
-from everypoint.stages.declaration import Step, stage_named
-from everypoint.stages.job import Recipe
-from everypoint.stages.runner import Runner
-from everypoint.stages.video import Video
-from everypoint.stages.video_folder import video_folder
-from everypoint.video.discover import only_entry
+from everypoint.data.video.sources.discover import only_entry
+from everypoint.pipeline.clip.footage import Footage
+from everypoint.pipeline.plan.preset_jobs import jobs_of
+from everypoint.pipeline.plan.shards.planner import plan_shards
+from everypoint.pipeline.stages.framework.declaration import Step, stage_named
+from everypoint.pipeline.stages.framework.job import Recipe
+from everypoint.pipeline.stages.framework.runner import Runner
+from everypoint.pipeline.stages.framework.video import Video
+from everypoint.pipeline.stages.framework.video_folder import video_folder
 from tests.workflow.conftest import ROOT
 
 PINNED = Path(__file__).with_name("pinned_records.json")
@@ -50,8 +50,8 @@ FILES = (
 )
 DUMP = """
 import atexit, json
-from everypoint.artifacts.folder import fingerprint_of
-from everypoint.plan.patches.origins import has_origin, without_version
+from everypoint.base.artifacts.folder import fingerprint_of
+from everypoint.pipeline.plan.patches.origins import has_origin, without_version
 
 def dump():
     records, found = workflow.persistence, {}

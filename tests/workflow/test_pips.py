@@ -9,12 +9,14 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from everypoint.artifacts import atomic
-from everypoint.artifacts.stored_tracks import load_tracks
-from tests.unit.trained.pips.weights import pips_weights
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.stored_tracks import load_tracks
+from tests.unit.trackers.trained.pips.weights import pips_weights
 from tests.workflow.conftest import add_scene
 
-pytestmark = pytest.mark.slow  # tests/unit/trained/ and tests/unit/stages/test_pips.py have the quick tests
+pytestmark = (
+    pytest.mark.slow
+)  # tests/unit/trackers/trained/ and tests/unit/pipeline/stages/test_pips.py have the quick tests
 FRAMES = 5
 
 

@@ -11,7 +11,7 @@ import cv2
 import numpy as np
 import pytest
 
-from everypoint.artifacts.stored_tracks import load_tracks
+from everypoint.base.artifacts.stored_tracks import load_tracks
 from tests.plugins import install
 from tests.workflow.conftest import add_scene
 

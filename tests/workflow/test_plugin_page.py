@@ -13,8 +13,8 @@ import pytest
 import yaml
 
 import everypoint
-from everypoint.artifacts import atomic
-from everypoint.config.checking import deep_merge
+from everypoint.base.artifacts import atomic
+from everypoint.config.reading.checking import deep_merge
 from tests.plugins import install_page, page_blocks
 
 pytestmark = pytest.mark.slow

@@ -6,9 +6,9 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from everypoint.artifacts.stored_tracks import load_tracks
+from everypoint.base.artifacts.stored_tracks import load_tracks
+from tests.unit.applications.propagate.test_propagate import FRAMES, MASKS, overlap
 from tests.unit.motion.inputs.long_tracks import made
-from tests.unit.propagate.test_propagate import FRAMES, MASKS, overlap
 from tests.workflow.conftest import add_mp4
 
 

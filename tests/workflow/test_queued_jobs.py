@@ -4,8 +4,8 @@ import shutil
 
 import pytest
 
-from everypoint.artifacts.video import load_meta
-from everypoint.plan.frozen import VARIABLE
+from everypoint.base.artifacts.video import load_meta
+from everypoint.pipeline.plan.frozen import VARIABLE
 from tests.workflow.conftest import add_scene
 
 JOB = "--mode", "remote", "--force", "--target-jobs", "frames:video=clip", "--allowed-rules", "frames"

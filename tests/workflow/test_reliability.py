@@ -14,7 +14,7 @@ from pathlib import Path
 import cv2
 import pytest
 
-from everypoint.artifacts import atomic
+from everypoint.base.artifacts import atomic
 from tests.workflow.conftest import ROOT, STARTED, WILDCARDS, Run, Workflow, frames_of, sha256, truth_of
 from tests.workflow.zygote import forking_python
 

@@ -16,12 +16,12 @@ import numpy as np
 import pytest
 
 import everypoint
-from everypoint.artifacts import atomic
-from everypoint.artifacts.journal import Journal
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.journal import Journal
 from everypoint.errors import EverypointError
-from everypoint.plan.in_process import run_stage
-from everypoint.shards import store
-from tests.unit.shards.in_process import run_shards
+from everypoint.pipeline.plan.in_process import run_stage
+from everypoint.pipeline.shards import store
+from tests.unit.pipeline.shards.in_process import run_shards
 from tests.workflow.conftest import ROOT, TINY, Run, Workflow, frames_of, kill
 from tests.workflow.failing_reads import fail_reads
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from everypoint.report.collect import shard_logs
-from tests.unit.flow.weights import formula_weights
+from everypoint.applications.report.collect import shard_logs
+from tests.unit.correspondences.flow.weights import formula_weights
 from tests.workflow.conftest import TINY, add_scene, sha256
 
 pytestmark = pytest.mark.slow

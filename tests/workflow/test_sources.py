@@ -7,8 +7,8 @@ import pickle
 
 import pytest
 
-from everypoint.artifacts.stored_tracks import load_tracks
-from everypoint.artifacts.video import load_meta
+from everypoint.base.artifacts.stored_tracks import load_tracks
+from everypoint.base.artifacts.video import load_meta
 from tests.workflow.conftest import add_mp4, frames_of, truth_of
 
 pytestmark = pytest.mark.slow
@@ -76,7 +76,7 @@ def test_shots_are_found_once(split):
 
 def test_without_a_network(workspace, tmp_path):
     """RAFT with weights that were fetched before: no connection is tried."""
-    from everypoint.assets.fetch import fetch
+    from everypoint.data.assets.fetch import fetch
     from everypoint.errors import AssetError
 
     try:

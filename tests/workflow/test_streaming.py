@@ -4,9 +4,9 @@ import re
 
 import pytest
 
-from everypoint.artifacts.stored_tracks import load_tracks
-from everypoint.viewer.frames import open_frames
-from everypoint.viewer.videos import find_videos
+from everypoint.base.artifacts.stored_tracks import load_tracks
+from everypoint.interfaces.viewer.frames import open_frames
+from everypoint.interfaces.viewer.videos import find_videos
 from tests.workflow.conftest import add_mp4, frames_of, sha256
 
 KEYS = {"methods": ["draft"], "overlay": {"max_side": 128}}

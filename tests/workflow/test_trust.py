@@ -7,9 +7,9 @@ import shutil
 
 import pytest
 
-from everypoint.artifacts.locks import take
-from everypoint.plan.patches.records import FOLDER
-from everypoint.plan.results import LOCK
+from everypoint.base.artifacts.locks import take
+from everypoint.pipeline.plan.patches.records import FOLDER
+from everypoint.pipeline.plan.results import LOCK
 from tests.workflow.conftest import Workflow, add_gif, frames_of
 
 pytestmark = pytest.mark.slow

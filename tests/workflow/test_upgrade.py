@@ -11,10 +11,10 @@ import yaml
 
 import everypoint
 from everypoint.config.load import deep_merge
-from everypoint.plan.patches.keeper import PREVIOUS
-from everypoint.plan.patches.origins import DECODING, EXPENSIVE
+from everypoint.pipeline.plan.patches.keeper import PREVIOUS
+from everypoint.pipeline.plan.patches.origins import DECODING, EXPENSIVE
 from tests.shared import shared
-from tests.unit.shards.in_process import run_shards
+from tests.unit.pipeline.shards.in_process import run_shards
 from tests.workflow.conftest import ROOT, Workflow, add_scene, sha256
 
 pytestmark = pytest.mark.slow  # the tests share one finished run
@@ -41,7 +41,7 @@ def update(work, *stages):
     lines = [f"stage_module({stage!r}).VERSION += 1" for stage in stages]
     work.snakefile = work.folder / "updated.smk"
     lines += [f"include: {str(ROOT / 'Snakefile')!r}", "workflow.default_target = 'all'", ""]
-    work.snakefile.write_text("\n".join(["from everypoint.plan.plan import stage_module", *lines]))
+    work.snakefile.write_text("\n".join(["from everypoint.pipeline.plan.plan import stage_module", *lines]))
 
 
 def expensive(run):

@@ -10,8 +10,8 @@ import sys
 
 import pytest
 
-from everypoint.artifacts.locks import take
-from everypoint.plan.results import LOCK
+from everypoint.base.artifacts.locks import take
+from everypoint.pipeline.plan.results import LOCK
 from tests.workflow.conftest import ROOT, add_gif, frames_of
 from tests.workflow.zygote import forking_python
 

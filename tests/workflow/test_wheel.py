@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from everypoint.artifacts.stored_tracks import load_tracks
+from everypoint.base.artifacts.stored_tracks import load_tracks
 from tests.workflow.conftest import ROOT, add_mp4, frames_of
 
 pytestmark = pytest.mark.slow

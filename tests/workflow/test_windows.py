@@ -8,12 +8,12 @@ import pytest
 from starlette.testclient import TestClient
 
 import everypoint
-from everypoint.artifacts import atomic
-from everypoint.viewer.server import make_server
-from everypoint.viewer.videos import find_videos
-from tests.unit.features.test_resnet import random_resnet
+from everypoint.base.artifacts import atomic
+from everypoint.interfaces.viewer.server import make_server
+from everypoint.interfaces.viewer.videos import find_videos
+from tests.unit.correspondences.features.test_resnet import random_resnet
+from tests.unit.interfaces.viewer.made import open_here
 from tests.unit.motion.inputs.long_tracks.made import small
-from tests.unit.viewer.made import open_here
 from tests.workflow.conftest import add_mp4, frames_of
 
 pytestmark = pytest.mark.slow  # tests/unit/motion/test_windows.py runs the same stages through `fit`

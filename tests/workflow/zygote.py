@@ -35,8 +35,15 @@ OTHERS = (
     *("scipy.ndimage", "smart_open", "snakemake.benchmark", "snakemake.cli", "snakemake.report", "torch"),
 )
 OURS = (
-    *("flow.live", "jobs.job", "motion.fit", "motion.inference.tracker", "plan.partial", "plan.snakefile"),
-    *("points.reading", "report.html", "tracking.clip", "tracking.quick_and_best"),
+    *(
+        "correspondences.flow.live",
+        "pipeline.jobs.job",
+        "motion.fit",
+        "motion.inference.tracker",
+        "pipeline.plan.partial",
+        "pipeline.plan.snakefile",
+    ),
+    *("data.points.reading", "applications.report.html", "trackers.clip", "trackers.quick.quick_and_best"),
 )
 
 
@@ -63,7 +70,7 @@ def prepare() -> None:
     for name in (*OTHERS, *(f"everypoint.{name}" for name in OURS)):
         importlib.import_module(name)
     sys.modules["snakemake.cli"].get_argument_parser()  # finds all plug-ins, which takes a third of planning
-    sys.modules["everypoint.plan.plan"].stage_versions()  # imports all stages
+    sys.modules["everypoint.pipeline.plan.plan"].stage_versions()  # imports all stages
     sys.modules["everypoint.config.presets"].load_preset("quick")  # builds the validators of the options
     sys.modules["PIL.Image"].preinit()
     importlib.import_module("numba.core.registry").cpu_target.target_context.refresh()  # as before its first loop

@@ -9,8 +9,8 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
+from everypoint.base.numerics import bilinear
 from everypoint.motion.layers.grids import bilinear_rows
-from everypoint.numerics import bilinear
 
 TIME_FACTORS = (1, 5, 13)  # nodes of the time grids, times T / 20
 

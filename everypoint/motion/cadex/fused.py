@@ -24,9 +24,9 @@ import torch.nn.functional as F
 from torch import Tensor
 from torch.autograd.function import once_differentiable
 
+from everypoint.base.numerics.reproducible import linear
 from everypoint.motion.cadex import monotone
 from everypoint.motion.layers.couplings import has_compiled_loops
-from everypoint.numerics.reproducible import linear
 
 SLOPE = 0.01  # of the leaky rectifiers
 POINTS_AT_ONCE = 16384  # on a CPU; with fewer, the additional calls cost more than the cache saves
@@ -78,7 +78,7 @@ def run(route: Route, points: Tensor, frames: Tensor, blocks: tuple[BlockWeights
 
 def _padded(block: BlockWeights) -> BlockWeights:
     """The same network with zeros that fill the last vector of both hidden layers."""
-    from everypoint.numerics.vectors import LANES  # slow import
+    from everypoint.base.numerics.vectors import LANES  # slow import
 
     second, first = (-width % LANES for width in block.middle.shape)
     return block._replace(

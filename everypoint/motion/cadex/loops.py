@@ -11,8 +11,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from everypoint.numerics.compiled import compiled, inlined
-from everypoint.numerics.vectors import LANES, larger, load, store, total, zeros
+from everypoint.base.numerics.compiled import compiled, inlined
+from everypoint.base.numerics.vectors import LANES, larger, load, store, total, zeros
 
 ONE, ZERO = np.float32(1), np.float32(0)
 TILE = 64  # points

@@ -20,9 +20,9 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from everypoint.artifacts.matches import LONG_RANGE, Matches
+from everypoint.base.artifacts.matches import LONG_RANGE, Matches
 from everypoint.config.models import CadexDraws, RayDraws
-from everypoint.motion.inputs.match.rows import chosen_rows
+from everypoint.correspondences.filter.rows import chosen_rows
 from everypoint.motion.omnimotion.sampler import RaySampler
 from everypoint.motion.training import schedules
 from everypoint.motion.training.batches import Batch, Sampler, SamplingRun, between, by_weight, mix, random_numbers

@@ -12,21 +12,21 @@ import numpy as np
 from scipy.ndimage import uniform_filter1d
 from scipy.special import softmax
 
-from everypoint.alignment.appearance import Appearance, FeatureVolume
-from everypoint.alignment.full_resolution import POINTS_PER_DECODING, at_full_resolution
-from everypoint.alignment.templates import SAME_PX, align_templates
-from everypoint.artifacts.long_tracks import LongTracks
-from everypoint.confidence.history import with_history
-from everypoint.confidence.regression import MODEL_VISIBLE_ABOVE, Predictors, weighted
-from everypoint.features.compact import as_features
+from everypoint.base.artifacts.long_tracks import LongTracks
+from everypoint.base.track_arrays import TracksWithError, batches, concatenate_tracks
+from everypoint.correspondences.features.compact import as_features
 from everypoint.geometry import length
 from everypoint.motion.inference.confidence import ConfidenceEstimator
-from everypoint.redetection.by_mutual_match import ByMutualMatch
-from everypoint.redetection.loop import redetect
-from everypoint.selection.candidates import Candidate, by_neighbours, tracked
-from everypoint.selection.selector import BLEND_UNITS, Selector
-from everypoint.track_arrays import TracksWithError, batches, concatenate_tracks
-from everypoint.track_inputs import TrackInputs
+from everypoint.trackers.alignment.appearance import Appearance, FeatureVolume
+from everypoint.trackers.alignment.full_resolution import POINTS_PER_DECODING, at_full_resolution
+from everypoint.trackers.alignment.templates import SAME_PX, align_templates
+from everypoint.trackers.confidence.history import with_history
+from everypoint.trackers.confidence.regression import MODEL_VISIBLE_ABOVE, Predictors, weighted
+from everypoint.trackers.redetection.by_mutual_match import ByMutualMatch
+from everypoint.trackers.redetection.loop import redetect
+from everypoint.trackers.selection.candidates import Candidate, by_neighbours, tracked
+from everypoint.trackers.selection.selector import BLEND_UNITS, Selector
+from everypoint.trackers.track_inputs import TrackInputs
 
 SMOOTH_FRAMES = 7  # over which predictors are averaged, so that a track does not flicker between its sources
 HEAD_START = 0.2  # in the selection, which has not been trained on a model's tracks and underrates them

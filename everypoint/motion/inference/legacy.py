@@ -9,17 +9,17 @@ from __future__ import annotations
 
 import numpy as np
 
-from everypoint.alignment.full_resolution import at_full_resolution, in_batches
-from everypoint.alignment.templates import SAME_PX, align_templates, averaged
-from everypoint.artifacts.long_tracks import LongTracks
-from everypoint.chaining.boundary import contrast, difference, patches
-from everypoint.chaining.drift import NOISE_LEVELS
+from everypoint.base.artifacts.long_tracks import LongTracks
+from everypoint.base.track_arrays import TrackArrays, TracksWithError
 from everypoint.geometry import inside_index
 from everypoint.motion.inference.readout import depths_around, map_points
 from everypoint.motion.inputs.long_tracks.consensus import consensus
 from everypoint.motion.model import VideoModel
-from everypoint.track_arrays import TrackArrays, TracksWithError
-from everypoint.track_inputs import TrackInputs
+from everypoint.trackers.alignment.full_resolution import at_full_resolution, in_batches
+from everypoint.trackers.alignment.templates import SAME_PX, align_templates, averaged
+from everypoint.trackers.chaining.boundary import contrast, difference, patches
+from everypoint.trackers.chaining.drift import NOISE_LEVELS
+from everypoint.trackers.track_inputs import TrackInputs
 
 NEIGHBOURS = 16  # long tracks that vote; they are corrected already, so few suffice
 MIN_EVIDENCE = 0.6  # of the consensus, from which a point is visible

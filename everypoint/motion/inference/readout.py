@@ -9,9 +9,9 @@ from typing import ParamSpec, TypeVar
 import numpy as np
 import torch
 
+from everypoint.base.track_arrays import TrackArrays, batches, empty_tracks
 from everypoint.geometry import cell_centres, inside_index, small_size
 from everypoint.motion.model import Anchor, VideoModel
-from everypoint.track_arrays import TrackArrays, batches, empty_tracks
 
 MEMORY = {"cpu": 2**28, "cuda": 2**32}  # bytes of hidden layers in one pass; see :func:`retried`
 LEAST_MEMORY = 2**24

@@ -5,30 +5,30 @@ from __future__ import annotations
 import numpy as np
 import torch
 
+from everypoint.base.numerics.reproducible import products_in
+from everypoint.base.track_arrays import Follow, TrackArrays, TracksWithError
 from everypoint.config.trackers import ModelPreset
+from everypoint.correspondences.features.key_frames import stored_key_frames
+from everypoint.data.video.views import window
 from everypoint.errors import ArtifactError
-from everypoint.features.key_frames import stored_key_frames
 from everypoint.motion.files import load_model
 from everypoint.motion.inference.confidence import ConfidenceEstimator
 from everypoint.motion.inference.excerpt import Excerpt
 from everypoint.motion.inference.fusion import RefinedModelTracker
 from everypoint.motion.inference.legacy import Refinement
 from everypoint.motion.inference.readout import model_tracks
-from everypoint.motion.inference.resized import at_size
 from everypoint.motion.inputs.long_tracks.layers import with_objects
 from everypoint.motion.model import VideoModel, covers
 from everypoint.motion.windows import WindowedModel
-from everypoint.numerics.reproducible import products_in
-from everypoint.redetection.at_seam import SeamSearch
-from everypoint.redetection.semantic.search import SemanticSearch
-from everypoint.track_arrays import Follow, TrackArrays, TracksWithError
-from everypoint.track_inputs import TrackInputs, needed
-from everypoint.video.views import window
-from everypoint.windows.tracker import WindowedTracker
+from everypoint.trackers.redetection.at_seam import SeamSearch
+from everypoint.trackers.redetection.semantic.search import SemanticSearch
+from everypoint.trackers.resized import at_size
+from everypoint.trackers.track_inputs import TrackInputs, needed
+from everypoint.trackers.windows.tracker import WindowedTracker
 
 
 def open_tracker(preset: ModelPreset, inputs: TrackInputs, device: torch.device | str) -> Follow:
-    """See :func:`everypoint.tracking.base.open_tracker`. The read-out has the arithmetic of the training."""
+    """See :func:`everypoint.trackers.base.open_tracker`. The read-out has the arithmetic of the training."""
     model = needed(inputs.model, "the optimised model")
     model = model if isinstance(model, (VideoModel, WindowedModel)) else load_model(model, device)
     video = inputs.frames.shape[:3]

@@ -12,7 +12,7 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from everypoint.numerics.compiled import compiled
+from everypoint.base.numerics.compiled import compiled
 
 SAVED = 10  # numbers per point and coupling that the gradient needs
 

@@ -9,13 +9,13 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.base.artifacts.long_tracks import LongTracks
+from everypoint.base.numerics import bilinear
 from everypoint.config.models import Lattice
 from everypoint.geometry import denormalise, normalise
 from everypoint.motion.layers.couplings import Chain, has_compiled_loops
 from everypoint.motion.layers.grids import DepthGrid, bilinear_rows
 from everypoint.motion.model import Transported, VideoModel
-from everypoint.numerics import bilinear
 
 LEVELS = ((8.0, 8.0, 4.0), (8 / 3, 8 / 3, 1.0), (1.0, 1.0, 0.15))  # frames per node, cells per node, weight
 SEEN, ROUND_TRIP = 0.15, 0.1  # a point is seen if its cosine exceeds SEEN + ROUND_TRIP log(1 + px of the round trip)

@@ -7,7 +7,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from everypoint.numerics import bilinear
+from everypoint.base.numerics import bilinear
 
 OCCLUSION_DEPTH = 0.1  # normalised depth; points farther behind a frame's depth map are hidden
 ROBUST_RANGE = (0.01, 0.99)  # quantiles of a prior that become near and far

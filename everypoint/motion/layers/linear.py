@@ -14,7 +14,7 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 from torch.autograd.function import once_differentiable
 
-from everypoint.numerics.reproducible import fast, product
+from everypoint.base.numerics.reproducible import fast, product
 
 ROWS_AT_ONCE = 2048  # rows of a hidden layer that fit a processor's cache: 2 MiB with 256 columns
 

@@ -3,7 +3,7 @@
 4.1  canonical volume, (sigma, c) = F(u)        model.CanonicalField, networks.GaborNet
 4.2  bijections, x_j = T_j^-1(T_i(x_i))         bijection.NvpBijection
 4.3  compositing, x_j = sum_k T_k a_k x_j^k     model.RayModel.trace, rays.weights_of, rays.composite
-5.1  collecting input motion                    everypoint.motion.inputs.match
+5.1  collecting input motion                    everypoint.correspondences.filter
 5.2  flow loss L_flo, photometric loss L_pho    losses.flow, losses.colour
      acceleration L_reg; their weighted sum     losses.acceleration; training.FieldTrainer.losses, schedules
 5.3  hard mining                                sampler.RaySampler

@@ -11,7 +11,7 @@ from typing import NamedTuple
 import torch
 from torch import Tensor
 
-from everypoint.artifacts.matches import Matches
+from everypoint.base.artifacts.matches import Matches
 from everypoint.config.models import Pixels
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.motion.layers.grids import OCCLUSION_DEPTH, DepthGrid, normalise_depth

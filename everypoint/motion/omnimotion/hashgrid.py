@@ -19,7 +19,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from everypoint.config.packages import TINY_CUDA_NN
+from everypoint.config.trained.packages import TINY_CUDA_NN
 from everypoint.errors import MissingPackageError, ResourceError
 
 LEVELS, FEATURES = 16, 2  # of the grid; features per level

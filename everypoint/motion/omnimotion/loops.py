@@ -14,9 +14,9 @@ import numpy as np
 import torch
 from torch import Tensor
 
+from everypoint.base.numerics.compiled import compiled
+from everypoint.base.numerics.reproducible import product
 from everypoint.motion.layers.linear import weight_gradient
-from everypoint.numerics.compiled import compiled
-from everypoint.numerics.reproducible import product
 
 
 @compiled

@@ -11,8 +11,8 @@ import torch
 from torch import Tensor, nn
 from torch.autograd.function import once_differentiable
 
+from everypoint.base.numerics.reproducible import fast
 from everypoint.motion.layers.linear import DrawnLinear, dense
-from everypoint.numerics.reproducible import fast
 
 FREQUENCY_SCALE = 256.0
 ENCODED_SCALE = 4.0  # the same for periodically encoded inputs

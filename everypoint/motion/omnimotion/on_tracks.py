@@ -15,9 +15,9 @@ from typing import Any, NamedTuple
 import torch
 from torch import Tensor
 
-from everypoint.artifacts.long_tracks import LongTracks
-from everypoint.config.long_tracks import TrackLosses
+from everypoint.base.artifacts.long_tracks import LongTracks
 from everypoint.config.optimize import OptimizeOptions
+from everypoint.config.tracking.long_tracks import TrackLosses
 from everypoint.geometry import inside_index
 from everypoint.motion.omnimotion import losses as omnimotion_losses
 from everypoint.motion.omnimotion import rays

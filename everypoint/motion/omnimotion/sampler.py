@@ -24,7 +24,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
-from everypoint.artifacts.matches import Matches
+from everypoint.base.artifacts.matches import Matches
 from everypoint.config.models import RayDraws
 from everypoint.errors import ArtifactError, InputError
 from everypoint.motion.omnimotion.error_maps import EVERY_STEPS, ErrorMaps

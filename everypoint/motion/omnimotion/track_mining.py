@@ -11,7 +11,7 @@ from collections.abc import Callable
 import torch
 from torch import Tensor
 
-from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.base.artifacts.long_tracks import LongTracks
 from everypoint.config.models import RayDraws
 from everypoint.motion.omnimotion.error_maps import ErrorMaps
 from everypoint.motion.omnimotion.sampler import MatchErrors, RaySampler

@@ -8,7 +8,8 @@ from typing import Any, NamedTuple
 import torch
 from torch import Tensor, nn
 
-from everypoint.artifacts.matches import Matches
+from everypoint.base.artifacts.matches import Matches
+from everypoint.base.numerics import bilinear
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.geometry import inside_index
 from everypoint.motion.model import Anchor
@@ -22,7 +23,6 @@ from everypoint.motion.training.batches import Batch, mix
 from everypoint.motion.training.schedules import PUBLISHED_STEPS
 from everypoint.motion.training.setup import Setup
 from everypoint.motion.training.trainer import StepSettings, Trainer
-from everypoint.numerics import bilinear
 
 SWEEP_EVERY = 0.2  # share of the steps between sweeps; a sweep also measures matches that were not drawn
 SWEEP_ROWS = 65536  # matches per sweep, at most

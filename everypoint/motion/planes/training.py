@@ -9,7 +9,7 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from everypoint.artifacts.matches import Matches
+from everypoint.base.artifacts.matches import Matches
 from everypoint.config.models import PlanesDraws
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.motion.planes.model import PlanesModel

@@ -13,7 +13,7 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from everypoint.artifacts.matches import OCCLUDED, Matches
+from everypoint.base.artifacts.matches import OCCLUDED, Matches
 from everypoint.motion.training.camera import camera_affines
 
 _GOLDEN = 2654435761  # Knuth's multiplier; it spreads the held-out rows evenly

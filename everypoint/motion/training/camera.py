@@ -7,7 +7,7 @@ import math
 import numpy as np
 import torch
 
-from everypoint.artifacts.matches import Matches, coordinate_scale
+from everypoint.base.artifacts.matches import Matches, coordinate_scale
 from everypoint.motion.training.adam import Adam
 
 IRLS_ROUNDS = 10

@@ -5,13 +5,13 @@ import math
 import time
 from typing import Any
 
-from everypoint.artifacts.checkpoint import Checkpoints
-from everypoint.artifacts.fit_log import Health, fit_warnings
-from everypoint.host.progress import Progress
+from everypoint.base.artifacts.checkpoint import Checkpoints
+from everypoint.base.artifacts.runs.fit_log import Health, fit_warnings
+from everypoint.base.host.progress import Progress
+from everypoint.base.networks.training import Loop
 from everypoint.motion.training.pictures import Pictures
 from everypoint.motion.training.snapshots import Snapshots, remove_snapshots
 from everypoint.motion.training.trainer import Trainer
-from everypoint.networks.training import Loop
 
 logger = logging.getLogger(__name__)
 

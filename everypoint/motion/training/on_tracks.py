@@ -13,9 +13,10 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
-from everypoint.artifacts.long_tracks import LongTracks
-from everypoint.config.long_tracks import TrackLosses
+from everypoint.base.artifacts.long_tracks import LongTracks
+from everypoint.base.numerics.reproducible import small_products_by_torch
 from everypoint.config.optimize import OptimizeOptions
+from everypoint.config.tracking.long_tracks import TrackLosses
 from everypoint.geometry import inside_index
 from everypoint.motion.inputs.long_tracks.camera import camera_of, depth_paths
 from everypoint.motion.inputs.long_tracks.first_depth import depth_maps, track_depths
@@ -27,7 +28,6 @@ from everypoint.motion.training.setup import Setup
 from everypoint.motion.training.surface import CELLS, Surface
 from everypoint.motion.training.track_sampler import TrackSampler
 from everypoint.motion.training.trainer import StepSettings, Trainer
-from everypoint.numerics.reproducible import small_products_by_torch
 
 BEHIND = 0.2  # depth by which an occluded point should lie behind the surface
 SMOOTH = 0.5  # px below which an error counts as its square

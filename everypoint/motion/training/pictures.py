@@ -11,10 +11,10 @@ import cv2
 import numpy as np
 import torch
 
+from everypoint.data.video.decoding.pixels import resize_frame
 from everypoint.geometry import inside_index, small_size
 from everypoint.motion.inference.readout import depth_map, model_tracks
 from everypoint.motion.model import VideoModel
-from everypoint.video.pixels import resize_frame
 
 FIRST_SECONDS = 60.0  # of training before the first pictures, whose cost is still unknown
 GRID = 20  # px between points in pictures of correspondences

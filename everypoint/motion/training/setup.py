@@ -7,8 +7,8 @@ from typing import Any, NamedTuple
 import numpy as np
 import torch
 
-from everypoint.artifacts.long_tracks import LongTracks
-from everypoint.artifacts.matches import Matches
+from everypoint.base.artifacts.long_tracks import LongTracks
+from everypoint.base.artifacts.matches import Matches
 from everypoint.config.trackers import ModelPreset
 from everypoint.motion.training.batches import SamplingRun
 from everypoint.motion.training.schedules import scale_of

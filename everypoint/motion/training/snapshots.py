@@ -12,8 +12,8 @@ import cv2
 import numpy as np
 
 from everypoint import geometry
-from everypoint.artifacts import atomic
-from everypoint.artifacts.fit_log import SCORES, SNAPSHOTS, snapshot_path
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.runs.fit_log import SCORES, SNAPSHOTS, snapshot_path
 from everypoint.evaluate.sampling import sample_queries
 from everypoint.evaluate.tapvid import SCORED_SIZE, tapvid_metrics
 from everypoint.motion.inference.confidence import ConfidenceEstimator

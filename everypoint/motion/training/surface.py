@@ -6,7 +6,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
-from everypoint.numerics import bilinear
+from everypoint.base.numerics import bilinear
 
 CELLS = (4, 16)  # px per cell of each level
 MEMORY = 0.1  # share of a new gradient in the mean of their squares

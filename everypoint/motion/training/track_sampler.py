@@ -8,7 +8,7 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.base.artifacts.long_tracks import LongTracks
 from everypoint.motion.inputs.long_tracks.camera import camera_of
 from everypoint.motion.training.batches import BaseSampler, Batch, SamplingRun, between, held_out, random_numbers
 

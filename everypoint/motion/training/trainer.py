@@ -8,12 +8,12 @@ from typing import Any, NamedTuple
 import torch
 from torch import Tensor, nn
 
+from everypoint.base.numerics.reproducible import subnormals_flushed
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.motion.training import schedules
 from everypoint.motion.training.adam import Adam
 from everypoint.motion.training.cuda_graph import captured_step
 from everypoint.motion.training.moving import errors_by_motion
-from everypoint.numerics.reproducible import subnormals_flushed
 
 
 class StepSettings(NamedTuple):

@@ -11,7 +11,7 @@ import torch
 import torch.nn.functional as F
 from scipy.ndimage import gaussian_filter
 
-from everypoint.artifacts.matches import Matches
+from everypoint.base.artifacts.matches import Matches
 from everypoint.geometry import nearest_cells
 from everypoint.motion.training.camera import camera_motion, decoded
 

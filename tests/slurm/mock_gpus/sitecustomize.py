@@ -10,7 +10,7 @@ import sys
 script = sys.orig_argv[-1]
 is_broken = os.environ.get("BROKEN_GPU_NODE") == os.environ.get("SLURMD_NODENAME")
 if ".snakemake/scripts/" in script and not is_broken:  # a rule's script, and not Snakemake
-    from everypoint.jobs import slurm
+    from everypoint.pipeline.jobs import slurm
 
     if script.endswith(".check.py") and slurm.has_gpu():
         import atexit

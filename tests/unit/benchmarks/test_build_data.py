@@ -8,11 +8,11 @@ import pytest
 import sleap_io
 from PIL import Image
 
-from everypoint.artifacts.pickles import load_arrays_pickle
-from everypoint.assets.cache import cache_path
-from everypoint.assets.registry import asset
+from everypoint.base.artifacts.pickles import load_arrays_pickle
+from everypoint.data.assets.cache import cache_path
+from everypoint.data.assets.registry import asset
+from everypoint.data.video.sources.tapvid import load_item
 from everypoint.errors import AssetError, InputError
-from everypoint.video.tapvid import load_item
 from tests.fakes import datasets
 from tests.shared import shared
 

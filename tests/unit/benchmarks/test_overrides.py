@@ -2,8 +2,8 @@
 
 import pytest
 
-from everypoint.clip.opening import preset_in_force
 from everypoint.config.presets import load_preset
+from everypoint.pipeline.clip.opening import preset_in_force
 
 
 @pytest.mark.parametrize("preset", ["draft", "chain", "quick", "best", "motion-model", "cadex"])

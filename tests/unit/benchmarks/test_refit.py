@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 from scipy.special import expit
 
-from everypoint.confidence.regression import WEIGHTS, weights_of
+from everypoint.trackers.confidence.regression import WEIGHTS, weights_of
 
 
 def test_the_regressions_recover_known_weights(script):

@@ -3,12 +3,12 @@
 import pytest
 import yaml
 
-from everypoint.artifacts.run_options import load_run_options, save_run_options
+from everypoint.base.artifacts.runs.run_options import load_run_options, save_run_options
 from everypoint.config.load import parse_config
 from everypoint.config.presets import load_preset
 from everypoint.config.variants import idle_options, preset_of, runs_of
 from everypoint.errors import ConfigError
-from everypoint.plan.settings import with_nulls
+from everypoint.pipeline.plan.settings import with_nulls
 
 
 def parsed(text):

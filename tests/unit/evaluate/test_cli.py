@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from everypoint.__main__ import main
-from everypoint.artifacts.stored_tracks import save_tracks
+from everypoint.base.artifacts.stored_tracks import save_tracks
 from everypoint.evaluate.sampling import sample_queries
 from tests.unit.evaluate.test_protocol import annotated, tracked
 

@@ -7,12 +7,12 @@ import numpy as np
 import pytest
 
 from everypoint.__main__ import main
+from everypoint.data.video.sources.badja import read_joints
+from everypoint.data.video.sources.discover import discover
 from everypoint.errors import InputError
 from everypoint.evaluate.joints import joint_scores
-from everypoint.video.badja import read_joints
-from everypoint.video.discover import discover
 from tests.shared import shared
-from tests.unit.flow.scenes import shifted_texture
+from tests.unit.correspondences.flow.scenes import shifted_texture
 
 
 def write_badja(root):

@@ -7,7 +7,7 @@ import dataclasses
 import numpy as np
 import pytest
 
-from everypoint.artifacts.stored_tracks import Tracks
+from everypoint.base.artifacts.stored_tracks import Tracks
 from everypoint.errors import InputError
 from everypoint.evaluate.protocol import (
     evaluate_tracks,

@@ -6,19 +6,19 @@ import numpy as np
 import pytest
 import torch
 
-from everypoint.artifacts.long_tracks import load_long_tracks, save_long_tracks
-from everypoint.artifacts.video import VideoMeta
+from everypoint.base.artifacts.long_tracks import load_long_tracks, save_long_tracks
+from everypoint.base.artifacts.video import VideoMeta
+from everypoint.base.track_arrays import TracksWithError
 from everypoint.config.presets import load_preset
-from everypoint.features import taught
+from everypoint.correspondences.features import taught
 from everypoint.geometry import inside_index
 from everypoint.motion.files import load_model, save_model
 from everypoint.motion.inference import fusion
 from everypoint.motion.inference.confidence import ConfidenceEstimator
 from everypoint.motion.inference.readout import model_tracks
 from everypoint.motion.inference.tracker import open_tracker
-from everypoint.selection.selector import Selector
-from everypoint.track_arrays import TracksWithError
-from everypoint.tracking.base import TrackInputs
+from everypoint.trackers.base import TrackInputs
+from everypoint.trackers.selection.selector import Selector
 from tests.unit.motion.inputs.long_tracks import made
 from tests.unit.motion.inputs.long_tracks.made import FRAMES, SIZE
 

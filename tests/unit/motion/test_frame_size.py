@@ -5,8 +5,8 @@ import pytest
 
 import everypoint
 from everypoint.config.presets import load_preset
-from everypoint.video.views import enlarged
-from tests.unit.features.test_resnet import random_resnet
+from everypoint.data.video.views import enlarged
+from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.motion.inputs.long_tracks.made import images, random_queries, small
 
 

@@ -4,12 +4,12 @@ import cv2
 import numpy as np
 import pytest
 
-from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.base.artifacts.long_tracks import LongTracks
 from everypoint.config.presets import load_preset
-from everypoint.features.compact import LENGTH
+from everypoint.correspondences.features.compact import LENGTH
 from everypoint.motion.inference.tracker import open_tracker
 from everypoint.motion.inputs.long_tracks.rejoined import rejoined
-from everypoint.tracking.base import TrackInputs
+from everypoint.trackers.base import TrackInputs
 from tests.unit.motion.inputs.long_tracks import made
 
 COUNT, COVERED, JUMP = 36, range(12, 24), 24

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 import torch
 
-from everypoint.artifacts.matches import OCCLUDED
+from everypoint.base.artifacts.matches import OCCLUDED
 from everypoint.config import effects
 from everypoint.config.base import Options
 from everypoint.config.inference import inference_options
@@ -18,8 +18,8 @@ from everypoint.errors import ConfigError
 from everypoint.motion.fit import prepare
 from everypoint.motion.inference.tracker import open_tracker
 from everypoint.motion.training import camera, on_tracks
-from everypoint.plan.preset_jobs import jobs_of
-from everypoint.tracking.base import TrackInputs
+from everypoint.pipeline.plan.preset_jobs import jobs_of
+from everypoint.trackers.base import TrackInputs
 from tests.plugins import install
 from tests.unit.motion.inputs.long_tracks.made import exact_tracks, images, random_queries
 from tests.unit.motion.training.made import camera_matches, with_long_range
@@ -162,7 +162,7 @@ def test_every_other_option_reaches_a_stage_that_reads_it_or_is_named(name, monk
     def inputs(preset):
         return [(job.stage, job.key) for job in jobs_of(name, preset)]
 
-    install(tmp_path, "mine", {"mine": "tests.unit.trained.test_plugin:with_blob"})
+    install(tmp_path, "mine", {"mine": "tests.unit.trackers.trained.test_plugin:with_blob"})
     monkeypatch.syspath_prepend(tmp_path)
     warnings = []
     monkeypatch.setattr(effects, "_warn_once", warnings.append)

@@ -10,7 +10,7 @@ from everypoint.config.trackers import ModelPreset
 from everypoint.motion.files import save_model
 from everypoint.motion.inference import readout as rays_room
 from everypoint.motion.inference.readout import model_tracks, points_at_once
-from everypoint.tracking.base import TrackInputs, track
+from everypoint.trackers.base import TrackInputs, track
 from tests.unit.motion.cadex import made_cadex
 from tests.unit.motion.omnimotion.made_rays import SIZE, omnimotion, parallax, pixels, still
 

@@ -5,8 +5,8 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from everypoint.artifacts.long_tracks import LongTracks
-from everypoint.features.compact import LENGTH
+from everypoint.base.artifacts.long_tracks import LongTracks
+from everypoint.correspondences.features.compact import LENGTH
 from everypoint.motion.inputs.long_tracks import rejoined as module
 from everypoint.motion.inputs.long_tracks.rejoined import rejoined
 

@@ -9,15 +9,15 @@ import numpy as np
 import pytest
 
 import everypoint
-from everypoint.artifacts.long_tracks import save_long_tracks
-from everypoint.artifacts.points import Corrections
+from everypoint.base.artifacts.long_tracks import save_long_tracks
+from everypoint.base.artifacts.points import Corrections
+from everypoint.base.track_arrays import TrackArrays
 from everypoint.config.presets import load_preset
 from everypoint.errors import ArtifactError
 from everypoint.motion.inference import tracker as model_tracker
 from everypoint.motion.training.on_tracks import TrackTrainer
-from everypoint.track_arrays import TrackArrays
-from everypoint.tracking.base import TrackInputs
-from everypoint.windows.ranges import Windows, windows_of
+from everypoint.trackers.base import TrackInputs
+from everypoint.trackers.windows.ranges import Windows, windows_of
 from tests.unit.motion.inputs.long_tracks import made
 
 COUNT = 20

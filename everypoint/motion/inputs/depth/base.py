@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 import numpy as np
 
-from everypoint.artifacts.video import VideoMeta
+from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.depth import DepthMethod
 
 if TYPE_CHECKING:

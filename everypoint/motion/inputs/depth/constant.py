@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from everypoint.artifacts.video import VideoMeta
+from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config import depth as options_of
 from everypoint.motion.inputs.depth.base import DepthBackend
 

@@ -25,16 +25,16 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from everypoint.artifacts.folder import sha256_of
-from everypoint.artifacts.video import VideoMeta
-from everypoint.artifacts.weights import load_tensors, rename_keys
-from everypoint.assets.pretrained import Pretrained
+from everypoint.base.artifacts.folder import sha256_of
+from everypoint.base.artifacts.video import VideoMeta
+from everypoint.base.artifacts.weights import load_tensors, rename_keys
+from everypoint.base.networks.raft_encoder import loaded
+from everypoint.base.networks.reuse import reused
+from everypoint.base.numerics.reproducible import full_precision
+from everypoint.data.assets.pretrained import Pretrained
 from everypoint.errors import require
 from everypoint.motion.inputs.depth.base import DepthBackend
 from everypoint.motion.inputs.depth.network import ATTENTION, input_size, to_unit
-from everypoint.networks.raft_encoder import loaded
-from everypoint.networks.reuse import reused
-from everypoint.numerics.reproducible import full_precision
 
 PATCH = 14
 SHORT_SIDE = 518  # of the input, as in training; 37 patches

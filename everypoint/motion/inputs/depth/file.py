@@ -14,23 +14,23 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from everypoint.artifacts.folder import sha256_of
-from everypoint.artifacts.video import VideoMeta
+from everypoint.base.artifacts.folder import sha256_of
+from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.depth import DepthFiles
+from everypoint.data.video.decoding.pixels import size_text
+from everypoint.data.video.frame_names import FrameNames
+from everypoint.data.video.masks import has_shape
+from everypoint.data.video.paths import image_files, shown
+from everypoint.data.video.sources.discover import Entry
+from everypoint.data.video.sources.folders import depth_among_frames
+from everypoint.data.video.sources.image_kinds import DEPTH_WORD
+from everypoint.data.video.sources.user_files import OWN_DEPTH
 from everypoint.errors import ConfigError, InputError
 from everypoint.geometry import nearest_cells
 from everypoint.motion.inputs.depth.base import DepthBackend
 from everypoint.motion.inputs.depth.formats import DISPARITY, NOT_DEPTH, Maps, open_maps
 from everypoint.motion.inputs.depth.pairing import depth_series, files_of_frames, maps_of_frames
 from everypoint.motion.inputs.depth.scaling import DepthScale
-from everypoint.video.discover import Entry
-from everypoint.video.folders import depth_among_frames
-from everypoint.video.frame_names import FrameNames
-from everypoint.video.image_kinds import DEPTH_WORD
-from everypoint.video.masks import has_shape
-from everypoint.video.paths import image_files, shown
-from everypoint.video.pixels import size_text
-from everypoint.video.user_files import OWN_DEPTH
 
 if TYPE_CHECKING:
     import torch

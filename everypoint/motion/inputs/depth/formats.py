@@ -15,14 +15,14 @@ import cv2
 import numpy as np
 from PIL import Image
 
-from everypoint.artifacts import atomic
+from everypoint.base.artifacts import atomic
+from everypoint.data.video.decoding import tiff
+from everypoint.data.video.decoding.image_header import DAMAGED, image_size
+from everypoint.data.video.decoding.images import decode_raw
+from everypoint.data.video.decoding.pixels import check_pixels
+from everypoint.data.video.paths import IMAGE_SUFFIXES, bytes_of, shown
+from everypoint.data.video.sources.image_kinds import DEPTH_WORD, GREY_LEVELS
 from everypoint.errors import InputError, require, some
-from everypoint.video import tiff
-from everypoint.video.image_header import DAMAGED, image_size
-from everypoint.video.image_kinds import DEPTH_WORD, GREY_LEVELS
-from everypoint.video.images import decode_raw
-from everypoint.video.paths import IMAGE_SUFFIXES, bytes_of, shown
-from everypoint.video.pixels import check_pixels
 
 ARRAYS = (".npy", ".npz")
 NUMBERS = (*ARRAYS, ".exr", ".pfm")  # formats that never hold a mere preview

@@ -11,13 +11,13 @@ from pathlib import Path
 
 import numpy as np
 
-from everypoint.artifacts.video import VideoMeta
+from everypoint.base.artifacts.video import VideoMeta
+from everypoint.data.video.frame_names import FrameNames
+from everypoint.data.video.paths import in_order, is_special, listed, places_of, shown
+from everypoint.data.video.sidecars import used_frames
+from everypoint.data.video.sources.image_kinds import DEPTH_WORD, kind_of
 from everypoint.errors import ArtifactError, InputError, some
 from everypoint.motion.inputs.depth.formats import DISPARITY, NOT_DEPTH, NUMBERS, SUFFIXES, open_maps
-from everypoint.video.frame_names import FrameNames
-from everypoint.video.image_kinds import DEPTH_WORD, kind_of
-from everypoint.video.paths import in_order, is_special, listed, places_of, shown
-from everypoint.video.sidecars import used_frames
 
 logger = logging.getLogger(__name__)
 

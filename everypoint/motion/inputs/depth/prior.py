@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from everypoint.artifacts import atomic
-from everypoint.artifacts.folder import sha256_of
-from everypoint.artifacts.video import VideoMeta
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.folder import sha256_of
+from everypoint.base.artifacts.video import VideoMeta
+from everypoint.base.host.progress import Progress, counted
 from everypoint.config.depth import DepthFiles, DepthMethod
+from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import ArtifactError, InputError
-from everypoint.host.progress import Progress, counted
-from everypoint.video.discover import Entry
 
 if TYPE_CHECKING:
     import torch

@@ -23,17 +23,17 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from everypoint.artifacts.folder import sha256_of
-from everypoint.artifacts.video import VideoMeta
-from everypoint.artifacts.weights import load_tensors, rename_keys
-from everypoint.assets.pretrained import Pretrained
+from everypoint.base.artifacts.folder import sha256_of
+from everypoint.base.artifacts.video import VideoMeta
+from everypoint.base.artifacts.weights import load_tensors, rename_keys
+from everypoint.base.networks.raft_encoder import loaded
+from everypoint.base.networks.reuse import reused
+from everypoint.base.numerics.reproducible import full_precision
+from everypoint.data.assets.pretrained import Pretrained
 from everypoint.errors import require
 from everypoint.geometry import pixel_grid, sample_resized
 from everypoint.motion.inputs.depth.base import DepthBackend
 from everypoint.motion.inputs.depth.network import ATTENTION, input_size, to_unit
-from everypoint.networks.raft_encoder import loaded
-from everypoint.networks.reuse import reused
-from everypoint.numerics.reproducible import full_precision
 
 MULTIPLE = 32
 # Kind of weights -> input size (H, W) to approach, and largest depth in metres. The bin centres of K are fractions

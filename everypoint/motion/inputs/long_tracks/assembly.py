@@ -7,16 +7,16 @@ from typing import Any
 
 import numpy as np
 
-from everypoint.artifacts import atomic
-from everypoint.artifacts.flows import FlowStore
-from everypoint.artifacts.long_tracks import LongTracks, joined
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.flows import FlowStore
+from everypoint.base.artifacts.long_tracks import LongTracks, joined
+from everypoint.base.host.progress import within
+from everypoint.correspondences.features.compact import compact
+from everypoint.correspondences.features.resnet import LAYER2
+from everypoint.correspondences.features.taught import taught_features
+from everypoint.correspondences.flow.key_motion import half_size_luma
 from everypoint.errors import InputError
-from everypoint.features.compact import compact
-from everypoint.features.resnet import LAYER2
-from everypoint.features.taught import taught_features
-from everypoint.flow.key_motion import half_size_luma
 from everypoint.geometry import scale_index
-from everypoint.host.progress import within
 from everypoint.motion.inputs.long_tracks.chained import chained_tracks
 from everypoint.motion.inputs.long_tracks.filled import filled
 from everypoint.motion.inputs.long_tracks.given import given_tracks

@@ -5,7 +5,7 @@ from __future__ import annotations
 import cv2
 import numpy as np
 
-from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.base.artifacts.long_tracks import LongTracks
 
 CELLS = 27  # along the longer side; one track per cell votes, because most tracks lie on things that move
 LEAST_TRACKS = 6

@@ -11,22 +11,22 @@ import cv2
 import numpy as np
 import torch
 
-from everypoint.artifacts.flows import FlowStore
-from everypoint.artifacts.long_tracks import LongTracks, joined
-from everypoint.chaining.evidence import Evidence
-from everypoint.chaining.intervals import walk_tracks
+from everypoint.base.artifacts.flows import FlowStore
+from everypoint.base.artifacts.long_tracks import LongTracks, joined
+from everypoint.base.host.progress import Progress
+from everypoint.base.track_arrays import TrackArrays
 from everypoint.config.flow import Dis
-from everypoint.config.long_tracks import LongTrackOptions
-from everypoint.features.compact import as_features
-from everypoint.flow.live import LiveFlows
-from everypoint.flow.loaded import LoadedFlows
+from everypoint.config.tracking.long_tracks import LongTrackOptions
+from everypoint.correspondences.features.compact import as_features
+from everypoint.correspondences.flow.live import LiveFlows
+from everypoint.correspondences.flow.loaded import LoadedFlows
 from everypoint.geometry import inside_index
-from everypoint.host.progress import Progress
 from everypoint.motion.inputs.long_tracks.consensus import Consensus, consensus
 from everypoint.motion.inputs.long_tracks.flows import WindowFlows
 from everypoint.motion.inputs.long_tracks.selected import WindowSelection
-from everypoint.track_arrays import TrackArrays
-from everypoint.windows.ranges import sliding_windows
+from everypoint.trackers.chaining.evidence import Evidence
+from everypoint.trackers.chaining.intervals import walk_tracks
+from everypoint.trackers.windows.ranges import sliding_windows
 
 EVERY = 2  # frames between those in which tracks start
 SPACING = 4  # px between the places where they may start

@@ -14,10 +14,10 @@ from typing import NamedTuple
 import numpy as np
 from scipy.spatial import cKDTree
 
-from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.base.artifacts.long_tracks import LongTracks
+from everypoint.base.numerics.compiled import compiled
+from everypoint.base.numerics.lookups import between
 from everypoint.motion.inputs.long_tracks.surfaces import surface_weights
-from everypoint.numerics.compiled import compiled
-from everypoint.numerics.lookups import between
 
 SOFTENING = 3.0  # px that are added to every distance, so that no neighbour decides alone
 SHARPNESS = 2.0, 6.0  # a weight is exp(these times the cosine in its frame, and the mean cosine of its whole proposal)

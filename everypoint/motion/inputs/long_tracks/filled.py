@@ -7,8 +7,8 @@ from dataclasses import replace
 
 import numpy as np
 
-from everypoint.artifacts.long_tracks import LongTracks, joined
-from everypoint.flow.key_motion import KeyMotion
+from everypoint.base.artifacts.long_tracks import LongTracks, joined
+from everypoint.correspondences.flow.key_motion import KeyMotion
 from everypoint.geometry import inside_index
 
 

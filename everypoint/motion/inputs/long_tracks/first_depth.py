@@ -12,7 +12,7 @@ import cv2
 import numpy as np
 from scipy.spatial import cKDTree
 
-from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.base.artifacts.long_tracks import LongTracks
 
 RANGE = 0.8  # between what stands still and what is fastest
 SPREAD = 1.4  # of the result, between the nearest and the farthest

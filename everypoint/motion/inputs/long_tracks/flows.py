@@ -9,15 +9,15 @@ from pathlib import Path
 import numpy as np
 import torch
 
-from everypoint.artifacts import atomic
+from everypoint.base.artifacts import atomic
 from everypoint.config.flow import Dis, Gaps, gaps_within
-from everypoint.config.long_tracks import LongTrackOptions
-from everypoint.flow.live import LiveFlows
-from everypoint.flow.pairs import plan_pairs
-from everypoint.flow.raft.composed import ComposedRaft
-from everypoint.flow.raft.direct import AnchorFlows, DirectRaft
-from everypoint.flow.raft.frames import EncodedFrames
-from everypoint.selection.direct import DirectMatches
+from everypoint.config.tracking.long_tracks import LongTrackOptions
+from everypoint.correspondences.flow.live import LiveFlows
+from everypoint.correspondences.flow.pairs import plan_pairs
+from everypoint.correspondences.flow.raft.composed import ComposedRaft
+from everypoint.correspondences.flow.raft.direct import AnchorFlows, DirectRaft
+from everypoint.correspondences.flow.raft.frames import EncodedFrames
+from everypoint.trackers.selection.direct import DirectMatches
 
 
 @dataclass

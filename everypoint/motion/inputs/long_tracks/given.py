@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import numpy as np
 
-from everypoint.alignment.appearance import FeatureVolume
-from everypoint.artifacts.long_tracks import LongTracks, joined
-from everypoint.features.compact import as_features
-from everypoint.windows.ranges import sliding_windows
+from everypoint.base.artifacts.long_tracks import LongTracks, joined
+from everypoint.correspondences.features.compact import as_features
+from everypoint.trackers.alignment.appearance import FeatureVolume
+from everypoint.trackers.windows.ranges import sliding_windows
 
 
 def given_tracks(

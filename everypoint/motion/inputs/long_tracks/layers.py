@@ -12,7 +12,7 @@ import cv2
 import numpy as np
 from scipy.spatial import cKDTree
 
-from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.base.artifacts.long_tracks import LongTracks
 from everypoint.geometry import inside_index
 
 GAP = 0.35  # depth between an occluder and what it occludes, before all is scaled into the range

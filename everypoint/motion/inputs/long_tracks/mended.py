@@ -7,10 +7,10 @@ from dataclasses import replace
 
 import numpy as np
 
-from everypoint.artifacts.long_tracks import LongTracks
-from everypoint.features.key_frames import KeyFrames
-from everypoint.redetection.semantic.search import MIN_MOTION, SemanticSearch
-from everypoint.track_arrays import TrackArrays
+from everypoint.base.artifacts.long_tracks import LongTracks
+from everypoint.base.track_arrays import TrackArrays
+from everypoint.correspondences.features.key_frames import KeyFrames
+from everypoint.trackers.redetection.semantic.search import MIN_MOTION, SemanticSearch
 
 CONFIDENCE = 0.55  # of a visible long track, which has none of its own: an example of its point, but not a sure one
 BRIDGED_FRAMES = 8  # a model bridges so short a loss more exactly than a match does

@@ -9,21 +9,21 @@ from pathlib import Path
 import numpy as np
 import torch
 
-from everypoint.artifacts import atomic
+from everypoint.base.artifacts import atomic
 from everypoint.config.features import ResNet
 from everypoint.config.flow import Dis
-from everypoint.config.long_tracks import LongTrackOptions
-from everypoint.config.semantic import MIN_SIDE_PX
 from everypoint.config.trackers import ModelPreset
-from everypoint.features.key_frames import KeyFrames, LiveKeyFrames
-from everypoint.features.resnet import ThreeStages
-from everypoint.flow.agreement import Agreement, FlowReference
-from everypoint.flow.key_motion import KeyMotion
+from everypoint.config.tracking.long_tracks import LongTrackOptions
+from everypoint.config.tracking.semantic import MIN_SIDE_PX
+from everypoint.correspondences.features.key_frames import KeyFrames, LiveKeyFrames
+from everypoint.correspondences.features.resnet import ThreeStages
+from everypoint.correspondences.flow.agreement import Agreement, FlowReference
+from everypoint.correspondences.flow.key_motion import KeyMotion
+from everypoint.data.video.views import enlarged, picked
 from everypoint.motion.inputs.long_tracks.flows import WindowFlows
 from everypoint.motion.inputs.sources.base import SparseVideo
 from everypoint.motion.inputs.sources.validation import warn_if_wrong
-from everypoint.video.views import enlarged, picked
-from everypoint.windows.ranges import sliding_windows
+from everypoint.trackers.windows.ranges import sliding_windows
 
 RESNET, KEY_FRAMES, NOTES, MOTION = "resnet.npy", "key_frames.npz", "notes.json", "motion.npz"
 

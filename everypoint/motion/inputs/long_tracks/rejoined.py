@@ -12,16 +12,21 @@ from dataclasses import replace
 import numpy as np
 from scipy.ndimage import uniform_filter1d
 
-from everypoint.alignment.appearance import Appearance, FeatureVolume
-from everypoint.artifacts.long_tracks import LongTracks
-from everypoint.config.long_tracks import JOINED_ABOVE
-from everypoint.features.compact import as_features
+from everypoint.base.artifacts.long_tracks import LongTracks
+from everypoint.base.numerics.reproducible import side_by_side
+from everypoint.base.track_arrays import TracksWithError, before_and_after, in_shots_of, rows_of
+from everypoint.config.tracking.long_tracks import JOINED_ABOVE
+from everypoint.correspondences.features.compact import as_features
 from everypoint.geometry import inside_index, length
 from everypoint.motion.inputs.long_tracks.consensus import consensus
-from everypoint.numerics.reproducible import side_by_side
-from everypoint.redetection.by_mutual_match import MUTUAL_PX, SMOOTH_FRAMES, ByMutualMatch, median_track_similarity
-from everypoint.redetection.loop import redetect
-from everypoint.track_arrays import TracksWithError, before_and_after, in_shots_of, rows_of
+from everypoint.trackers.alignment.appearance import Appearance, FeatureVolume
+from everypoint.trackers.redetection.by_mutual_match import (
+    MUTUAL_PX,
+    SMOOTH_FRAMES,
+    ByMutualMatch,
+    median_track_similarity,
+)
+from everypoint.trackers.redetection.loop import redetect
 
 MIN_VISIBLE_FRAMES = 3  # of a track that is searched
 NEIGHBOURS, MIN_EVIDENCE = 32, 0.7  # long tracks that a match follows, and their evidence from which it is visible

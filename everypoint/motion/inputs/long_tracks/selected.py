@@ -9,15 +9,15 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
-from everypoint.artifacts.long_tracks import LongTracks
-from everypoint.chaining.evidence import Evidence
+from everypoint.base.artifacts.long_tracks import LongTracks
+from everypoint.base.track_arrays import TrackArrays, batches
 from everypoint.geometry import length
 from everypoint.motion.inputs.long_tracks.consensus import consensus
-from everypoint.selection.candidates import Candidate, by_neighbours, tracked
-from everypoint.selection.direct import DirectMatches
-from everypoint.selection.selector import Selector
-from everypoint.track_arrays import TrackArrays, batches
-from everypoint.track_inputs import needed
+from everypoint.trackers.chaining.evidence import Evidence
+from everypoint.trackers.selection.candidates import Candidate, by_neighbours, tracked
+from everypoint.trackers.selection.direct import DirectMatches
+from everypoint.trackers.selection.selector import Selector
+from everypoint.trackers.track_inputs import needed
 
 RESTING_PX, APART_PX = 1.0, 4.0  # within which a track rests, and from which two positions contradict each other
 MIN_RESTING_SHARE = 0.1  # of all positions under a still camera; most tracks start on what moves

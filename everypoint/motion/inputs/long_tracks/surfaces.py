@@ -9,9 +9,9 @@ from __future__ import annotations
 
 import numpy as np
 
-from everypoint.artifacts.long_tracks import LongTracks
-from everypoint.numerics.compiled import compiled
-from everypoint.numerics.lookups import between, blend
+from everypoint.base.artifacts.long_tracks import LongTracks
+from everypoint.base.numerics.compiled import compiled
+from everypoint.base.numerics.lookups import between, blend
 
 RADIUS_CELLS = 2  # of a patch in the luma images
 SIDE_CELLS = 2 * RADIUS_CELLS + 1

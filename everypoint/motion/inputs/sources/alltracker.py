@@ -12,11 +12,11 @@ from typing import Any
 
 import numpy as np
 
-from everypoint.artifacts.folder import sha256_of
-from everypoint.assets.fetch import locate
+from everypoint.base.artifacts.folder import sha256_of
+from everypoint.data.assets.fetch import locate
 from everypoint.motion.inputs.sources.base import TrackerSource
-from everypoint.trained.alltracker.video import AllTrackerVideo
-from everypoint.trained.point_tracks import PointTracks, query_groups
+from everypoint.trackers.trained.alltracker.video import AllTrackerVideo
+from everypoint.trackers.trained.point_tracks import PointTracks, query_groups
 
 
 class AllTrackerSource(TrackerSource):

@@ -13,10 +13,10 @@ from typing import Any, NamedTuple
 import numpy as np
 import torch
 
-from everypoint.artifacts.matches import MatchRows
-from everypoint.artifacts.video import VideoMeta
+from everypoint.base.artifacts.matches import MatchRows
+from everypoint.base.artifacts.video import VideoMeta
 from everypoint.motion.inputs.sources.track_rows import PairReservoir
-from everypoint.trained.point_tracks import PointTracks
+from everypoint.trackers.trained.point_tracks import PointTracks
 
 
 class SparseVideo(NamedTuple):

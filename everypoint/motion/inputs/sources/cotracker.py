@@ -20,11 +20,11 @@ from typing import Any
 
 import numpy as np
 
-from everypoint.artifacts.matches import CYCLE
-from everypoint.host.progress import counted
+from everypoint.base.artifacts.matches import CYCLE
+from everypoint.base.host.progress import counted
 from everypoint.motion.inputs.sources.base import TrackerSource
-from everypoint.trained.cotracker.runner import CotrackerRunner
-from everypoint.trained.point_tracks import PointTracks, query_groups
+from everypoint.trackers.trained.cotracker.runner import CotrackerRunner
+from everypoint.trackers.trained.point_tracks import PointTracks, query_groups
 
 logger = logging.getLogger(__name__)
 

@@ -6,12 +6,12 @@ from pathlib import Path
 
 import numpy as np
 
-from everypoint.artifacts.atomic import npz_shapes
-from everypoint.artifacts.matches import Matches, load_matches, to_fixed
-from everypoint.artifacts.video import VideoMeta
+from everypoint.base.artifacts.atomic import npz_shapes
+from everypoint.base.artifacts.matches import Matches, load_matches, to_fixed
+from everypoint.base.artifacts.video import VideoMeta
+from everypoint.data.video.sidecars import used_frames
 from everypoint.errors import ArtifactError, InputError
 from everypoint.geometry import scale_index
-from everypoint.video.sidecars import used_frames
 
 
 def holds_matches(place: Path) -> bool:

@@ -31,11 +31,11 @@ import torch.nn.functional as F
 from scipy.ndimage import binary_erosion
 from torch import Tensor
 
-from everypoint.artifacts.matches import MatchRows
+from everypoint.base.artifacts.matches import MatchRows
+from everypoint.base.host.progress import Progress
 from everypoint.config.matches import Mutual
+from everypoint.correspondences.filter.rows import long_range_rows
 from everypoint.geometry import nearest_cells, raster_to_index
-from everypoint.host.progress import Progress
-from everypoint.motion.inputs.match.rows import long_range_rows
 from everypoint.motion.inputs.sources.base import SparseSource, SparseVideo
 
 logger = logging.getLogger(__name__)

@@ -8,10 +8,10 @@ from typing import Any
 
 import numpy as np
 
-from everypoint.host.progress import counted
+from everypoint.base.host.progress import counted
 from everypoint.motion.inputs.sources.base import TrackerSource
-from everypoint.trained.plugin import plugin_tracker
-from everypoint.trained.point_tracks import PointTracks, query_groups
+from everypoint.trackers.trained.plugin import plugin_tracker
+from everypoint.trackers.trained.point_tracks import PointTracks, query_groups
 
 logger = logging.getLogger(__name__)
 

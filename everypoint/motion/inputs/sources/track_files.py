@@ -1,6 +1,6 @@
 """Matches from a file of tracks: of another tracker, of everypoint, or a table that ``convert-omnimotion`` wrote.
 
-:mod:`everypoint.artifacts.external` reads the files of other trackers, and ``track_reading`` tests them against the
+:mod:`.artifacts.external` reads the files of other trackers, and ``track_reading`` tests them against the
 video. The score of a match is the lower visibility of its two ends (for everypoint's own files: confidence), or 1 for
 booleans. Matches have no flags, because they were not checked for cycle consistency and both ends are visible.
 """
@@ -14,14 +14,14 @@ from typing import Any
 
 import numpy as np
 
-from everypoint.artifacts.external.containers import load_arrays
-from everypoint.artifacts.external.tracks import is_own_file, tracks_in
-from everypoint.artifacts.matches import Matches, MatchRows
-from everypoint.artifacts.stored_tracks import load_tracks
-from everypoint.artifacts.video import VideoMeta
+from everypoint.base.artifacts.external.containers import load_arrays
+from everypoint.base.artifacts.external.tracks import is_own_file, tracks_in
+from everypoint.base.artifacts.matches import Matches, MatchRows
+from everypoint.base.artifacts.stored_tracks import load_tracks
+from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.matches import TrackFiles
+from everypoint.correspondences.flow.agreement import FlowReference
 from everypoint.errors import ArtifactError, InputError, shown
-from everypoint.flow.agreement import FlowReference
 from everypoint.motion.inputs.sources.base import SparseSource, SparseVideo
 from everypoint.motion.inputs.sources.match_file import holds_matches, read_table
 from everypoint.motion.inputs.sources.track_reading import FileTracks, fit_to_video, placed

@@ -13,15 +13,15 @@ from typing import NamedTuple
 
 import numpy as np
 
-from everypoint.artifacts.external.tracks import ExternalTracks
-from everypoint.artifacts.external.visibility import THRESHOLD
-from everypoint.artifacts.video import VideoMeta
+from everypoint.base.artifacts.external.tracks import ExternalTracks
+from everypoint.base.artifacts.external.visibility import THRESHOLD
+from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.matches import TrackFiles
+from everypoint.correspondences.flow.agreement import Agreement, FlowReference
+from everypoint.data.video.sidecars import used_frames
 from everypoint.errors import InputError
 from everypoint.evaluate.video_check import Alternative, at_video_rate, is_suspicious, likely_cause
-from everypoint.flow.agreement import Agreement, FlowReference
 from everypoint.geometry import index_to_raster, inside_index, raster_to_index, scale_raster
-from everypoint.video.sidecars import used_frames
 
 NORMALISED = (1, 1)  # the size of coordinates from 0 to 1
 MAX_NORMALISED = 2.0  # the largest visible coordinate that is taken for a share of the frame

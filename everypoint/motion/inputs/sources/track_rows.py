@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from everypoint.artifacts.matches import MatchRows
+from everypoint.base.artifacts.matches import MatchRows
 
 BLOCK = 2**20  # points (frames times tracks) that are looked at together
 PENDING = 2**18  # rows that wait, at least, before the surplus is dropped

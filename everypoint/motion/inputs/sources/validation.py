@@ -5,9 +5,9 @@ from __future__ import annotations
 import logging
 from collections.abc import Mapping
 
-from everypoint.artifacts import events
+from everypoint.base.artifacts.runs import events
 from everypoint.config.matches import MatchSource
-from everypoint.flow.agreement import Agreement
+from everypoint.correspondences.flow.agreement import Agreement
 
 logger = logging.getLogger(__name__)
 SUSPECTS = ("weights", "file", "size", "visibility")  # the options of sources that most often explain wrong tracks

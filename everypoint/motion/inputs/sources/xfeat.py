@@ -18,17 +18,17 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
-from everypoint.artifacts.folder import sha256_of
-from everypoint.artifacts.matches import MatchRows
-from everypoint.assets.fetch import locate
+from everypoint.base.artifacts.folder import sha256_of
+from everypoint.base.artifacts.matches import MatchRows
+from everypoint.base.host.progress import counted
+from everypoint.base.networks.reuse import reused
+from everypoint.base.numerics.reproducible import full_precision
+from everypoint.correspondences.filter.rows import long_range_rows
+from everypoint.data.assets.fetch import locate
 from everypoint.geometry import index_to_raster, raster_to_index, sample_resized, scale_raster
-from everypoint.host.progress import counted
-from everypoint.motion.inputs.match.rows import long_range_rows
 from everypoint.motion.inputs.sources.base import SparseSource, SparseVideo
 from everypoint.motion.inputs.sources.mutual import mutual_nearest, pairs_apart
 from everypoint.motion.inputs.sources.xfeat_network import MULTIPLE, XFeatNetwork, heatmap, load_network
-from everypoint.networks.reuse import reused
-from everypoint.numerics.reproducible import full_precision
 
 logger = logging.getLogger(__name__)
 

@@ -14,9 +14,9 @@ import os
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from everypoint.artifacts.weights import load_tensors
-from everypoint.networks.raft_encoder import loaded
-from everypoint.numerics.reproducible import one_thread
+from everypoint.base.artifacts.weights import load_tensors
+from everypoint.base.networks.raft_encoder import loaded
+from everypoint.base.numerics.reproducible import one_thread
 
 CELL = 8  # side of a cell in pixels
 MULTIPLE = 32  # the sides of the image must be multiples of this, because the deepest block works at 1/32

@@ -13,7 +13,7 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from everypoint.artifacts.matches import Matches
+from everypoint.base.artifacts.matches import Matches
 from everypoint.config.presets import load_preset
 from everypoint.motion.cadex.model import CadexModel
 from everypoint.motion.cadex.training import CADEX_STEPS, CadexTrainer

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 import torch
 
-from everypoint.artifacts.matches import CYCLE, LONG_RANGE, OCCLUDED, Matches
+from everypoint.base.artifacts.matches import CYCLE, LONG_RANGE, OCCLUDED, Matches
 from everypoint.config.models import CadexDraws
 from everypoint.errors import InputError
 from everypoint.motion.cadex.sampler import CadexSampler

@@ -9,8 +9,8 @@ import numpy as np
 import pytest
 import torch
 
-from everypoint.artifacts.checkpoint import Checkpoints
-from everypoint.artifacts.matches import LONG_RANGE
+from everypoint.base.artifacts.checkpoint import Checkpoints
+from everypoint.base.artifacts.matches import LONG_RANGE
 from everypoint.config.presets import load_preset
 from everypoint.config.trackers import ModelPreset
 from everypoint.errors import TrainingError

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 import torch
 
+from everypoint.base.numerics import reproducible
+from everypoint.base.numerics.reproducible import threads
 from everypoint.motion.layers.linear import by_rays, dense, plain, weight_gradient
 from everypoint.motion.omnimotion.networks import GaborNet
-from everypoint.numerics import reproducible
-from everypoint.numerics.reproducible import threads
 
 needs_onednn = pytest.mark.skipif(not reproducible.fast(torch.ones(1)), reason="this build of torch has no oneDNN")
 

@@ -5,9 +5,9 @@ import copy
 import pytest
 import torch
 
+from everypoint.base.numerics.reproducible import small_products_by_torch
 from everypoint.config.models import NvpOptions
 from everypoint.motion.omnimotion.bijection import NvpBijection
-from everypoint.numerics.reproducible import small_products_by_torch
 
 
 @pytest.mark.parametrize("way", ["canonical", "local"])
@@ -38,7 +38,9 @@ def test_points_and_all_gradients_are_those_of_the_plain_form(way, options, last
         small = results(own)
     usual = results(own)
     monkeypatch.setattr("platform.machine", lambda: "aarch64")
-    monkeypatch.setattr("everypoint.numerics.reproducible._PRODUCT", lambda *_: pytest.fail("oneDNN is slow on ARM"))
+    monkeypatch.setattr(
+        "everypoint.base.numerics.reproducible._PRODUCT", lambda *_: pytest.fail("oneDNN is slow on ARM")
+    )
     for found in (small, usual, results(own)):
         for one, other in zip(found, true, strict=True):
             assert (one - other).norm() <= 1e-3 * other.norm()

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 import torch
 
-from everypoint.artifacts.matches import Matches
+from everypoint.base.artifacts.matches import Matches
 from everypoint.motion.omnimotion import sampler as match_errors
 from everypoint.motion.omnimotion.sampler import ERROR_MEMORY, FLOOR, RaySampler
 from tests.unit.motion.training.made import same_state

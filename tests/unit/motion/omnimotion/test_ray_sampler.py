@@ -9,9 +9,9 @@ import pytest
 import torch
 from torch.utils._python_dispatch import TorchDispatchMode
 
-from everypoint.artifacts.matches import OCCLUDED
+from everypoint.base.artifacts.matches import OCCLUDED
+from everypoint.correspondences.filter.rows import join_tables
 from everypoint.errors import ArtifactError, InputError
-from everypoint.motion.inputs.match.rows import join_tables
 from tests.unit.motion.training.made_pairs import FRAMES, ROWS, agrees, all_pairs, drawn, sampler, second_weights, video
 
 # ------------------------------------------------------------------------------------------------ frames

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 import torch
 
-from everypoint.artifacts.checkpoint import Checkpoints
+from everypoint.base.artifacts.checkpoint import Checkpoints
 from everypoint.config.models import FieldLosses, PixelLosses
 from everypoint.config.trackers import ModelPreset
 from everypoint.errors import TrainingError

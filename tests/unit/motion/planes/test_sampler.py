@@ -7,7 +7,7 @@ import pytest
 import torch
 from scipy.stats import chisquare
 
-from everypoint.artifacts.matches import CYCLE, OCCLUDED, Matches
+from everypoint.base.artifacts.matches import CYCLE, OCCLUDED, Matches
 from everypoint.config.models import PlanesDraws
 from everypoint.motion.planes.training import MatchSampler
 from everypoint.motion.training.batches import SamplingRun

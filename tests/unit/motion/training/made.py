@@ -10,7 +10,7 @@ from unittest import mock
 
 import numpy as np
 
-from everypoint.artifacts.matches import CYCLE, LONG_RANGE, Matches, to_fixed
+from everypoint.base.artifacts.matches import CYCLE, LONG_RANGE, Matches, to_fixed
 from everypoint.config.models import Planes
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.config.trackers import ModelPreset

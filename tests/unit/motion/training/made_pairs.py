@@ -8,7 +8,7 @@ import numpy as np
 import torch
 from scipy.stats import chisquare
 
-from everypoint.artifacts.matches import CYCLE, OCCLUDED, Matches
+from everypoint.base.artifacts.matches import CYCLE, OCCLUDED, Matches
 from everypoint.config.models import RayDraws
 from everypoint.motion.omnimotion.sampler import RaySampler
 from everypoint.motion.training import schedules

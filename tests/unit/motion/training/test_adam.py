@@ -96,10 +96,11 @@ def test_a_rate_may_be_a_tensor():
 JOBS = """
 import sys
 import torch
-import everypoint.flow.raft.backend, everypoint.features.raft_encoder, everypoint.motion.inputs.match.video
+import everypoint.correspondences.flow.raft.backend, everypoint.correspondences.features.raft_encoder
+import everypoint.correspondences.filter.video
 import everypoint.motion.fit, everypoint.motion.inference.tracker
-from everypoint.flow.raft.network import FrameCode, RaftNetwork
-from everypoint.flow.raft.parts import RaftParts
+from everypoint.correspondences.flow.raft.network import FrameCode, RaftNetwork
+from everypoint.correspondences.flow.raft.parts import RaftParts
 from everypoint.motion.training.adam import Adam
 
 network = RaftNetwork(RaftParts(small=True).state_dict(), small=True)

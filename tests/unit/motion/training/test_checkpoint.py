@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 import torch
 
-from everypoint.artifacts import atomic
-from everypoint.artifacts.checkpoint import Checkpoints
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.checkpoint import Checkpoints
 from tests.unit.motion.training.made import jsonl, same_state, tiny_preset
 from tests.unit.motion.training.test_loop import run, stopped_at, timeless, undisturbed
 

@@ -5,10 +5,10 @@ import signal
 import pytest
 import torch
 
-from everypoint.artifacts.checkpoint import Checkpoints
-from everypoint.artifacts.fit_log import collapse, fit_warnings, load_rows
+from everypoint.applications.report.data import PresetReport, VideoReport
+from everypoint.base.artifacts.checkpoint import Checkpoints
+from everypoint.base.artifacts.runs.fit_log import collapse, fit_warnings, load_rows
 from everypoint.motion.training.loop import Fitting
-from everypoint.report.data import PresetReport, VideoReport
 from tests.unit.motion.inputs.long_tracks.made import exact_tracks, trained, trainer
 from tests.unit.motion.training.made import jsonl, same_state
 

@@ -11,7 +11,7 @@ import pytest
 import torch
 from torch.utils._python_dispatch import TorchDispatchMode
 
-from everypoint.artifacts.checkpoint import Checkpoints
+from everypoint.base.artifacts.checkpoint import Checkpoints
 from everypoint.errors import EXIT_TRY_AGAIN, TrainingError
 from everypoint.motion.planes.training import PlanesTrainer
 from everypoint.motion.training import camera

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 import torch
 
-from everypoint.artifacts.checkpoint import Checkpoints
+from everypoint.base.artifacts.checkpoint import Checkpoints
 from everypoint.motion.fit import prepare
 from everypoint.motion.training.loop import Fitting
 from tests.unit.motion.inputs.long_tracks import made as on_tracks

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 import torch
 
-from everypoint.artifacts.checkpoint import Checkpoints
+from everypoint.base.artifacts.checkpoint import Checkpoints
 from everypoint.config.models import Planes
 from everypoint.geometry import small_size
 from everypoint.motion.inference.readout import depth_map

@@ -9,21 +9,21 @@ import numpy as np
 import pytest
 import torch
 
-from everypoint.artifacts.matches import load_matches, save_matches
-from everypoint.artifacts.video import VideoMeta
+from everypoint.base.artifacts.matches import load_matches, save_matches
+from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.matches import MatchOptions
 from everypoint.config.trackers import ModelPreset
+from everypoint.correspondences.filter.table import build_matches
+from everypoint.correspondences.filter.video import MatchVideo
 from everypoint.errors import EXIT_TRY_AGAIN, InputError
 from everypoint.motion import fit as run
 from everypoint.motion.files import load_model
 from everypoint.motion.fit import optimize, prepare
-from everypoint.motion.inputs.match.table import build_matches
-from everypoint.motion.inputs.match.video import MatchVideo
 from everypoint.motion.planes.training import PlanesTrainer
 from everypoint.motion.training import camera
-from tests.unit.artifacts.made import save_video
+from tests.unit.base.artifacts.made import save_video
 from tests.unit.motion.training.made import camera_matches, jsonl, same_state, table, tiny_preset
-from tests.unit.tracking.worlds import exact_store, queries_of, scene, truth_of
+from tests.unit.trackers.worlds import exact_store, queries_of, scene, truth_of
 
 CPU = torch.device("cpu")
 FRAMES = 8

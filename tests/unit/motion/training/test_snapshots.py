@@ -5,12 +5,12 @@ import signal
 import numpy as np
 import pytest
 
-from everypoint.artifacts.checkpoint import Checkpoints
-from everypoint.artifacts.fit_log import snapshot_path
+from everypoint.base.artifacts.checkpoint import Checkpoints
+from everypoint.base.artifacts.runs.fit_log import snapshot_path
+from everypoint.base.track_arrays import empty_tracks
 from everypoint.motion.training import snapshots
 from everypoint.motion.training.loop import Fitting
 from everypoint.motion.training.snapshots import Snapshots, model_scores
-from everypoint.track_arrays import empty_tracks
 from tests.unit.motion.inputs.long_tracks.made import SIZE, exact_tracks, random_queries, trainer, truth
 from tests.unit.motion.training.made import jsonl, same_state
 

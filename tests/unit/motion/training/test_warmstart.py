@@ -5,7 +5,7 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from everypoint.artifacts.matches import Matches
+from everypoint.base.artifacts.matches import Matches
 from everypoint.motion.training.camera import adjust, camera_affines, camera_motion, is_sane, robust_affine
 from everypoint.motion.training.warm_start import depth_from_motion, motion_residual, nearer_by_motion
 from tests.unit.motion.training.made import (

@@ -9,9 +9,9 @@ import numpy as np
 import pytest
 
 from everypoint.config.depth import DepthFiles
+from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import ConfigError, InputError
 from everypoint.motion.inputs.depth.file import FileDepth
-from everypoint.video.discover import Entry
 from tests.unit.motion.inputs.depth.videos import depth_of, frames_and_meta
 from tests.unit.motion.inputs.depth.writers import exr
 

@@ -6,18 +6,18 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from everypoint.artifacts.notes import notes_of
-from everypoint.artifacts.video import write_video
+from everypoint.base.artifacts.runs.notes import notes_of
+from everypoint.base.artifacts.video import write_video
 from everypoint.config.depth import DepthFiles
+from everypoint.data.video.frame_names import FrameNames
+from everypoint.data.video.paths import natural_key
+from everypoint.data.video.sources.discover import Entry, only_entry
 from everypoint.errors import InputError
 from everypoint.motion.inputs.depth.file import FileDepth
-from everypoint.stages import depth as stage
-from everypoint.video.discover import Entry, only_entry
-from everypoint.video.frame_names import FrameNames
-from everypoint.video.paths import natural_key
+from everypoint.pipeline.stages import depth as stage
+from tests.unit.data.video.sources.test_folders import files
 from tests.unit.motion.inputs.depth.videos import depth_of, frames_and_meta
 from tests.unit.motion.inputs.depth.writers import WRITERS, picture
-from tests.unit.video.test_folders import files
 
 FRAME_NAMES = ("{:05d}", "{}", "frame_{:04d}", "take2_{:03d}")
 FAULTS = {  # and the words of their refusal

@@ -11,9 +11,9 @@ import pytest
 import torch
 from safetensors.torch import save_file
 
-from everypoint.assets.fetch import locate
 from everypoint.config.base import methods_of
 from everypoint.config.depth import DepthAnything, DepthMethod
+from everypoint.data.assets.fetch import locate
 from everypoint.errors import AssetError, MissingPackageError
 from everypoint.motion.inputs.depth import depth_anything, zoedepth
 from everypoint.motion.inputs.depth.network import input_size
@@ -397,7 +397,7 @@ def test_indoor_weights_are_recognised(small, tmp_path):
 def test_without_the_package_the_sentence_says_how_to_get_it(monkeypatch, name):
     """Nothing is fetched before: the weights would be of no use."""
     monkeypatch.setitem(sys.modules, "transformers", None)
-    monkeypatch.setattr("everypoint.assets.pretrained.locate", lambda name: pytest.fail(f"{name} is fetched"))
+    monkeypatch.setattr("everypoint.data.assets.pretrained.locate", lambda name: pytest.fail(f"{name} is fetched"))
     backend = DEPTH[name]().open()
     with pytest.raises(MissingPackageError, match=rf"the depth prior {name} needs .*everypoint\[all\]"):
         depth_of(backend, *frames_and_meta(1))

@@ -9,7 +9,7 @@ import sys
 import numpy as np
 import pytest
 
-from everypoint.artifacts import atomic
+from everypoint.base.artifacts import atomic
 from everypoint.config.depth import ConstantDepth, DepthFiles
 from everypoint.errors import ArtifactError, InputError
 from everypoint.motion.inputs.depth.prior import compute_depth, fill, load_depth, mask_path

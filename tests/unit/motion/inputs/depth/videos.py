@@ -6,7 +6,7 @@ from pathlib import Path
 
 import numpy as np
 
-from everypoint.artifacts.video import VideoMeta
+from everypoint.base.artifacts.video import VideoMeta
 from everypoint.motion.inputs.depth.base import DepthBackend
 
 

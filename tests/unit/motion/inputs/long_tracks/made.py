@@ -5,7 +5,7 @@ from __future__ import annotations
 import cv2
 import numpy as np
 
-from everypoint.artifacts.long_tracks import LongTracks
+from everypoint.base.artifacts.long_tracks import LongTracks
 from everypoint.config.load import deep_merge
 from everypoint.config.presets import load_preset
 from everypoint.geometry import inside_index

@@ -7,13 +7,13 @@ import numpy as np
 import pytest
 from scipy.ndimage import map_coordinates
 
-from everypoint.artifacts.long_tracks import LongTracks, checked
-from everypoint.flow.key_motion import KeyMotion, half_size_luma
+from everypoint.base.artifacts.long_tracks import LongTracks, checked
+from everypoint.correspondences.flow.key_motion import KeyMotion, half_size_luma
 from everypoint.motion.inference import confidence
 from everypoint.motion.inputs.long_tracks import surfaces
 from everypoint.motion.inputs.long_tracks.consensus import consensus
 from everypoint.motion.inputs.long_tracks.filled import filled
-from tests.unit.flow.test_key_motion import SIZE, panned
+from tests.unit.correspondences.flow.test_key_motion import SIZE, panned
 from tests.unit.motion.inputs.long_tracks.made import BACKGROUND, FRAMES, exact_tracks, images, random_queries, truth
 
 

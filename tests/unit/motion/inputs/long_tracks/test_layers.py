@@ -4,13 +4,13 @@ import numpy as np
 import pytest
 
 import everypoint
+from everypoint.applications.segmentation.objects import Objects
+from everypoint.applications.segmentation.occluded import with_object
+from everypoint.applications.segmentation.views import logits_of, packed
 from everypoint.errors import InputError
 from everypoint.motion.inputs.long_tracks.consensus import consensus
 from everypoint.motion.inputs.long_tracks.first_depth import depth_maps
 from everypoint.motion.inputs.long_tracks.layers import layered, with_objects
-from everypoint.segmentation.objects import Objects
-from everypoint.segmentation.occluded import with_object
-from everypoint.segmentation.views import logits_of, packed
 from tests.unit.motion.inputs.long_tracks import made
 
 STILL, POLE = (-999, -999, 9999, 9999, 0, 0), (44, 0, 12, 64, 0, 0)

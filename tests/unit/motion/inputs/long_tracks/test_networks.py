@@ -5,23 +5,23 @@ import pytest
 import torch
 
 import everypoint
-from everypoint.artifacts.flows import FlowShardWriter, FlowStore
+from everypoint.base.artifacts.flows import FlowShardWriter, FlowStore
 from everypoint.config.presets import load_preset
-from everypoint.flow import loaded
-from everypoint.flow.pairs import plan_pairs
+from everypoint.correspondences.flow import loaded
+from everypoint.correspondences.flow.pairs import plan_pairs
 from everypoint.motion.inputs.long_tracks.assembly import long_tracks_of
 from everypoint.motion.inputs.long_tracks.networks import Networks, StoredNetworks
 from everypoint.motion.inputs.sources.base import SparseVideo
-from everypoint.plan.preset_jobs import jobs_of
-from everypoint.selection.network import WEIGHTS, load_network
+from everypoint.pipeline.plan.preset_jobs import jobs_of
+from everypoint.trackers.selection.network import WEIGHTS, load_network
 from tests.fakes import cotracker_weights, install_cotracker
 from tests.fakes.cuda import fake_cuda
-from tests.unit.features.test_resnet import random_resnet
-from tests.unit.features.test_vit import authors_file
-from tests.unit.flow.scenes import shifted_texture
-from tests.unit.flow.weights import formula_weights
+from tests.unit.correspondences.features.test_resnet import random_resnet
+from tests.unit.correspondences.features.test_vit import authors_file
+from tests.unit.correspondences.flow.scenes import shifted_texture
+from tests.unit.correspondences.flow.weights import formula_weights
 from tests.unit.motion.inputs.long_tracks.made import small
-from tests.unit.redetection import test_semantic
+from tests.unit.trackers.redetection import test_semantic
 
 encoded = test_semantic.encoded
 

@@ -8,12 +8,12 @@ import numpy as np
 import pytest
 from scipy.ndimage import map_coordinates
 
-from everypoint.artifacts import atomic
-from everypoint.artifacts.long_tracks import load_long_tracks, save_long_tracks
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.long_tracks import load_long_tracks, save_long_tracks
 from everypoint.config.flow import Dis
-from everypoint.config.long_tracks import LongTrackOptions
+from everypoint.config.tracking.long_tracks import LongTrackOptions
+from everypoint.correspondences.features.compact import compact
 from everypoint.errors import ArtifactError
-from everypoint.features.compact import compact
 from everypoint.motion.inputs.long_tracks import consensus as votes
 from everypoint.motion.inputs.long_tracks.camera import camera_of
 from everypoint.motion.inputs.long_tracks.chained import chained_tracks, corrected
@@ -21,7 +21,7 @@ from everypoint.motion.inputs.long_tracks.first_depth import depth_maps, track_d
 from everypoint.motion.inputs.long_tracks.given import given_tracks
 from tests.unit.motion.inputs.long_tracks import made
 from tests.unit.motion.inputs.long_tracks.made import BACKGROUND, FRAMES, SIZE, SQUARE, exact_tracks
-from tests.unit.tracking.worlds import constant_store
+from tests.unit.trackers.worlds import constant_store
 
 FLOW = Dis(quality="lean", gaps=(1, 2))
 

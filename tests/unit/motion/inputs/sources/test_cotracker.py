@@ -9,14 +9,14 @@ import numpy as np
 import pytest
 import torch
 
-from everypoint.artifacts.matches import CYCLE
-from everypoint.artifacts.video import VideoMeta
+from everypoint.base.artifacts.matches import CYCLE
+from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.matches import CotrackerMatches
 from everypoint.motion.inputs.sources.base import SparseVideo
 from everypoint.motion.inputs.sources.cotracker import CotrackerSource
-from everypoint.trained.point_tracks import query_groups, query_points
+from everypoint.trackers.trained.point_tracks import query_groups, query_points
 from tests.fakes import cotracker_weights, install_cotracker
-from tests.unit.flow.zooming import Zoom
+from tests.unit.correspondences.flow.zooming import Zoom
 
 pytestmark = pytest.mark.slow
 

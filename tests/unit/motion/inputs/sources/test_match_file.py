@@ -5,11 +5,11 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from everypoint.artifacts.matches import CYCLE, LONG_RANGE, OCCLUDED, Matches, MatchRows, save_matches
-from everypoint.artifacts.video import VideoMeta
+from everypoint.base.artifacts.matches import CYCLE, LONG_RANGE, OCCLUDED, Matches, MatchRows, save_matches
+from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.matches import TrackFiles
+from everypoint.correspondences.filter.rows import table_of
 from everypoint.errors import InputError
-from everypoint.motion.inputs.match.rows import table_of
 from everypoint.motion.inputs.sources.base import SparseVideo
 
 FRAMES, SIZE = 7, (40, 60)

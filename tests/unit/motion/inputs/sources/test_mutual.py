@@ -9,8 +9,9 @@ import numpy as np
 import pytest
 import torch
 
-from everypoint.artifacts.matches import LONG_RANGE, MatchRows
-from everypoint.artifacts.video import VideoMeta
+from everypoint.base.artifacts.matches import LONG_RANGE, MatchRows
+from everypoint.base.artifacts.video import VideoMeta
+from everypoint.base.numerics.reproducible import threads
 from everypoint.config.matches import Mutual
 from everypoint.motion.inputs.sources import mutual
 from everypoint.motion.inputs.sources.base import SparseVideo
@@ -22,7 +23,6 @@ from everypoint.motion.inputs.sources.mutual import (
     mutual_nearest,
     pairs_apart,
 )
-from everypoint.numerics.reproducible import threads
 from tests.unit.motion.inputs.sources.mutual_loops import PlainRules
 
 CELL = 14  # pixels a side, as DINOv2's

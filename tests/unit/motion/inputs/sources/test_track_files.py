@@ -8,8 +8,8 @@ from typing import Any
 import numpy as np
 import pytest
 
-from everypoint.artifacts.stored_tracks import Tracks, save_tracks
-from everypoint.artifacts.video import VideoMeta
+from everypoint.base.artifacts.stored_tracks import Tracks, save_tracks
+from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.matches import TrackFiles
 from everypoint.errors import InputError
 from everypoint.motion.inputs.sources.base import SparseVideo

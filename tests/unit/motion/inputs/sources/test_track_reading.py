@@ -6,11 +6,11 @@ import cv2
 import numpy as np
 import pytest
 
-from everypoint.artifacts.external.tracks import tracks_in
-from everypoint.artifacts.video import VideoMeta
+from everypoint.base.artifacts.external.tracks import tracks_in
+from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.matches import TrackFiles
+from everypoint.correspondences.flow.agreement import FlowReference
 from everypoint.errors import InputError
-from everypoint.flow.agreement import FlowReference
 from everypoint.motion.inputs.sources.base import SparseVideo
 from everypoint.motion.inputs.sources.track_reading import fit_to_video
 

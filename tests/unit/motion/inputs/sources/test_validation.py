@@ -7,16 +7,16 @@ import os
 import numpy as np
 import pytest
 
-from everypoint.artifacts import events
-from everypoint.artifacts.notes import notes_of, write_source_notes
-from everypoint.artifacts.video import write_video
+from everypoint.base.artifacts.runs import events
+from everypoint.base.artifacts.runs.notes import notes_of, write_source_notes
+from everypoint.base.artifacts.video import write_video
 from everypoint.config.trackers import ModelPreset
 from everypoint.errors import InputError
 from everypoint.motion.inputs.sources.cotracker import CotrackerSource
-from everypoint.plan.preset_jobs import optimize_job
-from everypoint.stages import long_tracks, networks, sparse
-from everypoint.trained.point_tracks import PointTracks
-from tests.unit.flow.test_agreement import moving_texture
+from everypoint.pipeline.plan.preset_jobs import optimize_job
+from everypoint.pipeline.stages import long_tracks, networks, sparse
+from everypoint.trackers.trained.point_tracks import PointTracks
+from tests.unit.correspondences.flow.test_agreement import moving_texture
 from tests.unit.motion.inputs.depth.videos import frames_and_meta
 
 FRAMES, XY = moving_texture()

@@ -8,9 +8,10 @@ import pytest
 import torch
 import torch.nn.functional as F
 
-from everypoint.artifacts.matches import LONG_RANGE
-from everypoint.artifacts.pickles import load_arrays_pickle
-from everypoint.artifacts.video import VideoMeta
+from everypoint.base.artifacts.matches import LONG_RANGE
+from everypoint.base.artifacts.pickles import load_arrays_pickle
+from everypoint.base.artifacts.video import VideoMeta
+from everypoint.base.numerics.reproducible import threads
 from everypoint.config.matches import XFeat
 from everypoint.errors import AssetError
 from everypoint.motion.inputs.sources.base import SparseVideo
@@ -23,7 +24,6 @@ from everypoint.motion.inputs.sources.xfeat import (
     offsets,
 )
 from everypoint.motion.inputs.sources.xfeat_network import XFeatNetwork, load_network
-from everypoint.numerics.reproducible import threads
 from tests.shared import shared
 from tests.unit.motion.inputs.sources.xfeat_made import formula_file, formula_image, formula_weights, published
 

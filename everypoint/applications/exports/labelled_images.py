@@ -1,0 +1,116 @@
+"""A folder of a DeepLabCut project's ``labeled-data``: whose images it holds, and which of its labels we wrote."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import logging
+from collections.abc import Iterable
+from pathlib import Path
+
+import cv2
+import numpy as np
+
+from everypoint.base.artifacts import atomic
+from everypoint.data.video.decoding.images import decode_image
+from everypoint.data.video.paths import bytes_of
+from everypoint.data.video.reader import Reader
+from everypoint.data.video.sources.content import content_of
+from everypoint.errors import ArtifactError, InputError, some
+
+RECORD = ".everypoint.json"
+UNCHANGED = 1e-3  # px by which saving in another program may round a label
+# Grey levels by which two decoders differ at most: over the whole frame, and in the details of any small spot.
+OVERALL, DETAIL = 10.0, 20.0
+
+log = logging.getLogger(__name__)
+
+Row = dict[tuple[str, ...], float]  # the labels of one image, by column
+
+
+class Folder:
+    """The folder ``path`` as a place for labels of a video.
+
+    Attributes:
+        images: the extracted images, by frame of the source.
+        others: the frames in use whose image is cropped or shows something else.
+        written: our labels as we last wrote them, by image.
+    """
+
+    def __init__(self, path: Path, frames: Reader, content: str) -> None:
+        self.path, self._content, self._video = path, content, ""
+        self.images = {int(image.stem[3:]): image for image in path.glob("img*.png") if image.stem[3:].isdecimal()}
+        self.written: dict[str, Row] = {}
+        with contextlib.suppress(
+            ArtifactError, LookupError, TypeError, ValueError, AttributeError
+        ):  # all are a person's
+            record = atomic.read_json(path / RECORD)
+            self.written, self._video = {name: _row(row) for name, row in record["labels"].items()}, record["video"]
+        self.others: set[int] = set()
+        self._alike: dict[int, bool] = {}
+        for t in range(len(frames)):
+            if (number := frames.meta.start + t * frames.meta.stride) in self.images:
+                image = decode_image(bytes_of(self.images[number]), self.images[number].name)
+                if image.shape == frames[t].shape:
+                    self._alike[number] = shows(image, frames[t])
+                self.others |= set() if self._alike.get(number) else {number}
+
+    def is_of_the_video(self, listed: Iterable[Path]) -> bool:
+        """Whether it holds nothing of another video. ``listed`` are the project's videos of its name."""
+        known = [self._video] if self._video else [content_of([video]) for video in listed if video.exists()]
+        if known and self._content not in known:
+            return False
+        different = [self.images[number].name for number, alike in self._alike.items() if not alike]
+        if different and not known and 2 * len(different) >= len(self._alike):
+            return False
+        if different:
+            log.warning("%s does not show the tracked frame, and gets no labels", some(different, 3))
+        return True
+
+    def replace(self, image: str, row: Row, new: dict[tuple[str, ...], Row]) -> Row:
+        """An image's labels with new ones, by body part. Parts that a person has placed, moved or deleted stay."""
+        row, written = dict(row), self.written.setdefault(image, {})
+        for part, values in new.items():
+            columns = [(*part, axis) for axis in "xy"]
+            now, then = ([of.get(column, np.nan) for column in columns] for of in (row, written))
+            if np.allclose(now, then, rtol=0, atol=UNCHANGED, equal_nan=True):
+                for of in (row, written):
+                    for column in columns:
+                        of.pop(column, None)
+                    of |= values
+        return row
+
+    def save(self) -> None:
+        """Record what :meth:`replace` has written."""
+        labels = {
+            name: {json.dumps(column): value for column, value in row.items()} for name, row in self.written.items()
+        }
+        atomic.write_json(self.path / RECORD, {"video": self._content, "labels": labels})
+
+
+def folder_for(root: Path, video: Path, frames: Reader, listed: Iterable[Path]) -> Folder:
+    """The folder of the video's name or, if that is another video's, one of its own. The project has ``listed``."""
+    content, listed = content_of([video]), list(listed)
+    own = f"{video.stem}-{video.absolute().parent.name}", f"{video.stem}-{content[:8]}"
+    for name in (video.stem, *own):
+        folder = Folder(root / name, frames, content)
+        if folder.is_of_the_video(other for other in listed if other.stem == name):
+            if name != video.stem:
+                log.warning(
+                    "the project has another video called %s, so these labels are in %s", video.stem, folder.path
+                )
+            return folder
+    raise InputError(
+        f"{video} cannot be labelled", f"{root / video.stem} is of another video of the same name", "rename it"
+    )
+
+
+def shows(image: np.ndarray, frame: np.ndarray) -> bool:
+    """Whether two pictures uint8 [H, W, 3] are the same frame. An animal that stands elsewhere makes them differ."""
+    first, second = (of.mean(axis=2, dtype=np.float32) for of in (image, frame))
+    details = np.abs(first - second - cv2.GaussianBlur(first - second, (0, 0), 4))
+    return bool(np.abs(first - second).mean() < OVERALL and cv2.blur(details, (5, 5)).max() < DETAIL)
+
+
+def _row(stored: dict[str, float]) -> Row:
+    return {tuple(json.loads(column)): float(value) for column, value in stored.items()}

@@ -1,0 +1,42 @@
+"""Lets the selection choose between a tracker's positions and those that the cameras predict."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import numpy as np
+
+from everypoint.base.track_arrays import batches
+from everypoint.data.video.views import picked
+from everypoint.trackers.selection.candidates import Candidate
+from everypoint.trackers.selection.selector import Selector
+
+FRAMES_AT_ONCE = 128  # so that a long shot needs no more memory
+
+
+def selected_positions(
+    frames: np.ndarray, candidates: list[Candidate], starts: np.ndarray, contested: np.ndarray
+) -> np.ndarray:
+    """The positions [T, N, 2] of the first candidate, with the selection's where they are ``contested`` [T, N].
+
+    ``starts`` [N] are the frames of the queries, which are never contested. The selection sees one block of frames at
+    a time. If a query lies outside the block, its frame is put next to it.
+    """
+    xy = candidates[0].xy.copy()
+    for block in batches(len(frames), FRAMES_AT_ONCE):
+        for times, columns in _groups(np.arange(len(frames))[block], starts, contested[block]):
+            part = np.ix_(times, columns)
+            queries = np.column_stack([np.searchsorted(times, starts[columns]), xy[starts[columns], columns]])
+            selector = Selector(picked(frames, times.tolist()), None, None)
+            found = selector.select([of.part(part) for of in candidates], queries, exact=np.zeros_like(contested[part]))
+            xy[part] = np.where(contested[part][..., None], found.tracks, xy[part])
+    return xy
+
+
+def _groups(block: np.ndarray, starts: np.ndarray, contested: np.ndarray) -> Iterator[tuple[np.ndarray, np.ndarray]]:
+    """Group a block's ``contested`` points by the frames that they need. Yields these, and the points' columns."""
+    asked, inside = contested.any(0), np.isin(starts, block)
+    if (asked & inside).any():
+        yield block, np.flatnonzero(asked & inside)
+    for start in np.unique(starts[asked & ~inside]):
+        yield np.union1d(block, [start]), np.flatnonzero(asked & (starts == start))

@@ -1,0 +1,171 @@
+"""Compares the methods of an experiment: means and spreads over seeds, and paired differences over videos."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+import numpy as np
+
+from everypoint.applications.report.data import VideoReport, finite, modes_of
+from everypoint.applications.report.scores import MAIN, OF_JOINTS
+from everypoint.base.artifacts.runs.fit_log import collapse, fits_of
+from everypoint.config.experiment import PublishedScores
+from everypoint.config.sections import EvaluateOptions
+from everypoint.errors import some
+from everypoint.evaluate import joints
+
+OF_PAPERS = MAIN[:4]  # AJ, delta avg, OA and TC
+METRICS = *OF_PAPERS, *OF_JOINTS[:2]
+CONFIDENCE = 0.95
+
+
+class Experiment(NamedTuple):
+    """What the configuration asks of the table, as plain values."""
+
+    runs: Mapping[str, Sequence[str]]  # by method, one per seed
+    baseline: str
+    dataset: str = ""  # its name, if all videos are whole ones of it
+    published: Sequence[Mapping[str, object]] = ()
+
+
+class Score(NamedTuple):
+    """One metric of one method, in the unit of ``metrics.json``."""
+
+    mean: float | None = None
+    std: float | None = None  # over the seeds, of their means over videos
+    difference: float | None = None  # from the baseline
+    low: float | None = None  # the confidence interval of that difference
+    high: float | None = None
+
+
+@dataclass(frozen=True)
+class Row:
+    """A method, or the figures of a paper if it has a ``source``. Times are means per video and seed."""
+
+    name: str
+    scores: Sequence[Score] = (Score(),) * len(METRICS)
+    seeds: int = 0
+    training_seconds: float | None = None
+    total_seconds: float | None = None
+    source: str = ""
+
+
+@dataclass(frozen=True)
+class Comparison:
+    """All methods on the same videos. The query ``mode`` is empty without ground truth."""
+
+    mode: str
+    baseline: str
+    videos: Sequence[VideoReport]
+    rows: list[Row] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
+
+    @property
+    def leading(self) -> int:
+        """The index of the metric whose difference the table shows: PCK-T on BADJA, otherwise AJ."""
+        return METRICS.index(OF_JOINTS[0]) if self.mode == joints.MODE else 0
+
+
+def compare(videos: Sequence[VideoReport], experiment: Experiment) -> list[Comparison]:
+    """One comparison per query mode."""
+    return [_comparison(videos, experiment, mode) for mode in modes_of(videos) or [""]]
+
+
+def score_of(values: np.ndarray, baseline: np.ndarray | None = None) -> Score:
+    """The statistics of scores [seeds, videos]. The baseline may have another number of seeds.
+
+    Videos are the independent samples, so seeds are averaged first, and the interval is Student's for paired values.
+    """
+    from scipy.special import stdtrit
+
+    if not values.size:
+        return Score()
+    score = Score(float(values.mean()), float(values.mean(1).std(ddof=1)) if len(values) > 1 else None)
+    if baseline is None:
+        return score
+    differences = values.mean(0) - baseline.mean(0)
+    mean = float(differences.mean())
+    count = len(differences)
+    if count < 2:
+        return score._replace(difference=mean)
+    margin = float(stdtrit(count - 1, (1 + CONFIDENCE) / 2) * differences.std(ddof=1) / np.sqrt(count))
+    return score._replace(difference=mean, low=mean - margin, high=mean + margin)
+
+
+def _comparison(videos: Sequence[VideoReport], experiment: Experiment, mode: str) -> Comparison:
+    """Only videos that all runs have finished count; otherwise failing on a hard video would raise a mean."""
+    planned = [run for runs in experiment.runs.values() for run in runs]
+    finished = [run for run in planned if any(_has_result(video, run, mode) for video in videos)]
+    common = [video for video in videos if finished and all(_has_result(video, run, mode) for run in finished)]
+    table = Comparison(mode, experiment.baseline, common)
+    if missing := [run for run in planned if run not in finished]:
+        table.notes.append(f"No result: {some(missing, 5)}.")
+    names = {video.name for video in common}
+    if left_out := [video.name for video in videos if video.name not in names]:
+        table.notes.append(f"Left out, because not every run has a result there: {some(left_out, 5)}.")
+    fits = [(run, video) for video in common for run in finished]
+    if collapsed := [f"{run} on {video.name}" for run, video in fits if collapse(video.results[run].train_rows)]:
+        table.notes.append(f"The training collapsed at some step: {some(collapsed, 5)}.")
+    runs = {method: [run for run in own if run in finished] for method, own in experiment.runs.items()}
+    table.rows.extend(_rows(table, runs))
+    papers = list(map(PublishedScores.model_validate, experiment.published))
+    for paper in [of for of in papers if of.dataset == experiment.dataset] or papers:
+        if why := _other_protocol(paper, table, experiment.dataset):
+            table.notes.append(f"The figures of {paper.source} are not shown: {why}.")
+        else:
+            table.rows.extend(_published_rows(paper))
+    return table
+
+
+def _has_result(video: VideoReport, run: str, mode: str) -> bool:
+    return bool(video.scores(run, mode)) if mode else run in video.results and not video.results[run].failure
+
+
+def _rows(table: Comparison, runs: Mapping[str, Sequence[str]]) -> Iterator[Row]:
+    columns = [_column(table, runs, metric.key) for metric in METRICS]
+    for method, own in runs.items():
+        results = [video.results[run] for video in table.videos for run in own]
+        training = [sum(fit[-1].get("seconds", 0) for fit in fits_of(result.train_rows)) for result in results]
+        scores = [column.get(method, Score()) for column in columns]
+        yield Row(method, scores, len(own), _mean_time(training), _mean_time([result.seconds for result in results]))
+
+
+def _column(table: Comparison, runs: Mapping[str, Sequence[str]], key: str) -> dict[str, Score]:
+    """One metric of all methods, over the videos on which it is defined for all."""
+    values = {
+        method: np.array([[finite(v.scores(run, table.mode).get(key)) for v in table.videos] for run in own], float)
+        for method, own in runs.items()
+        if own and table.videos
+    }
+    defined = np.all([np.isfinite(scores).all(0) for scores in values.values()], axis=0)
+    values = {method: scores[:, defined] for method, scores in values.items()}
+    baseline = values.get(table.baseline)
+    return {method: score_of(own, None if method == table.baseline else baseline) for method, own in values.items()}
+
+
+def _mean_time(seconds: Sequence[float]) -> float | None:
+    return float(np.mean(seconds)) if seconds and all(seconds) else None
+
+
+def _other_protocol(paper: PublishedScores, table: Comparison, dataset: str) -> str:
+    """How the protocol of a paper differs from that of a table; empty if they are equal."""
+    if (dataset, len(table.videos)) != (paper.dataset, paper.videos):
+        return f"they cover all {paper.videos} videos of {paper.dataset} in full length"
+    if table.mode != paper.query_mode:
+        return f"their query mode is {paper.query_mode}"
+    stride = EvaluateOptions().query_stride
+    for protocol in (of.metrics["protocol"] for video in table.videos for of in video.results.values() if of.metrics):
+        if tuple(protocol["working_size"] or ()) != paper.size:
+            return f"they were tracked at {paper.size[1]}x{paper.size[0]}"
+        if table.mode == "strided" and protocol["query_stride"] != stride:
+            return f"they have queries every {stride} frames"
+    return ""
+
+
+def _published_rows(paper: PublishedScores) -> Iterator[Row]:
+    for name, values in paper.rows.items():
+        scores = [Score(value and value / metric.factor) for value, metric in zip(values, OF_PAPERS, strict=True)]
+        scores += [Score()] * (len(METRICS) - len(scores))
+        yield Row(name, scores, source=paper.source)

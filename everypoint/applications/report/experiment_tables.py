@@ -1,0 +1,148 @@
+"""The table of an experiment as text: for the page, and as CSV, Markdown and LaTeX."""
+
+from __future__ import annotations
+
+import csv
+import io
+import re
+import unicodedata
+from collections.abc import Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from everypoint.applications.report.experiment import CONFIDENCE, METRICS, Comparison, Row, Score
+from everypoint.applications.report.scores import Metric
+from everypoint.applications.report.tables import shared_protocol, time_text
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.stored_tracks import spreadsheet_safe
+
+NONE = "\N{EN DASH}"
+MINUS = "\N{MINUS SIGN}"
+HEADINGS = "AJ ↑", "δ avg ↑", "OA ↑", "TC ↓", "PCK-T ↑", "PCK-T, shown ↑"
+LATEX = {
+    **{sign: f"\\{sign}" for sign in "#$%&_{}"},
+    **{sign: f"{{{sign}}}" for sign in "[*"},  # at the start of a row they would be arguments of \\
+    "\\": r"\textbackslash{}",
+    "~": r"\textasciitilde{}",
+    "^": r"\textasciicircum{}",
+    "<": r"\textless{}",
+    ">": r"\textgreater{}",
+    "|": r"\textbar{}",
+    "±": r"$\pm$",
+    "↑": r"$\uparrow$",
+    "↓": r"$\downarrow$",
+    "\N{MULTIPLICATION SIGN}": r"$\times$",
+    MINUS: "$-$",
+    NONE: "--",
+}
+GREEK = "αβγδεζηθικλμνξπρστυφχψωΓΔΘΛΞΠΣΦΨΩ"  # the letters that have a command in LaTeX
+
+
+class TextTable(NamedTuple):
+    """Plain text, which each format escapes."""
+
+    head: list[str]
+    rows: list[list[str]]
+    caption: str
+
+
+def text_table(table: Comparison) -> TextTable:
+    """The cells of a comparison, without empty columns."""
+    sources = list(dict.fromkeys(row.source for row in table.rows if row.source))
+    head = ["Method", *HEADINGS, f"Δ{METRICS[table.leading].label}", "Seeds", "Training", "Total"]
+    rows = [_cells(row, sources, table.leading) for row in table.rows]
+    filled = [k for k in range(len(head)) if any(row[k] != NONE for row in rows)]
+    cited = [f"({k}) As published in {source}." for k, source in enumerate(sources, 1)]
+    caption = " ".join([*_explanations(table), *cited, *table.notes])
+    return TextTable([head[k] for k in filled], [[row[k] for k in filled] for row in rows], caption)
+
+
+def _cells(row: Row, sources: Sequence[str], leading: int) -> list[str]:
+    name = f"{row.name} ({sources.index(row.source) + 1})" if row.source else row.name
+    times = [time_text(seconds) if seconds else NONE for seconds in (row.training_seconds, row.total_seconds)]
+    return [name, *map(_mean, METRICS, row.scores), _difference(row.scores[leading]), str(row.seeds or NONE), *times]
+
+
+def _mean(metric: Metric, score: Score) -> str:
+    return metric.text(score.mean) + ("" if score.std is None else f" ± {metric.text(score.std)}")
+
+
+def _difference(score: Score) -> str:
+    values = score.difference, score.low, score.high
+    texts = [f"{100 * value:+z.1f}".replace("-", MINUS) for value in values if value is not None]
+    return "{} [{}, {}]".format(*texts) if len(texts) == 3 else "".join(texts) or NONE
+
+
+def _explanations(table: Comparison) -> list[str]:
+    count = len(table.videos)
+    protocols = [of.metrics["protocol"] for video in table.videos for of in video.results.values() if of.metrics]
+    protocol = ", ".join(shared_protocol(protocols, table.mode)) if protocols else "no scores"
+    sentences = [f"Means over {count} video{'s' * (count != 1)} ({protocol})."]
+    scores = [row.scores[table.leading] for row in table.rows]
+    if any(score.std is not None for score in scores):
+        sentences.append("± is the standard deviation over seeds.")
+    if any(score.difference is not None for score in scores):
+        interval = f", with its {100 * CONFIDENCE:.0f} % confidence interval over videos" * (count > 1)
+        sentences.append(f"Δ{METRICS[table.leading].label} is the paired difference from {table.baseline}{interval}.")
+    return [*sentences, "Times are elapsed times per video; the total includes shared stages."]
+
+
+def as_csv(tables: Sequence[Comparison]) -> str:
+    """All statistics of all metrics, in the units of ``metrics.csv``."""
+    text = io.StringIO()
+    writer = csv.writer(text, lineterminator="\n")
+    scores = [f"{metric.key}_{part}" for metric in METRICS for part in Score._fields]
+    times = ["training_seconds", "total_seconds"]
+    writer.writerow(["method", "mode", "baseline", "videos", "seeds", *scores, *times, "source", "note"])
+    for table in tables:
+        for row in table.rows:
+            values = [len(table.videos), row.seeds or None, *(value for score in row.scores for value in score)]
+            values += [row.training_seconds, row.total_seconds]
+            numbers = ["" if value is None else f"{value:.8g}" for value in values]
+            names = map(spreadsheet_safe, (row.name, table.mode, table.baseline))
+            writer.writerow([*names, *numbers, *map(spreadsheet_safe, (row.source, " ".join(table.notes)))])
+    return text.getvalue()
+
+
+def as_markdown(tables: Sequence[Comparison]) -> str:
+    """Tables in GitHub's Markdown, each with its caption below it."""
+    lines = []
+    for head, rows, caption in map(text_table, tables):
+        alignment = [":--", *["--:"] * len(head[1:])]
+        escaped = [[_markdown(name), *cells] for name, *cells in rows]
+        lines += [f"| {' | '.join(cells)} |" for cells in (head, alignment, *escaped)]
+        lines += ["", _markdown(caption), ""]
+    return "\n".join(lines)
+
+
+def _markdown(text: str) -> str:
+    return re.sub(r"[\\`*_\[\]<>|&~$]", r"\\\g<0>", " ".join(text.split()))
+
+
+def as_latex(tables: Sequence[Comparison]) -> str:
+    """Floating tables that a paper can include. They span both columns, and shrink if they are still too wide."""
+    lines = [r"% Needs \usepackage{booktabs,graphicx}."]
+    for head, rows, caption in map(text_table, tables):
+        first, *body = (" & ".join(map(_latex, cells)) + r" \\" for cells in (head, *rows))
+        lines += [r"\begin{table*}", r"\centering", r"\resizebox{\ifdim\width>\linewidth\linewidth\else\width\fi}{!}{%"]
+        lines += [rf"\begin{{tabular}}{{l{'r' * len(head[1:])}}}", r"\toprule", first, r"\midrule", *body]
+        lines += [r"\bottomrule", r"\end{tabular}}", rf"\caption{{{_latex(caption)}}}", r"\end{table*}", ""]
+    return "\n".join(lines)
+
+
+def _latex(text: str) -> str:
+    return "".join(_greek(sign) if sign in GREEK else LATEX.get(sign, sign) for sign in " ".join(text.split()))
+
+
+def _greek(letter: str) -> str:
+    name = unicodedata.name(letter).split()[-1].replace("LAMDA", "LAMBDA")
+    return f"$\\{name.capitalize() if letter.isupper() else name.lower()}$"
+
+
+FILES = {"report/table.csv": as_csv, "report/table.md": as_markdown, "report/table.tex": as_latex}
+
+
+def write_tables(results: Path, tables: Sequence[Comparison]) -> None:
+    """Write all formats into a folder of results."""
+    for name, text_of in FILES.items():
+        atomic.write_bytes(results / name, text_of(tables).encode("utf-8", "replace"))

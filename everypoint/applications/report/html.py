@@ -1,0 +1,221 @@
+"""Write ``report.html``, a single page that opens from disk, and ``metrics.csv`` beside it.
+
+The page loads nothing from the network: it contains its style, script, charts, frames and tracks. Its content security
+policy allows no other style or script. Names are only inserted as escaped text.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import os
+import urllib.parse
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import jinja2
+from markupsafe import Markup
+
+from everypoint.applications.report import plots, tables
+from everypoint.applications.report.data import PresetReport, VideoReport, modes_of, presets_of, summed
+from everypoint.applications.report.experiment import Experiment, compare
+from everypoint.applications.report.experiment_tables import FILES as TABLE_FILES
+from everypoint.applications.report.experiment_tables import text_table, write_tables
+from everypoint.applications.report.player import Player, plan_players
+from everypoint.applications.report.scene import GEOMETRY_FILES
+from everypoint.applications.report.scores import BY_THRESHOLD, Means, means_of, metrics_of
+from everypoint.applications.report.table import metrics_csv
+from everypoint.base.artifacts import atomic
+from everypoint.config.sections import ReportOptions
+from everypoint.evaluate import joints
+
+TEMPLATES = Path(__file__).with_name("templates")
+OPEN_UP_TO = 3  # with more videos, their sections are collapsed at first
+FILES = {  # what people get of a preset, as attributes of its report
+    "table": "every position, for spreadsheets",
+    "tracks": "the same for Python and everypoint export",
+    "measures": "speeds, distances and angles",
+    "overlay": "the video with its points",
+    "trails": "the paths of the points",
+    "propagated": "your mask or paint in all frames; one image per frame lies beside it",
+}
+
+
+def write_report(
+    out_html: str | os.PathLike[str],
+    out_csv: str | os.PathLike[str],
+    videos: Sequence[VideoReport],
+    options: ReportOptions,
+    software: Mapping[str, Any],
+    experiment: Experiment | None = None,
+) -> None:
+    """Write the page and the table for a folder of videos, each atomically.
+
+    Args:
+        out_html: the page. Overlay videos are linked relative to it.
+        out_csv: the table; see :func:`everypoint.applications.report.table.metrics_csv`.
+        videos: the videos in the order of the page; may be empty.
+        options: the heading, and how much of the page one video may take.
+        software: from :func:`everypoint.applications.report.software.software_used`.
+        experiment: the methods to compare, in the page and in files beside it.
+    """
+    environment = jinja2.Environment(
+        loader=jinja2.FileSystemLoader(TEMPLATES),
+        autoescape=True,
+        undefined=jinja2.StrictUndefined,
+        trim_blocks=True,
+        lstrip_blocks=True,
+    )
+    environment.filters.update(time=tables.time_text, memory=tables.memory)
+    context = page_context(Path(out_html), videos, options, software, experiment.runs if experiment else None)
+    if experiment:
+        comparisons = compare(videos, experiment)
+        write_tables(Path(out_html).parent, comparisons)
+        context["comparisons"] = list(map(text_table, comparisons))
+    template = environment.get_template("report.html.j2")
+
+    def write(file: Any) -> None:
+        for piece in template.generate(context):  # so that the frames of only one video are in memory at a time
+            file.write(piece.encode("utf-8", "replace"))
+
+    table = metrics_csv(videos).encode("utf-8", "replace")  # file names may contain undecodable bytes
+    atomic.write_bytes(out_csv, table)
+    atomic.write_with(out_html, write)
+
+
+def page_context(
+    page: Path,
+    videos: Sequence[VideoReport],
+    options: ReportOptions,
+    software: Mapping[str, Any],
+    runs: Mapping[str, Sequence[str]] | None = None,
+) -> dict[str, Any]:
+    """The values that the template inserts. The ``runs`` of a method share a colour, and only the first one plays."""
+    presets, means = presets_of(videos), means_of(videos)
+    groups = list(runs.values()) if runs else [[preset] for preset in presets]
+    colours = {run: slot for slot, group in enumerate(groups) for run in group}
+    slots = {preset: colours[preset] for preset in presets}
+    players = plan_players([_first_runs(video, groups) for video in videos], options.max_video_mb)
+    style, *scripts = (
+        Markup((TEMPLATES / name).read_text("utf-8")) for name in ("report.css", "player.js", "scene.js", "report.js")
+    )
+    script = Markup("").join(scripts)  # one module, in which report.js uses the functions of the others
+    return {
+        "title": options.title,
+        "csp": policy(style, script),
+        "style": style,
+        "script": script,
+        "metrics": metrics_of(means),
+        "threshold_metrics": BY_THRESHOLD,
+        "facts": tables.facts(videos, presets, means),
+        "presets": presets,
+        "slots": slots,
+        "means": tables.score_rows(means, metrics_of(means)),
+        "mean_notes": tables.mean_notes(means),
+        "choices": tables.choices(means),
+        "mean_cells": tables.mean_cells(presets, means),
+        "stage_sums": summed(stage for video in videos for stage in video.stages),
+        "videos": [_video(k, video, players.get(video.name), page, slots, means) for k, video in enumerate(videos)],
+        "opened": _opened(videos, scored=bool(means)),
+        "leading": next((k for k, video in enumerate(videos) if means and video.name in players), None),
+        "software": software,
+        "comparisons": [],
+        "table_files": list(TABLE_FILES),
+        "curves": Markup("").join(plots.held_out_by_method(video, runs, colours) for video in videos) if runs else "",
+    }
+
+
+def _first_runs(video: VideoReport, groups: Sequence[Sequence[str]]) -> VideoReport:
+    """A video with only the first finished run of each group."""
+    finished = [[run for run in group if run in video.results and video.results[run].tracks] for group in groups]
+    later = {run for group in finished for run in group[1:]}
+    return replace(video, results={run: result for run, result in video.results.items() if run not in later})
+
+
+def _opened(videos: Sequence[VideoReport], *, scored: bool) -> list[int]:
+    """The sections that are open at first: all of a few; else the first picture, where no scores come before it."""
+    if len(videos) <= OPEN_UP_TO:
+        return list(range(len(videos)))
+    return [] if scored else [k for k, video in enumerate(videos) if video.frames or not video.failure][:1]
+
+
+def best_preset(presets: Iterable[str], *scores: Means) -> str:
+    """The preset with the highest AJ in the first of these scores that has any; otherwise the first preset."""
+    group = next((group for means in scores for group in means.values()), {})
+    return max(presets, key=lambda name: (group[name].values.get("average_jaccard") or 0) if name in group else 0)
+
+
+def policy(style: str, script: str) -> str:
+    """A content security policy that forbids network access and all other styles and scripts."""
+    return (
+        "default-src 'none'; img-src data:; media-src file: 'self'; base-uri 'none'; form-action 'none'; "
+        f"style-src '{_digest(style)}'; script-src '{_digest(script)}'"
+    )
+
+
+def _digest(text: str) -> str:
+    return "sha256-" + base64.b64encode(hashlib.sha256(text.encode()).digest()).decode()
+
+
+def _video(
+    number: int, video: VideoReport, player: Player | None, page: Path, slots: Mapping[str, int], means: Means
+) -> dict[str, Any]:
+    """The values for one video's section of the page, and for its row of the video-by-preset table."""
+    scores = means_of([video])
+    overlays = [result.overlay or result.trails for result in video.results.values()]
+    return {
+        "id": f"video-{number}",
+        "name": video.name,
+        "headline": tables.headline(video),
+        "details": tables.video_facts(video),
+        "status": tables.status(video),
+        "cells": tables.video_cells(video, slots.keys(), means),
+        "failures": video.failures,
+        "warnings": video.all_warnings,
+        "player": player,
+        "best": best_preset(player.depths, scores, means) if player and player.depths else "",
+        "overlay": next((relative_link(path, page) for path in overlays if path), ""),
+        "propagated": {name: relative_link(of.propagated, page) for name, of in video.results.items() if of.propagated},
+        "objects": video.objects and relative_link(video.objects, page),
+        "geometry_files": _geometry_files(video.geometry, page) if video.geometry else [],
+        "files": {preset: found for preset, one in video.results.items() if (found := _files(one, page))},
+        "scores": tables.score_rows(scores, metrics_of(means)),
+        "thresholds": [] if joints.MODE in scores else tables.score_rows(scores, BY_THRESHOLD),
+        "charts": _charts(video, slots),
+        "stages": video.stages,
+    }
+
+
+def _files(result: PresetReport, page: Path) -> list[dict[str, str]]:
+    """Name, meaning and link of every file that a preset has made for people."""
+    named = [(path, what) for name, what in FILES.items() if (path := getattr(result, name))]
+    named += [(path, "the tracks for another program") for path in result.exports]
+    return [{"name": path.name, "what": what, "link": relative_link(path, page)} for path, what in named]
+
+
+def _geometry_files(cameras: Path, page: Path) -> list[dict[str, str]]:
+    """Name, meaning and link of a video's ``geometry.npz`` and of the files beside it."""
+    paths = {cameras.with_name(name): what for name, what in GEOMETRY_FILES.items()}
+    return [{"name": path.name, "what": what, "link": relative_link(path, page)} for path, what in paths.items()]
+
+
+def _charts(video: VideoReport, slots: Mapping[str, int]) -> Markup:
+    metrics = {preset: result.metrics for preset, result in video.results.items() if result.metrics}
+    filters = {preset: result.filter_stats for preset, result in video.results.items() if result.filter_stats}
+    figures = Markup("")
+    for mode in modes_of([video]):
+        if mode != joints.MODE:
+            figures += plots.over_time(metrics, mode, slots) + plots.delta_by_threshold(metrics, mode, slots)
+    figures += plots.kept_by_gap(filters, slots)
+    training = {preset: result.train_rows for preset, result in video.results.items()}
+    figures += plots.scores_by_step(training, slots)
+    figures += Markup("").join(plots.depth_by_step(preset, of.snapshots) for preset, of in video.results.items())
+    return figures + plots.loss_curve(training, slots)
+
+
+def relative_link(path: Path, page: Path) -> str:
+    """A relative link from the page to a file, quoted so that a browser cannot misread the name."""
+    relative = os.path.relpath(Path(path).resolve(), Path(page).resolve().parent)
+    return urllib.parse.quote("./" + Path(relative).as_posix())

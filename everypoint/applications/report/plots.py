@@ -1,0 +1,139 @@
+"""The charts of the report, drawn from scores, filter statistics and training logs."""
+
+from __future__ import annotations
+
+import base64
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from statistics import fmean
+from typing import Any
+
+from markupsafe import Markup
+
+from everypoint.applications.report.charts import Series, bar_chart, line_chart
+from everypoint.applications.report.data import VideoReport
+from everypoint.evaluate.tapvid import THRESHOLDS
+
+Slots = Mapping[str, int]  # preset -> colour
+APART = 6  # colour of moving points, with that of still ones after it; few reports have so many presets
+MOST_PICTURES = 8  # of the pseudo-depth during one fit
+
+
+def over_time(metrics: Mapping[str, Mapping[str, Any]], mode: str, slots: Slots) -> Markup:
+    """AJ and median error by frame, with one line per preset, from the ``metrics.json`` of each."""
+    jaccard, error = [], []
+    for preset, measured in metrics.items():
+        curves = measured["per_frame"].get(mode, {})
+        values = _percent(curves.get("average_jaccard", ()))
+        jaccard.append(Series(preset, range(len(values)), values, slots[preset]))
+        values = curves.get("error_median", ())
+        error.append(Series(preset, range(len(values)), values, slots[preset]))
+    return line_chart(f"AJ by frame ({mode})", jaccard, "frame", "AJ, %", y_range=(0, 100)) + line_chart(
+        f"Median error by frame ({mode})", error, "frame", "px at 256x256"
+    )
+
+
+def delta_by_threshold(metrics: Mapping[str, Mapping[str, Any]], mode: str, slots: Slots) -> Markup:
+    """Share of visible points within 1, 2, 4, 8 and 16 px."""
+    bars = []
+    for preset, measured in metrics.items():
+        scores = measured["modes"].get(mode, {})
+        shares = _percent([scores.get(f"pts_within_{threshold}") for threshold in THRESHOLDS])
+        bars.append(Series(preset, [], shares, slots[preset]))
+    labels = [f"{threshold} px" for threshold in THRESHOLDS]
+    return bar_chart(f"Points within a threshold ({mode})", labels, bars, "error below", "visible points, %")
+
+
+def kept_by_gap(filters: Mapping[str, Mapping[str, Any]], slots: Slots) -> Markup:
+    """Share of flow pixels that became matches, by the gap |j - i| in frames, from each ``filter.json``."""
+    series = []
+    for preset, statistics in filters.items():
+        shares = {int(gap): 100 * entry["kept"] for gap, entry in statistics.get("by_gap", {}).items()}
+        series.append(Series(preset, sorted(shares), [shares[gap] for gap in sorted(shares)], slots[preset]))
+    gaps = sorted({gap for line in series for gap in line.x})
+    if len(gaps) <= 12:  # few gaps, often powers of two, are easier to read as bars
+        bars = [
+            Series(line.name, [], [dict(zip(line.x, line.y, strict=True)).get(gap) for gap in gaps], line.slot)
+            for line in series
+        ]
+        return bar_chart("Matches kept by the filter", [str(gap) for gap in gaps], bars, "gap in frames", "kept, %")
+    return line_chart("Matches kept by the filter", series, "gap in frames", "kept, %", y_range=(0, 100))
+
+
+def loss_curve(training: Mapping[str, Sequence[Mapping[str, Any]]], slots: Slots) -> Markup:
+    """The training loss and the held-out errors of each preset. Phases are marked, because their losses differ."""
+    figures = Markup("")
+    for preset, rows in training.items():
+        slot, starts = slots[preset], sorted({row.get("phase_start", 1) for row in rows})[1:]
+        label = "loss"
+        losses = [row for row in rows if "loss" in row]  # the row of a finished model at step 0 has none
+        if starts:  # another loss may be larger, which would look like a failure
+            firsts = {row.get("phase_start"): row.get("loss") for row in reversed(losses)}
+            label = "loss, % of each phase's first"
+            losses = [{**row, "loss": 100 * row["loss"] / (firsts[row.get("phase_start")] or 1)} for row in losses]
+        axes = "step; each phase has its own loss" if starts else "step", label
+        figures += _by_step(f"Training loss of {preset}", losses, {preset: "loss"}, slot, axes, starts)
+        errors = {"all points": "error"}
+        if any("error_moving" in row for row in rows):
+            errors = {"moving points": "error_moving", "still points": "error_still"}
+            slot = APART
+        figures += _by_step(f"Held-out error of {preset}", rows, errors, slot, ("step", "median, px"), starts)
+    return figures
+
+
+def scores_by_step(training: Mapping[str, Sequence[Mapping[str, Any]]], slots: Slots) -> Markup:
+    """AJ during training, with one line per preset; empty unless ``optimize.score_every`` has recorded some."""
+    series = []
+    for preset, rows in training.items():
+        scored = [row for row in rows if "average_jaccard" in row]
+        values = _percent([row["average_jaccard"] for row in scored])
+        series.append(Series(preset, [row["step"] for row in scored], values, slots[preset]))
+    return line_chart("AJ of the model during training (strided)", series, "step", "AJ, %", y_range=(0, 100))
+
+
+def depth_by_step(preset: str, pictures: Mapping[int, Path]) -> Markup:
+    """A strip of a fit's pictures of the pseudo-depth, evenly spread from the first to the last; empty without any."""
+    if not pictures:
+        return Markup("")
+    steps = sorted(pictures)
+    shown = sorted({steps[round(k * (len(steps) - 1) / (MOST_PICTURES - 1))] for k in range(MOST_PICTURES)})
+    item = Markup('<li><img src="data:image/png;base64,{}" alt="Pseudo-depth at step {}">{}</li>')
+    encoded = {step: base64.b64encode(pictures[step].read_bytes()).decode() for step in shown}
+    items = Markup("").join(item.format(data, step, f"{step:,}") for step, data in encoded.items())
+    caption = f"Pseudo-depth of {preset} in the middle frame, by step; near is red"
+    return Markup('<figure class="chart strip"><figcaption>{}</figcaption><ol>{}</ol></figure>').format(caption, items)
+
+
+def held_out_by_method(video: VideoReport, runs: Mapping[str, Sequence[str]], slots: Slots) -> Markup:
+    """The held-out errors of an experiment on one video: one line per method, the mean over its runs."""
+    logs = {run: result.train_rows for run, result in video.results.items()}
+    moving = all("error_moving" in row for rows in logs.values() for row in rows)
+    key, points = ("error_moving", "moving") if moving else ("error", "all")
+    series = []
+    for method, own in runs.items():
+        errors: dict[int, list[float]] = {}
+        for row in (row for run in own for row in logs.get(run, ()) if row.get(key) is not None):
+            errors.setdefault(row["step"], []).append(row[key])
+        steps = sorted(errors)
+        series.append(Series(method, steps, [fmean(errors[step]) for step in steps], slots[own[0]]))
+    return line_chart(video.name, series, "step", f"median of {points} points, px", log_y=True)
+
+
+def _by_step(
+    title: str,
+    rows: Sequence[Mapping[str, Any]],
+    keys: Mapping[str, str],
+    slot: int,
+    labels: tuple[str, str],
+    phases: Sequence[int],
+) -> Markup:
+    """One line per name and key of the rows, on a logarithmic axis if they span more than a factor of 5."""
+    steps = [row["step"] for row in rows]
+    series = [Series(name, steps, [row.get(keys[name]) for row in rows], slot + k) for k, name in enumerate(keys)]
+    values = [value for line in series for value in line.y if value is not None]
+    log_y = bool(values) and max(values) > 5 * min(values) > 0
+    return line_chart(title, series, *labels, log_y=log_y, phases=phases)
+
+
+def _percent(shares: Sequence[float | None]) -> list[float | None]:
+    return [None if share is None else 100 * share for share in shares]

@@ -1,0 +1,137 @@
+"""Names, units and formats of the metrics; descriptions of protocols; means of every preset."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from everypoint.applications.report.data import VideoReport, finite, modes_of, presets_of
+from everypoint.evaluate import joints
+from everypoint.evaluate.protocol import mean_over_videos
+
+
+@dataclass(frozen=True)
+class Metric:
+    """A column of scores: how values are shown, and which are better (+1 higher, -1 lower, 0 neither)."""
+
+    key: str
+    label: str
+    unit: str
+    help: str
+    factor: float = 1.0
+    digits: int = 1
+    better: int = 1
+
+    def text(self, value: float | None) -> str:
+        """The value as shown in the report; a dash if there is none."""
+        value = finite(value)
+        return "–" if value is None else f"{value * self.factor:.{self.digits}f}"  # noqa: RUF001
+
+
+MAIN = (
+    Metric(
+        "average_jaccard", "AJ", "%", "average Jaccard: position and visibility together, mean of 5 thresholds", 100
+    ),
+    Metric(
+        "average_pts_within_thresh",
+        "δ avg (TAP-Vid)",
+        "%",
+        "visible points within 1, 2, 4, 8, 16 px, mean; all queries",
+        100,
+    ),
+    Metric("occlusion_accuracy", "OA", "%", "frames whose visibility is predicted correctly", 100),
+    Metric("temporal_coherence", "TC", "px", "temporal coherence: error of the acceleration", 1, 2, -1),
+    Metric("d_avg", "d avg (PIPs++)", "%", "the same as δ avg, but only for the queries of frame 0"),
+    Metric("survival_16", "Survival", "%", "PIPs++: share of frames before the error first exceeds 16 px"),
+    Metric("median_l2", "Median L2", "px", "PIPs++: median error of a track, mean over tracks", 1, 2, -1),
+    Metric("queries", "Queries", "", "query points scored", 1, 0, 0),
+)
+OF_JOINTS = (
+    Metric("pck_t", "PCK-T", "%", "BADJA: visible joints within 0.2 times the root of the animal's area", 100),
+    Metric("pck_t_visible", "PCK-T, shown", "%", "the same, if the track also calls them visible", 100),
+    Metric("pck_3px", "3 px", "%", "BADJA: visible joints within 3 px", 100),
+)
+BY_THRESHOLD = tuple(
+    Metric(f"{stem}_{threshold}", f"{label} {threshold}", "%", f"{text} {threshold} px", 100)
+    for stem, label, text in (("pts_within", "δ", "visible points within"), ("jaccard", "J", "Jaccard at"))
+    for threshold in (1, 2, 4, 8, 16)
+)
+
+
+@dataclass(frozen=True)
+class Mean:
+    """The scores of one preset in one query mode: means over the videos on which it was measured.
+
+    Attributes:
+        videos: the names of these videos.
+        protocols: one per video.
+        values: the mean of each score over the videos that have it. Counts are summed instead.
+        counted: how many videos have each score.
+    """
+
+    videos: Sequence[str]
+    protocols: Sequence[Mapping[str, Any]]
+    values: Mapping[str, float | None]
+    counted: Mapping[str, int]
+
+
+Means = Mapping[str, Mapping[str, Mean]]  # query mode -> preset
+
+
+def metrics_of(modes: Collection[str]) -> tuple[Metric, ...]:
+    """The columns of a table with these query modes."""
+    if joints.MODE not in modes:
+        return MAIN
+    return OF_JOINTS if len(modes) == 1 else MAIN + OF_JOINTS
+
+
+def means_of(videos: Sequence[VideoReport]) -> Means:
+    """The means of every measured query mode and preset."""
+    means: dict[str, dict[str, Mean]] = {mode: {} for mode in modes_of(videos)}
+    for mode, group in means.items():
+        for preset in presets_of(videos):
+            measured = [video for video in videos if video.scores(preset, mode)]
+            if measured:
+                protocols = [video.results[preset].metrics["protocol"] for video in measured]
+                scores, counted = mean_over_videos(video.scores(preset, mode) for video in measured)
+                values = {key: finite(value) for key, value in scores.items()}
+                group[preset] = Mean([video.name for video in measured], protocols, values, counted)
+    return means
+
+
+def protocol_short(protocol: Mapping[str, Any], mode: str) -> list[str]:
+    """The protocol in a few words for the report: ``strided/5``, ``32 frames``, ``tracked at 854×480``, ..."""
+    stride = f"/{protocol['query_stride']}" if mode == "strided" and protocol.get("query_stride") else ""
+    parts = [mode + stride]
+    if protocol.get("frames"):
+        parts.append(f"{protocol['frames']} frames")
+    if protocol.get("working_size"):
+        parts.append(f"tracked at {_size(protocol['working_size'])}")
+    if protocol.get("scored_size"):
+        parts.append(f"scored at {_size(protocol['scored_size'])}")
+    return parts
+
+
+def flat_protocol(protocol: Mapping[str, Any]) -> dict[str, str]:
+    """Every entry of a protocol as text for ``metrics.csv``: sizes as ``HxW``, lists separated by spaces."""
+    flat = {}
+    for key, value in sorted(protocol.items()):
+        if key == "query_modes":  # has its own column
+            continue
+        if isinstance(value, (list, tuple)):
+            flat[key] = ("x" if key.endswith("size") else " ").join(str(item) for item in value)
+        else:
+            flat[key] = "" if value is None else str(value)
+    return flat
+
+
+def common_protocol(protocols: Iterable[Mapping[str, Any]]) -> dict[str, Any]:
+    """The entries of several protocols, with ``mixed`` where they differ."""
+    first, *others = protocols
+    return {key: value if all(row.get(key) == value for row in others) else "mixed" for key, value in first.items()}
+
+
+def _size(size: Sequence[int]) -> str:
+    """A size (H, W) as text, width first."""
+    return f"{size[1]}×{size[0]}"  # noqa: RUF001

@@ -1,0 +1,85 @@
+"""Checkpoints of a run: the newest two are kept, and the newest undamaged one is loaded.
+
+If the fingerprint differs (other options or other matches), the run starts from scratch.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+from pathlib import Path
+from typing import Any
+
+import torch
+
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.folder import sha256_of
+from everypoint.base.artifacts.read_errors import is_damage, retried
+from everypoint.errors import ArtifactError
+
+logger = logging.getLogger(__name__)
+KEEP = 2
+
+
+class Checkpoints:
+    """The checkpoints of one run, in one folder."""
+
+    def __init__(self, folder: str | os.PathLike[str], fingerprint: str) -> None:
+        self.folder, self.fingerprint = Path(folder), fingerprint
+        self._useless: list[Path] = []  # checkpoints that are damaged or of other runs; the next save removes them
+
+    def save(self, step: int, state: dict[str, Any]) -> Path:
+        """Write the state after ``step`` steps, then remove all but the newest two usable checkpoints."""
+        path = self.folder / f"checkpoint-{step:08d}.pt"
+        atomic.write_with(path, lambda file: torch.save({"step": step, **state}, file))
+        note = path.with_suffix(".json")
+        atomic.write_json(note, {"fingerprint": self.fingerprint, "sha256": sha256_of(path), "step": step})
+        old = [other for other in self._useless if other != note]
+        for other in old + [other for other in self._newest_first() if other not in old][KEEP:]:
+            other.with_suffix(".pt").unlink(missing_ok=True)
+            other.unlink(missing_ok=True)
+        self._useless = []
+        return path
+
+    def load(self) -> dict[str, Any] | None:
+        """The state in the newest undamaged checkpoint of this run, or None."""
+        self._useless, problems = [], ""
+        for note in self._newest_first():
+            path = note.with_suffix(".pt")
+            try:
+                state = self._read(path, atomic.read_json(note))
+            except (ArtifactError, OSError, KeyError, TypeError) as error:
+                if not is_damage(error):  # the next save would delete it
+                    raise ArtifactError(f"{path} cannot be read", cure="check its permissions") from error
+                problems += f"cannot use {path}: {error} "
+                self._useless.append(note)
+                continue
+            if state is not None:
+                if problems:
+                    logger.warning("%sContinuing from the previous one, %s", problems, path)
+                return state
+            logger.info("%s belongs to other options or matches", path)
+            self._useless.append(note)
+        if problems:
+            logger.warning("%sNo other checkpoint is left: starting from scratch", problems)
+        return None
+
+    @retried
+    def _read(self, path: Path, note: dict[str, Any]) -> dict[str, Any] | None:
+        """The state in a checkpoint, or None if it belongs to another run."""
+        if note["fingerprint"] != self.fingerprint:
+            return None
+        if sha256_of(path) != note["sha256"]:
+            raise ArtifactError(f"{path.name} is damaged", "its hash differs")
+        return torch.load(path, map_location="cpu", weights_only=True)
+
+    def clear(self) -> None:
+        """Remove all checkpoints, after the run has finished."""
+        if self.folder.exists():
+            for path in self.folder.glob("*checkpoint-*"):
+                path.unlink(missing_ok=True)
+            if not any(self.folder.iterdir()):
+                self.folder.rmdir()
+
+    def _newest_first(self) -> list[Path]:
+        return sorted(self.folder.glob("checkpoint-*.json"), reverse=True)

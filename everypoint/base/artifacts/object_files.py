@@ -1,0 +1,46 @@
+"""Which files in a folder of objects are ours, and their removal. People may keep their own beside them."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Collection
+from pathlib import Path
+
+from everypoint.base.artifacts.folder import remove_published
+from everypoint.base.artifacts.runs import notes
+
+TABLE = "objects.csv"
+BOXES = "boxes"
+HEADER = b"object,number,t,time_s,area,"
+
+
+def is_our_table(path: Path) -> bool:
+    """Whether a file starts like the table of measures. Marks can have the same name."""
+    with contextlib.suppress(OSError), path.open("rb") as file:
+        return file.read(len(HEADER)) == HEADER
+    return False
+
+
+def remove_cutouts(folder: Path, keep: Collection[Path] = ()) -> None:
+    """Delete the cut-out and the mattes, except the folders to ``keep``."""
+    mattes = [path for path in folder.glob("matte-*") if path.name.removeprefix("matte-").isdecimal()]
+    for path in (folder / "cutout", *mattes):
+        if path not in keep:
+            remove_published(path)
+
+
+def remove_objects(folder: Path) -> None:
+    """Delete what the stage has written for a video that has no objects any more."""
+    if not (folder / "objects.json").is_file():
+        return
+    (folder / "objects.json").unlink()
+    remove_cutouts(folder)
+    remove_published(folder / "masks")
+    remove_published(folder / BOXES)
+    if is_our_table(folder / TABLE):
+        (folder / TABLE).unlink()
+    for path in (*folder.glob("stored/*.npz"), folder / notes.FILE):
+        path.unlink(missing_ok=True)
+    for path in (folder / "stored", folder):
+        with contextlib.suppress(OSError):  # it is not empty
+            path.rmdir()

@@ -1,0 +1,38 @@
+"""Results that a run has replaced or found damaged. They stay in hidden folders until ``everypoint clean``."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+
+from everypoint.base.host import system
+
+FOLDER = ".previous"  # beside the result, so that deleting a result's folder leaves nothing to restore
+DEPTH = 3  # of the deepest folder of a result: VIDEO/STAGE/KEY
+FREEING = "`everypoint clean` frees that space"
+
+
+def set_aside_damaged(path: Path, known_as: Path | None = None) -> Path:
+    """Move a damaged file or folder into the hidden folder beside it, or beside ``known_as``. Returns its path."""
+    known_as = known_as or path
+    target = known_as.parent / FOLDER / f"{known_as.name}.damaged"
+    target.parent.mkdir(exist_ok=True)
+    remove(target)
+    system.patiently(os.replace, path, target)
+    return target
+
+
+def remove(path: Path) -> None:
+    """Delete a file or folder, if it is there."""
+    if path.is_dir() and not path.is_symlink():
+        shutil.rmtree(path)
+    else:
+        path.unlink(missing_ok=True)
+
+
+def folders_in(results: Path) -> Iterator[Path]:
+    """All folders in which results have been set aside."""
+    for depth in range(DEPTH + 1):
+        yield from filter(Path.is_dir, results.glob("[!.]*/" * depth + FOLDER))

@@ -1,0 +1,111 @@
+"""Dense tracks: where every pixel of one frame is in all frames, in one compact file.
+
+Displacements are stored as 16-bit integers for every second pixel, and read for every pixel: between two motions the
+nearest one counts, so that edges stay sharp.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+import os
+from dataclasses import dataclass, field
+from typing import Any, Self
+
+import numpy as np
+
+from everypoint import geometry
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.stored_tracks import source_frames
+from everypoint.base.numerics import bilinear
+from everypoint.errors import ArtifactError
+
+MOST_STEPS = 32767
+FINEST = 1 / 32  # px per step: tracks are not that exact, and finer steps would only store noise
+APART = 1.0  # px between the nearest motion and the mean around a pixel, from which they are different surfaces
+
+
+@dataclass(frozen=True, eq=False)
+class Dense:
+    """Dense tracks as they are stored. :class:`everypoint.Dense` extends it and explains its arrays."""
+
+    frame: int
+    size: tuple[int, int]
+    steps: np.ndarray = field(repr=False)
+    unit: float
+    visible: np.ndarray = field(repr=False)
+    meta: dict[str, Any] = field(default_factory=dict)
+
+    @classmethod
+    def of(
+        cls, frame: int, size: tuple[int, int], displacements: np.ndarray, visible: np.ndarray, meta: dict[str, Any]
+    ) -> Self:
+        """From displacements float32 [T, h, w, 2] in px of the original frame, and visible bool [T, h, w]."""
+        longest = max(1.0, float(np.abs(displacements).max()))
+        unit = max(FINEST, 2.0 ** math.ceil(math.log2(longest / MOST_STEPS)))
+        return cls(frame, size, np.round(displacements / np.float32(unit)).astype(np.int16), unit, visible, meta)
+
+    def __len__(self) -> int:
+        """The number of frames."""
+        return len(self.steps)
+
+    @property
+    def source_frames(self) -> np.ndarray:
+        """The numbers of the T frames in the source video, int64 [T], from 0."""
+        return source_frames(self.meta, len(self))
+
+    def at(self, t: int) -> tuple[np.ndarray, np.ndarray]:
+        """Where every pixel is in frame t: raster positions float32 [H, W, 2], and visible bool [H, W]."""
+        height, width = self.size
+        centres = geometry.index_to_raster(np.stack(np.meshgrid(np.arange(width), np.arange(height)), -1))
+        xy, visible = self._read(slice(t, t + 1), centres.reshape(-1, 2).astype(np.float32))
+        return xy.reshape(height, width, 2), visible.reshape(height, width)
+
+    def track(self, points: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        """The tracks of raster points [N, 2] of the tracked frame: xy float32 [T, N, 2], and visible bool [T, N]."""
+        return self._read(slice(None), np.asarray(points, np.float32).reshape(-1, 2))
+
+    def save(self, path: str | os.PathLike[str]) -> None:
+        """Write one compact file, which :func:`load_dense` reads."""
+        save_dense(path, self)
+
+    def _read(self, frames: slice, points: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        """Where points [N, 2] are in some frames: the mean of the cells around them, or the nearest one at an edge."""
+        h, w = self.steps.shape[1:3]
+        xy = geometry.raster_to_index(geometry.scale_raster(points, self.size, (h, w)))
+        cells, across, down = bilinear.corners(xy, np.array([w, h]))
+        row, column = divmod(np.choose((across >= 0.5) + 2 * (down >= 0.5), cells), w)
+        steps, across, down = self.steps[frames].reshape(-1, h * w, 2), across[:, None], down[:, None]
+        top, low = ((1 - across) * steps[:, left] + across * steps[:, right] for left, right in (cells[:2], cells[2:]))
+        mean, nearest = (1 - down) * top + down * low, self.steps[frames, row, column]
+        edge = np.abs(mean - nearest).max(-1, keepdims=True) * self.unit > APART
+        moved = np.where(edge, nearest, mean) * np.float32(self.unit)
+        return (points + moved).astype(np.float32), self.visible[frames, row, column]
+
+
+def save_dense(path: str | os.PathLike[str], dense: Dense) -> None:
+    """Write dense tracks as one npz, about half a byte per pixel and frame. Equal tracks give equal bytes."""
+    changes = np.diff(dense.steps, axis=0, prepend=np.int16(0))  # small numbers: half the size; they wrap around
+    atomic.save_npz(
+        path,
+        compressed=True,
+        changes=changes,
+        visible=np.packbits(dense.visible, axis=None),
+        unit=np.float64(dense.unit),
+        frame=np.int64(dense.frame),
+        frame_size=np.array(dense.size, np.int64),
+        meta=np.array(json.dumps(dense.meta, sort_keys=True)),
+    )
+
+
+def load_dense(path: str | os.PathLike[str]) -> Dense:
+    """Read dense tracks; raises :class:`ArtifactError` if the file is missing, damaged or of another kind."""
+    data = atomic.load_npz(path)
+    try:
+        steps = np.cumsum(data["changes"], axis=0, dtype=np.int16)
+        visible = np.unpackbits(data["visible"], count=steps[..., 0].size).reshape(steps.shape[:3]).astype(bool)
+        height, width = (int(side) for side in data["frame_size"])
+        meta = json.loads(str(data["meta"]))
+        return Dense(int(data["frame"]), (height, width), steps, float(data["unit"]), visible, meta)
+    except (KeyError, ValueError, IndexError, TypeError) as error:
+        raise ArtifactError(f"{path} contains no dense tracks", str(error), "track the video again") from error

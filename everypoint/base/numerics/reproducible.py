@@ -1,0 +1,249 @@
+"""Layers and settings that make networks give the same bits on every run, as far as torch allows."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import platform
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextvars import ContextVar
+from typing import Any, TypeVar
+
+import torch
+import torch.nn.functional as F
+from torch import Tensor, nn
+
+from everypoint.base.host.system import WINDOWS
+
+AT_ONCE = 4  # items that are computed side by side, each of which needs memory
+
+Item = TypeVar("Item")
+Result = TypeVar("Result")
+
+
+class Pointwise(nn.Module):
+    """A 1x1 convolution as a matrix product, for inference. It costs the same, and its bits vary less with the threads.
+
+    On a CPU, torch's 1x1 convolution may split the sum over input channels among the threads, and then the last bit
+    depends on their number. We have not seen this with larger kernels. Matrix products mostly avoid it: with
+    AVX-512, RAFT gives equal bits on one and two threads. With AVX2 alone or more threads, there is no guarantee.
+    """
+
+    def __init__(self, convolution: nn.Conv2d) -> None:
+        super().__init__()
+        self.stride = convolution.stride
+        self.out_channels = convolution.out_channels
+        self.register_buffer("weight", convolution.weight[:, :, 0, 0].detach().clone())
+        bias = convolution.bias
+        self.register_buffer("bias", None if bias is None else bias.detach().clone())
+
+    def forward(self, x: Tensor) -> Tensor:
+        """Map [B, C, H, W] to [B, D, H / stride, W / stride], channels_last in memory."""
+        rows = x[:, :, :: self.stride[0], :: self.stride[1]].permute(0, 2, 3, 1)
+        return F.linear(rows, self.weight, self.bias).permute(0, 3, 1, 2)
+
+
+class Rows(nn.Module):
+    """A linear layer for inference that uses :func:`linear`."""
+
+    def __init__(self, layer: nn.Linear) -> None:
+        super().__init__()
+        self.in_features, self.out_features = layer.in_features, layer.out_features
+        self.register_buffer("weight", layer.weight.detach())
+        self.register_buffer("bias", None if layer.bias is None else layer.bias.detach())
+
+    def forward(self, x: Tensor) -> Tensor:
+        """Map values [..., inputs] to [..., outputs]."""
+        return linear(x, self.weight, self.bias)
+
+
+def replace_linear(module: nn.Module) -> None:
+    """Replace every linear layer of ``module`` by :class:`Rows`."""
+    replace_layers(module, lambda child: type(child) is nn.Linear, Rows)  # a subclass may compute something else
+
+
+def replace_pointwise(module: nn.Module) -> None:
+    """Replace every plain 1x1 convolution of ``module`` by :class:`Pointwise`."""
+    replace_layers(module, _is_pointwise, Pointwise)
+
+
+def _is_pointwise(module: nn.Module) -> bool:
+    plain = isinstance(module, nn.Conv2d) and module.kernel_size == (1, 1) and module.groups == 1
+    return plain and module.padding in ((0, 0), "valid")
+
+
+def replace_layers(module: nn.Module, fits: Callable[[Any], bool], convert: Callable[[Any], nn.Module]) -> None:
+    """Replace every layer of ``module`` that ``fits`` by what ``convert`` makes of it."""
+    for name, child in module.named_children():
+        if fits(child):
+            setattr(module, name, convert(child))
+        else:
+            replace_layers(child, fits, convert)
+
+
+_SMALL = ContextVar("small", default=0)  # multiplications
+_PRODUCT = getattr(torch.ops.mkldnn, "_linear_pointwise", None) if torch.backends.mkldnn.is_available() else None
+
+
+def suit_processor() -> None:
+    """Switch off oneDNN in this process on an x86 processor without AVX2, such as the default one of a virtual machine.
+
+    There torch's own code is faster; some versions of oneDNN have only their reference code for it.
+    """
+    allowed = os.environ.get("ONEDNN_MAX_CPU_ISA", "").upper()
+    narrow = not torch.backends.cpu.get_cpu_capability().startswith("AVX") or allowed in ("SSE41", "AVX")
+    if narrow and _is_x86():
+        torch.backends.mkldnn.enabled = False
+
+
+def _is_x86() -> bool:
+    return platform.machine().lower() in ("x86_64", "amd64")
+
+
+def dtype_for(precision: str, device: torch.device | str) -> torch.dtype:
+    """The data type of a network with the option ``precision``. ``auto`` is bfloat16 on a CPU that computes in it."""
+    native = torch.backends.mkldnn.enabled and getattr(torch.cpu, "_is_avx512_bf16_supported", bool)()
+    native = native and not WINDOWS  # its kernels crash under Wine, where Windows is tested
+    automatic = precision == "auto" and native and torch.device(device).type == "cpu"
+    return torch.bfloat16 if automatic or precision == "bfloat16" else torch.float32
+
+
+def fast(x: Tensor) -> bool:
+    """Whether products of ``x`` go through oneDNN: float32 on an x86 processor.
+
+    oneDNN uses the widest instructions from AVX2 on. torch's own product reaches half that speed on processors it
+    is not tuned for. On ARM, oneDNN would run these products in its slow reference code.
+    """
+    available = _PRODUCT is not None and torch.backends.mkldnn.enabled and _is_x86()
+    return available and x.device.type == "cpu" and x.dtype == torch.float32 and x.numel() > 0
+
+
+@contextlib.contextmanager
+def small_products_by_torch() -> Iterator[None]:
+    """For a block on one thread: leave those products to torch for which oneDNN prepares longer than it saves."""
+    token = _SMALL.set(2**23)
+    try:
+        yield
+    finally:
+        _SMALL.reset(token)
+
+
+def product(x: Tensor, weight: Tensor, bias: Tensor | None = None) -> Tensor:
+    """Rows ``x`` [M, inputs] times ``weight``^T [inputs, outputs], without gradients; see :func:`fast`.
+
+    Both may be transposed views.
+    """
+    if x.numel() * len(weight) <= _SMALL.get() or not fast(x):
+        return F.linear(x, weight, bias)
+    return _PRODUCT(x, weight, bias, "none", [], "")
+
+
+def linear(x: Tensor, weight: Tensor, bias: Tensor | None = None) -> Tensor:
+    """Values ``x`` [..., inputs] times ``weight``^T [inputs, outputs], for inference.
+
+    Float32 on a CPU goes through oneDNN. In our tests it gave equal bits for one and two threads, and with AVX-512 for
+    up to eight. (With AVX2 alone, 64 rows differ from three threads on; 1,561 rows do not.) On some processors torch's
+    own product differs even between one and two threads, for example for 1,536 inputs on a recent Xeon.
+    """
+    if not fast(x) or (torch.is_grad_enabled() and (x.requires_grad or weight.requires_grad)):
+        return F.linear(x, weight, bias)
+    return product(x.reshape(-1, x.shape[-1]), weight, bias).view(*x.shape[:-1], -1)
+
+
+def linear_gelu(x: Tensor, weight: Tensor, bias: Tensor, approximate: str = "none") -> Tensor:
+    """GELU of :func:`linear`, for inference. On a CPU oneDNN applies it to each block that it has just computed.
+
+    ``approximate`` is "none" or "tanh". torch's own GELU by tanh takes longer than the product on a CPU.
+    """
+    if not fast(x):
+        return F.gelu(F.linear(x, weight, bias), approximate=approximate)
+    return _PRODUCT(x.reshape(-1, x.shape[-1]), weight, bias, "gelu", [], approximate).view(*x.shape[:-1], -1)
+
+
+@contextlib.contextmanager
+def threads(count: int) -> Iterator[None]:
+    """Run the block with ``count`` torch threads."""
+    before = torch.get_num_threads()
+    torch.set_num_threads(count)
+    try:
+        yield
+    finally:
+        torch.set_num_threads(before)
+
+
+@contextlib.contextmanager
+def subnormals_flushed() -> Iterator[None]:
+    """Treat subnormal floats as zero on this thread within the block.
+
+    Intel's processors compute with them in microcode. Once a field is opaque, the gradients behind its surfaces are
+    that small, and a training step takes more than four times as long.
+    """
+    before = sys.float_info.min / 2 == 0  # torch cannot be asked for the setting
+    torch.set_flush_denormal(True)
+    try:
+        yield
+    finally:
+        torch.set_flush_denormal(before)
+
+
+def one_thread(x: Tensor) -> contextlib.AbstractContextManager[None]:
+    """Run the block with one thread if ``x`` is on a CPU; otherwise change nothing.
+
+    For maps of a few hundred cells, which more threads do not speed up. On some processors their convolutions split
+    sums among the threads, so that the last bit depends on the number of threads.
+    """
+    return threads(1) if x.device.type == "cpu" else contextlib.nullcontext()
+
+
+def side_by_side(work: Callable[[Item], Result], items: Sequence[Item], device: torch.device | str) -> Iterator[Result]:
+    """Yield ``work(item)`` for every item in order, without gradients.
+
+    On a CPU the threads of torch share out the items instead of working on one after another. For RAFT's networks and
+    two threads that takes a quarter less time.
+    """
+    count = torch.get_num_threads()
+    workers = min(count, AT_ONCE, len(items)) if torch.device(device).type == "cpu" else 1
+    compute = torch.inference_mode()(work)  # this mode and the number of threads belong to each thread
+    if workers <= 1:
+        yield from map(compute, items)
+        return
+    try:
+        with ThreadPoolExecutor(workers, initializer=torch.set_num_threads, initargs=(count // workers,)) as pool:
+            yield from pool.map(compute, items)
+    finally:
+        torch.set_num_threads(count)  # what later threads start with
+
+
+@contextlib.contextmanager
+def products_in(precision: str, device: torch.device | str) -> Iterator[None]:
+    """Compute float32 matrix products on CUDA in ``float32`` or ``tf32`` within the block; on a CPU change nothing.
+
+    TF32 rounds both factors to 11 bits and adds up in float32. The setting applies to the whole process, so also to the
+    backward pass, compiled code and recorded graphs. We use the old setting (``allow_tf32``) because it also sets the
+    new one (``fp32_precision``). If the two differ, torch raises as soon as the old one is read, as torch.compile does.
+    """
+    if torch.device(device).type != "cuda":
+        yield
+        return
+    products = torch.backends.cuda.matmul
+    before = products.fp32_precision
+    products.allow_tf32 = precision == "tf32"
+    try:
+        yield
+    finally:
+        products.allow_tf32 = before == "tf32"
+        products.fp32_precision = before  # restores "none" if it was never set
+
+
+@contextlib.contextmanager
+def full_precision() -> Iterator[None]:
+    """Use float32 instead of TF32 for convolutions on CUDA within the block, and the same kernel every time."""
+    cudnn = torch.backends.cudnn  # its `flags` reads allow_tf32, which raises once a caller has set fp32_precision
+    before = cudnn.benchmark, cudnn.deterministic, cudnn.conv.fp32_precision
+    cudnn.benchmark, cudnn.deterministic, cudnn.conv.fp32_precision = False, True, "ieee"
+    try:
+        yield
+    finally:
+        cudnn.benchmark, cudnn.deterministic, cudnn.conv.fp32_precision = before

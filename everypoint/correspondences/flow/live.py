@@ -1,0 +1,170 @@
+"""Flows that are computed when a tracker first reads them, and never written to disk."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from itertools import groupby
+from typing import TYPE_CHECKING
+
+import cv2
+import numpy as np
+
+from everypoint.base.host.progress import Progress
+from everypoint.config.cost import HELD_MB
+from everypoint.config.flow import Dis
+from everypoint.correspondences.flow.coarse import CoarseFlow, unpack
+from everypoint.correspondences.flow.dis import DisSession
+from everypoint.correspondences.flow.flow_cache import FlowCache
+from everypoint.errors import ArtifactError
+
+if TYPE_CHECKING:
+    from everypoint.correspondences.flow.raft.composed import ComposedRaft
+
+
+def _gap(pair: tuple[int, int]) -> int:
+    return abs(pair[0] - pair[1])
+
+
+class LiveFlows:
+    """The flows of one video, read like those of :class:`everypoint.base.artifacts.flows.FlowStore`.
+
+    Args:
+        frames: uint8 [T, H, W, 3] RGB, may be memory-mapped.
+        options: of DIS.
+        plan: targets of every source frame, see :func:`everypoint.correspondences.flow.pairs.plan_pairs`.
+        megabytes: flows held in memory. Dropped flows are computed again, with equal results.
+        network: computes the flows of ``options.composed`` instead of DIS. These are never dropped.
+    """
+
+    def __init__(
+        self,
+        frames: np.ndarray,
+        options: Dis,
+        plan: Mapping[int, Sequence[int]],
+        megabytes: float = HELD_MB,
+        network: ComposedRaft | None = None,
+    ) -> None:
+        cv2.setNumThreads(1)  # for good: DIS promises equal flows for equal numbers of threads only
+        self.size: tuple[int, int] = tuple(frames.shape[1:3])
+        self.frames = len(frames)
+        self.computed = 0  # flows, also those computed again
+        self._frames, self.options, self._network = frames, options, network
+        self._session = DisSession(frames, options)
+        pairs = [(i, j) for i, targets in plan.items() for j in targets]
+        self._pairs = sorted(pairs, key=lambda pair: (not self._of_network(pair), _gap(pair), pair))
+        self._number = {pair: number for number, pair in enumerate(self._pairs)}
+        sources, targets = np.array(self._pairs, int).reshape(-1, 2).T
+        gaps, column = np.unique(targets - sources, return_inverse=True)
+        self._column = np.full(2 * self.frames, len(gaps))  # of each gap, negative ones from the end
+        self._column[gaps] = np.arange(len(gaps))
+        self._table = np.full((self.frames, len(gaps) + 1), -1)  # the numbers of all pairs, by source and gap
+        self._table[sources, column] = np.arange(len(pairs))
+        by_network = sum(map(self._of_network, pairs))
+        grids = by_network * [network and network.grid] + [
+            self._session.grid(_gap(of)) for of in self._pairs[by_network:]
+        ]
+        self.held = FlowCache(self.size, np.array(grids), megabytes, by_network)
+
+    def has(self, source: int, target: int) -> bool:
+        """Whether the plan contains the flow source -> target."""
+        return (source, target) in self._number
+
+    def field(self, source: int, target: int) -> np.ndarray:
+        """Flow [h, w, 2] float32 in pixels of the frame, on the grid of its search."""
+        return unpack(self._coarse(source, target))
+
+    def sample(self, source: int | np.ndarray, target: int | np.ndarray, xy: np.ndarray) -> np.ndarray:
+        """Flow float32 [N, 2] in pixels at index points [N, 2], bilinear on the grid of its search, edges extended.
+
+        The frames are the same for all points or int [N]. Raises :class:`ArtifactError` for a pair without a flow.
+        """
+        if not len(xy):
+            return np.zeros((0, 2), np.float32)
+        number = self._numbers(source, target)
+        held = self.held.has(number)
+        if held.all():
+            return self.held.sample(number, xy)
+        number, held = (np.broadcast_to(of, len(xy)) for of in (number, held))
+        found = np.empty((len(xy), 2), np.float32)
+        found[held] = self.held.sample(number[held], xy[held])
+        for missing in np.unique(number[~held]):  # read at once: the next one may take its place in memory
+            rows = number == missing
+            self._coarse(*self._pairs[missing])
+            found[rows] = self.held.sample(missing, xy[rows])
+        return found
+
+    def _numbers(self, source: int | np.ndarray, target: int | np.ndarray) -> np.ndarray:
+        """The numbers of some pairs, of the shape of ``source`` and ``target``."""
+        source, target = np.atleast_1d(source, target)
+        outside = (np.minimum(source, target) < 0) | (np.maximum(source, target) >= self.frames)
+        number = -outside.astype(int) if outside.any() else self._table[source, self._column[target - source]]
+        if number.min() < 0:
+            i, j = (np.broadcast_to(t, number.shape)[number.argmin()] for t in (source, target))
+            raise ArtifactError(f"there is no flow {i} -> {j}", "it is not in the pair plan")
+        return number
+
+    def adopt(self, other: LiveFlows, shift: int) -> None:
+        """Take over the flows that another part of the same video holds, whose frame t + shift is frame t here."""
+        for number, (source, target) in enumerate(self._pairs[: self.held.staying]):
+            theirs = other._number.get((source + shift, target + shift))
+            if other._holds(theirs) and not self._holds(number):
+                self.held.put(number, other.held.flow(theirs))
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether all flows are in memory, so that several threads may read them."""
+        return bool(self.held.has(np.arange(len(self._pairs))).all())
+
+    def prepare(self, threads: int, *, with_network: bool = False) -> None:
+        """Compute the flows of DIS that stay in memory, on several threads, and then perhaps those of the network."""
+        missing = np.flatnonzero(~self.held.has(np.arange(self.held.staying)))
+        pairs = [pair for pair in (self._pairs[number] for number in missing) if not self._of_network(pair)]
+        sessions = [DisSession(self._frames, self.options) for _ in range(threads)]  # a search serves one thread
+        with ThreadPoolExecutor(threads) as pool, Progress(len(pairs), "flows", unit="pairs") as progress:
+            for _, same in groupby(pairs, key=_gap):  # longer flows start from shorter ones
+                waiting = list(same)
+                for some in (waiting[first : first + 16 * threads] for first in range(0, len(waiting), 16 * threads)):
+                    parts = [some[worker::threads] for worker in range(threads)]
+                    list(pool.map(self._hold_several, sessions, parts))
+                    self.computed += len(some)
+                    progress.advance(len(some))
+        for pair in filter(self._of_network, self._pairs) if with_network else ():
+            self._coarse(*pair)
+
+    def _hold_several(self, session: DisSession, pairs: Sequence[tuple[int, int]]) -> None:
+        """Compute flows that stay in memory, with a session of its own. Other threads read only shorter ones."""
+
+        def read(source: int, target: int) -> CoarseFlow:
+            # not with this function again: what refers to itself, and to a session's buffers, is freed late
+            number = self._number.get((source, target))
+            return self.held.flow(number) if self._holds(number) else session.coarse(source, target)
+
+        for pair in pairs:
+            self.held.put(self._number[pair], session.coarse(*pair, read))
+
+    def _of_network(self, pair: tuple[int, int]) -> bool:
+        """Whether the network computes this flow."""
+        return self._network is not None and self.options.is_composed(_gap(pair))
+
+    def _holds(self, number: int | None) -> bool:
+        """Whether a flow is in memory; None stands for a pair that is not planned, but on the way to one that is."""
+        return number is not None and bool(self.held.has(number))
+
+    def _coarse(self, source: int, target: int) -> CoarseFlow:
+        """The flow on the grid of its search, from memory or computed."""
+        number = self._number.get((source, target))
+        if self._holds(number):
+            return self.held.flow(number)
+        if self._of_network((source, target)):
+            middle = (source + target) // 2
+            found = self._network.flow((source, target), self._coarse(source, middle), self._coarse(middle, target))
+        else:
+            found = self._session.coarse(source, target, self._coarse)
+        if number is not None:
+            self._hold(number, found)
+        return found
+
+    def _hold(self, number: int, flow: CoarseFlow) -> None:
+        self.computed += 1
+        self.held.put(number, flow)

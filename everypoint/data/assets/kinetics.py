@@ -1,0 +1,200 @@
+"""TAP-Vid-Kinetics from the official table and a folder of the user's clips.
+
+The table has one row per point: youtube_id, start, end (seconds), then x, y, occluded for each frame (250 at 25 frames
+per second). The clips cannot be redistributed, so users provide them as ``{id}_{start:06}_{end:06}.mp4``. The output is
+a folder of videos with annotations beside them, for ``videos: OUTPUT``. Source of the format: the published table of
+TAP-Vid (Doersch et al. 2022).
+"""
+
+from __future__ import annotations
+
+import csv
+import logging
+import os
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import numpy as np
+
+from everypoint.base.artifacts.atomic import atomic_path, load_npz, save_npz
+from everypoint.data.video.decoding.ffmpeg import QUIET, input_options, probe
+from everypoint.data.video.decoding.packets import frame_index
+from everypoint.data.video.decoding.process import Child, ffmpeg_path
+from everypoint.errors import ArtifactError, EverypointError, InputError
+
+log = logging.getLogger(__name__)
+
+FPS = 25
+MAX_FRAMES = 250
+TIMEOUT = 300.0  # seconds for one clip
+ID = re.compile(r"^[A-Za-z0-9_-]{1,32}$")
+
+
+@dataclass
+class KineticsClip:
+    """One clip of the table: points float32 [N, T, 2], x and y as fractions of the frame; occluded bool [N, T]."""
+
+    youtube_id: str
+    start: int
+    end: int
+    points: np.ndarray
+    occluded: np.ndarray
+
+    @property
+    def file(self) -> str:
+        """The required name of the clip's file."""
+        return f"{self.youtube_id}_{self.start:06}_{self.end:06}.mp4"
+
+    @property
+    def name(self) -> str:
+        """Name of the video. An id may begin with a dash, but a video's name may not."""
+        stem = self.file.removesuffix(".mp4")
+        return stem if stem[0] != "-" else f"id{stem}"
+
+
+@dataclass
+class KineticsIndex:
+    """The result for every clip of the table: videos written, missing clips, and clips that failed."""
+
+    videos: list[Path] = field(default_factory=list)
+    missing: list[str] = field(default_factory=list)
+    failed: dict[str, str] = field(default_factory=dict)
+
+    def summary(self) -> str:
+        """One sentence with the counts. Report it with every result measured on these clips."""
+        found, missing, failed = len(self.videos), len(self.missing), len(self.failed)
+        total = found + missing + failed
+        return f"Kinetics: {found} of {total} clips found, {missing} missing, {failed} unusable"
+
+
+def build_kinetics(
+    table: str | os.PathLike[str], clips: str | os.PathLike[str], output: str | os.PathLike[str]
+) -> KineticsIndex:
+    """Fill ``output`` with annotated videos: NAME.mp4 and NAME.annotations.npz for each available clip.
+
+    Each clip is resampled to 25 frames per second and at most 250 frames. The annotations (points float32 [N, T, 2]
+    normalised raster xy, occluded bool [N, T], with T frames) are those of the table minus half a pixel of the clip, as
+    in the official files, so that results stay comparable. Finished clips are skipped when the command runs again. If a
+    clip cannot be decoded, the others are still built.
+
+    Args:
+        table: the official csv (see :func:`everypoint.data.assets.datasets.kinetics_csv`).
+        clips: folder of the user's files.
+        output: folder to fill; the clips are not changed.
+
+    Raises:
+        InputError: the table or the folder cannot be read, or no clip can be used.
+    """
+    clips, output = Path(clips), Path(output)
+    if not clips.is_dir():
+        raise InputError(f"the folder of clips {clips} does not exist")
+    if clips.resolve() == output.resolve():
+        raise InputError("the output folder must not be the folder of clips", cure="name another folder")
+    index = KineticsIndex()
+    found = {path.name: path for depth in ("*/*/*", "*/*", "*") for path in sorted(clips.glob(f"{depth}.mp4"))}
+    for clip in read_csv(table):
+        source = found.get(clip.file, clips / clip.file)  # downloaders sort clips into [split/]label/
+        if not source.is_file():
+            index.missing.append(clip.file)
+            continue
+        try:
+            index.videos.append(_build_clip(clip, source, output))
+        except EverypointError as error:
+            log.warning("%s", error)
+            index.failed[clip.file] = str(error)
+    log.info("%s", index.summary())
+    if not index.videos:
+        example = (index.missing or list(index.failed))[0]
+        raise InputError(
+            f"no clip of the table can be used from {clips}",
+            f"{len(index.missing)} missing, {len(index.failed)} unusable",
+            f"name the files like {example}",
+        )
+    return index
+
+
+def read_csv(table: str | os.PathLike[str]) -> list[KineticsClip]:
+    """The clips of the official table, in its order; raises :class:`InputError`, which names the invalid line."""
+    rows: dict[tuple[str, int, int], list[np.ndarray]] = {}
+    for number, row in _rows(Path(table)):
+        key, triples = _parse(Path(table), number, row)
+        points = rows.setdefault(key, [])
+        if points and points[0].shape != triples.shape:
+            why = f"the clip's first row has {len(points[0])}"
+            raise InputError(f"{table}, line {number} has {len(triples)} frames", why)
+        points.append(triples)
+    if not rows:
+        raise InputError(f"{table} has no rows")
+    clips = {key: np.stack(points) for key, points in rows.items()}
+    return [KineticsClip(*key, triples[..., :2], triples[..., 2] > 0.5) for key, triples in clips.items()]
+
+
+def _rows(table: Path) -> Iterator[tuple[int, list[str]]]:
+    """(line number, fields) of each non-empty row, without the header."""
+    try:
+        with open(table, newline="", encoding="utf-8") as file:
+            for number, row in enumerate(csv.reader(file), 1):
+                header = number == 1 and len(row) > 1 and not row[1].strip().lstrip("-").isdigit()
+                if row and not header:
+                    yield number, row
+    except (OSError, UnicodeDecodeError, csv.Error) as error:
+        raise InputError(f"the table {table} cannot be read", str(error)) from error
+
+
+def _parse(table: Path, number: int, row: list[str]) -> tuple[tuple[str, int, int], np.ndarray]:
+    """((id, start, end), triples float32 [T, 3]) of one row."""
+    what = f"{table}, line {number} is not a row of TAP-Vid-Kinetics"
+    try:
+        key = (row[0].strip(), int(row[1]), int(row[2]))
+        values = np.array([_number(text) for text in row[3:]], np.float32)
+    except (ValueError, IndexError) as error:
+        raise InputError(what, str(error)) from error
+    if not ID.match(key[0]) or min(key[1:]) < 0 or len(values) == 0 or len(values) % 3:
+        raise InputError(what, "expected id, start, end, then x, y, occluded for each frame")
+    return key, values.reshape(-1, 3)
+
+
+def _number(text: str) -> float:
+    truth = {"true": 1.0, "false": 0.0}
+    return truth[text.strip().lower()] if text.strip().lower() in truth else float(text)
+
+
+# ------------------------------------------------------------------------------------------------- one clip
+
+
+def _build_clip(clip: KineticsClip, source: Path, output: Path) -> Path:
+    """Write the video, then its annotations. If these exist, both files are complete."""
+    video = output / f"{clip.name}.mp4"
+    annotations = output / f"{clip.name}.annotations.npz"
+    if video.is_file() and _finished(annotations):
+        return video
+    _resample(source, video)
+    index = frame_index(stream := probe(video))
+    if index is None:
+        raise InputError(f"{video} has no frames")
+    frames, (height, width) = len(index.stamps), stream.size
+    if frames > clip.points.shape[1]:
+        raise InputError(f"{source} has {frames} frames at {FPS} fps", f"the table has {clip.points.shape[1]}")
+    points = clip.points[:, :frames] - np.array([0.5 / width, 0.5 / height], np.float32)
+    save_npz(annotations, compressed=True, points=points.astype(np.float32), occluded=clip.occluded[:, :frames])
+    return video
+
+
+def _finished(annotations: Path) -> bool:
+    try:
+        return {"points", "occluded"} <= set(load_npz(annotations))
+    except ArtifactError:
+        return False
+
+
+def _resample(source: Path, video: Path) -> None:
+    """Convert to 25 frames per second and at most 250 frames, without sound and with an even width and height."""
+    command = [ffmpeg_path(), *QUIET, "-y", *input_options(source, "mp4/mov"), "-map", "0:v:0", "-an", "-sn", "-dn"]
+    command += ["-vf", f"fps={FPS},scale=trunc(iw/2)*2:trunc(ih/2)*2", "-frames:v", str(MAX_FRAMES), "-c:v", "libx264"]
+    command += ["-preset", "veryfast", "-crf", "12", "-pix_fmt", "yuv420p", "-movflags", "+faststart", "-f", "mp4"]
+    with atomic_path(video) as temporary, Child([*command, f"file:{temporary.resolve()}"], TIMEOUT) as child:
+        if child.finish():
+            late = f"ffmpeg did not finish within {TIMEOUT:.0f} s"
+            raise InputError(f"{source} cannot be decoded", late if child.timed_out else child.log.reason(""))

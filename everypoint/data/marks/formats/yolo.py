@@ -1,0 +1,83 @@
+"""YOLO: one text file per frame. A row has a class, then a centre and a size or a polygon, all from 0 to 1.
+
+Ultralytics appends the confidence and the track's id if it has them, and numbers the frames of a video from 1.
+"""
+
+from __future__ import annotations
+
+import logging
+import re
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+import numpy as np
+
+from everypoint.data.marks.formats.numeric import rows_in
+from everypoint.data.marks.source import Detection, MarkSource, boxed, name_in, outlined
+from everypoint.data.marks.table import MAX_NORMALISED
+from everypoint.data.points.table import Sheet
+from everypoint.data.video.paths import bytes_of, shown
+from everypoint.errors import InputError
+
+CLASS_LISTS = ("classes.txt", "obj.names")
+HUMAN_POSE = 4 + 17 * 3  # numbers of a box with COCO's keypoints
+_OF_A_VIDEO = re.compile(r"(.+)_([1-9][0-9]{0,8})")
+
+log = logging.getLogger(__name__)
+
+
+def fits(rows: Iterable[list[float]]) -> bool:
+    """Whether rows of numbers start as YOLO's do."""
+    return all(row[0] % 1 == 0 and max(map(abs, row[1:5])) <= MAX_NORMALISED for row in rows)
+
+
+def read(source: MarkSource, files: Sequence[Path]) -> list[Detection]:
+    """Read the files of some frames."""
+    lists = [
+        path for name in CLASS_LISTS if (path := files[0].with_name(name)).is_file() and bytes_of(path, 99).strip()
+    ]
+    classes = dict(enumerate(Sheet(lists[0]).lines())) if lists else {}
+    rows = []
+    for t, file in sorted(zip(_frames(source, files), files, strict=True)):
+        own = rows_in(replace(source, path=file)).values() if bytes_of(file, 99).strip() else None
+        if own is not None and not (own and fits(own)):
+            why = "a row of YOLO has the number of a class, and then positions from 0 to 1"
+            raise InputError(f"{shown(file.name)} cannot be read", why)
+        rows += [(t, row) for row in own or ()]
+        source.check_count(len(rows))
+    posed = _are_poses([row for _, row in rows])
+    if posed:
+        log.warning("%s: its boxes are read, without their keypoints", source.name)
+    lasts = {row[-1] for _, row in rows if len(row) > 5}
+    tracked = lasts == {1} or max(lasts, default=0) >= 2  # else a 1 is a position or a confidence
+    found = []
+    for t, (number, *values) in rows:
+        least = (HUMAN_POSE if 0 <= len(values) - HUMAN_POSE <= 2 else len(values)) if posed else 4
+        name = name_in(values.pop()) if tracked and values[least:] and values[-1] >= 1 else ""
+        score = values.pop() if (len(values) - least) % 2 else 1.0
+        if posed or len(values) == 4:
+            mark = boxed(name, t, (values[:2] + np.outer((-0.5, 0.5), values[2:4])) * source.size)
+        else:
+            mark = outlined(name, t, [values], source.size)
+        found.append(Detection(mark, name_in(classes.get(int(number), "")) or name_in(number), score))
+    return found
+
+
+def _are_poses(rows: Sequence[list[float]]) -> bool:
+    """Whether keypoints follow each box: a person's 17 in predictions, or any number with visibilities in labels."""
+    labelled = all(len(row) > 7 and len(row) % 3 == 2 and set(row[7::3]) <= {0, 1, 2} for row in rows)
+    labelled = labelled and any(len(row) > 11 for row in rows)  # shorter rows may be polygons with an id
+    return labelled or (bool(rows) and all(0 < len(row) - HUMAN_POSE <= 3 for row in rows))
+
+
+def _frames(source: MarkSource, files: Sequence[Path]) -> list[int]:
+    """The frame of each label file, from its name. Ultralytics' ``VIDEO_N.txt`` counts from 1."""
+    if files[0].stem.lower().endswith(".objects"):
+        return [source.meta.start]
+    matches = [match for file in files if (match := _OF_A_VIDEO.fullmatch(file.stem))]
+    videos = {match[1].casefold() for match in matches}
+    of_images = videos & {"frame", "image", "img"} or (source.entry and source.entry.kind == "images")
+    if len(matches) == len(files) and len(videos) == 1 and not of_images:
+        return [int(match[2]) - 1 for match in matches]
+    return list(source.frames_of([file.name for file in files]).values())

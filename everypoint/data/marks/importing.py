@@ -1,0 +1,62 @@
+"""``everypoint import BOXES``: turn another program's boxes or outlines into the marks beside their video."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+from pathlib import Path
+
+from everypoint.data.marks.columns import find_table
+from everypoint.data.marks.formats.numeric import rows_in
+from everypoint.data.marks.reading import NO_VIDEO, read_marks
+from everypoint.data.marks.saving import marks_file, update_marks
+from everypoint.data.marks.source import MarkSource
+from everypoint.data.points.importing import described
+from everypoint.data.points.queries_csv import keep_copy
+from everypoint.data.video.frame_names import FrameNames
+from everypoint.data.video.paths import shown
+from everypoint.data.video.sources.beside import TABLES, frame_files
+from everypoint.data.video.sources.discover import only_entry
+from everypoint.errors import InputError, some
+
+log = logging.getLogger(__name__)
+
+
+def has_objects(path: Path) -> bool:
+    """Whether a file or folder has boxes or outlines. A table with x and y has points, unless it is named otherwise."""
+    if path.is_dir():
+        return bool(frame_files(path))
+    if path.suffix.lower() == ".json" or path.stem.lower().endswith(".objects"):
+        return True
+    if path.suffix.lower() in TABLES:
+        source = MarkSource(path, NO_VIDEO)
+        with contextlib.suppress(InputError):  # its reader explains that
+            if not (found := find_table(source.sheet)):
+                return 1 in rows_in(source)
+            table, layout = found
+            if layout.kind != "point" and "x" in table.columns:
+                log.warning("%s: x and y are read as points to track; for its boxes, add --objects", table.name)
+            return layout.kind != "point" and "x" not in table.columns
+    return False
+
+
+def import_marks(path: Path, video: Path) -> str:
+    """Add marks to the ``NAME.objects.csv`` of a video, in place of objects of their names. Returns a summary."""
+    entry = only_entry(video)
+    meta = described(entry)
+    if not (marks := read_marks(path, meta, entry)):
+        raise InputError(f"{shown(path.name)} marks no object")
+    frames = {mark.t for mark in marks if not mark.ends}
+    if 0 < (count := FrameNames(entry).count) <= max(frames, default=0):
+        why = f"it has marks in frame {max(frames)}, counted from 0, but the last frame of the video is {count - 1}"
+        raise InputError(f"{shown(path.name)} does not fit {meta.name}", why)
+    names = {mark.object for mark in marks}
+    file = marks_file(entry)
+    before = read_marks(file, meta, entry) if file.exists() else []
+    if replaced := sorted({mark.object for mark in set(before) - set(marks)} & names):
+        log.warning("the earlier marks of %s are replaced; a copy of their file stays", shown(some(replaced, 3)))
+        if file.suffix.lower() in TABLES:
+            keep_copy(file)
+    file = update_marks(file, before, [mark for mark in before if mark.object not in names] + marks, meta, entry)
+    objects = f"{len(names)} object{'s' * (len(names) != 1)}"
+    return f"{shown(file)}: {objects}, marked in {len(frames)} frame{'s' * (len(frames) != 1)}"

@@ -1,0 +1,1 @@
+"""One reader per format of another program. ``everypoint.data.points.reading.READERS`` lists them."""

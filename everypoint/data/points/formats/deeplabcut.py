@@ -1,0 +1,197 @@
+"""DeepLabCut's ``CollectedData`` tables and its results. Frames count from 0; the first pixel's centre is (0, 0)."""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+import logging
+import re
+from collections.abc import Callable, Iterator
+from pathlib import Path, PureWindowsPath
+from typing import Any
+
+from everypoint.base.artifacts.pickles import integers_under
+from everypoint.config.reading.yaml_file import read_yaml
+from everypoint.data.points.labels import Cells, Collected, Labels, Source
+from everypoint.data.points.query_rows import text_in
+from everypoint.data.points.table import Table, plain
+from everypoint.data.video.decoding.image_header import image_size
+from everypoint.data.video.paths import bytes_of, image_files, shown
+from everypoint.data.video.sources.names import likeness_of
+from everypoint.errors import ConfigError, InputError, some
+
+LIKELY = 0.6  # DeepLabCut's default pcutoff, below which it does not show a prediction
+NETWORKS = ("dlc", "deepcut")  # how the names of scorers that are no people start
+SETTINGS = ("skeleton", "video_sets", "cropping", "x1", "x2", "y1", "y2")  # what we read of a project's config.yaml
+ALONE = "single"  # the individual that has the unique body parts
+
+log = logging.getLogger(__name__)
+
+Columns = dict[tuple[str, str], dict[str, int]]  # individual and body part -> the columns of x, y and likelihood
+
+
+def read(source: Source) -> Labels | None:
+    """Read a table, the CSV twin of an ``.h5``, or the video's table in the folder of a project."""
+    source = dataclasses.replace(source, path=path) if (path := _table_file(source)) != source.path else source
+    table = next((of for of in source.sheet.tables({}) if of.header and plain(of.header[0]) == "scorer"), None)
+    if table is None:
+        return None
+    rows = table.rows()
+    columns = _columns(rows)
+    if not columns:
+        return None
+    if any("z" in of for of in columns.values()):
+        why = "its positions are 3-D, in the unit of the cameras' calibration"
+        raise InputError(f"{source.name} cannot be used", why, "import the table of one camera")
+    first, found = min(min(of.values()) for of in columns.values()), Collected(source)
+    points = [(found.point(*name), of["x"], of["y"], of.get("likelihood")) for name, of in columns.items()]
+    folder, frame_of = _folder(source, table, first), _frame_numbers(source)
+    name, scorer, config = source.path.name.lower(), table.header[first].lower(), _config(source.path, source.video)
+    predicted = not folder or name.startswith("machinelabels") or scorer.startswith(NETWORKS)
+    least = LIKELY if predicted and "collecteddata" not in name else 0  # refined labels keep their old likelihood
+    crops = [] if scorer == "everypoint" else _crops(config, folder)
+    assumed = functools.cache(lambda: _assumed(source, crops, known=bool(config) or scorer == "everypoint"))
+    origin = None if folder else _origin_of_results(source.path, source.video)
+    with Cells(table) as cells:
+        for line, row in rows:
+            own, image = _image(row[:first])
+            if own != folder:
+                continue
+            t = frame_of(image) if "." in image else cells.frame(image, line)
+            if t is None:
+                raise table.wrong(line, f"{shown(image)[:80]!r} has no frame number in its name, as img012.png has")
+            left, top = (_origin_of_image(source, crops, folder, image) if folder else origin) or assumed()
+            for point, x, y, likelihood in points:
+                if likelihood is None or not cells.number(row[likelihood], line) < least:
+                    found.add(point, t, cells.number(row[x], line) + left, cells.number(row[y], line) + top)
+    bones = config["skeleton"] if isinstance(config.get("skeleton"), list) else []
+    return found.labels((str(of[0]), str(of[1])) for of in bones if isinstance(of, list) and len(of) == 2)
+
+
+def _table_file(source: Source) -> Path:
+    path = source.path
+    if path.is_dir() or path.name == "config.yaml":
+        folder = (path if path.is_dir() else path.parent) / "labeled-data" / source.video.stem
+        tables = sorted(folder.glob("CollectedData*.csv")) or sorted(path.glob("CollectedData*.csv"))
+        if len(tables) != 1:
+            why = f"there are {len(tables)} tables CollectedData_SCORER.csv in {shown(folder)}"
+            raise InputError(f"{shown(path)} cannot be read as labels", why, "name the table itself")
+        return tables[0]
+    if path.suffix.lower() != ".h5":
+        return path
+    if not path.with_suffix(".csv").is_file():  # pandas would unpickle parts of the file
+        cure = "save it as CSV (deeplabcut.analyze_videos_converth5_to_csv)"
+        raise InputError(f"{source.name} is not read", "DeepLabCut's HDF5 files can run code when opened", cure)
+    return path.with_suffix(".csv")
+
+
+def _columns(rows: Iterator[tuple[int, list[str]]]) -> Columns:
+    """Take the rest of the header from the rows; empty if it is not DeepLabCut's."""
+    levels: dict[str, list[str]] = {}
+    for _, (_, cells) in zip(range(3), rows, strict=False):
+        levels[plain(cells[0])] = list(map(text_in, cells))
+        if "coords" in levels:
+            break
+    columns: Columns = {}
+    for k, coordinate in enumerate(map(plain, levels.get("coords", []) if "bodyparts" in levels else [])):
+        if coordinate in ("x", "y", "z", "likelihood"):
+            individual = levels["individuals"][k] if "individuals" in levels else ""
+            columns.setdefault(("" if individual == ALONE else individual, levels["bodyparts"][k]), {})[coordinate] = k
+    return {name: of for name, of in columns.items() if {"x", "y"} <= of.keys()}
+
+
+def _image(index: list[str]) -> tuple[str, str]:
+    """The folder and the name of a row's image. Older versions write its path into one cell; results have a number."""
+    *_, folder, image = ["", *re.split(r"[/\\]", "/".join(cell.strip() for cell in index))]
+    return folder, image
+
+
+def _folder(source: Source, table: Table, first: int) -> str:
+    """Which folder of images belongs to the video; empty for results, whose name is the video's and the scorer's."""
+    folders = list(filter(None, dict(_image(cells[:first]) for _, cells in table.rows())))
+    scorer, stem = table.header[first], source.video.stem
+    analysed = scorer.lower().startswith(NETWORKS) and re.match(rf"(.+?)[-_. ]*{re.escape(scorer)}", source.path.name)
+    videos = folders or ([analysed[1]] if analysed else [])
+    own = [name for name in videos if name == stem] or [of for of in videos if likeness_of(f"{of}.mp4", source.video)]
+    if not own and len(videos) > (source.entry is None):  # frames in memory have no name
+        cure = f"if the video was renamed, correct its name in the table's {'rows' if folders else 'name'}"
+        raise InputError(f"{source.name} has no labels of {shown(stem)}", f"they are of {shown(some(videos, 3))}", cure)
+    return (own or folders)[0] if folders else ""
+
+
+def _crops(config: dict[str, Any], folder: str) -> list[list[int]]:
+    """The crops x1, x2, y1, y2 of a project: that of the labelled images in a folder, and that of analyses."""
+    videos = config["video_sets"].items() if isinstance(config.get("video_sets"), dict) else ()
+    texts = [of.get("crop") for key, of in videos if PureWindowsPath(str(key)).stem == folder and isinstance(of, dict)]
+    texts.append(config.get("cropping") and [config.get(key) for key in ("x1", "x2", "y1", "y2")])
+    return [crop for text in texts if len(crop := list(map(int, re.findall(r"\d{1,9}", str(text))))) == 4]
+
+
+def _origin_of_results(table: Path, video: Path) -> tuple[int, int] | None:
+    """The corner of the crop that was analysed, from the metadata. ``config.yaml`` may have changed since."""
+    stem = re.sub("(_el|_bx|_sk)?(_filtered|filtered)?$", "", table.stem)
+    folders, endings = (table.parent, video.parent), ("_meta.pickle", "includingmetadata.pickle")
+    files = [file for folder in folders for end in endings if (file := folder / (stem + end)).is_file()]
+    crops = (integers_under("cropping_parameters", bytes_of(file)) for file in files)
+    return next(((crop[0], crop[2]) for crop in crops if len(crop) == 4), None)
+
+
+def _origin_of_image(source: Source, crops: list[list[int]], folder: str, image: str) -> tuple[int, int] | None:
+    """The corner of a labelled image in its frame, if the image is there. Only its size shows which crop it has."""
+    file = source.path.parent / image
+    if source.path.parent.name != folder or not file.is_file() or not (size := image_size(bytes_of(file))):
+        return None
+    height, width = source.meta.original_size
+    for left, right, top, bottom in ([0, width, 0, height], *crops):
+        if size == (min(bottom, height) - top, min(right, width) - left):
+            return left, top
+    why = f"the labelled images have {size[1]}x{size[0]} pixels, so they were cropped or are of another video"
+    raise InputError(f"{source.name} does not fit {source.meta.name}", why, "enter their crop in config.yaml")
+
+
+def _assumed(source: Source, crops: list[list[int]], *, known: bool) -> tuple[int, int]:
+    """Guess the crop's corner from config.yaml, with a warning. ``known``: the project has been found."""
+    if not known:
+        cure = "if the video was cropped in DeepLabCut, import the table from there"
+        log.warning("%s is not in its project, so it is read as uncropped; %s", source.name, cure)
+    left, top = next(((crop[0], crop[2]) for crop in crops if crop[0] or crop[2]), (0, 0))
+    if left or top:
+        log.warning("%s: labels are moved by (%d, %d), the corner of the crop in config.yaml", source.name, left, top)
+    return left, top
+
+
+def _frame_numbers(source: Source) -> Callable[[str], int | None]:
+    """A function from an image's name to its frame: its index in the video's folder, else its number."""
+    own = image_files(source.entry.path) if source.entry and source.entry.kind == "images" else []
+    places = {path.name: t for t, path in enumerate(own)}
+
+    def frame_of(image: str) -> int | None:
+        number = re.search(r"(?<![0-9])([0-9]{1,9})\.\w+$", image)
+        return places.get(image, int(number[1]) if number else None)
+
+    return frame_of
+
+
+def _config(table: Path, video: Path) -> dict[str, Any]:
+    """The ``SETTINGS`` of the project that contains the table or the video; empty if there is none."""
+    near = *table.absolute().parents[:2], video.parent
+    for file in (folder.parent / "config.yaml" for folder in near if folder.name in ("labeled-data", "videos")):
+        if file.is_file():
+            try:
+                if found := {key: value for key, value in read_yaml(file).items() if key in SETTINGS}:
+                    return found
+            except ConfigError as error:
+                log.warning("%s is read without its skeleton and crop: %s", shown(table.name), error)
+    return {}
+
+
+def surroundings(table: Path, video: Path) -> list[Any]:
+    """The skeleton and crops that a DeepLabCut table takes from other files; empty for any other table."""
+    try:
+        if b"scorer" not in bytes_of(table, 32).replace(b"\0", b"").lower():
+            return []
+        config = _config(table, video)
+        found = [config.get("skeleton"), _crops(config, video.stem), _origin_of_results(table, video)]
+    except InputError:  # the job that reads the table explains that
+        return []
+    return found if any(found) else []

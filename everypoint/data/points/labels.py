@@ -1,0 +1,160 @@
+"""What every reader of points returns, and what readers of other programs' files share."""
+
+from __future__ import annotations
+
+import functools
+import logging
+import math
+from array import array
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import NamedTuple
+
+import numpy as np
+
+from everypoint import geometry
+from everypoint.base.artifacts.points import Role
+from everypoint.base.artifacts.video import VideoMeta
+from everypoint.data.points.numbers import Numbers
+from everypoint.data.points.query_rows import Rows, check_scale, frame_of, label_of
+from everypoint.data.points.table import Sheet, Table
+from everypoint.data.video.paths import shown
+from everypoint.data.video.sources.discover import Entry
+from everypoint.errors import InputError
+
+OUTSIDE = 0.1  # share of labels that may lie outside the frame; more mean another video or another unit
+MISSING = ("", "nan", "na", "n/a", "none", "<na>")
+
+log = logging.getLogger(__name__)
+
+
+class Labels(NamedTuple):
+    """The points of a file, in raster pixels of the original frames and in frame numbers of the source, from 0."""
+
+    name: str  # of the file, for messages
+    rows: Rows
+    roles: dict[str, Role]
+    converted: bool = True  # False: a table of ours with these very numbers, to which rows can be added
+
+
+@dataclass(frozen=True)
+class Source:
+    """A file of points, and the video that it is read for. ``entry`` is None for frames in memory."""
+
+    path: Path
+    meta: VideoMeta
+    entry: Entry | None = None
+
+    @property
+    def name(self) -> str:
+        """Of the file, for messages."""
+        return shown(self.path.name)
+
+    @functools.cached_property
+    def sheet(self) -> Sheet:
+        """The file as text."""
+        return Sheet(self.path)
+
+    @property
+    def video(self) -> Path:
+        """The video's file, or the folder that has its name."""
+        if self.entry is None:
+            return Path(self.meta.source or self.meta.name)
+        path = self.entry.path.absolute()
+        return path.parent if path.name == "color" else path
+
+
+class Cells:
+    """Reads the numbers in another program's table. Use it in a ``with`` block, which ends with a check of them all."""
+
+    def __init__(self, table: Table) -> None:
+        self._table, self._numbers = table, Numbers()
+
+    def __enter__(self) -> Cells:
+        return self
+
+    def __exit__(self, failure: object, *_: object) -> None:
+        self._numbers.comma = self._numbers.comma or self._numbers.unclear  # programs do not separate thousands
+        if failure is None and (doubt := self._numbers.doubt()):
+            raise self._table.wrong(*doubt)
+
+    def number(self, text: str, line: int) -> float:
+        """NaN for a missing value; raises :class:`InputError` for any other text."""
+        value = self._numbers.read(text.strip(), line)
+        if not math.isfinite(value) and text.strip().lower() not in MISSING:
+            raise self._table.wrong(line, f"{shown(text.strip())[:40]!r} is not a number")
+        return value
+
+    def frame(self, text: str, line: int) -> int:
+        """A frame number as written."""
+        return frame_of(text, self._numbers, self._table, line)
+
+
+class Collected:
+    """Accumulates the labels that a reader finds. A point is a body part of an individual, which may be unnamed."""
+
+    def __init__(self, source: Source) -> None:
+        self._source, self._points = source, dict[tuple[str, str], int]()
+        self._values = array("d")
+
+    def __len__(self) -> int:
+        return len(self._values) // 5
+
+    def point(self, individual: str, part: str) -> int:
+        """The number of a point for :meth:`add`. Points keep the order in which they are first named."""
+        return self._points.setdefault((label_of(individual), label_of(part)), len(self._points))
+
+    def add(self, point: int, t: int, x: float, y: float, visible: bool = True) -> None:
+        """Add a label, unless its position is missing. The centre of the first pixel is (0, 0)."""
+        if math.isfinite(x + y):  # SLEAP parks a node that is not visible anywhere
+            self._values.extend((point, t, x, y, True) if visible else (point, t, math.nan, math.nan, False))
+
+    def labels(self, bones: Iterable[tuple[str, str]] = (), pixel: tuple[float, float] = (1.0, 1.0)) -> Labels:
+        """All labels inside the frame, each point's in the order of time.
+
+        Args:
+            bones: the parts that are joined in every individual.
+            pixel: its width and height in the unit of the labels.
+        """
+        values = np.asarray(self._values).reshape(-1, 5)
+        check_scale(self._source.name, values[values[:, 4] > 0, 2:4] / pixel, self._source.meta)
+        values[:, 2:4] = geometry.index_to_raster(values[:, 2:4] / pixel)
+        values = values[self._inside(values[:, 2:4], values[:, 4] > 0)]
+        values = values[np.isin(values[:, 0], values[values[:, 4] > 0, 0])]
+        values = values[np.lexsort((values[:, 1], values[:, 0]))]
+        if not len(values):
+            raise InputError(f"{self._source.name} contains no labels of {self._source.meta.name}")
+        numbers, track = np.unique(values[:, 0].astype(int), return_inverse=True)
+        every = list(self._points)
+        points = [every[number] for number in numbers]
+        several = len({individual for individual, _ in points}) > 1
+        ids = {(one, part): f"{one}/{part}" if one and several else part for one, part in points}
+        t, x, y, visible = values[:, 1:].T
+        rows = Rows(list(ids.values()), track, np.zeros(len(t), int), t.astype(int), x, y, visible > 0)
+        for k in np.flatnonzero((np.diff(track) == 0) & (np.diff(t) == 0))[:1]:
+            why = f"it has two labels of {shown(rows.ids[track[k]])!r} in one frame (number {rows.t[k]}, from 0)"
+            raise InputError(f"{self._source.name} cannot be used", why, "keep one of them")
+        return Labels(self._source.name, rows, _roles(ids, bones))
+
+    def _inside(self, xy: np.ndarray, visible: np.ndarray) -> np.ndarray:
+        meta, name = self._source.meta, self._source.name
+        inside = np.asarray(((xy >= 0) & (xy <= meta.original_size[::-1])).all(axis=1))
+        if count := int((visible & ~inside).sum()):
+            size = f"{meta.original_width}x{meta.original_height}"
+            why = f"{count} of {visible.sum()} labels lie outside the frame of {size} pixels"
+            if count > max(1, OUTSIDE * visible.sum()) or count == visible.sum():
+                raise InputError(f"{name} does not fit {meta.name}", why, "is it of another video, or in another unit")
+            log.warning("%s: %s and are left out", name, why)
+        return inside | ~visible
+
+
+def _roles(ids: Mapping[tuple[str, str], str], bones: Iterable[tuple[str, str]]) -> dict[str, Role]:
+    ends: dict[str, list[str]] = {}
+    for start, end in dict.fromkeys(bones):
+        ends.setdefault(label_of(start), []).append(label_of(end))
+    roles = {
+        name: Role(one, tuple(ids[one, end] for end in ends.get(part, ()) if (one, end) in ids))
+        for (one, part), name in ids.items()
+    }
+    return {name: role for name, role in roles.items() if any(role)}

@@ -1,0 +1,183 @@
+"""The rows of a table of points, each checked for itself, for its video and against the others."""
+
+from __future__ import annotations
+
+import logging
+import math
+import re
+import unicodedata
+from array import array
+from collections.abc import Iterator
+from typing import NamedTuple
+
+import numpy as np
+
+from everypoint.base.artifacts.stored_tracks import spreadsheet_safe
+from everypoint.base.artifacts.video import VideoMeta
+from everypoint.config.reading.text import WESTERN
+from everypoint.data.points.numbers import Numbers
+from everypoint.data.points.table import Table
+from everypoint.data.points.units import FROM_1, name_and_unit, unit_in
+from everypoint.data.video.paths import shown
+from everypoint.errors import InputError
+
+log = logging.getLogger(__name__)
+
+SEEN = {"": True} | dict.fromkeys(("1", "1.0", "true", "yes", "wahr", "ja", "vrai", "oui"), True)  # column visible
+SEEN |= dict.fromkeys(("0", "0.0", "false", "no", "falsch", "nein", "faux", "non"), False)
+CORNER = 1 / 30  # of the frame; positions in inches or centimetres of a print end up there
+_ESCAPED = re.compile(r"'+[=+@-]")
+
+
+class Rows(NamedTuple):
+    """The rows of a file as columns, which take a fraction of the memory of texts."""
+
+    ids: list[str]  # in the order of their first rows
+    track: np.ndarray  # int [R], which id
+    line: np.ndarray  # int [R]
+    t: np.ndarray  # int [R], frame of the source
+    x: np.ndarray  # float [R]; NaN for hidden points whose place is unknown
+    y: np.ndarray
+    visible: np.ndarray  # bool [R]
+
+
+def rows_of(table: Table) -> Iterator[tuple[int, str, list[str]]]:
+    """Line number, id and cells of each row, without a row of units below the header. The default id is the line."""
+    label = table.columns.get("id")
+    for index, (line, cells) in enumerate(table.rows()):
+        if index > 0 or not _are_units(table, cells):
+            yield line, (label is not None and text_in(cells[label])) or str(line), cells
+
+
+def _are_units(table: Table, cells: list[str]) -> bool:
+    if not any(map(str.isdigit, "".join(cells))):
+        return True
+    return any(unit_in(cells[table.columns[name]]) for name in "txy") or cells[table.columns["x"]].endswith((")", "]"))
+
+
+def units_of(table: Table) -> tuple[str, ...]:
+    """The units of t, x and y, from the header or the row below it. Frames and pixels have none."""
+    _, first = next(table.rows(), (0, []))
+    below = first if first and _are_units(table, first) else [""] * len(table.header)
+    columns = [table.columns[name] for name in "txy"]
+    return tuple(name_and_unit(table.header[column])[1] or unit_in(below[column]) for column in columns)
+
+
+def read_rows(table: Table) -> Rows:
+    """The rows of a table, each checked for itself. A row without an id is named by its line."""
+    numbers, tracks = Numbers(), dict[str, int]()
+    track, lines, ts, seen = (array("q") for _ in range(4))
+    xs, ys = array("d"), array("d")
+    t, x, y = (table.columns[name] for name in "txy")
+    visible = table.columns.get("visible")
+    for line, name, cells in rows_of(table):
+        frame = frame_of(cells[t], numbers, table, line)
+        sight = True if visible is None else _parse_visible(cells[visible], table, line)
+        hidden = not sight and not (cells[x].strip() or cells[y].strip())
+        for values, column, text in ((xs, "x", cells[x]), (ys, "y", cells[y])):
+            value = math.nan if hidden else numbers.read(text.strip(), line)
+            if not math.isfinite(value) and not hidden:
+                raise table.wrong(line, f"{column} is {shown(text.strip())[:40]!r}, which is not a number")
+            values.append(value)
+        track.append(tracks.setdefault(name, len(tracks)))
+        lines.append(line)
+        ts.append(frame)
+        seen.append(sight)
+    if doubt := numbers.doubt():
+        raise table.wrong(*doubt)
+    line_numbers, frames, x_all, y_all = (np.asarray(column) for column in (lines, ts, xs, ys))
+    return Rows(list(tracks), np.asarray(track), line_numbers, frames, x_all, y_all, np.asarray(seen) > 0)
+
+
+def frame_of(text: str, numbers: Numbers, table: Table, line: int) -> int:
+    """The frame number in a cell."""
+    text = text.strip()
+    if text.isdecimal() and len(text) < 10:
+        return int(text)
+    value = numbers.read(text, line)
+    if not math.isfinite(value):
+        raise table.wrong(line, f"t is {shown(text)[:40]!r}, which is not a number")
+    if value != int(value) or not 0 <= value < 1e15:
+        raise table.wrong(line, f"t is {value:g}, but it must be a frame number (0, 1, 2 ...)")
+    return int(value)
+
+
+def _parse_visible(text: str, table: Table, line: int) -> bool:
+    """Whether a point is visible, by the column of that name."""
+    seen = SEEN.get(text.strip().lower())
+    if seen is None:
+        why = f"visible is {shown(text.strip())[:40]!r}, but it must be 1 or 0"
+        raise table.wrong(line, why, "0 means occluded in this frame")
+    return seen
+
+
+def label_of(text: str) -> str:
+    """The name of a track. Accents are stored in one way, since Macs split letters from them."""
+    text = text.strip()
+    return text if text.isascii() else unicodedata.normalize("NFC", text)
+
+
+def cell_of(text: str) -> str:
+    """A name as a cell that no spreadsheet runs as a formula, and that :func:`text_in` turns back."""
+    return f"'{text}" if _ESCAPED.match(text) else spreadsheet_safe(text)
+
+
+def text_in(cell: str) -> str:
+    """The name in a cell, without the apostrophe that keeps it from being a formula."""
+    text = label_of(cell)
+    return text[1:] if _ESCAPED.match(text) else text
+
+
+def check_scale(name: str, xy: np.ndarray, meta: VideoMeta) -> None:
+    """Refuse positions [N, 2] that all lie in the first pixel, and warn of those that all lie near it."""
+    height, width = meta.original_size
+    if (xy % 1).any() and xy.max() <= 1:
+        why = "all points lie in the first pixel, so x and y seem to go from 0 to 1"
+        raise InputError(
+            f"{name} cannot be used", why, f"multiply x by {width} and y by {height}, or convert their unit"
+        )
+    if (xy % 1).any() and (xy <= CORNER * max(width, height)).all():
+        log.warning("%s: all points lie in the upper left corner; are x and y in another unit than pixels?", name)
+
+
+def check_rows(table: Table, rows: Rows, meta: VideoMeta, last: int | None) -> None:
+    """Raise :class:`InputError` for rows that do not fit the video or each other."""
+    if not len(rows.t):
+        raise InputError(f"{table.name} contains no queries", cure="add rows t,x,y,id or remove the file")
+    if last is not None and (rows.t > last).any():
+        k, counted = int(np.argmax(rows.t > last)), rows.t.min() > 0 and rows.t.max() == last + 1
+        cure = f"if frames are counted from 1, call their column 'frame ({FROM_1})'" if counted else ""
+        raise table.wrong(rows.line[k], f"t is {rows.t[k]}, but the last frame of the video is {last}", cure)
+    height, width = meta.original_size
+    outside = rows.visible & ~((rows.x >= 0) & (rows.x <= width) & (rows.y >= 0) & (rows.y <= height))
+    for k in np.flatnonzero(outside)[:1]:
+        raise outside_frame(f"line {rows.line[k]} of {table.name} is wrong", rows.x[k], rows.y[k], meta)
+    check_scale(table.name, np.column_stack([rows.x, rows.y])[rows.visible], meta)
+    order = np.lexsort((rows.t, rows.track))
+    same = (np.diff(rows.track[order]) == 0) & (np.diff(rows.t[order]) == 0)
+    if same.any():
+        k = order[1:][same].min()
+        why = f"the track {shown(rows.ids[rows.track[k]])!r} has another row for frame {rows.t[k]}"
+        raise table.wrong(rows.line[k], why, "keep one of them, or give it another id")
+    for track in np.flatnonzero(np.bincount(rows.track, weights=rows.visible) == 0)[:1]:
+        what = f"{table.name} shows the track {shown(rows.ids[track])!r} in no frame"
+        raise InputError(what, cure="add a visible row for it, or its track's id to its row")
+
+
+def warn_of(table: Table, rows: Rows) -> None:
+    """Warn of likely mistakes: a legacy encoding, a missing column id, and ids that differ only in case or spaces."""
+    if table.encoding == WESTERN and not all(map(str.isascii, rows.ids)):
+        log.warning("%s is not Unicode; if names look wrong, save it as 'CSV UTF-8'", table.name)
+    if "id" not in table.columns and len(table.header) > 3 + ("visible" in table.columns):
+        log.warning("%s has no column id, so points are named by their lines", table.name)
+    alike: dict[str, str] = {}
+    for name in rows.ids:
+        plain = " ".join(unicodedata.normalize("NFKC", name).casefold().replace("\0", " ").split()).rstrip(" .")
+        if alike.setdefault(plain, name) != name:
+            log.warning("%s: %r and %r are two tracks; are they the same?", table.name, alike[plain], name)
+
+
+def outside_frame(what: str, x: float, y: float, meta: VideoMeta) -> InputError:
+    """The error about a visible point that lies outside the frame."""
+    why = f"({x:g}, {y:g}) lies outside the frame of {meta.original_width}x{meta.original_height} pixels"
+    return InputError(what, why, "x and y are pixels of the original size")

@@ -1,0 +1,121 @@
+"""Read the points of a video from a file of any known format."""
+
+from __future__ import annotations
+
+import logging
+import re
+from collections.abc import Callable
+from pathlib import Path
+
+import numpy as np
+
+from everypoint.base.artifacts.video import VideoMeta
+from everypoint.config.sections import FramesOptions
+from everypoint.data.points.formats import deeplabcut, imagej, particles, sleap, trackmate
+from everypoint.data.points.labels import Labels, Source
+from everypoint.data.points.ownership import own_rows
+from everypoint.data.points.query_rows import check_rows, read_rows, units_of, warn_of
+from everypoint.data.points.roles import roles_in
+from everypoint.data.points.table import Table, plain
+from everypoint.data.points.units import FROM_1, name_and_unit, pixel_in
+from everypoint.data.video.decoding.ffmpeg import probe
+from everypoint.data.video.decoding.stills import is_stills, open_stills
+from everypoint.data.video.paths import shown
+from everypoint.data.video.sources.discover import Entry
+from everypoint.errors import InputError
+
+# A reader returns None for a file that is not of its format. They are asked in this order; then the file is ours.
+READERS: list[Callable[[Source], Labels | None]] = [
+    sleap.read_slp,
+    sleap.read_h5,
+    trackmate.read_xml,
+    deeplabcut.read,
+    sleap.read_csv,
+    trackmate.read,
+    particles.read,
+    imagej.read,
+]
+
+log = logging.getLogger(__name__)
+
+
+def read_labels(path: Path, meta: VideoMeta, entry: Entry | None = None) -> Labels:
+    """The points that a file has for a video, in all frames.
+
+    Raises:
+        InputError: the file is of no known format or too large, or it does not fit the video.
+        MissingPackageError: its reader needs a package of the extra ``all``.
+    """
+    source, last = Source(path, meta, entry), _last_frame(entry, meta) if entry else None
+    for read in READERS:
+        if (labels := read(source)) is not None:
+            if last is not None and (latest := labels.rows.t.max()) > last:
+                why = f"it has labels in frame {latest}, counted from 0, but the last frame of the video is {last}"
+                raise InputError(f"{source.name} does not fit {meta.name}", why)
+            return labels
+    return _read_ours(source, last)
+
+
+def _read_ours(source: Source, last: int | None) -> Labels:
+    table = own_rows(source, whole := source.sheet.points())
+    if _is_tracker(table):
+        why = "it seems to be a table of Tracker, whose x and y are in metres or another unit, along its own axes"
+        cure = "export Tracker's columns frame, pixelx and pixely, and call them frame, x and y"
+        raise InputError(f"{table.name} cannot be used", why, cure)
+    time, across, down = units_of(table)
+    if time not in ("", FROM_1):
+        raise InputError(f"{table.name} cannot be used", f"its t is in {shown(time)}", "add a column frame, from 0")
+    if (across or down) and "x_sd" in table.header:  # from the scale's first point, upwards
+        raise InputError(f"{table.name} cannot be used", f"it has measures in {shown(across)}", "use tracks.csv")
+    width, height = pixel_in((across, down), table.name, source.meta, source.entry)
+    rows = read_rows(table)
+    first = first_frame(table, rows.t, rows.line, time, last)
+    rows = rows._replace(t=rows.t - first, x=rows.x / width, y=rows.y / height)
+    if across or down:
+        size = f"{width:g} {shown(across or down)}"
+        log.warning("%s: x and y are measured from the upper left corner, and a pixel is %s wide", table.name, size)
+    check_rows(table, rows, source.meta, last)
+    warn_of(table, rows)
+    return Labels(table.name, rows, roles_in(table), converted=bool(first or across or down or table != whole))
+
+
+def _is_tracker(table: Table) -> bool:
+    """Whether a table starts with seconds, and has the name of a track above it or a column ``step``."""
+    if "id" in table.columns or name_and_unit(table.header[0])[0] != "t":
+        return False
+    if re.search(r"\bmass[ _][A-Z]\b", table.above):
+        return True
+    marked = bool(table.above.strip()) or "step" in table.header
+    return marked and any(re.search(r"[.,]0*[1-9]|E-", cells[0]) for _, cells in table.rows())
+
+
+def first_frame(table: Table, frames: np.ndarray, lines: np.ndarray, unit: str, last: int | None) -> int:
+    """The number that a table gives to the video's first frame."""
+    if not len(frames):
+        return 0
+    if unit == FROM_1:
+        if not frames.min():
+            raise table.wrong(lines[frames.argmin()], "its frame is 0, but the header counts frames from 1")
+        return 1
+    if frames.min() != 1:
+        return 0
+    if last is not None and frames.max() == last + 1:
+        log.warning("%s: its frames go from 1 to %d, so 1 is taken as the first frame", table.name, last + 1)
+        return 1
+    cell = table.header[table.columns["t"]]
+    if plain(name_and_unit(cell)[0]) != "t" and "from 0" not in cell.lower():
+        cure = f"call the column 'frame ({FROM_1})' if 1 is the first frame, else 'frame (from 0)'"
+        log.warning("%s starts at frame 1, which is taken as the second frame; %s", table.name, cure)
+    return 0
+
+
+def _last_frame(entry: Entry, meta: VideoMeta) -> int | None:
+    """The last frame number of the source. For a video file of which more may follow, 5 % are added."""
+    if is_stills(entry):
+        return len(open_stills(entry, FramesOptions())) - 1
+    expected, used = probe(entry.path, entry.key).expected_frames, meta.start + meta.stride * (meta.frames - 1)
+    if expected is None:
+        return None
+    if expected <= used + meta.stride:  # there is no further frame that could be in use
+        return max(used, expected - 1)
+    return max(used, round(expected * 1.05) + 1)

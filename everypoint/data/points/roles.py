@@ -1,0 +1,57 @@
+"""The columns group, line_to and colour of a table of points. They never change which points are tracked, or how."""
+
+from __future__ import annotations
+
+import logging
+import re
+from collections.abc import Collection, Mapping
+
+from everypoint.base.artifacts.points import Role
+from everypoint.data.points.query_rows import rows_of, text_in
+from everypoint.data.points.table import Table
+from everypoint.errors import some
+
+ROLE_COLUMNS = ("group", "line_to", "colour")
+COLOUR = re.compile("#[0-9a-fA-F]{6}")
+
+log = logging.getLogger(__name__)
+
+
+def roles_in(table: Table) -> dict[str, Role]:
+    """The roles of the tracks that have any, by id. Of the rows of a track, the first that fills a cell counts."""
+    columns = {name: table.columns[name] for name in ROLE_COLUMNS if name in table.columns}
+    texts: dict[str, dict[str, str]] = {}
+    for _, name, cells in rows_of(table) if columns else ():
+        own = texts.setdefault(name, {})
+        for column, number in columns.items():
+            if (text := text_in(cells[number])) and own.setdefault(column, text) != text and column == "group":
+                log.warning(
+                    "%s: the rows of %r are one track; for another, write the id %r", table.name, name, f"{text}/{name}"
+                )
+    if odd := [own["colour"] for own in texts.values() if not COLOUR.fullmatch(own.get("colour", "#000000"))]:
+        listed = some([repr(colour[:40]) for colour in dict.fromkeys(odd)], 3)
+        log.warning("%s: the colour %s is not used; write colours like #ff8800", table.name, listed)
+    roles = {name: _role(own, texts, table.name) for name, own in texts.items()}
+    return {name: role for name, role in roles.items() if any(role)}
+
+
+def _role(texts: Mapping[str, str], ids: Collection[str], file: str) -> Role:
+    group, ends, colour = (texts.get(name, "") for name in ROLE_COLUMNS)
+    lines = []
+    for end in [ends] if ends in ids else filter(None, map(str.strip, ends.split("|"))):
+        known = [name for name in (end, f"{group}/{end}") if name in ids]
+        lines += known[:1]
+        if not known:
+            log.warning("%s: a line leads to %r, but no point has this id", file, end)
+    return Role(group, tuple(lines), colour.lower() if COLOUR.fullmatch(colour) else "")
+
+
+def changed_cells(before: Mapping[str, Role], roles: Mapping[str, Role]) -> dict[str, dict[str, str]]:
+    """By id and column, the texts that give tracks these roles. Lines to tracks that ``roles`` does not name stay."""
+    changed = {}
+    for name, role in roles.items():
+        old = before.get(name, Role())
+        lines = dict.fromkeys([*role.lines, *(end for end in old.lines if end not in roles)])
+        texts = (role.group, "|".join(lines), role.colour), (old.group, "|".join(old.lines), old.colour)
+        changed[name] = {column: new for column, new, was in zip(ROLE_COLUMNS, *texts, strict=True) if new != was}
+    return changed

@@ -1,0 +1,185 @@
+"""Find hard shot cuts, without mistaking fast motion, occlusions or flashes for cuts.
+
+Two thumbnails of frames are compared in two ways:
+
+* *structure*: dense optical flow (DIS) warps one onto the other, and local normalised correlation compares them. It
+  ignores exposure. The flow can explain fast motion, but not another shot.
+* *colour*: how much their joint Lab histograms differ. Motion hardly changes these.
+
+Both values are compared with their median in the neighbouring frames, so that a shaky or blurred shot does not look
+like a series of cuts. A cut must also persist one frame further on both sides, unlike a flash or a damaged frame.
+Frames that repeat the one before do not count: webcams in dim light and drawn animation store each picture several
+times, and between those nothing would be usual. Dissolves and fades are not reported.
+
+Black bars are alike in all shots, so two frames are compared inside the bars that either of them has.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import cv2
+import numpy as np
+
+from everypoint.base.numerics import bilinear
+from everypoint.data.video.decoding.bars import picture_of
+
+THUMBNAIL = 96  # longer side in pixels
+NEIGHBOURS = 3  # frames on either side that define the usual change
+FULL_COLOUR = 0.15  # a colour change this far above the usual one gets full weight
+SUSPECT = 0.2  # pairs with less structural change are never cuts
+REPEATED = 0.5  # mean difference in grey levels below which a frame repeats the one before
+NOISE = 9.0  # variance in squared grey levels below which an area counts as flat
+
+
+class CutDetector:
+    """Find cuts in frames that arrive one at a time. It stores two thumbnails, and a few numbers per frame.
+
+    Most pairs of frames are no cut by a quick flow in one direction. Only the others are compared with care.
+    """
+
+    def __init__(self) -> None:
+        self._careful, self._quick = (cv2.DISOpticalFlow_create(cv2.DISOPTICAL_FLOW_PRESET_MEDIUM) for _ in range(2))
+        for flow in (self._careful, self._quick):
+            flow.setUseSpatialPropagation(False)  # otherwise the result depends on OpenCV's number of threads
+        self._quick.setVariationalRefinementIterations(0)
+        self._quick.setPatchStride(4)
+        self._count = 0
+        self._at: list[int] = []  # the frames that do not repeat the one before; all lists below are about these
+        self._thumbnails: list[_Frame] = []  # of the last two frames
+        self._step: list[tuple[float, float]] = []  # (structure, colour) between frames t - 1 and t
+        self._skip: list[tuple[float, float]] = []  # the same between frames t - 2 and t
+
+    def add(self, frame: np.ndarray) -> None:
+        """Add the next frame, uint8 [H, W, 3] RGB. All frames must have the same size."""
+        now = _Frame(frame)
+        before = self._thumbnails
+        self._count += 1
+        if before and _repeats(*before[-1].beside(now)):
+            return
+        self._at.append(self._count - 1)
+        step = self._compare(before[-1], now) if before else (0.0, 0.0)
+        suspect = bool(self._step) and max(step[0], self._step[-1][0]) >= SUSPECT
+        self._skip.append(self._compare(before[0], now) if suspect and len(before) == 2 else step)
+        self._step.append(step)
+        self._thumbnails = [*before[-1:], now]
+
+    def scores(self) -> np.ndarray:
+        """How likely each frame so far starts a new shot, float64 [T], 0..1."""
+        count = len(self._step)
+        step = np.array(self._step, dtype=np.float64).reshape(count, 2)
+        skip = np.array(self._skip, dtype=np.float64).reshape(count, 2)
+        scores = np.zeros(self._count)
+        for t in np.flatnonzero(step[:, 0] >= SUSPECT):
+            change = step[t]
+            if t >= 2:
+                change = np.minimum(change, skip[t])
+            if t + 1 < count:
+                change = np.minimum(change, skip[t + 1])
+            around = [s for s in range(max(1, t - NEIGHBOURS), min(count, t + NEIGHBOURS + 1)) if s != t]
+            usual = np.median(step[around], axis=0) if around else np.zeros(2)
+            structure = (change[0] - usual[0]) / max(1 - usual[0], 1e-6)
+            colour = (change[1] - usual[1]) / FULL_COLOUR
+            scores[self._at[t]] = np.clip(structure, 0, 1) * (1 + np.clip(colour, 0, 1)) / 2
+        return scores
+
+    def cuts(self, threshold: float) -> list[int]:
+        """The first frames of new shots so far (never 0): every suspicious one at threshold 0, none at 1."""
+        return [int(t) for t in np.flatnonzero(self.scores() > threshold)]
+
+    def _compare(self, first: _Frame, second: _Frame) -> tuple[float, float]:
+        a, b = first.beside(second)
+        structure = _structure(self._quick, a.grey, b.grey)
+        if structure >= SUSPECT:
+            structure = min(_structure(self._careful, a.grey, b.grey), _structure(self._careful, b.grey, a.grey))
+        colour = 1.0 - float(np.minimum(a.histogram, b.histogram).sum())
+        return structure, max(colour, 0.0)
+
+
+def find_cuts(frames: np.ndarray, threshold: float) -> list[int]:
+    """The cuts of frames uint8 [T, H, W, 3]."""
+    detector = CutDetector()
+    for t in range(len(frames)):
+        detector.add(frames[t])
+    return detector.cuts(threshold)
+
+
+class _Frame:
+    """A frame at a few times the size of a thumbnail, and the box of its picture if it has bars."""
+
+    def __init__(self, frame: np.ndarray) -> None:
+        self._small = np.array(_halved(frame, 2 * np.array(_thumbnail_size(frame))))
+        self._box = picture_of(self._small[None], self._small.shape[:2])
+        self._thumbnails = {(): _Thumbnail(self._small, _thumbnail_size(frame))}
+
+    def beside(self, other: _Frame) -> tuple[_Thumbnail, _Thumbnail]:
+        """Thumbnails of the same part of both frames."""
+        boxes = np.array([frame._box for frame in (self, other) if frame._box], int)
+        box = (*boxes[:, :2].min(0), *boxes[:, 2:].max(0)) if len(boxes) else ()
+        return self._inside(box), other._inside(box)
+
+    def _inside(self, box: tuple[int, ...]) -> _Thumbnail:
+        if box not in self._thumbnails:
+            left, top, right, bottom = box
+            picture = self._small[top + 1 : bottom - 1, left + 1 : right - 1]  # without the blurred edge
+            self._thumbnails[box] = _Thumbnail(picture, _thumbnail_size(picture)) if picture.size else self._inside(())
+        return self._thumbnails[box]
+
+
+def _thumbnail_size(frame: np.ndarray) -> tuple[int, int]:
+    """Width and height."""
+    height, width = frame.shape[:2]
+    scale = THUMBNAIL / max(height, width)
+    return max(24, round(width * scale)), max(24, round(height * scale))  # the minimum for DIS
+
+
+def _halved(frame: np.ndarray, least: Sequence[int]) -> np.ndarray:
+    """A frame halved as often as it keeps this width and height. OpenCV halves ten times as fast as it scales."""
+    while frame.shape[1] >= 2 * least[0] and frame.shape[0] >= 2 * least[1]:
+        even = frame[: frame.shape[0] // 2 * 2, : frame.shape[1] // 2 * 2]
+        frame = cv2.resize(even, (even.shape[1] // 2, even.shape[0] // 2), interpolation=cv2.INTER_AREA)
+    return frame
+
+
+def _repeats(a: _Thumbnail, b: _Thumbnail) -> bool:
+    return cv2.norm(a.grey, b.grey, cv2.NORM_L1) < REPEATED * a.grey.size
+
+
+class _Thumbnail:
+    """A small grey image uint8 [h, w] of a frame, and a smoothed Lab histogram that sums to 1."""
+
+    def __init__(self, frame: np.ndarray, size: tuple[int, int]) -> None:
+        small = cv2.resize(np.ascontiguousarray(_halved(frame, size)), size, interpolation=cv2.INTER_AREA)
+        self.grey = cv2.cvtColor(small, cv2.COLOR_RGB2GRAY)
+        lab = cv2.cvtColor(small, cv2.COLOR_RGB2Lab)
+        bins = cv2.calcHist([lab], [0, 1, 2], None, [8, 16, 16], [0, 256, 64, 192, 64, 192])
+        smooth = np.stack([cv2.GaussianBlur(plane, (3, 3), 0.8) for plane in bins])
+        self.histogram = smooth / max(float(smooth.sum()), 1e-9)
+
+
+def _structure(estimator: cv2.DISOpticalFlow, a: np.ndarray, b: np.ndarray) -> float:
+    """1 - mean local correlation of ``a`` with ``b`` warped onto it, weighted by contrast."""
+    flow = estimator.calc(a, b, None)  # [h, w, 2]
+    height, width = a.shape
+    x = np.arange(width, dtype=np.float32)[None] + flow[..., 0]
+    y = np.arange(height, dtype=np.float32)[:, None] + flow[..., 1]
+    warped = bilinear.read(b, x, y)
+    inside = (x >= 0) & (x <= width - 1) & (y >= 0) & (y <= height - 1)
+    correlation, contrast = _local_correlation(a.astype(np.float32), warped.astype(np.float32))
+    weight = inside * (contrast + 1e-3)
+    total = float(weight.sum())
+    return 1.0 if total <= 0 else 1.0 - float((correlation.clip(0, 1) * weight).sum()) / total
+
+
+def _local_correlation(a: np.ndarray, b: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+    """Correlation in Gaussian windows (1 where both are flat), and the larger local standard deviation."""
+    mean_a, mean_b = _blur(a), _blur(b)
+    variance_a = np.maximum(_blur(a * a) - mean_a**2, 0)
+    variance_b = np.maximum(_blur(b * b) - mean_b**2, 0)
+    covariance = _blur(a * b) - mean_a * mean_b
+    correlation = (covariance + NOISE) / np.sqrt((variance_a + NOISE) * (variance_b + NOISE))
+    return correlation, np.sqrt(np.maximum(variance_a, variance_b))
+
+
+def _blur(image: np.ndarray) -> np.ndarray:
+    return cv2.GaussianBlur(image, (0, 0), 2.0)

@@ -1,0 +1,251 @@
+"""Read the frames of a video file, a folder of images, a TAP-Vid pickle or an array into one array.
+
+These rules apply to all sources:
+
+* Frames are the stored ones in presentation order. None is duplicated or dropped to reach a constant rate, and time
+  stamps are kept. ``fps`` is the rate of the source, whatever the ``stride``. Images and TAP-Vid videos have no time
+  stamps and count as 25 frames per second, unless a TIFF has an interval (:mod:`everypoint.data.video.calibration`).
+* Rotation stored in the file is applied, and ``original_*`` is the size after it. Non-square pixels stay as stored.
+* Alpha is composited over black, more than 8 bits are scaled to 8, and the first video stream is used. A narrow
+  range of 16-bit values is spread over all levels. HDR is tone-mapped to BT.709, with a warning.
+* Frames of another size than the first are fitted into it, with a warning.
+* If a file is damaged, its undamaged frames are used, with a warning, if there are at least two.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+import numpy as np
+
+from everypoint.base.artifacts.video import VideoMeta, cut_notes
+from everypoint.base.host.progress import Progress
+from everypoint.config.sections import FramesOptions
+from everypoint.data.video.calibration import Calibration, calibrated, of_stills, of_stream
+from everypoint.data.video.decoding.bars import BarDetector
+from everypoint.data.video.decoding.cuts import CutDetector
+from everypoint.data.video.decoding.ffmpeg import Stream
+from everypoint.data.video.decoding.frame_stream import FrameStream
+from everypoint.data.video.decoding.notes import colour_notes, damage, gap_notes, shape_notes, size_notes
+from everypoint.data.video.decoding.packets import frame_index
+from everypoint.data.video.decoding.pixels import resize_frame, size_text
+from everypoint.data.video.decoding.ranges import cached_index, cached_stream, check_listing, in_frames, range_notes
+from everypoint.data.video.decoding.seek import decode_from
+from everypoint.data.video.decoding.stills import STILL_FPS, is_stills, open_stills
+from everypoint.data.video.memory import SHORTEN, GrowingFrames, check_fits
+from everypoint.data.video.paths import shown, source_name
+from everypoint.data.video.sizes import MAX_FRAMES, chosen_frames, working_size
+from everypoint.data.video.sources.discover import Entry
+from everypoint.data.video.sources.identity import video_hash
+from everypoint.errors import InputError, ResourceError
+
+MANY = 400  # frames that take long enough for a progress bar
+NEAR_FRAMES = 50  # that are decoded sooner than a file is indexed
+LONG = 5000  # frames from which on counting them first is worth its time, which is that of reading the file
+
+
+def read_frames(entry: Entry, options: FramesOptions) -> tuple[np.ndarray, VideoMeta]:
+    """Read the chosen frames of an entry at working size, uint8 [T, H, W, 3] RGB, and their description.
+
+    Raises:
+        InputError: fewer than two frames are readable, or the source is refused (see :mod:`.decoding.ffmpeg`).
+        ResourceError: the frames do not fit in memory.
+    """
+    held = GrowingFrames(entry.name)
+    meta = stream_frames(entry, options, held.add, in_memory=True)
+    return held.frames(), meta
+
+
+def stream_frames(
+    entry: Entry, options: FramesOptions, keep: Callable[[np.ndarray], None], *, in_memory: bool = False
+) -> VideoMeta:
+    """Read the same frames one at a time; ``keep`` gets each, uint8 [H, W, 3] RGB. Memory stays that of a few frames.
+
+    An error may come after some frames, because headers are not trusted. If ``keep`` holds them ``in_memory``, a long
+    video that will surely not fit is refused before it is decoded.
+    """
+    check_listing(entry)
+    options = in_frames(entry, options)
+    if is_stills(entry):
+        stills = open_stills(entry, options)
+        seen = _pass_on(entry, options, _counted((stills[t] for t in range(len(stills))), len(stills)), keep)
+        notes = stills.notes + range_notes(entry, options, len(stills))
+        meta = described(entry, options, seen.size, STILL_FPS, stills.times, notes, stills.source_hash(), seen)
+        return calibrated(meta, of_stills(entry))
+    stream = cached_stream(entry.path, entry.key)
+    if len(chosen_frames(stream.expected_frames or 0, options)) > LONG and (index := frame_index(stream)):
+        count = len(chosen_frames(len(index.stamps), options))
+        if count > MAX_FRAMES:
+            raise too_many(entry)
+        if in_memory:
+            check_fits(entry.name, count, working_size(*stream.size, options))
+    return _read_video(entry, stream, options, keep)
+
+
+def read_array(array: np.ndarray, options: FramesOptions, fps: float) -> tuple[np.ndarray, VideoMeta]:
+    """The same as :func:`read_frames`, for frames uint8 [T, H, W, 3] RGB in memory. They are copied."""
+    entry = Entry("frames", "images", Path("frames"))
+    options = in_frames(entry, options, fps)
+    chosen = chosen_frames(len(array), options)
+    held = GrowingFrames(entry.name)
+    seen = _pass_on(entry, options, (array[index] for index in chosen), held.add)
+    frames, times = held.frames(), even_times(seen.frames, fps, options)
+    meta = described(entry, options, seen.size, fps, times, [], hashlib.sha256(frames).hexdigest(), seen)
+    return frames, calibrated(meta, Calibration(assumed_rate=fps is STILL_FPS))  # the default, not a 25 that was passed
+
+
+def _counted(frames: Iterable[np.ndarray], expected: int) -> Iterator[np.ndarray]:
+    """The same frames. If many are expected, their progress is reported."""
+    if expected < MANY:
+        yield from frames
+        return
+    with Progress(expected, "decoding", unit="frames") as bar:
+        for frame in frames:
+            yield frame
+            bar.advance(int(bar.done < expected))  # a header's number is an estimate
+
+
+class Seen(NamedTuple):
+    """What a pass through the frames has found."""
+
+    frames: int
+    size: tuple[int, int]  # in which they came
+    cuts: list[int]
+    bars: BarDetector
+
+
+def _pass_on(
+    entry: Entry, options: FramesOptions, frames: Iterable[np.ndarray], keep: Callable[[np.ndarray], None]
+) -> Seen:
+    """Hand every frame at working size to ``keep``."""
+    detector = None if options.on_cut == "ignore" else CutDetector()
+    size, count, bars = (0, 0), 0, BarDetector()
+    for frame in frames:
+        if count == MAX_FRAMES:
+            raise too_many(entry)
+        size = size if count else frame.shape[:2]
+        if frame.shape[:2] != size:
+            why = f"{size_text(frame.shape)} after {size_text(size)}"
+            raise InputError(f"the frames of {entry.name} differ in size", why)
+        small = resize_frame(frame, working_size(*size, options))
+        if detector is not None:
+            detector.add(small)
+        bars.add(small)
+        keep(small)
+        count += 1
+    return Seen(count, size, detector.cuts(options.cut_threshold) if detector else [], bars)
+
+
+def described(
+    entry: Entry,
+    options: FramesOptions,
+    original: tuple[int, int],
+    fps: float,
+    times: list[float],
+    notes: list[str],
+    source_hash: str = "",
+    seen: Seen | None = None,
+) -> VideoMeta:
+    """Describe the frames in use, which have these ``times``; raises an error if they are too few or too many."""
+    if len(times) < 2:
+        raise _too_few(entry, len(times), options)
+    if len(times) > MAX_FRAMES:
+        raise too_many(entry)
+    cuts = seen.cuts if seen else []
+    if cuts and options.on_cut == "warn":
+        notes = [*notes, *cut_notes(cuts)]
+    height, width = working_size(*original, options)
+    return VideoMeta(
+        name=entry.name,
+        source=source_name(entry.kind, entry.path, entry.key),
+        source_hash=source_hash,
+        fps=fps,
+        frames=len(times),
+        height=height,
+        width=width,
+        original_height=original[0],
+        original_width=original[1],
+        start=options.start,
+        stride=options.stride,
+        timestamps=times,
+        cuts=cuts,
+        warnings=notes,
+        picture=seen.bars.picture(original) if seen else None,
+    )
+
+
+def too_many(entry: Entry) -> ResourceError:
+    """The error for a video with more than ``MAX_FRAMES`` frames."""
+    return ResourceError(f"video {entry.name} is too large", f"it has more than {MAX_FRAMES} frames", SHORTEN)
+
+
+def _too_few(entry: Entry, count: int, options: FramesOptions) -> InputError:
+    what, number = f"video {entry.name} cannot be tracked", "one frame" if count == 1 else "no frame"
+    if options.start or options.stride > 1 or options.max_frames == 1:
+        why = f"start {options.start}, stride {options.stride} and max_frames {options.max_frames} leave {number}"
+        return InputError(what, why, "change these options so that at least 2 frames remain")
+    return InputError(what, f"it has {number} and needs at least 2 frames")
+
+
+# ------------------------------------------------------------------------------------------------ video files
+
+
+def _read_video(entry: Entry, stream: Stream, options: FramesOptions, keep: Callable[[np.ndarray], None]) -> VideoMeta:
+    limit = min(options.max_frames or MAX_FRAMES + 1, MAX_FRAMES + 1)
+    index = cached_index(entry.path, entry.key) if entry.listing.is_range or options.start > NEAR_FRAMES else None
+    if index and options.start >= len(index.stamps):
+        range_notes(entry, options, 0)
+        raise _too_few(entry, 0, options)
+    wanted = range(options.start, options.start + limit * options.stride, options.stride)
+    reader, frames = decode_from(stream, index, wanted, working_size(*stream.size, options))
+    if stream.container == "gif" and stream.cut_off:  # which has no index, so its decoder has not started yet
+        frames = _whole(reader, limit)
+    expected = len(chosen_frames(stream.expected_frames or 0, options))
+    seen = _pass_on(entry, options, _counted(frames, expected), keep)  # these have their working size already
+    count = seen.frames
+    if reader.timed_out:
+        raise InputError(f"{shown(entry.path.name)} cannot be read", f"no frame was decoded for {reader.seconds:.0f} s")
+    if count < 2 and reader.log.errors:
+        why = f"it is damaged and only {count} of its frames can be read ({reader.log.reason('')})"
+        raise InputError(f"{shown(entry.path.name)} cannot be used", why, "repair, replace or remove it")
+    declared = stream.fps or STILL_FPS
+    times = reader.times(count)
+    notes = (
+        shape_notes(stream) + colour_notes(stream) + size_notes(reader.log, stream) + range_notes(entry, options, count)
+    )
+    if times is None:
+        notes.append(f"it has no time stamps; we assume {declared:g} frames per second")
+        times = even_times(count, declared, options)
+    else:
+        notes += damage(reader.log, stream, times, options) + gap_notes(stream, times, options)
+    fps = rate_of(times, declared, options.stride)
+    meta = described(entry, options, stream.size, fps, times, notes, video_hash(entry, options), seen)
+    return calibrated(meta, of_stream(stream))
+
+
+def _whole(reader: FrameStream, limit: int) -> Iterator[np.ndarray]:
+    """The frames of a GIF that is cut off, without the incomplete last picture, which ffmpeg returns as a frame."""
+    last, count = None, 0
+    for frame in reader:
+        if last is not None:
+            yield last
+        last, count = frame.copy(), count + 1
+    if last is not None and not (reader.log.errors and count < limit):
+        yield last
+
+
+def rate_of(times: list[float], declared: float, stride: int) -> float:
+    """Frames per second: the declared rate, unless the average of the time stamps differs by 1 % or more."""
+    span = times[-1] - times[0] if len(times) > 1 else 0.0
+    if span <= 0:
+        return declared
+    average = (len(times) - 1) * stride / span
+    return declared if abs(average / declared - 1) < 0.01 else average
+
+
+def even_times(count: int, fps: float, options: FramesOptions) -> list[float]:
+    """Times in seconds of frames that follow each other evenly."""
+    return [(options.start + index * options.stride) / fps for index in range(count)]

@@ -1,0 +1,208 @@
+"""Videos stored picture by picture, so that any frame can be read by itself: images, pages of a TIFF, TAP-Vid."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+from abc import ABC, abstractmethod
+
+import cv2
+import numpy as np
+
+from everypoint.base.artifacts.folder import sha256_of
+from everypoint.base.host import system
+from everypoint.config.sections import FramesOptions
+from everypoint.data.video.cache import cached_per_file
+from everypoint.data.video.decoding import tiff
+from everypoint.data.video.decoding.images import (
+    SAMPLES,
+    channels,
+    decode_image,
+    decode_raw,
+    levels_of,
+    straightened,
+    to_rgb8,
+)
+from everypoint.data.video.decoding.pixels import check_pixels, size_text
+from everypoint.data.video.paths import bytes_of, depth_twins, image_files, places_of, shown, source_name
+from everypoint.data.video.sizes import MAX_FRAMES, chosen_frames
+from everypoint.data.video.sources.archives.reading import open_pictures
+from everypoint.data.video.sources.discover import Entry
+from everypoint.data.video.sources.series import suspected_series
+from everypoint.data.video.sources.tapvid import load_item
+from everypoint.errors import InputError, some
+
+STILL_FPS = 25.0  # of all videos stored like this
+PICTURE_KINDS = ("hdf5", "parquet")  # of entries that a container stores like this
+LARGEST = 1 << 31  # bytes that OpenCV decodes from memory
+_file_hash = cached_per_file(256)(sha256_of)  # once for all ranges of a stack
+
+
+class Stills(ABC):
+    """The frames in use of such a video, which stores ``count`` pictures."""
+
+    def __init__(self, entry: Entry, count: int, options: FramesOptions) -> None:
+        self._entry, self._chosen = entry, chosen_frames(count, options)
+        self.source = source_name(entry.kind, entry.path, entry.key)  # its name in results
+        self.times = [number / STILL_FPS for number in self._chosen]  # seconds, one per frame
+        self.notes: list[str] = []  # warnings
+
+    def __len__(self) -> int:
+        return len(self._chosen)
+
+    @abstractmethod
+    def __getitem__(self, index: int) -> np.ndarray:
+        """Decode a frame, uint8 [H, W, 3] RGB."""
+
+    @abstractmethod
+    def source_hash(self) -> str:
+        """Hex sha256 of all that the frames were made from."""
+
+
+def is_stills(entry: Entry) -> bool:
+    """Whether an entry is stored picture by picture."""
+    return entry.kind not in ("video", "tar") or entry.path.suffix.lower() in tiff.SUFFIXES
+
+
+def open_stills(entry: Entry, options: FramesOptions) -> Stills:
+    """The images, the pages of a TIFF, the TAP-Vid video or the container's pictures of an entry."""
+    if entry.kind in PICTURE_KINDS:
+        return _Contained(entry, options)
+    if entry.kind == "tapvid":
+        return _TapVid(entry, options)
+    return _Images(entry, options) if entry.kind == "images" else _Pages(entry, options)
+
+
+class _Decoded(Stills):
+    """What images in files and on pages have in common: one size, and one range of 16-bit values for all."""
+
+    _names: list[str]  # of each frame in messages
+    _size: tuple[int, ...] | None = None
+    _levels: tuple[float, float] | None = None
+
+    def __getitem__(self, index: int) -> np.ndarray:
+        if self._size is None:
+            first = self._raw(0)
+            if first.dtype == np.uint16:
+                chosen = np.linspace(0, len(self) - 1, min(SAMPLES, len(self))).round().astype(int)
+                samples = [first, *(self._raw(int(other)) for other in chosen[1:])]
+                self._levels = levels_of([image for image in samples if image.dtype == np.uint16])
+            self._size = first.shape[:2]
+            if index == 0:
+                return to_rgb8(first, self._levels)
+        raw = self._raw(index)
+        if raw.shape[:2] != self._size:
+            raise InputError(
+                f"the images of {self._entry.name} differ in size",
+                f"{self._names[index]} has {size_text(raw.shape)} pixels, the earlier ones {size_text(self._size)}",
+                "resize all images to the same size",
+            )
+        return to_rgb8(raw, self._levels)
+
+    @abstractmethod
+    def _raw(self, index: int) -> np.ndarray:
+        """The image as it is stored (see :func:`everypoint.data.video.decoding.images.decode_raw`)."""
+
+
+class _Images(_Decoded):
+    def __init__(self, entry: Entry, options: FramesOptions) -> None:
+        files = image_files(entry.path)
+        super().__init__(entry, len(files), options)
+        self._files = [files[number] for number in self._chosen]
+        self._names = [shown(file.name) for file in self._files]
+        self._hashes: dict[int, bytes] = {}  # of the files that have been read
+        places, missing = places_of([file.stem for file in files])
+        self.times = [places[number] / STILL_FPS for number in self._chosen]
+        if missing:
+            self.notes.append(f"images are missing: {missing}; times and exports keep the numbers of the others")
+        if depth := depth_twins(entry.path if entry.path.is_dir() else entry.path.parent):
+            self.notes.append(f"grey images beside its frames are taken for depth, not tracked: {shown(some(depth))}")
+        if count := suspected_series([file.stem for file in files]):
+            cure = "if they are from several cameras or channels, put each into a folder of its own"
+            self.notes.append(f"the names of its images may form {count} series, but are read as one video; {cure}")
+
+    def _raw(self, index: int) -> np.ndarray:
+        data, name = self._read(index), self._names[index]
+        if tiff.is_stack(self._files[index]):
+            why = "it is a TIFF with several pages, which is a video of its own"
+            raise InputError(
+                f"{name} is not a frame of {self._entry.name}", why, "put such files directly into the folder of videos"
+            )
+        return decode_raw(data, name)
+
+    def _read(self, index: int) -> bytes:
+        data = bytes_of(self._files[index])
+        self._hashes[index] = hashlib.sha256(data).digest()
+        return data
+
+    def source_hash(self) -> str:
+        digest = hashlib.sha256()
+        for index, file in enumerate(self._files):
+            if index not in self._hashes:
+                self._read(index)
+            digest.update(os.fsencode(file.name) + b"\0" + self._hashes[index])
+        return digest.hexdigest()
+
+
+class _Pages(_Decoded):
+    """Decodes single pages. OpenCV reads the first page of a file in memory, so we let the file start with another."""
+
+    def __init__(self, entry: Entry, options: FramesOptions) -> None:
+        pages = tiff.pages_of(entry.path)
+        super().__init__(entry, len(pages), options)
+        self._pages = [pages[number] for number in self._chosen]
+        self._names = [f"page {number + 1} of {self.source}" for number in self._chosen]
+        small = entry.path.stat().st_size < LARGEST
+        self._data = np.memmap(entry.path, np.uint8, "c") if small else None  # changes stay in memory
+        with open(entry.path, "rb") as file:
+            self._alpha = tiff.alpha_of(file)
+
+    def _raw(self, index: int) -> np.ndarray:
+        return straightened(self._page(index), self._alpha)
+
+    def _page(self, index: int) -> np.ndarray:
+        page, name = self._pages[index], self._names[index]
+        if self._data is None:
+            check_pixels(name, *page.size)
+            if (path := system.for_c_library(self._entry.path)) is None:
+                why = "on Windows a TIFF file of this size needs a path of ASCII characters"
+                raise InputError(f"{name} cannot be read", why, "rename or move the file")
+            _, images = cv2.imreadmulti(path, page.number, 1, flags=cv2.IMREAD_UNCHANGED)
+            return channels(images[0] if images else None, name)
+        place = len(page.link)  # 4, or 8 in files for 4 GB and more
+        self._data[place : 2 * place] = np.frombuffer(page.link, np.uint8)
+        return decode_raw(self._data, name, page.size)
+
+    def source_hash(self) -> str:
+        return _file_hash(self._entry.path)
+
+
+class _TapVid(Stills):
+    def __init__(self, entry: Entry, options: FramesOptions) -> None:
+        self._item = load_item(entry.path, entry.key)
+        super().__init__(entry, len(self._item.video), options)
+
+    def __getitem__(self, index: int) -> np.ndarray:
+        number = self._chosen[index]
+        frame = self._item.video[number]
+        return frame if isinstance(frame, np.ndarray) else decode_image(frame, f"frame {number} of {self.source}")
+
+    def source_hash(self) -> str:
+        return self._item.source_hash()
+
+
+class _Contained(Stills):
+    def __init__(self, entry: Entry, options: FramesOptions) -> None:
+        self._pictures = open_pictures(entry.kind, entry.path, entry.key)
+        if len(chosen_frames(self._pictures.length, options)) > MAX_FRAMES:
+            raise InputError(f"{entry.name} is too large", f"it has more than {MAX_FRAMES} frames", "set max_frames")
+        super().__init__(entry, self._pictures.length, options)
+
+    def __getitem__(self, index: int) -> np.ndarray:
+        return self._pictures.decoded(self._chosen[index])
+
+    def source_hash(self) -> str:
+        digest = hashlib.sha256(os.fsencode(self._entry.key))  # which tells whether frames are flipped
+        for number in self._chosen:
+            digest.update(self._pictures.stored(number))
+        return digest.hexdigest()

@@ -1,0 +1,186 @@
+"""TIFF files with many pages, as microscopes and ImageJ write them: each page is a frame."""
+
+from __future__ import annotations
+
+import math
+import os
+import re
+import struct
+from pathlib import Path
+from typing import BinaryIO, NamedTuple
+
+from everypoint.data.video.paths import shown
+from everypoint.errors import InputError
+
+SUFFIXES = frozenset({".tif", ".tiff"})
+MOST = 200_000  # pages; a damaged file may have a ring of them
+_WIDTH, _HEIGHT, _KIND, _DESCRIPTION, _SAMPLES = 256, 257, 254, 270, 277  # tags
+_RESOLUTIONS = 282, 283  # pixels per unit across and down
+_UNIT, _UNITS = 296, {2: "in", 3: "cm"}  # the tag of that unit, and its values
+_EXTRA_SAMPLES = 338  # the tag that tells the kind of alpha
+PREMULTIPLIED, STRAIGHT = 1, 2  # its values
+_SHORT = 3  # type of 16-bit values; the others that we need have 32 bits
+_TEXT, _FRACTION = 2, 5  # types
+DESCRIBED = 1 << 18  # bytes of a description that are read; OME-XML may go on with megabytes about single pages
+
+
+class Page(NamedTuple):
+    """One page."""
+
+    number: int  # among all pages of the file
+    link: bytes  # the bytes that lead to it from the start of the file
+    size: tuple[int, int]  # (H, W)
+
+
+class Header(NamedTuple):
+    """What the first page tells about all."""
+
+    fields: dict[str, str]  # of ImageJ's description, or the attributes of the first element Pixels of OME-XML
+    ome: bool = False
+    pixel_size: tuple[float, float] = (0.0, 0.0)  # width and height by the tags of resolution; 0 without them
+    unit: str = ""  # of these tags
+
+
+class _Layout(NamedTuple):
+    """How numbers are stored: as in TIFF, or in its variant for files of 4 GB and more."""
+
+    order: str
+    offset: str  # format of positions in the file
+    entries: str  # format of the number of entries in a directory
+    entry: int  # bytes per entry
+    value: int  # where its value begins
+
+
+def is_stack(path: Path) -> bool:
+    """Whether a file is a TIFF with more than one page of the same size."""
+    if path.suffix.lower() not in SUFFIXES:
+        return False
+    try:
+        return len(_pages(path, most=2)[0]) > 1
+    except (InputError, OSError):
+        return False
+
+
+def pages_of(path: Path) -> list[Page]:
+    """The pages that follow each other in time, of the first channel and plane. Previews of another size are left out.
+
+    Raises :class:`InputError` if the file is damaged, or has more images than pages.
+    """
+    pages, every = _pages(path, MOST)
+    return pages[::every] if len(pages) % every == 0 else pages
+
+
+def interleaves_ome(path: Path) -> bool:
+    """Whether this is an OME-TIFF with several pages per moment."""
+    try:
+        return path.suffix.lower() in SUFFIXES and header_of(path).ome and _pages(path, most=1)[1] > 1
+    except (InputError, OSError):
+        return False
+
+
+def header_of(path: Path) -> Header:
+    """The header of a file; an empty one if it cannot be read, which decoding explains."""
+    try:
+        with open(path, "rb") as file:
+            layout, at = _start(file)
+            return _header(file, layout, _directory(file, layout, at)[0])
+    except (struct.error, OSError, OverflowError, ValueError, MemoryError):
+        return Header({})
+
+
+def alpha_of(file: BinaryIO) -> int:
+    """``PREMULTIPLIED`` or ``STRAIGHT`` if the first page declares its alpha; otherwise another number."""
+    try:
+        return _directory(file, *_start(file))[0].get(_EXTRA_SAMPLES, 0)
+    except (struct.error, OSError, OverflowError, ValueError, MemoryError):
+        return 0
+
+
+def _pages(path: Path, most: int) -> tuple[list[Page], int]:
+    """At most so many pages, and how many there are for each moment."""
+    pages: list[Page] = []
+    every = 1
+    try:
+        with open(path, "rb") as file:
+            layout, at = _start(file)
+            seen: set[int] = set()
+            while at and at not in seen and len(pages) < most:
+                seen.add(at)
+                tags, following = _directory(file, layout, at)
+                size = tags.get(_HEIGHT, 0), tags.get(_WIDTH, 0)
+                if not pages:
+                    every = _every(path, _header(file, layout, tags), tags.get(_SAMPLES, 1), following)
+                if not tags.get(_KIND, 0) & 1 and size == (pages[0].size if pages else size):
+                    pages.append(Page(len(seen) - 1, struct.pack(layout.order + layout.offset, at), size))
+                at = following
+    except struct.error as error:
+        if not pages:
+            raise InputError(f"{shown(path.name)} is not a readable TIFF", "it is damaged or incomplete") from error
+    return pages, every
+
+
+def _start(file: BinaryIO) -> tuple[_Layout, int]:
+    """The layout, and where the first directory is."""
+    head = file.read(16)
+    order = "<" if head[:2] == b"II" else ">"
+    if head[2:4] in (b"+\0", b"\0+"):
+        return _Layout(order, "Q", "Q", 20, 12), struct.unpack_from(order + "Q", head, 8)[0]
+    return _Layout(order, "I", "H", 12, 8), struct.unpack_from(order + "I", head, 4)[0]
+
+
+def _directory(file: BinaryIO, layout: _Layout, at: int) -> tuple[dict[int, int], int]:
+    """Its tags, and the position of the next directory (0 for none).
+
+    A tag has its number, or the position of its text or fraction. Of repeated tags the first counts.
+    """
+    order, offset, number, entry, value = layout
+    file.seek(at)
+    (entries,) = struct.unpack(order + number, file.read(struct.calcsize(order + number)))
+    data = file.read(entries * entry + struct.calcsize(order + offset))
+    tags: dict[int, int] = {}
+    for place in range(0, entries * entry, entry):
+        tag, kind = struct.unpack_from(order + "HH", data, place)
+        stored = "H" if kind == _SHORT else offset if kind == _TEXT else "I"
+        inline = kind == _FRACTION and offset == "Q"  # its 8 bytes fit into the entry
+        position = at + struct.calcsize(order + number) + place + value
+        tags.setdefault(tag, position if inline else struct.unpack_from(order + stored, data, place + value)[0])
+    return tags, struct.unpack_from(order + offset, data, entries * entry)[0]
+
+
+def _header(file: BinaryIO, layout: _Layout, tags: dict[int, int]) -> Header:
+    def read(tag: int, count: int) -> bytes:
+        if not 0 < tags.get(tag, 0) < os.fstat(file.fileno()).st_size:
+            return b""
+        file.seek(tags[tag])
+        return file.read(count)
+
+    fractions = (struct.unpack(layout.order + "II", read(tag, 8).ljust(8, b"\0")) for tag in _RESOLUTIONS)
+    width, height = (units / pixels if pixels else 0.0 for pixels, units in fractions)
+    text, unit = read(_DESCRIPTION, 8), _UNITS.get(tags.get(_UNIT, 0), "")
+    if not text.startswith((b"ImageJ=", b"<")):
+        return Header({}, False, (width, height), unit)
+    data = read(_DESCRIPTION, DESCRIBED).partition(b"\0")[0]
+    if text.startswith(b"<"):
+        pixels = re.search(r"<(?:\w+:)?Pixels\s([^<>]{0,4000})>", data.decode("utf-8", "replace"))
+        return Header(dict(re.findall(r"""(\w{1,40})=["']([^"']*)["']""", pixels[1])) if pixels else {}, ome=True)
+    lines = data.replace("\u00b5".encode(), b"u").decode("latin-1").splitlines()
+    return Header(dict(line.partition("=")[::2] for line in lines), False, (width, height), unit)
+
+
+def _every(path: Path, header: Header, samples: int, following: int) -> int:
+    """The number of pages per time point: all channels of one plane come first, then those of the other planes.
+
+    Files that name only the first of their images, as ImageJ writes them from 4 GB on, are refused.
+    """
+    numbers = {name: int(value) for name, value in header.fields.items() if re.fullmatch("[0-9]{1,9}", value)}
+    if header.ome:
+        if numbers.get("SizeT", 1) * numbers.get("SizeZ", 1) == 1:  # tifffile calls an unnamed axis channels
+            return 1
+        inner = header.fields.get("DimensionOrder", "").partition("T" if numbers.get("SizeT", 1) > 1 else "Z")[0]
+        pages = {"C": numbers.get("SizeC", 1) // max(1, samples), "Z": numbers.get("SizeZ", 1)}  # RGB is one page
+        return max(1, math.prod(max(1, pages.get(axis, 1)) for axis in inner))
+    if not following and (images := numbers.get("images", 1)) > 1:
+        why = f"ImageJ has stored {images} images in it as one page"
+        raise InputError(f"{shown(path.name)} cannot be read", why, "save it in ImageJ as an image sequence or as AVI")
+    planes = numbers.get("slices", 1) if numbers.get("frames", 1) > 1 else 1  # without frames, the planes are moments
+    return max(1, numbers.get("channels", 1) * planes)

@@ -1,0 +1,44 @@
+# The test jobs of `everypoint check --slurm`. Each rule has the name of one of the user's run, so that the profile's
+# settings for that rule apply. See submission.py.
+
+from everypoint.interfaces.commands.check.order import Order
+from everypoint.pipeline.plan.files import workflow_folder
+from everypoint.pipeline.plan.patches.requests import fit_requests
+from everypoint.pipeline.plan.patches.retries import RetryPolicy
+from everypoint.pipeline.plan.patches.scripts import start_from_any_folder
+from everypoint.pipeline.plan.patches.tested import require_tested_snakemake
+from everypoint.pipeline.plan.rule_names import register_rules
+
+require_tested_snakemake()
+start_from_any_folder()
+fit_requests()
+order = Order.load()
+RULES = register_rules((request.rule for request in order.requests), str)
+
+
+rule all:
+    input:
+        [order.file(number, "done") for number in range(len(order.requests))],
+    localrule: True
+
+
+for name in RULES:
+
+    rule:
+        name:
+            name
+        output:
+            touch(order.file("{video}", "done")),
+        log:
+            order.file("{video}", "log"),
+        wildcard_constraints:
+            video=order.numbers_of(name),
+        threads: lambda wildcards: order.request(wildcards).threads
+        resources:
+            **order.resources(),
+        script:
+            str(workflow_folder() / "scripts" / "check.py")
+
+
+onstart:
+    RetryPolicy(workflow.scheduler)

@@ -1,0 +1,166 @@
+"""The items of a document. Each is plain JSON with a ``kind``, and a ``name`` that is unique among its kind.
+
+* point: ``places`` by frame in use, and perhaps ``group``, ``colour`` and ``lines`` to other names.
+* object: ``marks`` by frame of the source, in the order in which they were made.
+* paint: the fields of a :class:`Layer`, with a digest as its ``image``.
+* measure: the ``options`` of ``NAME.measure.yaml``. There is one, without a name.
+
+``view`` holds what only the page needs, and is never saved. An item never changes: an edit replaces it.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable
+from typing import Annotated, Any, NamedTuple
+
+import numpy as np
+from pydantic import BaseModel, BeforeValidator, Field
+
+from everypoint.base.artifacts.points import Role
+from everypoint.data.marks.mark import Mark
+from everypoint.data.marks.source import name_in
+from everypoint.data.points.queries_csv import Place
+from everypoint.data.video.paths import shown
+from everypoint.errors import InputError
+
+Item = dict[str, Any]
+Coordinate = Annotated[float, BeforeValidator(lambda value: math.nan if value is None else value)]
+
+
+class Change(NamedTuple):
+    """One item before and after an edit; None where it does not exist. Its key outlasts a new name."""
+
+    key: str
+    before: Item | None
+    after: Item | None
+
+
+class Marked(NamedTuple):
+    """A point of the user: its query, then the corrections. One that was removed has no places."""
+
+    id: str
+    places: list[Place]
+    role: Role = Role()
+    model: str = ""  # the preset whose motion model tracks it, if any
+
+
+class SentPlace(BaseModel):
+    """A :class:`Place`; x and y are null if only "hidden" is known."""
+
+    t: Annotated[int, Field(ge=0)]
+    x: Coordinate
+    y: Coordinate
+    visible: bool
+
+
+class SentPoint(BaseModel):
+    """A point with its places, see :class:`Marked`."""
+
+    id: Annotated[str, Field(min_length=1, max_length=200)]
+    places: list[SentPlace]
+    group: Annotated[str, Field(max_length=200)] = ""
+    lines: tuple[str, ...] = ()
+    colour: Annotated[str, Field(pattern="^(#[0-9a-f]{6})?$")] = ""
+    model: Annotated[str, Field(max_length=200)] = ""  # the preset whose motion model tracks it
+    source: tuple[str, str] | None = None  # the preset from which its track is shown, and its id there
+
+    def marked(self) -> Marked:
+        """The same in the types of the library."""
+        places = [Place(place.t, place.x, place.y, place.visible) for place in self.places]
+        return Marked(self.id, places, Role(self.group, self.lines, self.colour), self.model)
+
+
+class SentMark(BaseModel, allow_inf_nan=False):
+    """A :class:`Mark`."""
+
+    object: Annotated[str, Field(min_length=1, max_length=200)]
+    t: int
+    x: float
+    y: float
+    inside: bool = True
+    x2: float | None = None
+    y2: float | None = None
+    answer: Annotated[int, Field(ge=1, le=3)] = 1
+    ends: bool = False
+    segmentation: str = ""
+    mask_number: Annotated[int, Field(ge=1, lt=10**9)] | None = None
+
+    def mark(self) -> Mark:
+        """The same in the type of the library."""
+        return Mark(**vars(self))
+
+
+def content(item: Item | None) -> Item | None:
+    """The item without its ``view``, which is never saved."""
+    return item and {field: value for field, value in item.items() if field != "view"}
+
+
+def points_data(points: list[Marked], others: Iterable[str] = ()) -> list[dict[str, Any]]:
+    """Points in the form in which the page sends them. Lines may lead to them, and to the ids of ``others``."""
+    ids = {*others, *(point.id for point in points)}
+    roles = [point.role._replace(lines=tuple(end for end in point.role.lines if end in ids)) for point in points]
+    return [
+        {
+            "id": point.id,
+            "places": [
+                {name: None if math.isnan(value) else value for name, value in place._asdict().items()}
+                for place in point.places
+            ],
+        }
+        | {name: value for name, value in role._asdict().items() if value}
+        for point, role in zip(points, roles, strict=True)
+    ]
+
+
+def point_items(points: list[Marked], others: Iterable[str] = ()) -> list[Item]:
+    """Convert points to items of the document. Lines may also lead to the ids in ``others``."""
+    items = points_data(points, others)
+    for item in items:
+        item.update(kind="point", name=item.pop("id"))
+        if "lines" in item:
+            item["lines"] = list(item["lines"])
+    return items
+
+
+def point_of(item: Item) -> Marked:
+    """The point of an item, with positions as its file holds them."""
+    point = SentPoint.model_validate(item | {"id": item.get("name")}).marked()
+    places = [Place(t, float(np.float32(x)), float(np.float32(y)), visible) for t, x, y, visible in point.places]
+    return point._replace(places=places)
+
+
+def object_items(marks: Iterable[Mark]) -> list[Item]:
+    """One item per object, in the order of their first marks."""
+    found: dict[str, list[Item]] = {}
+    for mark in marks:
+        fields = mark._asdict()
+        if mark.mask_number is None:  # as in the unsaved work of earlier releases, which must equal what is read
+            del fields["mask_number"]
+        found.setdefault(fields.pop("object"), []).append(fields)
+    return [{"kind": "object", "name": name, "marks": own} for name, own in found.items()]
+
+
+def marks_of(items: Iterable[Item]) -> list[Mark]:
+    """The marks of objects, one object after another."""
+    return [Mark(item["name"], **mark) for item in items for mark in item["marks"]]
+
+
+def checked_point(item: Item) -> Item:
+    """Validate a point from the page, and normalise it to what reading it back would give."""
+    point = point_of(item)
+    if not point.places or not point.places[0].visible:
+        raise InputError(f"the point {shown(point.id)!r} has no query")
+    return point_items([point], point.role.lines)[0]
+
+
+def checked_object(item: Item) -> Item:
+    """Validate an object from the page, and normalise it to what reading it back would give."""
+    if not (name := name_in(item["name"])):
+        raise InputError(f"an object cannot be called {shown(item['name'])!r}", "tables write that for none")
+    marks = [SentMark.model_validate(mark | {"object": name}).mark() for mark in _SentObject.model_validate(item).marks]
+    return object_items(marks)[0]
+
+
+class _SentObject(BaseModel):
+    marks: Annotated[list[Item], Field(min_length=1)]

@@ -1,0 +1,55 @@
+"""The unsaved points, measures and objects that earlier releases have left in the cache folder."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Sequence
+from typing import Any
+
+from everypoint.base.artifacts import atomic
+from everypoint.data.marks.mark import Mark
+from everypoint.errors import EverypointError
+from everypoint.interfaces.viewer.document.items import Item, checked_point, object_items
+from everypoint.interfaces.viewer.document.recovery import Pair
+from everypoint.interfaces.viewer.kept import Kept
+
+ABSENT = (EverypointError, KeyError, TypeError, ValueError)
+
+
+def former_changes(kept: Kept) -> list[Pair]:
+    """Read an earlier release's unsaved work as pairs (saved item, edited item)."""
+    page = kept.page
+    pairs = []
+    with contextlib.suppress(*ABSENT):
+        pairs += _paired([checked_point(point | {"name": point["id"]}) for point in page["saved"]], _points(page))
+    with contextlib.suppress(*ABSENT):
+        pairs += _measure(page["study"])
+    with contextlib.suppress(*ABSENT):
+        lists = atomic.read_json(kept.folder / "marks.json")
+        pairs += _paired(*(object_items(Mark(*row) for row in rows) for rows in lists))
+    return [(saved, item) for saved, item in pairs if saved != item]
+
+
+def _points(page: Any) -> list[Item]:
+    names = {point["id"]: point["name"] for point in page["points"]}
+    items = []
+    for point in page["points"]:
+        lines = [names[end] for end in point.get("lines", ()) if end in names]
+        view = {field: point[field] for field in ("colour", "replaces") if field in point}
+        colour = view.pop("colour") if point["colour"].startswith("#") else ""
+        items.append(checked_point(point | {"lines": lines, "colour": colour}) | {"view": view})
+    return items
+
+
+def _measure(study: Any) -> list[Pair]:
+    options = dict(study["options"])
+    for field, count in (("distances", 2), ("angles", 3)):
+        if listed := [curve["ids"] for curve in study["curves"] if len(curve["ids"]) == count]:
+            options[field] = listed
+    item: Item = {"kind": "measure", "name": ""}
+    return [(item | {"options": study["saved"]}, item | {"options": options})]
+
+
+def _paired(saved: Sequence[Item], left: Sequence[Item]) -> list[Pair]:
+    before, after = ({item["name"]: item for item in items} for items in (saved, left))
+    return [(before.get(name), after.get(name)) for name in before | after]

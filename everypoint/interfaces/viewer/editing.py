@@ -1,0 +1,242 @@
+"""The HTTP handlers for the document, its objects, its paint and its tasks."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any, BinaryIO, Literal, NamedTuple
+
+import numpy as np
+from pydantic import BaseModel, Field, NonNegativeInt, PositiveInt, TypeAdapter
+from starlette.exceptions import HTTPException
+
+from everypoint.applications.propagate.layers import Position, rgba_of
+from everypoint.config.sections import PaintOptions
+from everypoint.data.video.masks import encoded
+from everypoint.data.video.paths import shown
+from everypoint.errors import InputError
+from everypoint.interfaces.viewer.document.items import Change, Item, SentMark, points_data
+from everypoint.interfaces.viewer.document.paint_folder import layer_of
+from everypoint.interfaces.viewer.opened import Opened
+from everypoint.interfaces.viewer.take_away import cut_out, painted
+
+
+class Asked(NamedTuple):
+    """A request about a video."""
+
+    video: Opened
+    path: Mapping[str, Any]
+    query: Mapping[str, str]
+    body: bytes
+
+    @property
+    def frame(self) -> int:
+        """The frame ``t`` of the query; -1 if there is none."""
+        t = int(self.query["t"]) if self.query.get("t", "").isdecimal() else -1
+        if t >= self.video.meta.frames:
+            raise HTTPException(404)
+        return t
+
+
+class SentEdit(BaseModel):
+    """Changes or a command, from a tab that has the revision ``since``. With neither it asks for news."""
+
+    since: NonNegativeInt = 0
+    changes: list[Change] = []
+    clicked: NonNegativeInt | None = None  # the frame in which the changes have marked an object
+    command: Literal["undo", "redo", "save"] | None = None
+
+
+class SentExport(BaseModel, defer_build=True):
+    """The objects or layers that a tab shows; null: all."""
+
+    format: str = ""
+    names: list[str] | None = Field(None, min_length=1)
+    layers: list[Item] | None = None
+
+
+class SentPaint(PaintOptions):
+    """An image's width, its frame, and its corners there."""
+
+    width: PositiveInt
+    t: NonNegativeInt
+    corners: list[tuple[Position, Position]] = Field(min_length=4, max_length=4)
+
+
+# ---------------------------------------------------------------------------------------------------- document
+
+
+def opening(asked: Asked) -> Any:
+    """What a tab starts with: its last view, the points that presets have tracked, and unsaved work in other frames."""
+    video = asked.video
+    names = {item["name"] for item in video.work.document.of_kind("point").values()}
+    made = points_data([point for point in video.run.points() if point.id in names])
+    elsewhere = video.work.unsaved_elsewhere()
+    return {"made": made, "kept": video.kept.page, "export": video.kept.last_export, "elsewhere": elsewhere}
+
+
+def exchange(asked: Asked) -> Any:
+    """Apply a tab's edit or command, and return the new state of the document, objects, paint and tasks."""
+    video, sent = asked.video, SentEdit.model_validate_json(asked.body)
+    document = video.work.document
+    if sent.clicked is not None:
+        video.objects.click(sent.changes, sent.clicked)
+    elif sent.changes:
+        document.edit(sent.changes)
+    commands: dict[str, Callable[[], Any]] = {"undo": document.undo, "redo": document.redo, "save": video.save}
+    saved = commands[sent.command]() if sent.command else None
+    state = document.state(sent.since) | {"saved": saved, "unseen": video.work.points.unseen}
+    return state | {"objects": video.objects.state(), "paint": video.paint.state(), "tasks": video.tasks.state()}
+
+
+def stop(asked: Asked) -> None:
+    """Stop a task."""
+    asked.video.tasks.stop(asked.path["number"])
+
+
+# ----------------------------------------------------------------------------------------------------- objects
+
+
+def look(asked: Asked) -> None:
+    """Begin to prepare a frame for a click."""
+    asked.video.objects.look(asked.path["t"])
+
+
+def follow_objects(asked: Asked) -> None:
+    """Resume the segmentation after it was stopped or has failed."""
+    asked.video.objects.resume()
+
+
+def object_masks(asked: Asked) -> bytes:
+    """The objects of a frame without the ``hidden`` numbers: tinted, or as a ``cutout``."""
+    hidden = {int(number) for number in asked.query.get("hidden", "").split(",") if number.isdecimal()}
+    return asked.video.objects.png(asked.path["t"], hidden, cutout="cutout" in asked.query)
+
+
+def object_grid(asked: Asked) -> Any:
+    """A refilling grid on an object."""
+    with asked.video.tasks.running("Placing points on the object"):
+        return asked.video.objects.grid(asked.path["number"], asked.path["t"])
+
+
+def object_formats(_: Asked) -> Any:
+    """The titles of the export formats for objects, by name."""
+    from everypoint.applications.segmentation.files import FORMATS  # a page without objects must not wait for it
+
+    return {name: one.title for name, one in FORMATS.items()}
+
+
+def export_objects(asked: Asked) -> tuple[str, BinaryIO]:
+    """Masks, mattes, a table or a cut-out."""
+    sent = SentExport.model_validate_json(asked.body)
+    return cut_out(asked.video, sent.format, sent.names)
+
+
+# ------------------------------------------------------------------------------------------------------- paint
+
+
+def add_image(asked: Asked) -> str:
+    """Take an image file, and answer with the digest by which layers name it."""
+    if not rgba_of(asked.body, "the image")[..., 3].any():
+        raise InputError("the image is completely transparent")
+    return asked.video.work.images.add(asked.body)
+
+
+def image(asked: Asked) -> bytes:
+    """The image of a layer, with the colours in which it is rendered."""
+    if (data := asked.video.work.images.get(asked.path["digest"])) is None:
+        raise HTTPException(404)
+    return encoded(rgba_of(data, "the image"))[0]
+
+
+def paint_options(asked: Asked) -> Any:
+    """The configured ``warp`` and ``shading``, which are the defaults of layers."""
+    return asked.video.config.paint.model_dump(include={"warp", "shading"})
+
+
+def follow_paint(asked: Asked) -> None:
+    """Begin to follow the layers that have changed."""
+    asked.video.paint.follow()
+
+
+def paint_layer(asked: Asked) -> bytes:
+    """The PNG of one frame of the paint with the id ``result``; by default, wait for the top layer."""
+    paint, t = asked.video.paint, asked.path["t"]
+    data = paint.png(t, asked.query["result"]) if "result" in asked.query else paint.results()[-1].file(t)
+    if data is None:
+        raise HTTPException(404)
+    return data
+
+
+def export_paint(asked: Asked, *, images: bool = False) -> tuple[str, BinaryIO]:
+    """Export the video with the layers that the tab sends, and with ``images`` their PNG images too."""
+    layers = SentExport.model_validate_json(asked.body or "{}").layers
+    return painted(asked.video, None if layers is None else list(map(layer_of, layers)), images=images)
+
+
+# ------------------------------------------------- for programs that use the addresses of earlier releases
+
+
+def objects(asked: Asked) -> Any:
+    """Return the marks and objects. First replace the marks if the request has a body, else encode frame ``t``."""
+    tool = asked.video.objects
+    if asked.body:
+        tool.mark([sent.mark() for sent in TypeAdapter(list[SentMark]).validate_json(asked.body)], asked.frame)
+    else:
+        tool.state()  # which begins to take the marks
+        if error := tool.look(max(asked.frame, 0)).future.result():
+            raise InputError(error)
+    state = tool.state()
+    return state | {
+        "marks": [mark._asdict() for mark in tool.marks],
+        "objects": [(row["number"], row["name"]) for row in state["rows"]],
+        "unsaved": "object" in asked.video.work.document.unsaved(),
+        "done": float(np.mean([row["final"] for row in state["rows"]] or 1)),
+    }
+
+
+def save_objects(asked: Asked) -> Any:
+    """Save the objects alone, and answer with the name of their file."""
+    work = asked.video.work
+    work.document.save(["object"])
+    return work.marks.path and shown(work.marks.path.name)
+
+
+def replace_paint(asked: Asked) -> Any:
+    """Follow an image of RGBA bytes instead of the one that was sent before. ``options`` is a :class:`SentPaint`."""
+    video, sent = asked.video, SentPaint.model_validate_json(asked.query.get("options", ""))
+    if sent.t >= video.meta.frames:
+        raise InputError(f"{video.video.name} has no frame {sent.t}")
+    if not asked.body or len(asked.body) % (4 * sent.width):
+        raise InputError("the image has arrived incomplete", cure="drop it again")
+    digest = video.work.images.add(encoded(np.frombuffer(asked.body, np.uint8).reshape(-1, sent.width, 4))[0])
+    item = {"kind": "paint", "name": "paint", "image": digest, "frame": video.meta.start + video.meta.stride * sent.t}
+    item |= sent.model_dump(include={"corners", "warp", "shading"}, exclude_unset=True)
+    document = video.work.document
+    document.edit(document.replacing("paint", [*document.of_kind("paint").values(), item]))
+    video.paint.follow()
+    return video.paint.state()
+
+
+ROUTES: list[tuple[str, str, Callable[[Asked], Any]]] = [  # bytes are a PNG, a tuple is a download, all else is JSON
+    ("GET", "/opening", opening),
+    ("POST", "/document", exchange),
+    ("POST", "/tasks/{number:int}/stop", stop),
+    ("POST", "/objects/look/{t:int}", look),
+    ("POST", "/objects/follow", follow_objects),
+    ("GET", "/objects/{t:int}.png", object_masks),
+    ("GET", "/objects/{number:int}/grid/{t:int}", object_grid),
+    ("GET", "/objects/formats", object_formats),
+    ("POST", "/objects/export", export_objects),
+    ("POST", "/paint/images", add_image),
+    ("GET", "/paint/images/{digest}", image),
+    ("GET", "/paint/options", paint_options),
+    ("POST", "/paint/follow", follow_paint),
+    ("GET", "/paint/{t:int}.png", paint_layer),
+    ("POST", "/paint/layers", lambda asked: export_paint(asked, images=True)),
+    ("POST", "/paint/video", export_paint),
+    ("GET", "/objects", objects),
+    ("POST", "/objects", objects),
+    ("POST", "/objects/save", save_objects),
+    ("GET", "/paint", lambda asked: asked.video.paint.state()),
+    ("POST", "/paint", replace_paint),
+]

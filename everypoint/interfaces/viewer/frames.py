@@ -1,0 +1,60 @@
+"""The frames of a video that is open in the viewer: those of its results, or read where people look."""
+
+from __future__ import annotations
+
+from everypoint.base.artifacts.video import VideoMeta, load_frames, load_meta, stored_with_meta
+from everypoint.data.video.frame_cache import FrameCache
+from everypoint.data.video.sources.discover import Entry
+from everypoint.errors import InputError
+from everypoint.interfaces.viewer.videos import Video
+from everypoint.pipeline.clip.runs import moved_source
+
+
+def open_frames(video: Video) -> FrameCache:
+    """The frames of a video; raises :class:`everypoint.errors.EverypointError` if it cannot be read."""
+    if video.results is not None:
+        folder = video.results / "frames"
+        if stored_with_meta(folder):  # their hash is not checked, since that takes longer than people wait
+            stored = load_frames(folder, verify=False)
+            frames = FrameCache(load_meta(folder), None, stored, filled=len(stored))
+        else:
+            frames = _streamed(video, load_meta(folder))
+        if frames.meta.assumed_rate is None:  # of an earlier release
+            from everypoint.data.video.calibration import completed
+
+            frames.meta = completed(frames.meta, video.entry)
+        return frames
+    if video.entry is None:
+        raise ValueError(f"{video.name} has neither results nor a source")
+    from everypoint.data.video.reader import Reader
+
+    return Reader(video.entry, video.frames)
+
+
+def _streamed(video: Video, meta: VideoMeta) -> FrameCache:
+    """Reopen the source of a long video, whose results have its metadata but no stored frames."""
+    frames = _reopened(video.entry, meta, meta.size) if video.entry else None
+    if frames is None:
+        raise moved_source(meta)
+    frames.meta = meta
+    return frames
+
+
+def open_originals(video: Video, meta: VideoMeta) -> FrameCache | None:
+    """The frames of ``meta`` at the video's own size; None if its source is not there, or is another video by now."""
+    return _reopened(video.entry, meta, None, 200) if video.entry else None
+
+
+def _reopened(entry: Entry, meta: VideoMeta, size: tuple[int, int] | None, megabytes: int = 2000) -> FrameCache | None:
+    """The frames of ``meta`` from their source; None if it cannot be read, or is another video by now."""
+    from everypoint.data.video.lazy import options_of
+    from everypoint.data.video.reader import Reader
+
+    try:
+        reader = Reader(entry, options_of(meta, size), megabytes, meta)
+    except InputError:
+        return None
+    if (len(reader), reader.meta.original_size) != (meta.frames, meta.original_size):
+        reader.close()
+        return None
+    return reader

@@ -1,0 +1,84 @@
+"""The Python code that gives the same tracks as the page."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from everypoint.data.points.queries_csv import Place
+from everypoint.interfaces.viewer.document.items import Marked
+from everypoint.interfaces.viewer.opened import Opened
+from everypoint.interfaces.viewer.videos import DEFAULT_PRESET
+
+
+def python_text(video: Opened, marked: Sequence[Marked]) -> str:
+    """Python code that gives the tracks of these points, with one paragraph per model that tracks some."""
+    models = dict.fromkeys(point.model for point in marked) or [""]
+    return "\n".join(_paragraph(video, [point for point in marked if point.model == of], of) for of in models)
+
+
+def _paragraph(video: Opened, marked: Sequence[Marked], model: str) -> str:
+    start, stride = video.meta.start, video.meta.stride
+    counted = f"; the video's frame is {start} + {f'{stride} * ' * (stride > 1)}t" if start or stride > 1 else ""
+    queries = "".join(f"        {_triple(point.places[0])},\n" for point in marked)
+    arguments = f"    [  # t, x, y{counted}\n{queries}    ],\n    {[point.id for point in marked]!r},\n"
+    imports = "import everypoint\n"
+    code = f"clip = everypoint.open_clip({_opening(video, model)})\n"
+    if corrections := _corrections(marked):
+        imports = f"import numpy as np\n\n{imports}"
+        code += corrections
+        arguments += "    corrections,\n"
+    if _has_objects(video):
+        imports += "from everypoint.applications.segmentation.prompts import Mark\n" if _unsaved(video) else ""
+        code += _segmenting(video)
+        arguments += "    objects=objects,\n"
+    return f"{imports}\n{code}tracks = clip.track(\n{arguments})\n"
+
+
+def _opening(video: Opened, model: str) -> str:
+    """The arguments of ``open_clip``. A video's results bring their own frames, options and models."""
+    from everypoint.pipeline.clip.opening import changed
+
+    source: Any = video.video
+    preset = model or (source.preset if source.preset != DEFAULT_PRESET else "")
+    arguments = [repr(str(source.results or source.entry.path)), *([repr(preset)] if preset else [])]
+    options = {} if source.results else changed(source.frames.model_dump())
+    return ", ".join([*arguments, *(f"{name}={value!r}" for name, value in options.items())])
+
+
+def _corrections(marked: Sequence[Marked]) -> str:
+    others = [(n, place) for n, point in enumerate(marked) for place in point.places[1:]]
+    if not others:
+        return ""
+    places = "".join(f"        {_triple(place)},\n" for _, place in others)
+    return f"""corrections = everypoint.Corrections(
+    column=np.array({[n for n, _ in others]}),  # which point
+    places=np.array([  # t, x, y
+{places}    ], np.float32),
+    visible=np.array({[place.visible for _, place in others]}),
+)
+"""
+
+
+def _has_objects(video: Opened) -> bool:
+    """Whether any are in the frames in use. That does not wait for their masks."""
+    state = video.objects.state()
+    return bool(state["rows"] or state["busy"])
+
+
+def _unsaved(video: Opened) -> bool:
+    """Whether the objects have unsaved changes."""
+    return "object" in video.work.document.unsaved()
+
+
+def _segmenting(video: Opened) -> str:
+    """The lines of code that segment the objects: from their file, or from the unsaved marks."""
+    if not _unsaved(video):
+        return "objects = clip.segment()  # as marked beside the video\n"
+    marks = "".join(f"    {mark!r},\n" for mark in video.objects.marks)
+    drawn = video.video.entry and video.video.entry.drawn_objects
+    return f"marks = [\n{marks}]\nobjects = clip.segment(marks{f', {str(drawn)!r}' if drawn else ''})\n"
+
+
+def _triple(place: Place) -> str:
+    return f"({place.t}, {round(place.x, 3)}, {round(place.y, 3)})".replace("nan", "np.nan")

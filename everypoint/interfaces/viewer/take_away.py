@@ -1,0 +1,105 @@
+"""What people take from the page: files for other programs."""
+
+from __future__ import annotations
+
+import shutil
+import tempfile
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Any, BinaryIO
+
+from everypoint.applications.propagate.layers import Layer
+from everypoint.base.artifacts.folder import MANIFEST
+from everypoint.base.artifacts.stored_tracks import Tracks
+from everypoint.config.applications.exports import DERIVED, FORMATS, LABELS
+from everypoint.errors import InputError, require
+from everypoint.interfaces.viewer.opened import Opened
+from everypoint.interfaces.viewer.sent import SentExport
+from everypoint.interfaces.viewer.tasks import report
+from everypoint.interfaces.viewer.tools.study import shown_tracks
+
+
+def exported(tracks: Tracks, name: str, kind: str) -> tuple[str, BinaryIO]:
+    """The name and the open file of an export in a format of :data:`FORMATS`; a folder becomes a zip file."""
+    from everypoint.applications.exports.formats import (
+        write,  # loaded with the first export, since a page waits for this module
+    )
+
+    known = FORMATS[kind]
+    label = "tracks" if kind == "csv" else kind
+    with tempfile.TemporaryDirectory() as folder:
+        out = Path(folder) / f"{name}-{label}{'' if known.per_track else known.suffix}"
+        write(tracks, out, kind, limit=len(tracks.query_ids))
+        return _opened(out)
+
+
+def taken(video: Opened, sent: SentExport) -> tuple[str, BinaryIO] | str:
+    """The same of any export that the page asks for; a sentence for labels, which go into their project."""
+    from everypoint.applications.exports.derived import write_derived
+
+    _ = video.footage, video.known_objects()  # files wait for cuts, bars and masks
+    known = DERIVED.get(sent.kind)
+    plane = sent.plane if known and "corners" in known.options else None
+    tracks = video.run.tracks(sent.preset) if sent.preset else shown_tracks(video, sent, plane.ids if plane else None)
+    tracks = tracks.group(sent.group) if sent.group else tracks
+    if known is None:
+        return exported(tracks, video.video.name, sent.kind)
+    measure, ids = sent.checked(), set(tracks.query_ids)
+    measure |= {key: list(filter(ids.issuperset, measure.get(key, ()))) for key in ("distances", "angles")}
+    options: dict[str, Any] = {"measure": measure, "video": video.video.entry.path if video.video.entry else ""}
+    options |= plane.model_dump(exclude={"ids"}) if plane else {}
+    if sent.kind == LABELS:
+        return f"{write_derived(tracks, sent.project, LABELS, **options)} in {sent.project}"
+    with tempfile.TemporaryDirectory() as folder:
+        out = Path(folder) / f"{video.video.name}-{sent.kind}{known.suffix}"
+        write_derived(tracks, out, sent.kind, **options)
+        return _opened(out)
+
+
+def stmaps(video: Opened, frame: int, model: str = "") -> tuple[str, BinaryIO]:
+    """The name and the open zip file of STMaps, made from the dense tracks of a frame."""
+    from everypoint.applications.exports.stmap import save_stmaps
+
+    require("OpenEXR", "an STMap")  # before every pixel is tracked
+    dense = video.tracks.colours(frame, model).dense
+    with tempfile.TemporaryDirectory() as folder:
+        out = Path(folder) / f"{video.video.name}-stmap-{video.meta.start + frame * video.meta.stride}"
+        save_stmaps(out, dense)
+        return _opened(out)
+
+
+def cut_out(video: Opened, kind: str, names: Sequence[str] | None) -> tuple[str, BinaryIO]:
+    """The name and the open file of some objects, or of all, made from the masks on screen."""
+    from everypoint.applications.segmentation import files
+
+    if kind not in files.FORMATS:
+        raise InputError("objects cannot be exported in this format", cure=f"name one of {', '.join(files.FORMATS)}")
+    label = "cutout" if kind in files.VIDEOS else kind
+    with video.tasks.running("Exporting objects"), tempfile.TemporaryDirectory() as folder:
+        out = Path(folder) / f"{video.video.name}-{label}{files.FORMATS[kind].suffix}"
+        video.objects.followed(names).export(out, kind, progress=report)
+        return _opened(out)
+
+
+def painted(video: Opened, layers: Sequence[Layer] | None, *, images: bool) -> tuple[str, BinaryIO]:
+    """The name and the open file of the video with its paint, or of a zip file with the paint's ``images`` too."""
+    from everypoint.applications.exports.layers import save_layers
+
+    def frames() -> Iterator[Any]:
+        for t, frame in enumerate(video.footage.original_frames()):
+            report(t / video.meta.frames)
+            yield frame
+
+    with video.tasks.running("Exporting the paint"), tempfile.TemporaryDirectory() as folder:
+        out = Path(folder) / f"{video.video.name}-paint"
+        save_layers(out, video.paint.result(layers), frames(), video.footage.meta, video.video.entry)
+        return _opened(out) if images else (f"{out.name}.mp4", _opened(out / "video.mp4")[1])
+
+
+def _opened(out: Path) -> tuple[str, BinaryIO]:
+    """A file, or a folder as a zip file. It can still be read when the folder around it is deleted."""
+    if out.is_dir():
+        for manifest in out.rglob(MANIFEST):
+            manifest.unlink()
+        out = Path(shutil.make_archive(str(out), "zip", out))
+    return out.name, out.open("rb")

@@ -1,0 +1,93 @@
+"""A thread-safe cache of the viewer's tracks, which fill up frame by frame."""
+
+from __future__ import annotations
+
+import json
+import threading
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
+
+import numpy as np
+
+from everypoint.base.artifacts.points import Corrections
+from everypoint.base.track_arrays import TracksWithError, concatenate_tracks, cut
+from everypoint.data.points.queries_csv import Place
+from everypoint.trackers.preview import LiveTracks, Rank
+
+MEMORY = 300e6  # bytes of tracks, above which the least recently used ones are evicted
+PER_FRAME = 18  # bytes
+
+
+class Piece(NamedTuple):
+    """What is new of one point in successive frames."""
+
+    first: int
+    rows: TracksWithError  # [F, 1]
+    final: bool
+
+
+def changed_since(track: LiveTracks, change: int) -> list[Piece]:
+    """The frames of a track that changed after its first ``change`` updates, as final or provisional pieces."""
+    changed, final = np.zeros(len(track.rank), bool), track.final
+    for frames in track.changes[change:]:
+        changed[frames.start : frames.stop] = True
+    changed &= track.rank[:, 0] > Rank.UNKNOWN
+    return [
+        Piece(first, cut(track.rows, range(first, last), [0]), bool(final[first]))
+        for first, last in sorted(runs(changed & final) + runs(changed & ~final))
+    ]
+
+
+def runs(known: np.ndarray) -> list[tuple[int, int]]:
+    """The ranges [start, stop) of consecutive true values in bool [F]."""
+    edges = np.flatnonzero(np.diff(np.pad(known, 1).astype(np.int8)))
+    return [(int(first), int(last)) for first, last in edges.reshape(-1, 2)]
+
+
+def key_of(places: Sequence[Place]) -> str:
+    """The cache key of a track: its query and corrections as JSON, without the point's name."""
+    return json.dumps([[place.t, place.x, place.y, place.visible] for place in places])
+
+
+def given_by(key: str) -> Corrections:
+    """The query and the corrections from which :func:`key_of` has made a key."""
+    places = np.array(json.loads(key), np.float32).reshape(-1, 4)
+    return Corrections(np.zeros(len(places), int), places[:, :3], places[:, 3] > 0)
+
+
+class Board:
+    """The tracks of one video by :func:`key_of`.
+
+    Args:
+        frames: of the video.
+    """
+
+    def __init__(self, frames: int) -> None:
+        self.frames = frames
+        self.changed = threading.Condition()
+        self._found: dict[str, LiveTracks] = {}  # in the order of their last use
+
+    def found(self, key: str) -> LiveTracks:
+        """Get or create the track [T, 1] with this key. Hold ``changed`` while you read or write it."""
+        found = self._found.pop(key, None) or LiveTracks((self.frames, 1), given_by(key))
+        self._found[key] = found
+        if PER_FRAME * self.frames * len(self._found) > MEMORY and len(self._found) > 1:
+            del self._found[next(iter(self._found))]
+        return found
+
+    def final(self) -> dict[str, LiveTracks]:
+        """The tracks that are final in some frames, by key. Hold ``changed``."""
+        return {key: found for key, found in self._found.items() if found.final.any()}
+
+    def rows(self, keys: Iterable[str]) -> TracksWithError:
+        """A copy of the tracks [T, N] of several points, as far as they are known."""
+        with self.changed:
+            return concatenate_tracks(self.found(key).rows for key in keys)
+
+    def write(self, keys: Sequence[str], first: int, tracks: TracksWithError, rank: Rank | np.ndarray) -> None:
+        """Write tracks [F, N] of several points, and wake those who wait for them. Ranks [F, N] may differ."""
+        with self.changed:
+            for n, key in enumerate(keys):
+                own = slice(n, n + 1)
+                self.found(key).write(first, tracks.columns(own), rank if isinstance(rank, Rank) else rank[:, own])
+            self.changed.notify_all()

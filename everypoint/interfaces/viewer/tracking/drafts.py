@@ -1,0 +1,238 @@
+"""Tracks clicked points with the preset ``draft`` in the background, the frames nearest to the screen's first."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import threading
+import time
+from collections.abc import Iterator, Sequence
+
+import numpy as np
+
+from everypoint import geometry
+from everypoint.base.artifacts.points import Corrections
+from everypoint.base.track_arrays import TrackArrays, TracksWithError, concatenate_tracks, cut, empty_tracks
+from everypoint.data.points.queries_csv import Place
+from everypoint.data.video.frame_cache import FrameCache
+from everypoint.errors import EverypointError
+from everypoint.interfaces.viewer.tracking.board import Board, key_of, runs
+from everypoint.trackers.corrections import blended, hidden_from, pin, spans_of
+from everypoint.trackers.draft import Arrived, Draft
+from everypoint.trackers.preview import Rank
+
+SLICE = 0.01  # s for which one group of points is followed before others get their turn
+SOON = 0.05  # s between two polls for decoded frames
+REACH = 1000  # frames around the one on screen to which points are followed
+CALM = 0.25  # s after a click in which distant frames are not decoded: that takes two cores
+
+logger = logging.getLogger(__name__)
+
+
+class Walk:
+    """The progress of a group of points that are tracked from one frame in one direction of time."""
+
+    def __init__(self, keys: list[str], steps: Iterator[Arrived], start: int, direction: int, end: int) -> None:
+        self.end = end  # the last frame that they need
+        self.keys, self.steps, self.next, self.direction = keys, steps, start + direction, direction
+        self.fetched: int | None = None  # the frame for which it has waited last
+
+
+class Corrected:
+    """A point's query and corrections. Each visible one is tracked through the unlabelled frames beside it."""
+
+    def __init__(self, places: Sequence[Place], frames: int) -> None:
+        self.key = key_of(places)
+        shown = sorted((place for place in places if place.visible), key=lambda place: place.t)
+        self.shown = np.array([place[:3] for place in shown]).reshape(-1, 3)
+        self.marks = np.array([place[:3] for place in places if not place.visible]).reshape(-1, 3)
+        spans = (range(*span) for span in spans_of(self.shown[:, 0].astype(int), frames).tolist())
+        self.followed = {key_of([place]): (place, span) for place, span in zip(shown, spans, strict=True) if span}
+
+
+class Drafts:
+    """The drafts of one video.
+
+    Args:
+        tracker: follows points.
+        board: where tracks are written.
+        size: (H, W) of the working frames.
+        original: (H, W) of the video.
+        frames: those of the tracker, if they have to be decoded first.
+    """
+
+    def __init__(
+        self,
+        tracker: Draft,
+        board: Board,
+        size: tuple[int, int],
+        original: tuple[int, int],
+        frames: FrameCache | None = None,
+    ) -> None:
+        self._tracker, self._board, self._size, self._original = tracker, board, size, original
+        self._frames = frames
+        self._walks: list[Walk] = []
+        self._started: dict[str, range] = {}  # places that are followed or have been, and through which frames
+        self._known: set[str] = set()  # the keys of all points so far
+        self._joined: dict[str, list[Corrected]] = {}  # the points with several places, by the key of each place
+        self._look = 0
+        self._closed = self._busy = False
+        self._asked = threading.Condition()
+        threading.Thread(target=self._run, name="drafts", daemon=True).start()
+        if frames is not None:
+            threading.Thread(target=self._fetch, args=(frames,), name="frames of drafts", daemon=True).start()
+
+    def close(self) -> None:
+        """End the threads."""
+        with self._asked:
+            self._closed = True
+            self._asked.notify_all()
+
+    @property
+    def resting(self) -> bool:
+        """Whether no tracking is left to do within ``REACH`` of the frame on screen."""
+        with self._asked:
+            return not self._busy and self._nearest(self._walks) is None
+
+    def look(self, t: int) -> None:
+        """Set the frame on screen. The frames around it are tracked first."""
+        with self._asked:
+            self._look = t
+            if self._frames is not None:
+                self._frames.look(t)
+            self._asked.notify_all()
+
+    def ask(self, points: Sequence[Sequence[Place]]) -> None:
+        """Follow points, each given by its places: its query and its corrections."""
+        with self._asked:
+            fresh = {key: places for places in points if (key := key_of(places)) not in self._known}
+            self._known |= fresh.keys()
+            new: dict[int, dict[str, Place]] = {}  # by frame
+            corrected = []
+            for places in fresh.values():
+                point = Corrected(places, self._board.frames)
+                if is_corrected := len(places) > 1:
+                    corrected.append(point)
+                for key, (place, span) in point.followed.items():
+                    self._joined.setdefault(key, [])
+                    if is_corrected:
+                        self._joined[key].append(point)
+                    had = self._started.get(key, span)
+                    wider = range(min(had.start, span.start), max(had.stop, span.stop))
+                    if wider != self._started.get(key):
+                        self._started[key] = wider
+                        new.setdefault(place.t, {})[key] = place
+            for t, places_there in new.items():
+                self._start(places_there, t)
+            self._asked.notify_all()
+        for point in corrected:  # as far as its places are known; the rest follows as it comes
+            with self._board.changed:
+                self._join(point, range(self._board.frames))
+
+    def _start(self, new: dict[str, Place], t: int) -> None:
+        """Show places of frame t at once, and queue their tracking forwards and backwards. ``new`` has them by key."""
+        keys, queries = list(new), np.array([place[:3] for place in new.values()], np.float32)
+        if self._frames is not None:
+            self._frames.pause(CALM)
+        in_frame_zero = queries * [0, 1, 1]  # of tracks that have only one frame
+        self._board.write(keys, t, TracksWithError.of(empty_tracks(1, in_frame_zero)), Rank.DRAFT)
+        index_queries = geometry.queries_to_index(queries, self._original, self._size)
+        first = min(self._started[key][0] for key in keys)
+        last = max(self._started[key][-1] for key in keys)
+        for direction, end in ((1, last), (-1, first)):
+            if end != t:
+                self._walks.append(Walk(keys, self._tracker.outward(index_queries, direction), t, direction, end))
+
+    def _run(self) -> None:
+        while walk := self._wait(ready=True):
+            self._advance(walk)
+
+    def _fetch(self, frames: FrameCache) -> None:
+        """Wait for frames, which takes seconds after a jump, while the other groups go on."""
+        while walk := self._wait(ready=False):
+            t = walk.next
+            with contextlib.suppress(Exception):  # it is raised again when the group goes there
+                frames[t]
+            walk.fetched = t
+
+    def _wait(self, ready: bool) -> Walk | None:
+        """Block until a walk's next frame is decoded (``ready``) or needs decoding, and return it; None once closed."""
+        with self._asked:
+            self._asked.notify_all()  # what this thread has done may give work to the other
+            while not self._closed:
+                walk = self._nearest(
+                    [of for of in self._walks if ready == (of.fetched == of.next or self._is_decoded(of.next))]
+                )
+                if ready:
+                    self._busy = walk is not None
+                if walk is not None:
+                    return walk
+                self._asked.wait(SOON if self._nearest(self._walks) else None)  # frames come and go unasked, too
+        return None
+
+    def _is_decoded(self, t: int) -> bool:
+        return self._frames is None or not 0 <= t < len(self._frames) or self._frames.has(t)
+
+    def _nearest(self, walks: Sequence[Walk]) -> Walk | None:
+        """The group whose next frame is nearest to the one on screen."""
+        walk = min(walks, key=lambda walk: abs(walk.next - self._look), default=None)
+        return None if walk is None or abs(walk.next - self._look) > REACH else walk
+
+    def _advance(self, walk: Walk) -> None:
+        """Track a group for one time slice, and write the new frames to the board."""
+        until, arrived, ended = time.monotonic() + SLICE, [], True
+        try:
+            for step in walk.steps:
+                arrived.append(step)
+                if step.t == walk.end:
+                    break
+                if time.monotonic() > until or not self._is_decoded(step.t + walk.direction):
+                    ended = False
+                    break
+        except EverypointError as error:  # the rest of the video cannot be read
+            logger.warning("%s", error)
+        if ended:
+            with self._asked:
+                self._walks.remove(walk)
+        if not arrived:
+            return
+        walk.next = arrived[-1].t + walk.direction
+        arrived = arrived[:: walk.direction]
+        xy = geometry.tracks_to_original(np.stack([step.xy for step in arrived]), self._size, self._original)
+        seen, sure = (np.stack([getattr(step, name) for step in arrived]) for name in ("visible", "confidence"))
+        self._board.write(walk.keys, arrived[0].t, TracksWithError.of(TrackArrays(xy, seen, sure)), Rank.DRAFT)
+        with self._asked:
+            touched = {point.key: point for key in walk.keys for point in self._joined[key]}
+        for point in touched.values():
+            with self._board.changed:
+                self._join(point, range(arrived[0].t, arrived[-1].t + 1))
+
+    def _join(self, point: Corrected, frames: range) -> None:
+        """Write the draft of a corrected point in ``frames``, by blending the tracks that start at its labels.
+
+        Hold the board's lock throughout. Otherwise a slow call overwrites what another thread has joined meanwhile.
+        """
+        near = {
+            key: of
+            for key, (of, span) in point.followed.items()
+            if span.start < frames.stop and span.stop > frames.start
+        }
+        if near:
+            places, at = np.array([place[:3] for place in near.values()]), slice(frames.start, frames.stop)
+            found = [self._board.found(key) for key in near]
+            paths = concatenate_tracks(TracksWithError(*(of[at] for of in one.rows)) for one in found)
+            ranks = np.hstack([one.rank[at] for one in found])
+            if len(point.marks):
+                hidden = hidden_from(np.hstack([one.rows.visible for one in found]), places, point.marks)
+                paths.visible[hidden[at]] = False
+            # The nearest path is chosen: the search of the final tracks needs images, and frames that are yet to come.
+            away = np.where(ranks > Rank.UNKNOWN, np.abs(np.array(frames)[:, None] - places[:, 0]), 1e30)
+            known = ranks.max(1) > Rank.UNKNOWN
+            rows = blended(paths._replace(tracks=np.nan_to_num(paths.tracks)), away.argmin(1), away)
+        else:
+            known, rows = np.zeros(len(frames), bool), TracksWithError.of(empty_tracks(len(frames), np.zeros((1, 3))))
+        count, known = len(point.shown), known | np.isin(frames, point.shown[:, 0])
+        given = Corrections(np.zeros(count, int), point.shown - [frames.start, 0, 0], np.ones(count, bool))
+        pin(rows, given, range(len(frames)))
+        for first, last in runs(known):
+            self._board.write([point.key], frames.start + first, cut(rows, range(first, last), [0]), Rank.DRAFT)

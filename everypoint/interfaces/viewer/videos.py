@@ -1,0 +1,82 @@
+"""The videos that the page can open: those of a folder of results, or video files that nothing was computed for."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from everypoint.config.sections import FramesOptions
+from everypoint.data.video.paths import natural_key, shown
+from everypoint.data.video.sources.beside import SLEAP, is_labels
+from everypoint.data.video.sources.discover import Entry, discover, only_entry
+from everypoint.errors import ConfigError, InputError
+from everypoint.pipeline.clip.runs import META, is_results, source_of, sources_in
+
+DEFAULT_PRESET = "quick"
+
+log = logging.getLogger(__name__)
+
+
+@dataclass(frozen=True)
+class Video:
+    """A video with its results, its source, or both."""
+
+    name: str
+    results: Path | None = None  # the folder with its frames and tracks
+    entry: Entry | None = None  # None if the source has been moved or is part of a data set
+    frames: FramesOptions = field(default_factory=FramesOptions)  # which are shown, if there are no results
+    cache: tuple[Path, float] | None = None  # the folder in which flows are kept, and their bytes at most
+    preset: str = DEFAULT_PRESET  # gives the final tracks of clicks, outside of a motion model's panel
+
+
+def find_videos(path: Path, frames: FramesOptions | None = None) -> list[Video]:
+    """The videos of a folder of results, of one video's results, of a folder of videos, or a single video.
+
+    ``frames`` says which frames of videos without results are shown.
+
+    Raises :class:`InputError` if there are none.
+    """
+    if not path.exists():
+        raise InputError(f"{shown(path)} does not exist", cure="name a folder of results or a video")
+    if is_labels(path):
+        return [_labelled(path, frames or FramesOptions())]
+    found = [path] if is_results(path) else [item.parents[1] for item in path.glob(f"*/{META}")]
+    if not found:
+        return [Video(entry.name, entry=entry, frames=frames or FramesOptions()) for entry in discover(path)]
+    sources = sources_in(found[0].parent)
+    return [
+        Video(folder.name, folder, source_of(folder.name, sources))
+        for folder in sorted(found, key=lambda folder: natural_key(folder.name))
+    ]
+
+
+def with_preset(videos: Sequence[Video], name: str) -> list[Video]:
+    """The videos of :func:`find_videos`, with their clicks tracked by a preset or by a variant of their run.
+
+    Raises :class:`ConfigError` if it is unknown, lacks its weights, or needs a motion model.
+    """
+    from everypoint.config.variants import preset_of
+    from everypoint.pipeline.clip.opening import (
+        options_in_force,  # the default preset starts without these slow imports
+    )
+
+    preset = preset_of(options_in_force(videos[0].results), name, "--preset")
+    if preset.fits_model or preset.reads_checkpoint:
+        cure = f"run it with `everypoint run --methods {name}`, view the results, and click in its panel"
+        raise ConfigError(f"--preset cannot be {name}", "it needs a motion model", cure)
+    preset.check_weights()
+    return [replace(video, preset=name) for video in videos]
+
+
+def _labelled(labels: Path, frames: FramesOptions) -> Video:
+    """The video that a file of labels names, with these labels unless it has saved points."""
+    from everypoint.data.points.importing import video_of
+
+    entry = only_entry(video_of(labels))
+    if entry.queries is None or entry.queries.suffix.lower() == SLEAP:
+        entry = replace(entry, queries=labels)
+    else:
+        log.warning("the points saved in %s are shown; Open adds those of %s", shown(entry.queries), shown(labels))
+    return Video(entry.name, entry=entry, frames=frames)

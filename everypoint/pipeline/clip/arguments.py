@@ -1,0 +1,165 @@
+"""Checks the arguments of the Python interface: points, grids, masks, labels, marks and devices."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+from numpy.typing import ArrayLike
+
+from everypoint.base.artifacts.points import Corrections
+from everypoint.base.artifacts.video import VideoMeta
+from everypoint.config.load import checked
+from everypoint.config.sections import QueryOptions
+from everypoint.data.points.queries_csv import queries_of
+from everypoint.data.points.reading import read_labels
+from everypoint.data.video.masks import foreground
+from everypoint.data.video.sources.discover import Entry
+from everypoint.errors import ConfigError, InputError, nearest
+from everypoint.pipeline.clip.footage import Footage
+from everypoint.pipeline.clip.objects import marked_objects
+from everypoint.pipeline.clip.queries import Masks, Request, masks_of, place_points
+
+if TYPE_CHECKING:
+    from everypoint.applications.segmentation.objects import Objects
+    from everypoint.applications.segmentation.prompts import Marked
+
+DEVICES = ("auto", "cpu", "cuda")
+Points = ArrayLike | str | os.PathLike[str] | None
+Marks = Mapping[Any, Sequence[Sequence[float]]] | Sequence[Sequence[float]] | str | os.PathLike[str] | None
+
+
+def asked_points(
+    footage: Footage,
+    points: Points,
+    ids: Sequence[str] | None,
+    corrections: Corrections | None,
+    *,
+    grid: int | None,
+    mask: str | os.PathLike[str] | ArrayLike | None,
+    query_frame: int,
+    refill: bool | int = False,
+    objects: Objects | None = None,
+    **sampling: Any,
+) -> Request:
+    """Validate the arguments of ``Clip.track`` and convert them to a :class:`Request`.
+
+    ``sampling`` has the further options of the section ``queries``.
+    """
+    meta, sampling = footage.meta, {name: value for name, value in sampling.items() if value is not None}
+    if sampling and (points is not None or corrections is not None):
+        raise InputError(f"{min(sampling)} cannot be combined with points or corrections", cure="leave one of them out")
+    if points is None:
+        options = _grid_options(grid, query_frame, refill, sampling)
+        objects = objects if mask is None else None
+        request = place_points(footage.frames, meta, options, _masks(footage, mask), objects, footage.config.seed)
+    elif refill:
+        raise InputError("only a grid can refill", cure="leave out the points, or refill")
+    elif grid is not None or mask is not None:
+        raise InputError("points cannot be combined with a grid or a mask", cure="track them in two calls")
+    elif isinstance(points, (str, os.PathLike)):
+        if ids is not None or corrections is not None:
+            raise InputError("a file of labels has its own ids and corrections", cure="leave them out")
+        labels = read_labels(Path(os.fsdecode(points)).expanduser(), meta, footage.entry)
+        request = Request(*queries_of(labels, meta), labels.roles)
+        if not request.ids:
+            raise InputError(f"{labels.name} has no label in the frames in use", cure="check start and max_frames")
+    else:
+        queries = _checked_points(points, meta)
+        request = Request(queries, _checked_ids(ids, len(queries)))
+    if corrections is None:
+        return request
+    _check_corrections(corrections, len(request.queries), meta)
+    return request._replace(corrections=corrections)
+
+
+def _masks(footage: Footage, mask: Any) -> Masks:
+    """The masks of a folder or of an array [T, h, w], or the same image for every frame."""
+    meta = footage.meta
+    if isinstance(mask, (str, os.PathLike)) and os.path.isdir(mask):
+        return masks_of(Path(mask), footage.entry, meta)
+    if np.ndim(mask) == 3 and np.shape(mask)[2] > 4:
+        if len(mask) != meta.frames:
+            raise InputError(f"there are {len(mask)} masks for {meta.frames} frames", cure="pass one per frame in use")
+        return np.asarray(mask).__getitem__
+    single = None if mask is None else foreground(mask)
+    return lambda _: single
+
+
+def asked_objects(meta: VideoMeta, entry: Entry | None, marks: Marks, masks: Any) -> list[Marked]:
+    """Validate the arguments of ``Clip.segment`` and convert them to one entry per object."""
+    from everypoint.data.marks.mark import Mark
+    from everypoint.data.marks.reading import read_marks
+
+    if marks is None and masks is None and entry is not None:
+        marks, masks = entry.objects, entry.drawn_objects
+    if isinstance(marks, (str, os.PathLike)):
+        return marked_objects(read_marks(Path(marks).expanduser(), meta, entry), masks, meta, entry)
+    rows: list[Mark] = []
+    for name, own in (marks if isinstance(marks, Mapping) else {1: [] if marks is None else marks}).items():
+        for row in own:
+            if isinstance(row, Mark):  # as in a file, with its own name and a frame of the source
+                rows.append(row)
+                continue
+            if np.shape(row) not in ((3,), (4,), (5,)) or np.asarray(row).dtype.kind not in "iuf" or row[0] % 1:
+                raise InputError(
+                    f"{row!r} is no mark", cure="pass a list of (t, x, y) or (t, left, top, right, bottom)"
+                )
+            t, x, y, *rest = row
+            more: list[Any] = [True, *rest] if len(rest) == 2 else list(map(bool, rest))
+            rows.append(Mark(str(name), meta.start + meta.stride * int(t), x, y, *more))
+    return marked_objects(rows, masks, meta, entry)
+
+
+def _grid_options(grid: int | None, query_frame: int, refill: bool | int, sampling: Mapping[str, Any]) -> QueryOptions:
+    given = {"grid": grid, "query_frame": query_frame, "max_points": None if isinstance(refill, bool) else refill}
+    given |= {"refill": True} if refill else {"max_points": None}
+    given |= sampling
+    return checked(QueryOptions, {key: value for key, value in given.items() if value is not None}, "track")
+
+
+def checked_device(device: str) -> str:
+    """The name of a device; raises :class:`ConfigError` for an unknown one."""
+    if device not in DEVICES:
+        raise ConfigError(f"there is no device {device!r}", cure=nearest(device, DEVICES))
+    return device
+
+
+def _checked_points(points: ArrayLike, meta: VideoMeta) -> np.ndarray:
+    """Queries float32 [N, 3]; raises :class:`InputError` for the first that is not a point of the video."""
+    try:
+        queries = np.asarray(points, np.float64)
+    except (TypeError, ValueError) as error:
+        raise InputError("points are not rows of numbers", "each must be (t, x, y)") from error
+    if not queries.size:
+        return np.zeros((0, 3), np.float32)
+    if queries.ndim != 2 or queries.shape[1] != 3:
+        raise InputError(f"points have the shape {list(queries.shape)}", "each must be (t, x, y)")
+    t, x, y = queries.T
+    inside = (t >= 0) & (t < meta.frames) & (t == np.floor(t))
+    inside &= (x >= 0) & (x <= meta.original_width) & (y >= 0) & (y <= meta.original_height)  # False for NaN
+    if not inside.all():
+        wrong = ", ".join(f"{value:g}" for value in queries[inside.argmin()])
+        size = f"{meta.frames} frames of {meta.original_width}x{meta.original_height} pixels"
+        raise InputError(f"point ({wrong}) is not in the video", f"t, x, y must lie in its {size}")
+    return queries.astype(np.float32)
+
+
+def _check_corrections(corrections: Corrections, count: int, meta: VideoMeta) -> None:
+    """Raise :class:`InputError` for a correction outside the video, or of a point that does not exist."""
+    column, places, visible = corrections
+    places = np.array(places, np.float64)
+    places[~np.asarray(visible), 1:] = 0  # where a point is hidden, only the frame counts
+    _checked_points(places, meta)
+    if not np.isin(column, np.arange(count)).all():
+        raise InputError(f"a correction names point {column.max()}", f"the {count} points are counted from 0")
+
+
+def _checked_ids(ids: Sequence[str] | None, count: int) -> Sequence[str]:
+    names = [str(n) for n in (range(count) if ids is None else ids)]
+    if len(set(names)) != count or len(names) != count:
+        raise InputError(f"{len(names)} ids do not name {count} points", "each point needs its own")
+    return names

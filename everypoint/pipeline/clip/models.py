@@ -1,0 +1,119 @@
+"""A model's file: which frames it belongs to, and the options by which it tracks."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from everypoint.base.artifacts.video import VideoMeta, hashes_conflict, load_meta
+from everypoint.base.artifacts.weights import is_model_file
+from everypoint.config.base import method_from
+from everypoint.config.features import FeatureMethod, ResNet
+from everypoint.config.inference import inference_options
+from everypoint.config.presets import load_preset, preset_names
+from everypoint.config.reading.checking import checked, deep_merge
+from everypoint.config.trackers import ModelPreset
+from everypoint.config.variants import runs_of
+from everypoint.data.video.decoding.decode import STILL_FPS
+from everypoint.errors import ArtifactError, InputError
+from everypoint.motion.files import load_model
+from everypoint.motion.model import VideoModel
+from everypoint.motion.windows import WindowedModel
+from everypoint.pipeline.clip.footage import Footage
+from everypoint.pipeline.clip.opening import Video, changed, frames_options, open_footage, options_in_force, was_resized
+from everypoint.pipeline.clip.runs import is_results, results_around
+from everypoint.pipeline.jobs.device import torch_device
+
+RESIZED = "resized"  # beside the options of inference: the frames had an exact size
+
+logger = logging.getLogger(__name__)
+
+
+class Saved(NamedTuple):
+    """A loaded model, with the name and the options by which it tracks, and the video that it was fitted to."""
+
+    path: Path
+    model: VideoModel | WindowedModel
+    name: str
+    preset: ModelPreset
+    meta: VideoMeta
+    resized: bool
+
+
+def open_model(path: Path, device: str, changes: Mapping[str, Any] | None = None) -> Saved:
+    """Load a model. The options of the run around it count, else those in its file; ``changes`` override both."""
+    if not is_model_file(path):
+        why = "there is no such file" if not path.is_file() else "it is damaged, or another program wrote it"
+        raise InputError(f"{path} is not a model of everypoint", why, "for published checkpoints see docs/published.md")
+    model = load_model(path, torch_device(device))
+    single = model.window(0) if isinstance(model, WindowedModel) else model
+    name = single.preset or "model"
+    options = dict(model.inference or _former_options(single))
+    resized = options.pop(RESIZED, False)
+    if results := results_around(path):
+        name = path.absolute().parent.name
+        config = options_in_force(results)
+        resized = was_resized(config, results.name)
+        if (run := runs_of(config).get(name)) and isinstance(run.preset, ModelPreset):
+            options = inference_options(run.preset)
+    options = deep_merge(options, changes or {}) | {"model": single.options, "long_tracks": {}}
+    options.setdefault("features", ResNet())  # which the file does not name, and a second tracker would inherit
+    if single.long_tracks is None:  # only flows could refine it, and the file has none
+        options["refine"] = False
+    if isinstance(model, WindowedModel):
+        options["features"] = method_from(FeatureMethod, model.features)
+    return Saved(path, model, name, checked(ModelPreset, options, str(path)), _video_of(model, path), resized)
+
+
+def _former_options(model: VideoModel) -> dict[str, Any]:
+    """Older files have no options of inference. They refine if their preset does."""
+    known = load_preset(model.preset) if model.preset in preset_names() else None
+    return {"refine": isinstance(known, ModelPreset) and known.refine}
+
+
+def _video_of(model: VideoModel | WindowedModel, path: Path) -> VideoMeta:
+    """Describes a saved model's video. For older files the results around them tell, or its size is assumed."""
+    with contextlib.suppress(ArtifactError, IndexError):
+        meta = model.video or load_meta(path.absolute().parents[2] / "frames")
+        if model.video or (meta.frames, meta.size) == (model.frames, model.frame_size):
+            return meta
+    return VideoMeta(path.stem, "", "", STILL_FPS, model.frames, *model.frame_size, *model.frame_size)
+
+
+def stored_options(preset: ModelPreset, footage: Footage) -> dict[str, Any]:
+    """What a model's file must store so that :func:`open_model` gives the same tracks."""
+    return inference_options(preset) | ({RESIZED: True} if footage.resized else {})
+
+
+def footage_for(saved: Saved, video: Video, fps: float, frames: Mapping[str, Any]) -> Footage:
+    """The frames of a video that a model was fitted to, unless ``frames`` has other options."""
+    own = {} if is_results(video) else frames_options(saved.meta, resized=saved.resized)
+    footage = open_footage(video, fps, own | changed(frames), "open_clip", saved.preset)
+    check_frames(saved, footage.meta)
+    if hashes_conflict(saved.meta.source_hash, footage.meta.source_hash):
+        names = saved.path, saved.meta.name, footage.meta.name
+        logger.warning("%s was fitted to %s, whose content differs from that of %s", *names)
+    elif saved.model.inference and not changed(frames):  # the fit may have had another threshold for cuts
+        return replace(footage, meta=replace(footage.meta, cuts=saved.meta.cuts))
+    return footage
+
+
+def blank_footage(saved: Saved) -> Footage:
+    """Black frames that take no memory, for a model that answers without its video."""
+    meta = saved.meta
+    return Footage(np.broadcast_to(np.zeros((), np.uint8), (meta.frames, *meta.size, 3)), meta, resized=saved.resized)
+
+
+def check_frames(saved: Saved, meta: VideoMeta) -> None:
+    """Raise :class:`InputError` unless a model has as many frames as a video, of the same size."""
+    own = saved.meta
+    if (meta.frames, meta.size) != (own.frames, own.size):
+        why = f"it has {own.frames} frames of {own.width}x{own.height}, not {meta.frames} of {meta.width}x{meta.height}"
+        cure = "use the video and frames that it was fitted to, or fit it again"
+        raise InputError(f"{saved.path} is not a model of {meta.name}", why, cure)

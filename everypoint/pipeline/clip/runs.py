@@ -1,0 +1,75 @@
+"""Finds a video's folder in the results of a run, and the source that it was made from."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from everypoint.base.artifacts.video import VideoMeta
+from everypoint.data.video.cache import recall
+from everypoint.data.video.sources.discover import Entry, discover
+from everypoint.data.video.sources.names import SHOT, SOURCES
+from everypoint.errors import InputError
+
+if TYPE_CHECKING:
+    from everypoint.config.user import Config
+
+META = "frames/video.json"
+
+
+def is_results(video: object) -> bool:
+    """Whether this is the path of one video's folder in the results of a run."""
+    return isinstance(video, (str, os.PathLike)) and os.path.isfile(Path(video) / META)
+
+
+def results_around(model: Path) -> Path | None:
+    """The video's folder of results, if a model's file lies where the workflow has written it."""
+    stage = Path(os.path.abspath(model)).parent.parent
+    return stage.parent if stage.name == "optimize" and is_results(stage.parent) else None
+
+
+def finished_model(video: Any, name: str) -> Path | None:
+    """The file of a preset's model, if ``video`` is a folder of results that has one."""
+    if not is_results(video):
+        return None
+    path = Path(video, "optimize", name, "model.pt")
+    return path if path.is_file() else None
+
+
+def run_inputs(video: Path | None, config: Config) -> dict[str, str]:
+    """The files of ``objects`` and ``geometry`` that a run has tracked with, in a video's folder of results."""
+    names = {"objects": "objects.json"} | ({"geometry": "geometry.npz"} if config.geometry.enabled else {})
+    paths = {stage: video / stage / name for stage, name in names.items()} if video else {}
+    return {stage: str(path) for stage, path in paths.items() if path.is_file()}
+
+
+def sources_in(results: Path) -> dict[str, Path]:
+    """The paths of the videos that a run has read, by name."""
+    known = recall(results / SOURCES, dict[str, tuple[str, str, str]]) or {}
+    return {name: Path(path) for name, (path, _, _) in known.items()}
+
+
+def parent_of(name: str) -> str:
+    """The name of the video that a shot was cut from; any other name stays."""
+    return SHOT.sub(r"\g<parent>", name)
+
+
+def source_of(name: str, sources: Mapping[str, Path]) -> Entry | None:
+    """The source of a video or shot, with the files beside it; None if it is gone, or part of a data set."""
+    path = sources.get(name) or sources.get(parent_of(name))
+    if path is None or not path.exists() or path.suffix == ".pkl":
+        return None
+    try:
+        entries = discover(path.parent if path.name == "color" else path)
+    except InputError:  # its images have been deleted
+        return None
+    return next((replace(entry, name=name) for entry in entries if entry.path == path), None)
+
+
+def moved_source(meta: VideoMeta) -> InputError:
+    """The error for the results of a long video whose source is gone."""
+    why = f"the frames of a long video are read from its source, and {meta.source} has been moved or changed"
+    return InputError(f"{meta.name} cannot be shown", why, "run everypoint on the video where it is now")

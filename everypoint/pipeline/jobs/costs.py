@@ -1,0 +1,397 @@
+"""What jobs cost: seconds, memory and disk of every stage by the size of its video.
+
+The methods of flow, features and depth state their own cost (:mod:`everypoint.config`). The rest is here. Seconds are
+those of one core of a Xeon at 2 GHz; ``benchmarks/costs.py`` compares them with the records of any run. The part that
+stays on the host comes from ``benchmarks/host.py``.
+On a GPU the rest is divided by the stage's ``gpu_speed``, a careful guess until it is measured.
+
+Jobs request a multiple of the estimate, since a job that is killed for its time or memory costs more than one that
+requested too much. Each new try requests more.
+"""
+
+from __future__ import annotations
+
+import math
+
+from everypoint.config.cost import (
+    CONTEXTS_HELD,
+    CUDA_MB,
+    HELD_MB,
+    NOTES,
+    OVERLAP_FRAMES,
+    PLAIN_MB,
+    POINTS_AT_ONCE,
+    START,
+    START_TORCH,
+    TORCH_MB,
+    WINDOW_FRAMES,
+    Cost,
+    Size,
+)
+from everypoint.config.cotracker_cost import source_cost
+from everypoint.config.features import ResNet
+from everypoint.config.flow import Dis, count_pairs
+from everypoint.config.matches import CotrackerMatches, MatchSource, SparseOptions
+from everypoint.config.presets import second_preset
+from everypoint.config.trackers import TRAINED, TRAINED_MB, DraftPreset, ModelPreset, Preset, WalkPreset
+from everypoint.config.tracking.long_tracks import JOINED_ABOVE
+from everypoint.config.tracking.semantic import KEPT_WINDOWS
+from everypoint.trackers.windows.ranges import sliding_windows, windows_of
+
+TIME_SLACK, MEMORY_SLACK = 3.0, 1.5
+LEAST_MINUTES, LEAST_MB = 10, 500
+# Cores that one GPU replaces, such that the published schedules take their authors' times: 8.5 hours for OmniMotion on
+# an A100, and under one hour for CaDeX++ on an RTX 2080 Ti. The slack covers OmniMotion's 13 hours on an RTX 4090.
+PUBLISHED_SPEED, PUBLISHED_SLACK = {"field": 117.0, "cadex": 7.0}, 1.55
+GPU_PAYS = 600.0  # core seconds from which a job of a fast preset waits for a GPU
+MOST_SHARDS = 1024
+SWEEPS = 6  # of a walk and its refinement over all flows; flows that were dropped are computed again
+ROW = 11  # bytes of one match: two points of 2 x uint16, flags uint8, score float16
+IN_TABLE, IN_CSV, IN_EXPORT = 17, 41, 22  # bytes per point and frame of tracks.npz, tracks.csv and other formats
+OVERLAY = 0.22  # bytes per pixel of a drawn frame, both videos together
+PAGE, POSTER, EMBEDDED = 30e3, 35e3, 200e6  # bytes of the report, of a clip's still, and of all clips in it at most
+
+
+def minutes(cost: Cost, cores: float, speed: float, attempt: int, slack: float = TIME_SLACK) -> int:
+    """Minutes that a job requests on machines that are ``speed`` times as fast as the reference."""
+    wanted = slack * cost.elapsed(cores) / speed / 60
+    return math.ceil(max(LEAST_MINUTES, wanted) * 2 ** (attempt - 1))
+
+
+def megabytes(cost: Cost, factor: float, attempt: int, *, on_gpu: bool = False) -> int:
+    """Memory that a job requests."""
+    wanted = MEMORY_SLACK * (cost.megabytes + (CUDA_MB if on_gpu else 0)) * factor
+    return math.ceil(max(LEAST_MB, wanted) * 1.5 ** (attempt - 1))
+
+
+def pieces(seconds: float, minutes: float) -> int:
+    """Into how many jobs of about ``minutes`` work is split.
+
+    It is a power of two, so that a slightly different estimate seldom splits finished work in another way.
+    """
+    return 2 ** math.ceil(math.log2(max(1.0, min(MOST_SHARDS, seconds / (60 * minutes)))))
+
+
+def power_of_two(number: int) -> int:
+    """The largest power of two up to ``number``, at least 1."""
+    return 2 ** math.floor(math.log2(max(1, number)))
+
+
+# ------------------------------------------------------------------------------------- decoding, drawing, measuring
+
+
+def frames(size: Size, source: Size) -> Cost:
+    """Decoding, shrinking and the search for cuts. A few frames are in memory at a time."""
+    pixels = size.frames * size.megapixels
+    seconds = 0.02 * source.frames * source.megapixels + 0.02 * pixels
+    memory = PLAIN_MB + 100 + 50 * source.megapixels  # ffmpeg holds some frames too
+    return Cost(seconds, memory, START, disk=size.frames * (3 * size.pixels + 22) + NOTES)
+
+
+def overlay(size: Size, max_side: int, points: int) -> Cost:
+    """Two videos, drawn and encoded at the size of :func:`everypoint.applications.report.overlay.overlay_size`."""
+    longer = max(size.height, size.width)
+    scale = 2.0 if 2 * longer <= max_side else min(1.0, max_side / longer)
+    memory = PLAIN_MB + 100 + 20 * size.megapixels + 80e-6 * size.frames * points
+    return Cost(
+        0.35 * size.frames * size.megapixels, memory, START, disk=OVERLAY * size.frames * size.pixels * scale**2
+    )
+
+
+def propagate(size: Size, preset: Preset, source: Size) -> Cost:
+    """Masks or paint at the size of the ``source``. A preset without a model first tracks every pixel of a window."""
+    window, pixels = size._replace(frames=min(size.frames, 97)), size.frames * source.pixels
+    dense = tracks(window, preset, 1000)
+    each = 2.0 if preset.fits_model else 2.0 + 2 * dense.seconds / window.frames
+    memory = dense.megabytes + 1000 + 100 * source.megapixels + 0.03e-6 * pixels
+    return Cost(each * size.frames + 0.1e-6 * pixels, memory, START_TORCH, disk=0.15 * pixels)
+
+
+def small(size: Size, disk: float = NOTES) -> Cost:
+    """Queries, lists of shots, metrics and exports."""
+    return Cost(0.01 * size.frames * size.megapixels, PLAIN_MB, START, disk=disk)
+
+
+def report(overlays: float, clips: int) -> float:
+    """Bytes of the page, which contains the overlays of a run as long as they are not too many."""
+    return PAGE + 4 / 3 * (min(overlays, EMBEDDED) + POSTER * clips)
+
+
+# ---------------------------------------------------------------------------------------------------- matches
+
+
+def sparse(size: Size, options: SparseOptions, source: str) -> Cost:
+    """The matches of one source."""
+    own = _source(size, options.sources[source], 500 * size.megapixels)
+    rows = 40e-6 * count_pairs(size.frames) * options.per_pair
+    return Cost(own.seconds, TORCH_MB + own.megabytes + min(rows, 4096), disk=_source_bytes(size, options) + NOTES)
+
+
+def _source(size: Size, source: MatchSource, megabytes: float) -> Cost:
+    """The work of a source itself. ``megabytes`` is the guess for sources whose memory has not been measured."""
+    if isinstance(source, CotrackerMatches):
+        return source_cost(source, size)
+    return source.cost(size, megabytes)
+
+
+def _source_bytes(size: Size, options: SparseOptions) -> float:
+    pairs = count_pairs(size.frames)
+    return min(pairs * min(options.per_pair, size.pixels) * ROW, 512e6) + 24 * pairs
+
+
+def matches(size: Size, preset: ModelPreset) -> Cost:
+    """The filter and the table."""
+    seconds = _pairs(size, preset) * size.megapixels * (0.45 if preset.matches.chain else 0.15)
+    host = _pairs(size, preset) * (0.015 + 0.04 * size.megapixels)
+    table = table_bytes(size, preset)
+    return Cost(seconds, TORCH_MB + 800 * size.megapixels + 2 * table / 1e6, single=host, disk=table + 4 * NOTES)
+
+
+def _pairs(size: Size, preset: ModelPreset) -> int:
+    return count_pairs(size.frames, preset.flow.gaps if preset.flow else "all")
+
+
+def table_bytes(size: Size, preset: ModelPreset) -> float:
+    """Bytes of a preset's table of matches, at most."""
+    rows = _pairs(size, preset) * min(preset.matches.per_pair, size.pixels) * ROW if preset.flow else 0.0
+    rows += len(preset.sparse.sources) * _source_bytes(size, preset.sparse)
+    return min(rows, preset.matches.budget_mb * 1e6)
+
+
+def _fitted(size: Size, preset: ModelPreset) -> Size:
+    """The size at which a model sees the video. Every frame is assumed to be a key frame."""
+    return Size(size.frames, *preset.fitted_size((size.height, size.width)))
+
+
+def long_tracks(size: Size, preset: ModelPreset) -> Cost:
+    """Their networks and their chaining in one job."""
+    first, then = networks(size, preset), chaining(size, preset)
+    return then._replace(seconds=first.seconds + then.seconds, megabytes=first.megabytes + then.megabytes - TORCH_MB)
+
+
+def networks(size: Size, preset: ModelPreset) -> Cost:
+    """ResNet, DINOv2, RAFT and the trained trackers of long tracks."""
+    megapixels = _fitted(size, preset).megapixels
+    pixels, seconds, memory, disk = size.frames * megapixels, 0.0, 0.0, 0.0
+    for name in preset.track_sources.keys() - {"tracks"}:
+        own = _source(size, preset.track_sources[name], TRAINED_MB)
+        seconds += own.seconds
+        memory += own.megabytes
+    if isinstance(preset.features, ResNet):
+        seconds += 0.7 * pixels
+        memory += 7 * pixels
+        disk += 7e6 * pixels
+    if preset.long_tracks.raft:
+        seconds += 26 * pixels  # four flows per frame, and its encoding
+        memory += 400 + 30 * min(size.frames, preset.long_tracks.span) * megapixels
+        disk += 12e6 * pixels
+    if direct := preset.long_tracks.direct:
+        spans = sliding_windows(size.frames, preset.long_tracks.span)
+        seconds += len(spans) * direct.seconds(len(spans[0]))
+        memory += direct.megabytes(len(spans[0]))
+        disk += len(spans) * direct.disk(len(spans[0]))
+    if search := preset.semantic_search:
+        seconds += search.seconds(size)
+        memory += search.megabytes(size)
+        disk += search.disk(size)
+    host = (0.8 if preset.long_tracks.raft else 0.1) * pixels
+    return Cost(seconds, TORCH_MB + memory, single=host, disk=disk)
+
+
+def chaining(size: Size, preset: ModelPreset) -> Cost:
+    """The rest of long tracks. Two windows of flows are in memory at a time."""
+    disk, size = _long_tracks_bytes(size, preset), _fitted(size, preset)
+    span, seconds, memory = min(size.frames, preset.long_tracks.span), 0.0, 0.0
+    if isinstance(preset.flow, Dis):
+        seconds, memory = _live_flows(size._replace(frames=span), WalkPreset(flow=preset.flow))
+        seconds *= size.frames / span
+    elif preset.flow:
+        memory = min(HELD_MB, 4 * size.megapixels * count_pairs(span, preset.long_tracks.chaining.intervals))
+    memory *= min(2, size.frames / span)
+    positions, single = preset.long_tracks.per_frame * size.frames * span, 0.0
+    if preset.features is not None:  # the discriminant features, and the searches for lost tracks
+        single = (0.06 * size.frames + 1e-5 * positions * (size.frames > JOINED_ABOVE)) * size.megapixels
+        memory += 7 * (size.frames + min(size.frames, 32)) * size.megapixels
+    if preset.flow and preset.long_tracks.selected:  # the selection, as if the camera stood still
+        sampled = preset.long_tracks.selected * span * len(sliding_windows(size.frames, preset.long_tracks.span))
+        single += 1e-4 * min(positions, sampled)
+    if direct := preset.long_tracks.direct:
+        memory += direct.disk(span) / 1e6
+    return Cost(seconds + 2e-5 * positions, TORCH_MB + 300 + memory + 3 * disk / 1e6, single=single, disk=disk)
+
+
+def _long_tracks_bytes(size: Size, preset: ModelPreset) -> float:
+    """Of the tracks, their compact and taught features and their luma, and of DINOv2's key frames."""
+    options, images = preset.long_tracks, _fitted(size, preset).pixels * (1.25 if preset.features else 0.75)
+    return (
+        size.frames * (options.per_frame * (9 * min(size.frames, options.span) + 8) + images)
+        + (preset.semantic_search.disk(size) if preset.semantic_search else 0)
+        + NOTES
+    )
+
+
+# -------------------------------------------------------------------------------------------------- optimisation
+
+
+def optimize(size: Size, preset: ModelPreset) -> Cost:
+    """All training steps of one model."""
+    step, chosen = preset.model.step_cost(size), preset.optimize
+    if preset.long_tracks:
+        (steps, batch), tracks = preset.work(size.frames), _long_tracks_bytes(size, preset)
+        size = _fitted(size, preset)
+        more = batch / preset.model.batch * (0.6 if preset.model.has_rays else 1)  # few of its steps trace rays
+        seconds = min(steps * more * (0.004 + step.seconds), chosen.max_seconds or math.inf)
+        memory = TORCH_MB + 200 + step.megabytes + 4 * tracks / 1e6 + 5 * size.frames * size.megapixels
+        disk = preset.model.disk(size) + tracks + 300 * steps / chosen.log_every
+        return Cost(seconds, memory, single=0.2 * size.frames * size.megapixels, disk=disk)
+    seconds = min(chosen.steps * (0.004 + step.seconds), chosen.max_seconds or math.inf)
+    memory = TORCH_MB + step.megabytes + 3 * table_bytes(size, preset) / 1e6
+    return Cost(seconds, memory, disk=preset.model.disk(size) + 300 * chosen.steps / chosen.log_every)
+
+
+def windows(size: Size, preset: ModelPreset) -> tuple[Size, int]:
+    """The size of a video's temporal windows and their number, if it has no cuts. A short video is one."""
+    found = windows_of(size.frames, preset.window_frames) if preset.in_windows(size.frames) else [range(size.frames)]
+    return size._replace(frames=max(map(len, found))), len(found)
+
+
+def tracks_in_windows(size: Size, preset: ModelPreset, points: int) -> Cost:
+    """Tracking through the models of all windows, with the search for lost points between them."""
+    window, count = windows(size, preset)
+    one = _tracking(window, preset, points)
+    search = preset.features.cost(window).seconds / 4 if preset.features else 0.0
+    memory = one.megabytes + 400 + 2 * optimize(window, preset).disk / 1e6 + 60e-6 * size.frames * points
+    cost = Cost(count * (one.seconds + search), memory, disk=tracks(size, preset, points).disk)
+    return _with_second_tracker(cost, size, preset, points)
+
+
+def pseudo_depth(size: Size, preset: ModelPreset) -> Cost:
+    """Small pictures of a model's depth; see :mod:`everypoint.motion.inference.readout`."""
+    size = _fitted(size, preset)
+    rays = preset.model.has_rays and not preset.long_tracks  # else it has depth maps
+    cells = size.frames * size.pixels * min(1.0, (96 if rays else 256) / max(size.height, size.width)) ** 2
+    each = preset.model.step_cost(size).seconds / preset.model.batch / 8 if rays else 2e-7
+    return Cost(each * cells, TORCH_MB + 300 + 2 * preset.model.disk(size) / 1e6, disk=cells + NOTES)
+
+
+# -------------------------------------------------------------------------------------------------------- tracks
+
+
+def tracks(size: Size, preset: Preset, points: int) -> Cost:
+    """Tracking of ``points`` queries, with the semantic search and a model's second tracker."""
+    height, width = preset.tracked_size((size.height, size.width))
+    cost = _tracking(size._replace(height=height, width=width), preset, points)
+    if not preset.fits_model and (search := preset.semantic_search):  # a model has stored DINOv2's features
+        frames = min(2 * size.frames, KEPT_WINDOWS * WINDOW_FRAMES)  # a frame lies in two windows at most
+        held = search.megabytes(size._replace(frames=frames))
+        cost = cost._replace(seconds=cost.seconds + search.seconds(size), megabytes=cost.megabytes + held)
+    cost = _with_second_tracker(cost, size, preset, points)
+    return cost._replace(disk=points * (size.frames * (IN_TABLE + IN_CSV) + 44) + NOTES)
+
+
+def _with_second_tracker(cost: Cost, size: Size, preset: Preset, points: int) -> Cost:
+    """The ``cost`` of a model's tracks, and that of its second tracker if it has one. They share one process."""
+    if (second := second_preset(preset)) is None:
+        return cost
+    more = tracks(size, second, points)
+    memory = cost.megabytes + more.megabytes - TORCH_MB
+    return cost._replace(seconds=cost.seconds + more.seconds, single=cost.single + more.single, megabytes=memory)
+
+
+def _tracking(size: Size, preset: Preset, points: int) -> Cost:
+    if own := preset.tracking_cost(size, points):
+        return own
+    if preset.grows and size.frames > WINDOW_FRAMES:
+        parts = (size.frames - OVERLAP_FRAMES) / (WINDOW_FRAMES - OVERLAP_FRAMES)
+        one = _tracking(size._replace(frames=WINDOW_FRAMES), preset, points)
+        two = 2 * one.megabytes - TORCH_MB  # the next part takes over flows of the one before
+        whole = two + 60e-6 * size.frames * points  # with the tracks themselves
+        return one._replace(seconds=parts * one.seconds, single=parts * one.single, megabytes=whole)
+    if isinstance(preset, WalkPreset) and preset.alltracker is not None:
+        walk = _tracking(size, preset.model_copy(update={"alltracker": None}), points)
+        seconds = walk.seconds + TRAINED * size.frames * size.megapixels
+        return walk._replace(seconds=seconds, megabytes=walk.megabytes + TRAINED_MB, start=START_TORCH)
+    if isinstance(preset, WalkPreset):
+        return _quick_and_best(size, preset, points)
+    video, (flows, memory) = 4 * size.frames * size.megapixels, _live_flows(size, preset)
+    carried = size.frames * points
+    if isinstance(preset, ModelPreset) and preset.long_tracks:
+        video = 4 * size.frames * _fitted(size, preset).megapixels
+        return Cost(
+            (5e-4 if preset.refine else 1e-4) * carried,
+            TORCH_MB + 400 + video + 3 * _long_tracks_bytes(size, preset) / 1e6 + 1e-4 * carried,
+        )
+    if isinstance(preset, ModelPreset):
+        walk, held = _walk(size, preset, points) if preset.refine else (0.0, 0.0)
+        return Cost((1e-4 if preset.refine else 5e-4) * carried, TORCH_MB + 300 + 0.05 * points + held, single=walk)
+    each = 4e-4 if isinstance(preset, DraftPreset) else 3e-5  # patches that are aligned, flows that are added
+    return Cost(each * carried + flows, PLAIN_MB + video + memory, START)
+
+
+def _quick_and_best(size: Size, preset: WalkPreset, points: int) -> Cost:
+    """One temporal window of the tracker ``walk``."""
+    video, carried = 4 * size.frames * size.megapixels, size.frames * points
+    flows, memory = _live_flows(size, preset)
+    walk, held = _walk(size, preset, points)
+    if preset.points is None and preset.features is None and preset.direct is None:
+        return Cost(flows, PLAIN_MB + video + held + memory, START, walk)
+    seconds, memory = flows, memory + TORCH_MB + video + held
+    if preset.features is not None:
+        seconds, memory = (
+            seconds + 2 * preset.features.cost(size).seconds,
+            memory + 2 * preset.features.disk(size) / 1e6,
+        )
+    if preset.points is not None:
+        encoded = 512 * size.pixels / 64 * (size.frames + min(size.frames, CONTEXTS_HELD)) / 2**20
+        by_network = _composed_pairs(size, preset) if preset.points.flows else 0
+        encoding = 2.1 * size.frames * size.megapixels
+        seconds += encoding + 7e-4 * carried + 6.0 * size.megapixels * by_network
+        memory += 300 + encoded + by_network * size.megapixels
+    if preset.direct is not None:
+        seconds += preset.direct.seconds(size.frames)
+        memory += preset.direct.megabytes(size.frames)
+    if preset.patches:
+        seconds, memory = seconds + 3e-4 * carried, memory + (0.09 + 0.003 * size.frames) * min(points, 1600)
+    if preset.looks is not None:
+        seconds += preset.looks.cost(size).seconds
+        memory += 2 * (256 + preset.looks.map_size(size)[2]) * size.pixels / 64 * size.frames / 2**20  # joined maps
+    return Cost(seconds, memory, START_TORCH, walk)
+
+
+def live_pairs(size: Size, preset: Preset) -> int:
+    """Pairs whose flows a preset computes while it tracks."""
+    return count_pairs(size.frames, preset.live_flow.gaps) if preset.live_flow else 0
+
+
+def _composed_pairs(size: Size, preset: WalkPreset) -> int:
+    """Pairs whose flows start from the sum of two shorter ones."""
+    flow = preset.flow
+    return count_pairs(size.frames, [2**n for n in range(1, 9) if flow.is_composed(2**n)]) if preset.live_flow else 0
+
+
+def _live_flows(size: Size, preset: Preset) -> tuple[float, float]:
+    """Core seconds and MB of the flows that are computed while a preset tracks."""
+    pairs, flow = live_pairs(size, preset), preset.live_flow
+    if not isinstance(flow, Dis):
+        return 0.0, 0.0
+    searched = pairs + (3 * 2 * (size.frames - 1) if flow.is_fine else 0)  # neighbours at full size cost four
+    megabytes = searched * 4 * size.megapixels / (4 if flow.is_fine else 16)
+    again = (SWEEPS - 1) * max(0.0, 1 - HELD_MB / megabytes)
+    return flow.seconds_per_megapixel * size.megapixels * searched * (1 + again), min(megabytes, HELD_MB)
+
+
+def _walk(size: Size, preset: WalkPreset | ModelPreset, points: int) -> tuple[float, float]:
+    """Core seconds and MB of the walk, the recovery and the adjustment, with companions if there are any."""
+    options = preset.readout.companions
+    seconds = 1e-4 * size.frames * points
+    megabytes = 50 + 200e-6 * size.frames * min(points, POINTS_AT_ONCE)
+    if not options.every:
+        return seconds, megabytes
+    companions = options.points * math.ceil(size.frames / options.every)
+    steps = companions * min(size.frames, 3 * options.span)
+    return seconds + 1.5e-5 * steps, megabytes + 150 + 13 * steps / 2**20
+
+
+def reads_windows(preset: Preset) -> bool:
+    """Whether the tracker of a preset needs only some frames of a long video at a time."""
+    return preset.reads_on_demand or preset.grows

@@ -1,0 +1,171 @@
+"""Which device a job computes on, and with how many threads."""
+
+from __future__ import annotations
+
+import functools
+import logging
+import os
+import platform
+import re
+import warnings
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from everypoint.base.artifacts.runs import events
+from everypoint.errors import ResourceError
+from everypoint.pipeline.jobs import memory, slurm
+from everypoint.pipeline.jobs.devices import claim, driver_version, present
+from everypoint.pipeline.jobs.gpu_requests import NEEDED_GPUS, requested_gpus
+
+if TYPE_CHECKING:
+    import torch
+
+logger = logging.getLogger(__name__)
+BUILDS = "pytorch.org/get-started/locally"
+CUDA_12 = "run `make venv TORCH_CUDA=12`, or `pip install torch==2.10.0 torchvision==0.25.0`"  # built for CUDA 12.8
+OLDEST_DRIVER = {"12": 525, "13": 580}  # by the major version of CUDA; see NVIDIA's guide "CUDA Compatibility"
+EXPECTED = "EVERYPOINT_EXPECTS_GPU"  # set in a cluster job that has requested a GPU, and so in its workers
+ON_THE_CPU = "so this runs on the CPU"  # in every warning of a fall-back; the driver looks for it in the jobs' logs
+UNUSABLE = "torch cannot use the GPU of this job"
+NO_DEVICE = "there is no CUDA device"
+TRY_ANOTHER = "try another GPU, and show this message to the machine's administrators"
+HARDWARE_ERROR = re.compile(  # CUDA's messages for a GPU that fails while it works
+    r"CUDA(?: error:)? (?:uncorrectable \w+ error|unspecified launch failure|unknown error|.*busy or unavailable)"
+)
+
+
+class GpuFault(NamedTuple):
+    """Why torch cannot use a GPU, and what the user can do."""
+
+    cause: str
+    cure: str
+
+
+def device_of_job(device: str, resources: Mapping[str, Any], *, submitted: bool) -> str:
+    """The configured device if a job with these resources may use a GPU, and otherwise ``cpu``.
+
+    ``submitted``: the driver has sent this job to a cluster. :func:`prepare` then warns if a requested GPU is absent.
+    """
+    if requested_gpus(resources)[0]:
+        if submitted:
+            os.environ[EXPECTED] = "1"
+        return device
+    if resources.get("gpu") is None:  # a rule that does not count GPUs
+        return device
+    # A profile may set `gpu: 0` where every job of a partition gets a GPU.
+    return device if device == "cuda" and (resources.get(NEEDED_GPUS) or slurm.has_gpu()) else "cpu"
+
+
+def is_fault_of_node(sentence: str) -> bool:
+    """Whether a job has failed because of its GPU, so that another node may do better."""
+    if "built without CUDA" in sentence:
+        return False
+    return UNUSABLE in sentence or NO_DEVICE in sentence or bool(HARDWARE_ERROR.search(sentence))
+
+
+def prepare(device: str, threads: int = 1, *, network: bool = True) -> torch.device | str:
+    """Set the threads of torch and OpenCV and return the device that ``auto``, ``cpu`` or ``cuda`` means here.
+
+    ``network``: whether the job needs torch, whose import takes seconds. Of several GPUs this process takes a free one
+    (:mod:`.jobs.devices`). Raises :class:`ResourceError` for ``cuda`` on a machine without such a device,
+    and also for ``auto`` if SLURM has given this job a GPU that torch cannot use.
+    """
+    import cv2
+
+    cv2.setNumThreads(max(1, threads))
+    if not network:
+        return "cpu"
+    if device != "cpu":
+        claim()
+    import torch
+
+    torch.set_num_threads(max(1, threads))
+    if device != "cpu" and slurm.has_gpu() and (fault := gpu_fault()):  # on the CPU it would hold that GPU for days
+        raise ResourceError(UNUSABLE, fault.cause, f"{fault.cure}; or set device to cpu")
+    return torch_device(device)
+
+
+def torch_device(device: str) -> torch.device:
+    """The device that ``auto``, ``cpu`` or ``cuda`` means here; raises :class:`ResourceError` if there is none.
+
+    A GPU counts only if it can compute. Otherwise ``auto`` is the CPU, and a warning explains that once.
+    """
+    import torch
+
+    from everypoint.base.numerics.reproducible import suit_processor
+
+    suit_processor()
+    if device == "cpu":
+        return torch.device("cpu")
+    seen = torch.cuda.is_available()
+    trouble = gpu_fault()
+    if seen and trouble is None:
+        return torch.device("cuda")
+    if device == "cuda":
+        why, cure = trouble or ("", "run where there is a GPU")
+        what = "the GPU cannot compute" if seen else NO_DEVICE
+        raise ResourceError(what, why, f"set device to auto or cpu, or {cure}")
+    if trouble:
+        _warn(f"torch cannot use this machine's GPU, {ON_THE_CPU}: {trouble.cause}; {trouble.cure}.")
+    elif os.environ.get(EXPECTED):
+        _warn(f"the job has requested a GPU but sees none, {ON_THE_CPU}; check gres in the profile.")
+    return torch.device("cpu")
+
+
+def gpu_fault() -> GpuFault | None:
+    """Why torch cannot use this machine's GPU; None if it can, or if there is none."""
+    import torch
+
+    return _failure_on_gpu() if torch.cuda.is_available() else _why_unseen()
+
+
+def _failure_on_gpu() -> GpuFault | None:
+    """Try one operation, because torch also lists GPUs for which its build has no kernels."""
+    import torch
+
+    try:
+        with warnings.catch_warnings():
+            warnings.simplefilter("ignore")  # a page about compute capabilities
+            torch.ones(1, device="cuda").add(1).item()
+    except (RuntimeError, torch.cuda.DeferredCudaCallError) as error:
+        # A GPU that others have filled is no reason to spend days on the CPU, but a cluster has other nodes.
+        if memory.shortage(error, "") and not slurm.has_gpu():
+            return None
+        cause = str(error).strip().partition("\n")[0].rstrip(".")
+        if "no kernel image" not in cause:
+            return GpuFault(cause, TRY_ANOTHER)
+        cure = (
+            f"install a build of torch for this GPU: for a V100 {CUDA_12}; "
+            f"for others see {BUILDS} (CUDA 12.6 for a P100 or GTX 10xx)"
+        )
+        return GpuFault(cause, cure)
+    return None
+
+
+def _why_unseen() -> GpuFault | None:
+    """The fault of a GPU that the machine has, but that torch does not list."""
+    import torch
+
+    if not present():
+        return None
+    if (cuda := torch.version.cuda) is None:  # as pip installs it on Windows
+        cure = f"install a build of torch with CUDA from {BUILDS}"
+        return GpuFault(f"torch {torch.__version__} was built without CUDA", cure)
+    driver, needed = driver_version(), OLDEST_DRIVER.get(cuda.partition(".")[0])
+    how = f"see {BUILDS}" if platform.machine() == "aarch64" else CUDA_12  # whose build for ARM has no CUDA
+    older = f"install a build of torch for an older CUDA: {how}"
+    if driver is None or needed is None:
+        cure = "check that `nvidia-smi` works on this machine" if cuda.startswith("12") else older
+        return GpuFault(f"the driver does not start CUDA {cuda}", cure)
+    if (major := int(driver.partition(".")[0])) >= needed:
+        cure = "check CUDA_VISIBLE_DEVICES, start a container with --nv, or ask the machine's administrators"
+        return GpuFault(f"CUDA {cuda} finds no GPU, although the driver {driver} is new enough", cure)
+    cure = older if major >= OLDEST_DRIVER["12"] else f"ask for a driver from {OLDEST_DRIVER['12']} on, or a newer node"
+    return GpuFault(f"the driver {driver} is too old for CUDA {cuda}, which needs {needed} or newer", cure)
+
+
+@functools.cache
+def _warn(sentence: str) -> None:
+    """Warn once per process, also on the terminal of ``everypoint run``."""
+    logger.warning("%s", sentence)
+    events.tell("warning", text=sentence)

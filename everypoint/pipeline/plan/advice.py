@@ -1,0 +1,149 @@
+"""What people should know about their presets before a run starts."""
+
+from __future__ import annotations
+
+import logging
+import os
+from collections.abc import Container, Iterator
+from pathlib import Path
+
+from everypoint.applications.report.collect import shard_logs
+from everypoint.base.artifacts.runs.result import Result, record_path
+from everypoint.config.depth import ZoeDepth
+from everypoint.config.legacy import FORMER
+from everypoint.config.models import Cadex, CadexLosses
+from everypoint.config.shards import USUAL_SIZE
+from everypoint.config.trackers import ModelPreset
+from everypoint.config.variants import idle_options
+from everypoint.data.video.sizes import MAX_FRAMES, chosen_frames
+from everypoint.errors import some
+from everypoint.pipeline.plan import legacy
+from everypoint.pipeline.plan.plan import Plan
+from everypoint.pipeline.plan.resources.needs import Needs
+from everypoint.pipeline.plan.videos import UNKNOWN
+
+LONG = 3600.0  # s of one optimisation from which people are warned
+MANY_VIDEOS = 2000
+SMALL_FRAME_PX = 512  # CaDeX++ has learnt a clip with a longer side of 854 px, and failed on it at 256 px
+logger = logging.getLogger(__name__)
+
+
+def needs_a_gpu(name: str, preset: ModelPreset, hours: float, videos: int = 1) -> str:
+    """The sentence for a preset that takes so many hours of one core."""
+    time = f"{hours:.{0 if hours >= 10 else 1}f} hours" + (f" for {videos} videos" if videos > 1 else "")
+    return f"{name} needs a GPU: on a CPU its optimisation takes about {time}. {preset.faster} takes minutes per clip."
+
+
+def unproven(name: str, preset: ModelPreset, side_px: int) -> str:
+    """The warning for CaDeX++ on pairwise matches, given the frames' longer side; empty for other presets."""
+    model = preset.model
+    if not isinstance(model, Cadex) or preset.long_tracks:
+        return ""
+    text = f"{name} learns from pairwise matches, as published. On the one clip measured, cadex-fast is more accurate."
+    in_metres = isinstance(preset.depth, ZoeDepth) and not model.median_depth
+    if side_px < SMALL_FRAME_PX and in_metres and model.losses.depth >= CadexLosses().depth:
+        text += (
+            " In frames this small, its depth losses in metres can outweigh the flow loss in pixels, so that it misses"
+            " what moves. For a distant scene, lower model.losses.depth and depth_prior: see docs/methods.md."
+        )
+    return text
+
+
+def advice(needs: Needs, outdated: Container[str] = ()) -> Iterator[str]:
+    """Sentences about optimisations that take hours or may fail, windows, and models that keep their recipe.
+
+    ``outdated`` are results that are there and will be made again.
+    """
+    plan = needs.plan
+    videos = plan.videos.all_parts()
+    yield from idle_options(plan.config, plan.runs)
+    drawn = [video for video, entry in plan.videos.entries.items() if entry.propagate]
+    if unused := [v for v in drawn if all(of.stage != "propagate" for of in plan.made(v))]:
+        yield f"nothing is propagated in {some(unused, 2)}: that needs quick or a motion model."
+    for name, preset in plan.presets.items():
+        if not isinstance(preset, ModelPreset):
+            continue
+        models = [plan.videos.path(video, "optimize", name, file="model.pt") for video in videos]
+        coming = [model for model in models if model in outdated or not os.path.exists(model)]
+        seconds = [on_cpu for model in coming if (on_cpu := _on_cpu(needs, model))]
+        if preset.faster and max(seconds, default=0) > LONG:
+            yield needs_a_gpu(name, preset, sum(seconds) / 3600, len(seconds))
+        sides = [max(plan.videos.size(model.video)[1:]) for model in coming]
+        if coming and (sentence := unproven(name, preset, min(sides))):
+            yield sentence
+        if long := [model.video for model in coming if plan.window_jobs(model.video, name)]:
+            jobs = sum(plan.window_jobs(video, name) for video in long)
+            yield (
+                f"{name} fits {some(long, 2)} in overlapping windows of up to {preset.window_frames} frames ({jobs} "
+                "jobs), so its cost grows linearly with the frames."
+            )
+        if whole := [video for video in videos if _stays_whole(plan, video, name)]:
+            yield (
+                f"{name} of {some(whole, 2)} keeps its single model. For temporal windows, delete the folder "
+                f"optimize/{name} in a video's results."
+            )
+        if kept := [video for video in videos if plan.keeps_former(video, name)]:
+            which = kept[0] if len(kept) == 1 else f"{len(kept)} videos"
+            yield (
+                f"{name} of {which} keeps the recipe that it was fitted with, now called {FORMER[name]}. For the "
+                f"faster one, delete the folder optimize/{name} in a video's results."
+            )
+
+
+def _on_cpu(needs: Needs, model: Result) -> float:
+    """Seconds that a model takes if it is fitted without a GPU; else 0."""
+    jobs = [of for of in needs.plan.inputs(model) if of.stage == "window"] or [model]
+    return 0.0 if needs.on_gpu(jobs[0].stage, model) else sum(needs.seconds(of.stage, of) for of in jobs)
+
+
+def _stays_whole(plan: Plan, video: str, name: str) -> bool:
+    return plan.is_long(video, name) and not plan.window_jobs(video, name)
+
+
+def refusals(plan: Plan) -> Iterator[str]:
+    """Sentences about the videos that jobs will refuse, as far as their headers tell; one per reason."""
+    videos = plan.videos
+    sizes = {name: size for name in videos.entries if (size := videos.source_size(name)) is not UNKNOWN}
+    used = {name: len(chosen_frames(size.frames, videos.frames_of(name))) for name, size in sizes.items()}
+    if few := [name for name, count in used.items() if count < 2]:
+        yield f"Fewer than 2 frames of {some(few, 2)} are in use. Check --start, --stride and --max-frames."
+    if many := [name for name, count in used.items() if count > MAX_FRAMES]:
+        yield f"More than {MAX_FRAMES} frames of {some(many, 2)} are in use. Add --max-frames {MAX_FRAMES} or --stride."
+
+
+def too_many_videos(plan: Plan) -> Iterator[str]:
+    """The sentence that recommends shards, if a run has very many videos."""
+    if (count := len(plan.videos.entries)) >= MANY_VIDEOS and not plan.config.dataset:
+        yield (
+            f"{count:,} videos take long to plan, and each leaves about 30 files. For so many, add --shard-size "
+            f"{USUAL_SIZE} or set shards.size: one job then tracks many clips into Parquet files (docs/scale.md)."
+        )
+
+
+def recommend_shards(plan: Plan) -> None:
+    """Log that sentence."""
+    for sentence in too_many_videos(plan):
+        logger.warning("%s", sentence)
+
+
+def advise(needs: Needs, outdated: Container[str]) -> None:
+    """Log the :func:`advice` of a run that starts, and mark the models that keep their recipe."""
+    plan = needs.plan
+    for sentence in (*advice(needs, outdated), *refusals(plan)):
+        logger.warning("%s", sentence)
+    for name in plan.former:
+        for video in plan.videos.all_parts():
+            if plan.keeps_former(video, name):
+                legacy.mark(plan.model_folder(video, name), legacy.MARK)
+    for name, about in plan.report_presets().items():
+        for video in plan.videos.all_parts():
+            if plan.is_long(video, name):
+                legacy.mark(plan.model_folder(video, name), legacy.WHOLE, marked=_stays_whole(plan, video, name))
+            if plan.videos.path(video, "optimize", name, file="model.pt") in outdated:
+                _forget_failures(Path(plan.videos.path(video, "logs")), about["logs"])
+
+
+def _forget_failures(logs: Path, jobs: list[str]) -> None:
+    """Remove old failures of a model that is fitted now. With or without windows, other jobs may make it this time."""
+    for job in shard_logs(logs, jobs):
+        record_path(logs / f"{job}.log").unlink(missing_ok=True)

@@ -1,0 +1,47 @@
+"""Tells before a run which finished results it will replace or remove, and why."""
+
+from __future__ import annotations
+
+import json
+import logging
+from collections.abc import Iterable
+from pathlib import Path
+
+from everypoint.base.artifacts.runs import run_options
+from everypoint.config.effects import flat_options
+from everypoint.config.user import Config
+from everypoint.errors import shown, some
+
+OF_NO_RESULT = {"methods", "device", "overlay", "report", "table", "exports", *run_options.OF_THE_MACHINE}
+OPTIONS_SHOWN = 3
+OPTIONS = "options have changed"
+FILES, FORCED, UPDATED = "their files have changed", "that was requested", "everypoint has been updated"
+WEIGHTS, DAMAGED = "DINOv2's weights were missing then", "their stored files are missing or damaged"
+
+logger = logging.getLogger(__name__)
+
+
+def changed_options(results: Path, config: Config) -> str:
+    """Name the options that differ from those of the last run: ``options have changed (frames.start: 0 -> 100)``."""
+    last = run_options.load_run_options(results)
+    then, now = (flat_options(one.model_dump(mode="json", exclude=OF_NO_RESULT)) for one in (last, config))
+    changes = [
+        f"{path}: " + " -> ".join(json.dumps(values[path]) if path in values else "unset" for values in (then, now))
+        for path in then | now
+        if then.get(path, {}) != now.get(path, {}) and (then.get(path), now.get(path)) != (None, None)
+    ]
+    return OPTIONS + (f" ({shown(some(changes, OPTIONS_SHOWN))})" if changes else "")
+
+
+def dropped_generation(what: str) -> str:
+    """The warning that a run deletes results which an earlier one has set aside."""
+    return (
+        f"WARNING: only one generation is kept, so this run deletes for good what an earlier change has set aside: "
+        f"{what}. To keep that, go back to it first, or name another folder for the results."
+    )
+
+
+def tell(sentences: Iterable[str]) -> None:
+    """Show these sentences at the start of a run."""
+    for sentence in sentences:
+        logger.warning("%s", sentence, extra={"in_summary": False})

@@ -1,0 +1,89 @@
+"""The end of the log of a plain ``snakemake``, such as a cluster's driver: the summary of ``everypoint run``."""
+
+from __future__ import annotations
+
+import atexit
+import contextlib
+import logging
+import os
+import sys
+import time
+from typing import Any
+
+from everypoint.base.artifacts.runs import events
+from everypoint.pipeline.plan.display.job_logs import cpu_fall_backs, recorded_cause
+from everypoint.pipeline.plan.display.status import Status
+from everypoint.pipeline.plan.display.view import summary
+from everypoint.pipeline.plan.plan import Plan
+from everypoint.pipeline.plan.rule_names import rule_of
+
+
+class ClosingSummary(logging.Handler):
+    """Collects the warnings of a run, and prints them with its results and failures when the process ends."""
+
+    def __init__(self) -> None:
+        super().__init__(logging.WARNING)
+        self._warnings: list[str] = []
+        self._run: tuple[Any, Plan | None, str] | None = None  # the workflow, its plan and its working directory
+        self._started = 0.0
+
+    def listen(self) -> None:
+        """Start to collect warnings, and print the summary at exit. Call this before planning, which already warns.
+
+        It does nothing under ``everypoint run``, which asks for events and prints its own summary.
+        """
+        logger = logging.getLogger("everypoint")
+        if events.wanted() or self in logger.handlers:
+            return
+        if not logger.hasHandlers() and logging.lastResort:  # our handler would disable Python's fallback to stderr
+            logger.addHandler(logging.lastResort)
+        logger.addHandler(self)
+        self._started = time.time()
+        atexit.register(self._print)  # so early that it runs after the exit handlers of Snakemake's plug-ins
+
+    def follow(self, workflow: Any, plan: Plan | None = None) -> None:
+        """Call this when the first job starts. Without it, as in a dry run or a job, nothing is printed.
+
+        Without a plan, as for shards, which have their own summary, only the warnings are printed.
+        """
+        self._run = workflow, plan, os.getcwd()
+
+    def emit(self, record: logging.LogRecord) -> None:
+        if getattr(record, "in_summary", True):
+            self._warnings.append(record.getMessage())
+
+    def _print(self) -> None:
+        if self._run is None:
+            return
+        workflow, plan, folder = self._run
+        with contextlib.chdir(folder):  # Snakemake has left its --directory by now
+            jobs = filter(workflow.dag.finished, workflow.dag.needrun_jobs(exclude_finished=False))
+            lines = [*dict.fromkeys(self._warnings), *cpu_fall_backs(str(job.log[0]) for job in jobs if job.log)]
+            if plan is not None:
+                lines = summary(status_of(workflow, plan), time.time() - self._started, lines)
+        sys.stderr.write("".join(f"{line}\n" for line in lines))
+
+
+def status_of(workflow: Any, plan: Plan) -> Status:
+    """The state of each job of a run that has ended."""
+    dag, status = workflow.dag, Status(plan.results, plan.videos.all_parts(), list(plan.presets), tables=plan.tables())
+    jobs = {str(job.log[0]): job for job in dag.needrun_jobs(exclude_finished=False) if job.log and rule_of(job)}
+    status.apply({"event": "jobs", "jobs": [_describe(log, job) for log, job in sorted(jobs.items())]})
+    for log, job in jobs.items():
+        if dag.finished(job):
+            status.jobs[log].state = "finished"
+    for failed in workflow.scheduler.failed:
+        logs = [str(job.log[0]) for job in (failed if failed.is_group() else [failed]) if job.log and rule_of(job)]
+        causes = {log: sentence for log in logs if (sentence := recorded_cause(log))}
+        for log in causes or logs:  # in a group, only the job with a record has failed
+            status.jobs[log].state, status.jobs[log].sentence = "failed", causes.get(log, "")
+    return status
+
+
+def _describe(log: str, job: Any) -> dict[str, Any]:
+    shard = job.wildcards.get("shard", "").replace("of", " of ")
+    stage = " ".join(filter(None, (rule_of(job).removesuffix("_part"), job.wildcards.get("preset", ""), shard)))
+    return {"log": log, "video": job.wildcards.get("video"), "stage": stage, "seconds": 0.0}
+
+
+closing_summary = ClosingSummary()  # one per process, although a workflow that imports ours may read it several times

@@ -1,0 +1,15 @@
+"""Where the files of the workflow are: inside the installed package, or at the top of a checkout."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+
+def workflow_folder() -> Path:
+    """The folder with the ``Snakefile``, its rules, scripts and profiles, and the default configuration.
+
+    A wheel has them in ``everypoint/workflow``, where ``pyproject.toml`` puts them.
+    """
+    package = Path(__file__).resolve().parents[2]
+    installed = package / "workflow"
+    return installed if installed.is_dir() else package.parent

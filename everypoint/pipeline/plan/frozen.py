@@ -1,0 +1,58 @@
+"""Fixes a run's options and videos when it starts.
+
+A job on a cluster reads the Snakefile again, hours later. By then its owner may have edited the configuration or a list
+of clips, while the driver records the former options for its result. So jobs read this file instead.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.folder import fingerprint_of
+from everypoint.data.video.sources.discover import Entry
+from everypoint.errors import ResourceError, ends_with_a_sentence
+from everypoint.pipeline.plan.make import CACHE
+from everypoint.pipeline.plan.plan import Plan
+
+VARIABLE = "EVERYPOINT_FROZEN_RUN"  # has the file's path
+
+
+class FrozenRun(NamedTuple):
+    """What the driver has read."""
+
+    keys: dict[str, Any]
+    source: str  # of the keys, for messages
+    entries: list[Entry]
+    digests: dict[str, str]  # see :attr:`everypoint.pipeline.plan.rules.Rules.digests`
+
+
+def pass_on_to_jobs(workflow: Any) -> None:
+    """Let Snakemake give its jobs the variable that :func:`freeze` will set."""
+    os.environ[VARIABLE] = ""
+    workflow.register_envvars(VARIABLE)
+
+
+def freeze(plan: Plan, keys: dict[str, Any], source: str) -> None:
+    """Write the file for the jobs of this run, and remove those of runs with other options."""
+    entries = [entry.to_json() for entry in plan.videos.entries.values()]
+    path = Path(CACHE, f"run-{fingerprint_of(ascii([keys, entries]))[:16]}.json")
+    for earlier in set(path.parent.glob("run-*.json")) - {path}:
+        earlier.unlink(missing_ok=True)
+    values = {"keys": keys, "source": source, "entries": entries, "digests": plan.digests}
+    atomic.write_text(path, json.dumps(values, default=str))  # write_json would sort variants, and lose infinities
+    os.environ[VARIABLE] = path.as_posix()
+
+
+@ends_with_a_sentence()
+def frozen_run(workflow: Any) -> FrozenRun | None:
+    """The run that this process is a job of; None in a driver."""
+    if workflow.is_main_process or not (path := os.environ.get(VARIABLE)):
+        return None
+    if not os.path.exists(path):
+        raise ResourceError("this job is no longer wanted", "a run with other options or videos has started since")
+    values = atomic.read_json(path)
+    return FrozenRun(**values | {"entries": list(map(Entry.from_json, values["entries"]))})

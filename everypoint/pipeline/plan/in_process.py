@@ -1,0 +1,151 @@
+"""Fits a model or runs any other stage in this process, without Snakemake."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import os
+import shutil
+import tempfile
+import weakref
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import cv2
+import torch
+
+from everypoint.applications.segmentation.objects import Objects
+from everypoint.base.artifacts.long_tracks import Labels, labels_key
+from everypoint.base.numerics.modes import default_modes
+from everypoint.config.load import parse_config
+from everypoint.config.trackers import ModelPreset
+from everypoint.config.variants import runs_of
+from everypoint.data.video.decoding.decode import STILL_FPS
+from everypoint.data.video.decoding.ffmpeg import processors
+from everypoint.data.video.frame_cache import FrameCache
+from everypoint.data.video.views import window
+from everypoint.errors import ConfigError, nearest
+from everypoint.motion.windows import WindowedModel
+from everypoint.pipeline.clip.clip import Clip
+from everypoint.pipeline.clip.footage import Footage
+from everypoint.pipeline.clip.models import stored_options
+from everypoint.pipeline.clip.objects import checked_objects
+from everypoint.pipeline.clip.opening import open_footage
+from everypoint.pipeline.jobs import costs
+from everypoint.pipeline.jobs.device import torch_device
+from everypoint.pipeline.plan.advice import LONG, needs_a_gpu, unproven
+from everypoint.pipeline.plan.preset_jobs import jobs_of, key_of, recipe_of
+from everypoint.pipeline.stages.framework.declaration import Role, Step, stage_named
+from everypoint.pipeline.stages.framework.job import Recipe
+from everypoint.pipeline.stages.framework.registry import wanted_steps
+from everypoint.pipeline.stages.framework.runner import Runner
+from everypoint.pipeline.stages.framework.video import Video
+from everypoint.pipeline.stages.framework.video_folder import video_folder, windows_folder
+from everypoint.pipeline.stages.optimize import join, options_of_windows
+from everypoint.pipeline.stages.window import fit_windows
+from everypoint.trackers.windows.ranges import windows_of
+
+logger = logging.getLogger(__name__)
+
+
+@default_modes()
+def fit(
+    footage: Footage,
+    name: str,
+    preset: ModelPreset,
+    objects: Objects | None = None,
+    folder: Path | None = None,
+    *,
+    reuse: bool = True,
+) -> Clip:
+    """Fit the model of a preset, and return the clip that tracks with it. See :func:`everypoint.fit`."""
+    meta, frames = footage.meta, footage.frames
+    if isinstance(frames, FrameCache):  # which others are reading, so a fit in temporal windows must not close it
+        frames = window(frames, range(meta.frames))
+    objects = checked_objects(objects, footage)
+    labels = objects.coarse if objects else None
+    warn_of_fit(footage, name, preset)
+    tracks = Step(stage_named("tracks"), Video.of(footage), Recipe(jobs_of(name, preset)))
+    work = Path(tempfile.mkdtemp(prefix="everypoint-")) if folder is None else folder
+    with contextlib.ExitStack() as cleaning:
+        if folder is None:
+            cleaning.callback(shutil.rmtree, work, ignore_errors=True)
+        with _in_callers_process():
+            make = _in_windows if preset.in_windows(len(frames)) else _whole
+            inputs = make(tracks, replace(footage, frames=frames), work, labels)
+        clip = Clip.of(footage, name, preset, **inputs, reuse=reuse)
+        clip.model.inference = stored_options(preset, footage)  # a model in the folder may have had others
+        if "flow" in inputs or isinstance(clip.model, WindowedModel):  # their files are read on demand
+            weakref.finalize(clip.model, cleaning.pop_all().close)
+        return clip
+
+
+@default_modes()
+def run_stage(stage: str, video: str | os.PathLike[str], folder: str | os.PathLike[str], **keys: Any) -> Path:
+    """Run a stage on a video, after all that it reads, and return the path of its first output.
+
+    ``keys`` are those of a configuration, whose last method is used. Results that ``folder`` has are reused.
+    """
+    config = parse_config(keys, "run_stage")
+    runs = runs_of(config)
+    recipe = recipe_of(list(runs)[-1], runs)
+    opened = open_footage(video, STILL_FPS, config.frames.model_dump(), "run_stage", recipe.preset)
+    footage = replace(opened, config=config)
+    needed = (step for wanted in wanted_steps(Video.of(footage), [recipe]) for step in wanted.with_inputs())
+    steps = {step.stage.name: step for step in needed if step.stage.role is not Role.DECODING}
+    steps.pop("export", None)  # which has one job per format; Tracks.export writes these
+    if stage not in steps:
+        raise ConfigError(f"{recipe.name} has no stage {stage!r} for {footage.meta.name}", cure=nearest(stage, steps))
+    with _in_callers_process():
+        return Path(_runner(footage, Path(folder)).made(steps[stage]))
+
+
+def warn_of_fit(footage: Footage, name: str, preset: ModelPreset) -> None:
+    """Log a warning if a fit will take hours on this device, or may fail."""
+    place = torch_device(footage.config.device)
+    size, count = costs.windows(Video.of(footage).size, preset)
+    seconds = count * costs.optimize(size, preset).seconds
+    if preset.faster and place.type == "cpu" and seconds > LONG:
+        logger.warning("%s", needs_a_gpu(name, preset, seconds / 3600))
+    if sentence := unproven(name, preset, max(footage.meta.size)):
+        logger.warning("%s", sentence)
+
+
+@contextlib.contextmanager
+def _in_callers_process() -> Iterator[None]:
+    """Undo what stages do to a process of their own: they set its threads, and end it on a signal."""
+    threads = torch.get_num_threads(), cv2.getNumThreads()
+    try:
+        yield
+    except SystemExit:  # the training has saved a checkpoint
+        raise KeyboardInterrupt from None
+    finally:
+        torch.set_num_threads(threads[0])
+        cv2.setNumThreads(threads[1])
+
+
+def _runner(footage: Footage, folder: Path, **given: Any) -> Runner:
+    """The runner of a video in a folder that other videos may share."""
+    own = video_folder(folder, footage.frames, footage.meta, footage.config.seed)
+    return Runner(footage, own, processors(), **given)
+
+
+def _whole(tracks: Step, footage: Footage, folder: Path, labels: Labels | None) -> dict[str, Any]:
+    """Run the jobs of the preset that its tracker reads; returns their paths."""
+    stored = {name: given for name, given in tracks.inputs().items() if name in tracks.job.inputs}
+    return _runner(footage, folder, objects=None, labels=labels).input_paths(stored)
+
+
+def _in_windows(tracks: Step, footage: Footage, folder: Path, labels: Labels | None) -> dict[str, Any]:
+    """Fit the temporal windows of a long video one after another, and join them."""
+    step, meta = tracks.other("optimize"), footage.meta
+    options, objects = options_of_windows(step), labels_key(labels, meta)
+    folder = windows_folder(folder, meta, lambda of: key_of("windows", step.key, options, of, step.seed, *objects))
+    if not (model := folder / step.stage.result).exists():
+        windows, parts = windows_of(meta.frames, options["frames"], meta.cuts), folder / "windows"
+        models = fit_windows(step.job, footage, windows, parts, folder / "events", processors(), labels)
+        join(models, meta, options["features"], model)
+        shutil.rmtree(parts, ignore_errors=True)
+    return {"model": model}

@@ -1,0 +1,137 @@
+"""Making a plan from the keys of a user."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from everypoint.config.load import parse_config
+from everypoint.config.presets import former_preset
+from everypoint.config.user import Config
+from everypoint.config.variants import depth_folders, runs_of
+from everypoint.data.video.paths import VIDEO_SUFFIXES, is_image_name
+from everypoint.data.video.sources import badja
+from everypoint.data.video.sources.discover import Entry, discover, without_priors
+from everypoint.errors import ConfigError, nearest
+from everypoint.pipeline.plan.combinations import check_combinations
+from everypoint.pipeline.plan.lists.moves import KnownSource, moved_sources
+from everypoint.pipeline.plan.lists.selection import is_selection, select, with_ranges
+from everypoint.pipeline.plan.plan import Plan, expanded
+from everypoint.pipeline.plan.results import sources_of
+from everypoint.pipeline.plan.videos import SHOT, Videos
+
+CACHE = ".snakemake/everypoint"  # in the working directory: what plans remember
+OF_SHOTS = {"max_side", "resize"}  # options of frames that a shot may have for itself
+
+
+def make_plan(
+    value: Mapping[str, Any],
+    source: str,
+    cache: str | os.PathLike[str] | None = None,
+    entries: list[Entry] | None = None,
+) -> Plan:
+    """The plan of a user's keys; raises :class:`ConfigError` or :class:`InputError` with one sentence.
+
+    Args:
+        value: the keys as read from YAML.
+        source: the name of the file they come from, for messages.
+        cache: folder that remembers data sets' entries, sizes and names of videos, and what folders of images held.
+        entries: the videos, if they have been found already.
+    """
+    config = parse_config(value, source)
+    runs = runs_of(config, source)
+    check_combinations(config, runs, source)
+    cache = None if cache is None else Path(cache)
+    if entries is None:
+        entries = _listed_entries(config, cache) if is_selection(config) else _found_entries(config, cache)
+    found, config = entries, with_ranges(config, entries)
+    found = without_priors(found, depth_folders(runs))
+    videos = Videos(config, {entry.name: entry for entry in found}, cache)
+    if others := set(config.paint.methods or ()) - set(config.methods):
+        raise ConfigError(f"{source}: paint.methods has {min(others)!r}", cure="add it to methods too")
+    for name in config.per_video:
+        _check_own_options(videos, name, source)
+    for name in videos.entries:
+        parent = _parent(videos, name)
+        if parent and videos.is_split(parent):
+            what = f"{source}: a shot of {parent} would have the name of the video {name}"
+            raise ConfigError(what, cure="rename one of the two")
+    former = {name: former_preset(name, config.overrides) for name in runs}
+    return Plan(config, videos, runs, {name: of for name, of in former.items() if of and of != runs[name].preset})
+
+
+def _found_entries(config: Config, cache: Path | None) -> list[Entry]:
+    return discover(*_sources(config), cache, Path(os.path.expanduser(config.results)), containers=config.containers)
+
+
+def dataset_entries(config: Config) -> list[Entry]:
+    """The clips of the configuration's data set, and the videos beside it."""
+    return _found_entries(config, Path(CACHE))
+
+
+def _listed_entries(config: Config, cache: Path | None) -> list[Entry]:
+    """The clips of lists. Those with results keep their names in another folder; a renamed file is a new video."""
+    recorded = sources_of(Path(os.path.expanduser(config.results)))
+    known = {name: source.path for name, source in recorded.items()}
+    clips = select(config, known)
+    videos = Videos(
+        with_ranges(config, [clip.entry for clip in clips]), {of.entry.name: of.entry for of in clips}, cache
+    )
+    tracked = {name: KnownSource(source.path, source.content) for name, source in recorded.items()}
+    moved = moved_sources(tracked, clips, lambda clip: [videos.source_content(clip.entry.name)])
+    moved = {name: path for name, path in moved.items() if Path(path).name == Path(known[name]).name}
+    return [clip.entry for clip in (select(config, known | moved) if moved else clips)]
+
+
+def _parent(videos: Videos, name: str) -> str | None:
+    """The video whose shot would have this name."""
+    match = SHOT.match(name)
+    return match["parent"] if match and match["parent"] in videos.entries else None
+
+
+def _check_own_options(videos: Videos, name: str, source: str) -> None:
+    """Refuse options for a video that is not there, and those that would move the ends of a shot."""
+    if others := set(videos.config.per_video[name].methods or ()) - set(videos.config.methods):
+        raise ConfigError(f"{source}: per_video.{name}.methods has {min(others)!r}", cure="add it to methods too")
+    if name in videos.entries:
+        return
+    parent = _parent(videos, name)
+    if parent is None:
+        raise ConfigError(f"{source}: per_video has the unknown video {name!r}, {nearest(name, videos.entries)}")
+    if wrong := videos.config.per_video[name].frames.keys() - OF_SHOTS:
+        what = f"{source}: per_video.{name}.frames.{min(wrong)} cannot be set for a shot"
+        raise ConfigError(what, "it begins and ends at a cut", f"set it for {parent}")
+
+
+def _sources(config: Config) -> tuple[Path | None, Path | None]:
+    """The folder of videos and the TAP-Vid file of a configuration.
+
+    Beside a data set, the folder of the default name need not exist. A data set may itself be a folder of image folders
+    (DAVIS 2017), which then is the folder of videos.
+    """
+    videos = Path(os.path.expanduser(config.videos)) if config.videos else None
+    if not config.dataset:
+        return videos, None
+    if config.videos == Config.model_fields["videos"].default and not videos.exists():
+        videos = None
+    from everypoint.data.assets.datasets import dataset_path
+
+    dataset = Path(dataset_path(config.dataset, expanded(config.assets)))
+    if dataset.is_file() or _has_shards(dataset) or (dataset / badja.FOLDER).is_dir():
+        return videos, dataset
+    if videos is not None:
+        raise ConfigError(f"data set {config.dataset} is a folder of images", cure="set videos to null beside it")
+    return dataset, None
+
+
+def _has_shards(folder: Path) -> bool:
+    """Whether a folder holds a data set's pickles, and not videos with a stray pickle beside them."""
+    if any(folder.glob("*_of_*.pkl")) or any(folder.glob("robotap_split*.pkl")):
+        return True
+    return any(folder.glob("*.pkl")) and not any(map(_may_be_footage, folder.iterdir()))
+
+
+def _may_be_footage(path: Path) -> bool:
+    return path.is_dir() or path.suffix.lower() in VIDEO_SUFFIXES or is_image_name(path.name)

@@ -1,0 +1,103 @@
+"""Snakemake's records of how results were made, kept in the folder of results.
+
+Snakemake writes down with which options and inputs it made a file, and makes it again when they differ. It keeps these
+records in the working directory, and takes a file without a record for up to date. So a run from another directory
+would pass off old tracks as new ones. Here records lie beside the results, and a file without one is made again.
+"""
+
+from __future__ import annotations
+
+import functools
+import os
+from pathlib import Path
+from typing import Any
+
+from everypoint.errors import ResourceError
+from everypoint.pipeline.plan.patches.keeper import Keeper
+from everypoint.pipeline.plan.patches.legacy import AdoptingOrigins
+from everypoint.pipeline.plan.patches.origins import Job
+from everypoint.pipeline.plan.patches.tested import require_tested_snakemake
+from everypoint.pipeline.plan.plan import Plan
+from everypoint.pipeline.plan.rule_names import rule_of
+
+require_tested_snakemake()  # before its private modules are imported
+
+import snakemake.api  # noqa: E402 - also imports snakemake.workflow, which cannot be imported first
+from snakemake.persistence import MetadataRecord, ParamsChange  # noqa: E402
+from snakemake.persistence.file import FilePersistence  # noqa: E402
+
+FOLDER = ".records"
+NAME_LENGTH = 143  # bytes, which the names of files may have everywhere, so that the folder can be copied anywhere
+
+
+def keep_records_in(plan: Plan) -> None:
+    """Let the workflow that this process is about to run keep its records in the folder of results."""
+    records = functools.partial(Records, plan)
+    # also with --persistence-backend db, whose database is in the working directory
+    snakemake.workflow.FilePersistence = snakemake.workflow.DbPersistence = records
+
+
+class Records(FilePersistence):
+    """Records that name files relative to the folder of results, so that they stay true when it is moved or copied."""
+
+    def __init__(self, plan: Plan, db_url: str = "", **options: Any) -> None:
+        super().__init__(**options)
+        results = plan.results
+        self._max_len = NAME_LENGTH
+        self._start = f"{results}/"  # of the files' names, as the workflow writes them
+        folder = os.path.join(os.path.abspath(results), FOLDER)
+        self._metadata_path, self._incomplete_path = (os.path.join(folder, name) for name in ("made", "unfinished"))
+        origins = AdoptingOrigins(results, Path(folder, "origins"), self, plan.config.overrides)
+        self.keeper = Keeper(self.dag, origins, plan)
+        self._decides = self.dag is not None and self.dag.workflow.is_main_process  # not in the process of a job
+        if self._decides:
+            self.dag.update_needrun = functools.partial(self.keeper.choose, self.dag.update_needrun)
+
+    def parameters(self, job: Job) -> list[str]:
+        """The parameters of a job, as they are recorded."""
+        return self._params(job)
+
+    def inputs_of(self, job: Job) -> dict[str, Job]:
+        """The input files of a job, each with the job that makes it; without the objects, which only help a fit."""
+        makers = self.dag.dependencies[job].items()
+        return {file: maker for maker, files in makers if rule_of(maker) != "objects" for file in files}
+
+    async def finished(self, job: Any) -> None:
+        """Record a job that has ended."""
+        if self._decides:
+            try:
+                self.keeper.finished(job)
+            except ResourceError as error:  # Snakemake explains an OSError, and the outputs stay marked as incomplete
+                raise OSError(str(error)) from error
+        await super().finished(job)
+
+    def _named(self, path: str) -> str:
+        return str(path).removeprefix(self._start)
+
+    def _get_key(self, f: Any) -> str:
+        return self._named(super()._get_key(f))
+
+    def _input(self, job: Any) -> list[str]:
+        return sorted(map(self._named, super()._input(job)))
+
+    def _write_record(self, key: str, record: MetadataRecord) -> None:
+        record.input_checksums = {self._named(path): value for path, value in record.input_checksums.items()}
+        super()._write_record(key, record)
+
+    def input_checksums(self, job: Any, input_path: Any) -> set[Any]:
+        """The checksums of an input when the outputs of ``job`` were made."""
+        return super().input_checksums(job, self._named(input_path))
+
+    def has_metadata(self, job: Any) -> bool:
+        """True for our jobs: :meth:`params_changed` takes care of missing records, which Snakemake would ignore."""
+        return bool(rule_of(job)) or super().has_metadata(job)
+
+    def params_changed(self, job: Any, file: Any = None) -> bool | ParamsChange:
+        """What differs from the record; a file that is there without one counts as made with other options."""
+        if not rule_of(job):
+            return super().params_changed(job, file)
+        if self._decides and self.keeper.must_run(job):
+            return ParamsChange({"made from other options or inputs"}, set(), set(job.output))
+        files = job.output if file is None else [file]
+        unknown = {path for path in files if os.path.exists(path) and self.metadata(path) is None}
+        return ParamsChange({"no record"}, set(), unknown) if unknown else super().params_changed(job, file)

@@ -1,0 +1,118 @@
+"""Decides which failed jobs Snakemake tries again, in ``JobScheduler._handle_error``.
+
+Snakemake retries every failure, here with more time and memory, and deletes the log of the try before. But a bad input
+or a refused request fails again, and each try waits in the queue. A job with an unusable GPU gets another node.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import glob
+import logging
+import re
+from pathlib import Path
+from typing import Any
+
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.runs.result import final_failure_path, record_path
+from everypoint.errors import ResourceError
+from everypoint.pipeline.jobs import slurm
+from everypoint.pipeline.jobs.device import is_fault_of_node
+from everypoint.pipeline.plan.cluster.messages import one_line, refusal_in
+from everypoint.pipeline.plan.display.job_logs import recorded_cause, text_of
+from everypoint.pipeline.plan.rule_names import rule_of
+
+SLURM_STATE = re.compile(r"SLURM-job '(?P<number>[^']+)' failed.*SLURM status is: '(?P<state>\w+)'")
+CAUSES = {  # of the states that explain more than a killed job can note itself
+    "TIMEOUT": "SLURM ended job {number} at its time limit; lower jobs.speed, or add a partition with a longer limit.",
+    "OUT_OF_MEMORY": "SLURM ended job {number} because it exceeded its memory; raise jobs.memory.",
+}
+SLURM_ERROR = re.compile(r"^.*(?:\b(?:error|fatal):|not found|No such file|No module named|\wError: ).*", re.MULTILINE)
+
+logger = logging.getLogger(__name__)
+
+
+class RetryPolicy:
+    """Wraps the scheduler's handling of failed jobs."""
+
+    def __init__(self, scheduler: Any) -> None:
+        self._handle_error, self._report_error = scheduler._handle_error, scheduler._executor.report_job_error
+        self._reports: dict[Any, tuple[str, list[str]]] = {}  # by failed job: the executor's message and SLURM's log
+        self._session: Any = getattr(scheduler._executor, "session", None)  # only that for SLURM has one
+        scheduler._handle_error, scheduler._executor.report_job_error = self._handle, self._report
+
+    def _report(self, job_info: Any, msg: str | None = None, **options: Any) -> None:
+        self._reports[job_info.job] = msg or "", list(filter(None, options.get("aux_logs", ())))
+        self._report_error(job_info, msg, **options)
+
+    def _handle(self, job: Any, **options: Any) -> None:
+        """Prepare a failed job or group for Snakemake's own error handler, and then call that handler.
+
+        A job that SLURM has refused, or that has marked its failure as final, is not retried. Before a retry, the logs
+        are copied. After the last try, the executor's message is recorded as the cause.
+        """
+        members = list(job) if job.is_group() else [job]
+        logs = {Path(member.log[0]): member for member in members if member.log}
+        ours = {log: member for log, member in logs.items() if rule_of(member)}
+        final_markers = [marker for marker in map(final_failure_path, logs) if marker.exists()]
+        for marker in final_markers:
+            marker.unlink()
+        message, slurm_logs = self._reports.pop(job, ("", []))
+        refusal = self._session and self._session.state.refusals.get(job)
+        gpu_faults = [log for log in logs if self._session and is_fault_of_node(recorded_cause(log))]
+        for log in gpu_faults:
+            self._avoid_node(log)
+        is_final = final_markers and not gpu_faults  # the job cannot know that there are other nodes
+        if refusal or is_final:
+            job.attempt = job.restart_times + 1  # Snakemake then sees no retries left
+            _record(ours, refusal)
+        elif job.attempt <= job.restart_times:
+            for log in logs:
+                keep_log(log, job.attempt)
+        elif message:
+            _record(ours, _cause(message, slurm_logs, has_record=any(map(recorded_cause, ours))))
+        self._handle_error(job, **options)
+
+    def _avoid_node(self, log: Path) -> None:
+        """Keep later GPU jobs off the node of the job with this log."""
+        node, bad_nodes = slurm.node_in(text_of(log)), self._session.state.bad_gpu_nodes
+        if node and node not in bad_nodes:
+            bad_nodes.add(node)
+            logger.warning(
+                "Jobs that need a GPU avoid the node %s, where one has failed: %s", node, recorded_cause(log)
+            )
+
+
+def keep_log(log: Path, attempt: int) -> None:
+    """Copy the log of a failed try to ``NAME.try1.log``. The first try also removes those of earlier runs."""
+    with contextlib.suppress(OSError, ResourceError):  # the job never started, or the disk is full
+        for old in log.parent.glob(f"{glob.escape(log.stem)}.try*.log") if attempt == 1 else ():
+            old.unlink()
+        atomic.write_bytes(log.with_suffix(f".try{attempt}.log"), log.read_bytes())
+
+
+def _cause(message: str, slurm_logs: list[str], *, has_record: bool) -> str | None:
+    """Why the executor has given up a job or a group; None if the job's own record explains it better."""
+    ended = SLURM_STATE.search(message)
+    if ended and ended["state"] in CAUSES:
+        return CAUSES[ended["state"]].format(**ended.groupdict())
+    if has_record:
+        return None
+    if not ended:
+        return refusal_in(message)
+    what = f"SLURM job {ended['number']} ended as {ended['state']}"
+    if not (output := "".join(map(text_of, slurm_logs)).strip()):
+        cure = f"; the nodes must be able to write to {Path.cwd()}" if ended["state"] == "FAILED" else ""
+        return f"{what} and wrote no log{cure}."
+    errors = SLURM_ERROR.findall(output)[:3] or output.splitlines()[-1:]
+    why = one_line("\n".join(errors))
+    return f"{what}: {why}; see {slurm_logs[0]}."
+
+
+def _record(jobs_by_log: dict[Path, Any], sentence: str | None) -> None:
+    """Record the cause of a failure. In a group it belongs to the job that has failed, or else to the first."""
+    if sentence and jobs_by_log:
+        log = max(jobs_by_log, key=lambda log: record_path(log).exists())
+        record = {"rule": rule_of(jobs_by_log[log]), "sentence": sentence, "log": str(log)}
+        with contextlib.suppress(ResourceError):
+            atomic.write_json(record_path(log), record)

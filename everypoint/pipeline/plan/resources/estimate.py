@@ -1,0 +1,206 @@
+"""What a run will take, before it starts: hours and bytes of every video, by the sizes that headers give.
+
+The jobs are those of the plan: each product is followed through the plan's input functions down to the video.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+from collections import Counter
+from collections.abc import Collection, Container, Iterable, Mapping
+from typing import NamedTuple
+
+from everypoint.base.artifacts.atomic import free_bytes
+from everypoint.base.artifacts.runs.result import Result
+from everypoint.config.flow import count_pairs
+from everypoint.errors import some
+from everypoint.pipeline.jobs import costs
+from everypoint.pipeline.jobs.shards import shard_of
+from everypoint.pipeline.plan.advice import advice, refusals
+from everypoint.pipeline.plan.plan import Plan
+from everypoint.pipeline.plan.resources.needs import Needs
+from everypoint.pipeline.plan.videos import UNKNOWN
+from everypoint.pipeline.stages.framework.declaration import stage_named
+
+SHOWN = 10  # videos that are listed
+UNREADABLE_SHOWN = 100
+LOGS = 700  # bytes of the log and the benchmark of one job
+KEY_FRAMES_NOTE = (
+    "times assume fast motion in every frame; slow videos need fewer key frames, and as little as a quarter of the time"
+)
+
+logger = logging.getLogger(__name__)
+
+
+class Work(NamedTuple):
+    """What one or several jobs take."""
+
+    pairs: float = 0.0  # whose flows they compute; a shard has its part
+    bytes: float = 0.0
+    core_seconds: float = 0.0
+    gpu_seconds: float = 0.0
+
+
+class Job(NamedTuple):
+    """One job: what it takes, and whether its result is there already."""
+
+    stage: str
+    work: Work
+    done: bool
+    scratch: float = 0.0  # bytes that it needs only while it runs
+
+
+def total(jobs: Iterable[Job]) -> Work:
+    """What jobs take together."""
+    return Work(*map(sum, zip(*(job.work for job in jobs), strict=True)))
+
+
+# ------------------------------------------------------------------------------------------------------- the jobs
+
+
+def jobs_of(needs: Needs, video: str, outdated: Container[str] = ()) -> list[Job]:
+    """The jobs of a video, each once. Before its shots are known, a video counts as one shot.
+
+    ``outdated`` are results that are there and will be made again.
+    """
+    plan = needs.plan
+    products = plan.products(plan.videos.parts(video))
+    return [_job(needs, result, done=_is_done(plan, result, outdated)) for result in with_inputs(needs, products)]
+
+
+def with_inputs(needs: Needs, results: Iterable[Result]) -> list[Result]:
+    """One result of every job that is needed to make these."""
+    wanted, found = list(results), {}
+    while wanted:
+        if (result := wanted.pop()).job not in found:
+            found[result.job] = result
+            wanted += needs.plan.inputs(result)
+            wanted += needs.networks(result).values() if result.stage == "long_tracks" else ()
+    return list(found.values())
+
+
+def _is_done(plan: Plan, result: Result, outdated: Container[str]) -> bool:
+    """Whether a result is there and stays. A temporary part is also done when the whole is."""
+    whole = stage_named(stage_named(result.stage).whole)
+    joined = [plan.videos.path(result.video, whole.name, result.key, file=whole.result)] * (whole.name != result.stage)
+    return any(os.path.exists(path) and path not in outdated for path in (result, *joined))
+
+
+def _job(needs: Needs, result: Result, *, done: bool) -> Job:
+    plan, stage, cost = needs.plan, result.stage, needs.cost(result.stage, result)
+    on_gpu, seconds = needs.on_gpu(stage, result), needs.seconds(stage, result)
+    size, pairs = plan.videos.size(result.video), 0.0
+    if stage == "flow":
+        pairs = count_pairs(size.frames, plan.methods["flow"][result.key].gaps) / shard_of(result.shard)[1]
+    if stage == "tracks":
+        pairs = costs.live_pairs(size, plan.presets[result.preset])
+    if stage == "long_tracks" and not (preset := plan.job(stage, result).of).stored_flows and preset.flow:
+        pairs = count_pairs(size.frames, preset.flow.gaps)
+    if stage == "window" and (preset := plan.preset(result.video, result.preset)).flow:
+        pairs = count_pairs(costs.windows(size, preset)[0].frames, preset.flow.gaps)
+    temporary = stage == "networks" or (stage in ("features", "window") and result.shard)
+    disk = LOGS + (0.0 if temporary else cost.disk)
+    work = Work(pairs, disk, gpu_seconds=seconds) if on_gpu else Work(pairs, disk, core_seconds=seconds)
+    return Job(stage, work, done, cost.disk if stage == "window" else 0.0)
+
+
+# ------------------------------------------------------------------------------------------------------- in words
+
+
+class Estimate(NamedTuple):
+    """Of a whole run: lines for people, the bytes of all results, and of those that are still to be written."""
+
+    lines: list[str]
+    bytes: float
+    to_come: float
+    free: int
+
+
+def estimate(plan: Plan, outdated: Container[str] = (), *, cluster: bool = False) -> Estimate:
+    """What a run of this plan takes, video by video, on this machine or on a cluster's GPUs. See :func:`jobs_of`."""
+    needs = Needs(plan, here=lambda: not cluster)
+    jobs = {video: jobs_of(needs, video, outdated) for video in plan.videos.entries}
+    unreadable = [video for video in jobs if plan.videos.source_size(video) is UNKNOWN]
+    counted = jobs.keys() - unreadable or jobs.keys()
+    every = [job for video, found in jobs.items() if video in counted for job in found]
+    drawn = [job.work.bytes for job in every if job.stage == "overlay"]
+    page = costs.report(sum(drawn), 2 * len(drawn))
+    whole, rest = total(every), total(job for job in every if not job.done)
+    scratch = max((job.scratch for job in every if not job.done), default=0.0)
+    to_come, free = rest.bytes + page + scratch, free_bytes(plan.results)
+    lines = _table(plan, jobs, counted, whole)
+    if unreadable:
+        effect = "Their sizes are guessed" if len(counted) == len(jobs) else "The totals leave them out"
+        lines.append(
+            f"UNREADABLE: the header cannot be read or tells no length in {len(unreadable)} of {len(jobs)} videos: "
+            f"{some(unreadable, UNREADABLE_SHOWN)}. {effect}."
+        )
+    if whole.gpu_seconds:
+        lines.append("GPU hours are a guess that has not been measured on any GPU: time one video first")
+    if any(preset.uses_key_frames for preset in plan.presets.values()):
+        lines.append(KEY_FRAMES_NOTE)
+    lines.append(f"on disk: {_by_stage(every)}; report {amount(page)}")
+    if scratch:
+        lines.append(f"each window that is being fitted needs up to {amount(scratch)} more")
+    if rest != whole:
+        lines.append(f"still to come: {hours(rest)}, {amount(rest.bytes)}")
+    lines.append(f"free in {plan.results}: {amount(free)}")
+    lines += [*advice(needs, outdated), *(f"REFUSED: {sentence}" for sentence in refusals(plan))]
+    if scratch > free:
+        lines.append(
+            f"WARNING: one window needs {amount(scratch)} and {amount(free)} are free in {plan.results}: lower the "
+            "preset's windows.frames or frames.max_side, or choose another results folder"
+        )
+    elif to_come > free:
+        lines.append(
+            f"WARNING: {amount(to_come)} are to be written and {amount(free)} are free in {plan.results}: free space, "
+            "choose another results folder, or run fewer videos at a time and delete their flow/ and features/ between"
+        )
+    return Estimate(lines, whole.bytes + page, to_come, free)
+
+
+def warn_of_disk(plan: Plan, outdated: Container[str] = ()) -> None:
+    """Log a warning if the results of a run will probably not fit on the disk."""
+    found = estimate(plan, outdated)
+    if found.to_come > found.free:
+        logger.warning("%s", found.lines[-1])
+
+
+def _table(plan: Plan, jobs: Mapping[str, list[Job]], counted: Collection[str], whole: Work) -> list[str]:
+    width = min(40, max(map(len, [*list(jobs)[:SHOWN], "all 0000 videos"])))
+    lines = [f"{'video':<{width}} {'frames':>6} {'size':>10} {'pairs':>7} {'disk':>9}  time"]
+    for video in list(jobs)[:SHOWN]:
+        size, one = plan.videos.size(video), total(jobs[video])
+        doubt = " (a guess: its header is incomplete)" if plan.videos.source_size(video) is UNKNOWN else ""
+        shape = f"{size.width}x{size.height}"
+        numbers = f"{size.frames:>6} {shape:>10} {one.pairs:>7.0f} {amount(one.bytes):>9}  {hours(one)}{doubt}"
+        lines.append(f"{video[:width]:<{width}} {numbers}")
+    if len(jobs) > SHOWN:
+        lines.append(f"... and {len(jobs) - SHOWN} more")
+    frames = sum(plan.videos.size(video).frames for video in counted)
+    name = f"all {len(jobs)} videos" if 1 < len(jobs) == len(counted) else "in all"
+    numbers = f"{frames:>6} {'':>10} {whole.pairs:>7.0f} {amount(whole.bytes):>9}  {hours(whole)}"
+    return [*lines, f"{name:<{width}} {numbers}"]
+
+
+def _by_stage(jobs: Iterable[Job]) -> str:
+    stages = Counter[str]()
+    for job in jobs:
+        stages[job.stage] += job.work.bytes
+    shown = [f"{stage} {amount(value)}" for stage, value in stages.most_common() if value >= 1e5]
+    return ", ".join(shown) or "hardly anything"
+
+
+def amount(number: float) -> str:
+    """Bytes for people: ``423 MB``."""
+    for unit, size in (("TB", 1e12), ("GB", 1e9)):
+        if number >= size:
+            return f"{number / size:.3g} {unit}"
+    return f"{number / 1e6:.1f} MB" if number < 9.95e6 else f"{number / 1e6:.0f} MB"
+
+
+def hours(one: Work) -> str:
+    """``0.42 core hours and 12 GPU hours``."""
+    kinds = {"core": one.core_seconds / 3600} | ({"GPU": one.gpu_seconds / 3600} if one.gpu_seconds else {})
+    return " and ".join(f"{time:{'.0f' if time >= 10 else '.2g'}} {kind} hours" for kind, time in kinds.items())

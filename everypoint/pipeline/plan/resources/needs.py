@@ -1,0 +1,192 @@
+"""What each job requests: time, memory and GPUs."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+from typing import Any
+
+from everypoint.base.artifacts.runs.result import Result
+from everypoint.config.cost import SNAKEMAKES_MB, START, Cost, Size
+from everypoint.config.features import ResNet
+from everypoint.config.presets import second_preset
+from everypoint.config.trackers import ModelPreset
+from everypoint.config.user import Config
+from everypoint.pipeline.jobs import costs, devices
+from everypoint.pipeline.jobs.gpu_requests import NEEDED_GPUS
+from everypoint.pipeline.jobs.shards import shard_of
+from everypoint.pipeline.plan.plan import Plan
+from everypoint.pipeline.stages.framework.declaration import Role, Step, stage_named
+from everypoint.pipeline.stages.framework.job import Job
+from everypoint.pipeline.stages.framework.video import Video
+from everypoint.trackers.windows.ranges import windows_of
+
+FORKED_SHARE = 0.15  # of a job's start that is left with the fork server
+Ask = Callable[..., int]  # of wildcards, and of Snakemake's attempt and threads where named
+
+
+class Needs:
+    """The functions for ``mem_mb``, ``runtime`` and ``gpu`` of the rules of a plan.
+
+    Args:
+        plan: the run.
+        here: whether jobs run on this machine. If it has no GPU, none of them requests one, nor the memory for CUDA.
+    """
+
+    def __init__(self, plan: Plan, here: Callable[[], bool] = lambda: False) -> None:
+        self.plan, self._here = plan, here
+
+    def on_gpu(self, stage: str, wildcards: Any) -> bool:
+        """Whether a job of a stage computes on a GPU if it gets one. It never affects the results."""
+        plan = self.plan
+        if plan.config.device == "cpu" or stage_named(stage).gpu_speed is None:
+            return False
+        if plan.config.device == "auto" and self._here() and not devices.likely():
+            return False
+        if plan.config.device == "auto" and not self._pays(stage, wildcards):
+            return False
+        if stage == "features" and not getattr(wildcards, "shard", "") and plan.feature_parts(wildcards):
+            return False  # it only joins them
+        step = plan.step(stage, wildcards)
+        chosen = plan.config.device == "cuda" and self._here() and devices.likely()
+        return step.uses_gpu() or (chosen and stage in ("tracks", "propagate") and step.recipe.preset.uses_torch)
+
+    def networks(self, wildcards: Any) -> dict[str, Result]:
+        """The input of the rule long_tracks with the outputs of its networks; empty unless these get a GPU."""
+        if not self.on_gpu("networks", wildcards):
+            return {}
+        return {"networks": self.plan.videos.path(wildcards.video, "networks", wildcards.key)}
+
+    def _pays(self, stage: str, wildcards: Any) -> bool:
+        """Whether a GPU is worth its queue. For the short jobs of the fast presets it is not, except for a training."""
+        if stage == "features":
+            fast = isinstance(self.plan.methods[stage][wildcards.key], ResNet)
+        elif stage == "networks":
+            fast = not self._here() and not self.plan.job("long_tracks", wildcards).of.long_tracks_need_device
+        elif stage == "propagate":
+            fast = not self._here()
+        elif stage in ("window", "tracks", "pseudo_depth"):
+            preset = self.plan.preset(wildcards.video, wildcards.preset)
+            fast = isinstance(preset, ModelPreset) and preset.long_tracks is not None
+            if fast and stage == "tracks" and preset.refine:  # the refinement runs on the CPU; only `best` gains
+                second = second_preset(preset)
+                return second is not None and second.needs_device
+        else:
+            return True
+        return not fast or self.cost(stage, wildcards).seconds > costs.GPU_PAYS
+
+    def cores(self, stage: str, wildcards: Any, threads: int) -> float:
+        """The cores that work on a job, or that its GPU replaces."""
+        if not self.on_gpu(stage, wildcards):
+            return max(1, threads)
+        return self._published_speed(stage, wildcards) or stage_named(stage).gpu_speed or 1.0
+
+    def _published_speed(self, stage: str, wildcards: Any) -> float | None:
+        """The cores that a GPU replaces in a training whose authors report its time."""
+        if stage not in ("optimize", "window"):
+            return None
+        preset = self.plan.job("optimize", wildcards).of
+        return None if preset.long_tracks else costs.PUBLISHED_SPEED.get(preset.model.kind)
+
+    def seconds(self, stage: str, wildcards: Any, threads: int = 1) -> float:
+        """How long a job probably takes, without any reserve."""
+        cost = self.cost(stage, wildcards)
+        if self._here() and sys.platform == "linux" and not self.on_gpu(stage, wildcards):
+            cost = cost._replace(start=FORKED_SHARE * cost.start)
+        return cost.elapsed(self.cores(stage, wildcards, threads)) / self.plan.config.jobs.speed
+
+    def of(self, stage: str) -> dict[str, Ask]:
+        """The resources of a rule."""
+
+        def gpus(wildcards: Any) -> int:
+            return int(self.on_gpu(stage, wildcards))
+
+        return {  # Snakemake inspects these for every job, which is slow for partial functions
+            "gpu": gpus,
+            NEEDED_GPUS: gpus,
+            "mem_mb": lambda wildcards, attempt=1: self.megabytes(stage, wildcards, attempt),
+            "runtime": lambda wildcards, attempt=1, threads=1: self.minutes(stage, wildcards, attempt, threads),
+        }
+
+    def minutes(self, stage: str, wildcards: Any, attempt: int = 1, threads: int = 1) -> int:
+        """A job's ``runtime``."""
+        cores = self.cores(stage, wildcards, threads)
+        slack = costs.PUBLISHED_SLACK if self._published_speed(stage, wildcards) else costs.TIME_SLACK
+        return costs.minutes(self.cost(stage, wildcards), cores, self.plan.config.jobs.speed, attempt, slack)
+
+    def megabytes(self, stage: str, wildcards: Any, attempt: int = 1) -> int:
+        """A job's ``mem_mb``."""
+        cost, on_gpu = self.cost(stage, wildcards), self.on_gpu(stage, wildcards)
+        if not self._here():
+            cost = cost._replace(megabytes=cost.megabytes + SNAKEMAKES_MB)
+        return costs.megabytes(cost, self.plan.config.jobs.memory, attempt, on_gpu=on_gpu)
+
+    def cost(self, stage: str, wildcards: Any) -> Cost:
+        """What one job costs: that of its stage, or its share if the workflow splits that into several jobs."""
+        plan, video, step = self.plan, wildcards.video, self.plan.step(stage, wildcards)
+        if stage in ("window", "optimize", "pseudo_depth") and plan.window_jobs(video, wildcards.preset):
+            return self._of_windows(stage, wildcards)
+        size = step.video.size
+        if stage == "long_tracks" and self.networks(wildcards):
+            return costs.chaining(size, step.job.of)
+        cost = step.cost()
+        if step.stage.role is Role.DECODING and not plan.stores_frames(video):
+            return cost._replace(disk=cost.disk - 3 * size.frames * size.pixels)
+        return self._of_method(stage, wildcards, cost) if stage in plan.methods else cost
+
+    def _of_windows(self, stage: str, wildcards: Any) -> Cost:
+        """Of the jobs that fit, join and draw the models of temporal windows.
+
+        The disk space of a window is what it needs while it runs. Afterwards only the joined model is left.
+        """
+        job = self.plan.window_job(wildcards)
+        size, count = costs.windows(self.plan.videos.size(wildcards.video), job.of)
+        if stage == "optimize":
+            disk = count * _cost_of(self.plan.config, job, size).disk
+            return Cost(disk / 50e6, costs.PLAIN_MB, START, disk=disk)
+        if stage == "pseudo_depth":
+            one = costs.pseudo_depth(size, job.of)
+            return Cost(count * one.seconds, one.megabytes + 2 * count * one.disk / 1e6, disk=count * one.disk)
+        planned, (frames, cuts) = self._of_fits(job, wildcards.video, [size]), self.plan.videos.cuts(wildcards.video)
+        if not cuts or not getattr(wildcards, "shard", ""):
+            return planned
+        # Snakemake asks again before it starts a job. By then the cuts are known, and every shot is a fit of its own.
+        own = windows_of(frames, job.of.window_frames, cuts).of_job(*shard_of(wildcards.shard))
+        found = self._of_fits(job, wildcards.video, [size._replace(frames=len(window)) for window in own] or [size])
+        return Cost(*map(max, planned, found))
+
+    def _of_fits(self, job: Job, video: str, sizes: list[Size]) -> Cost:
+        """Of windows that are fitted one after another, each with all its stages."""
+        jobs = {(of.stage, of.key): of for of in job.with_inputs()}.values()
+        source = self.plan.videos.source_size(video)
+        parts = [part for size in sizes for one in jobs for part in _parts_of(self.plan.config, one, size)]
+        parts += [(costs.frames(size, source._replace(frames=size.frames)), False) for size in sizes]
+        return Cost(
+            seconds=sum(cost.seconds for cost, gains in parts if gains),
+            single=sum(cost.single + (0.0 if gains else cost.seconds) for cost, gains in parts),
+            megabytes=max(cost.megabytes for cost, _ in parts),
+            disk=sum(cost.disk for cost, _ in parts) / len(sizes),
+        )
+
+    def _of_method(self, stage: str, wildcards: Any, cost: Cost) -> Cost:
+        """The part of a shard, or of the job that joins feature maps."""
+        if getattr(wildcards, "shard", ""):
+            count = shard_of(wildcards.shard)[1]
+            return cost._replace(seconds=cost.seconds / count, single=cost.single / count, disk=cost.disk / count)
+        if stage == "features" and self.plan.feature_parts(wildcards):
+            return cost._replace(seconds=0.0, start=START)
+        return cost
+
+
+def _cost_of(config: Config, job: Job, size: Size) -> Cost:
+    """What a job up to the model costs, with all its shards."""
+    return Step(stage_named(job.stage), Video(config, "", None, size=size), job).cost()
+
+
+def _parts_of(config: Config, job: Job, size: Size) -> list[tuple[Cost, bool]]:
+    """The costs of a job up to the model, each with whether a GPU shortens it."""
+    cost = _cost_of(config, job, size)
+    if job.stage != "long_tracks":
+        return [(cost, job.of.needs_device)]
+    networks = costs.networks(size, job.of).seconds
+    return [(cost._replace(seconds=cost.seconds - networks), False), (Cost(networks, 0, disk=0), True)]

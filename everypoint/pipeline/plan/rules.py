@@ -1,0 +1,277 @@
+"""Turns the declarations of the stages into the inputs and parameters of their rules."""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+import os
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, cast
+
+from everypoint.base.artifacts.runs.result import Result
+from everypoint.config.base import Method
+from everypoint.config.cost import Size
+from everypoint.config.trackers import ModelPreset, Preset
+from everypoint.config.user import Config
+from everypoint.config.variants import Run
+from everypoint.pipeline.jobs import costs
+from everypoint.pipeline.jobs.expected_files import ExpectedFiles
+from everypoint.pipeline.plan.legacy import has_former_model, whole_frames
+from everypoint.pipeline.plan.preset_jobs import jobs_of, recipe_of
+from everypoint.pipeline.plan.videos import Videos
+from everypoint.pipeline.stages.framework.declaration import Frames, Input, Role, Step, stage_named
+from everypoint.pipeline.stages.framework.job import Job, Recipe
+from everypoint.pipeline.stages.framework.registry import all_stages, wanted_steps
+from everypoint.pipeline.stages.framework.video import Video
+
+
+class PlannedVideo(Video):
+    """A video or shot of a run. Its sizes come from headers, and digests stay the same within one plan."""
+
+    def __init__(self, rules: Rules, name: str) -> None:
+        videos, (parent, shot) = rules.videos, rules.videos.parent(name)
+        own = {"frames": videos.frames_of(name), "queries": videos.queries_of(name), "measure": videos.measure_of(name)}
+        config = rules.config.model_copy(update=own | {"seed": rules.config.seed_of(name, parent)})
+        super().__init__(config, name, dataclasses.replace(videos.entry(name), name=name), shot)
+        self._rules, self._videos = rules, videos
+
+    @property
+    def size(self) -> Size:
+        return self._videos.size(self.name)
+
+    @property
+    def source_size(self) -> Size:
+        return self._videos.source_size(self.name)
+
+    @property
+    def points(self) -> int:
+        from everypoint.pipeline.plan.resources.points import count_points  # imports OpenCV
+
+        return count_points(self._videos, self.name)
+
+    def content(self, *paths: Path) -> str:
+        return self._videos.content(*paths)
+
+    def identity(self) -> list[str]:
+        return self._videos.identity(self.name)
+
+    def window_jobs(self, recipe: Recipe) -> int:
+        return self._rules.window_jobs(self.name, recipe.name)
+
+
+@dataclass(frozen=True)
+class Rules:
+    """The rules of one configuration over the videos that were found.
+
+    Methods that take ``wildcards`` are input and parameter functions of rules; they return paths or plain values.
+
+    ``digests`` are those that the user's files had when the driver planned each job, by job.
+    """
+
+    config: Config
+    videos: Videos
+    runs: Mapping[str, Run]  # by the wildcard preset
+    former: Mapping[str, Preset] = field(default_factory=dict)  # recipes that finished models keep, by preset
+    digests: dict[str, str] = field(default_factory=dict, init=False, compare=False)
+    _kept: dict[tuple[str, str], bool] = field(default_factory=dict, init=False, compare=False)
+    _planned: dict[str, Video] = field(default_factory=dict, init=False, compare=False)
+    _windows: dict[tuple[str, str], int] = field(default_factory=dict, init=False, compare=False)
+
+    @functools.cached_property
+    def presets(self) -> dict[str, Preset]:
+        """The options of each run."""
+        return {name: run.preset for name, run in self.runs.items()}
+
+    def runs_of(self, video: str) -> list[str]:
+        """The runs that track a video or shot."""
+        methods = self.videos.methods_of(video)
+        return [name for name, run in self.runs.items() if methods is None or run.method in methods]
+
+    def preset(self, video: str, name: str) -> Preset:
+        """The options of a preset for one video."""
+        return self.former[name] if self.keeps_former(video, name) else self.presets[name]
+
+    def keeps_former(self, video: str, name: str) -> bool:
+        """Whether a video's model was fitted with the former recipe of a preset. Within one plan it stays the same."""
+        if (video, name) not in self._kept:
+            self._kept[video, name] = name in self.former and has_former_model(self.model_folder(video, name))
+        return self._kept[video, name]
+
+    def is_long(self, video: str, name: str) -> bool:
+        """Whether a video is so long that a preset fits it in temporal windows."""
+        preset = self.preset(video, name)
+        return preset.fits_model and preset.in_windows(self.videos.size(video).frames)
+
+    def window_jobs(self, video: str, name: str) -> int:
+        """How many jobs fit the temporal windows of a video; 0 without windows. Within one plan it stays the same.
+
+        A finished model of a long video stays whole, unless the user has chosen other windows than the default ones.
+        """
+        if (video, name) not in self._windows:
+            preset, count = cast(ModelPreset, self.preset(video, name)), 0
+            if self.is_long(video, name):
+                chosen = preset.long_tracks or (preset.windows.frames, preset.windows.above) != (None, None)
+                chosen = chosen and not preset.reads_user_files  # for which earlier releases ignored windows
+                if chosen or whole_frames(self.model_folder(video, name)) <= preset.window_frames:
+                    count = costs.windows(self.videos.size(video), preset)[1]
+            self._windows[video, name] = count
+        return self._windows[video, name]
+
+    def model_folder(self, video: str, name: str) -> Path:
+        """Where the model of a video and preset is."""
+        return Path(self.videos.path(video, "optimize", name))
+
+    @property
+    def results(self) -> str:
+        """The folder of results."""
+        return self.videos.results
+
+    # ------------------------------------------------------------------------------------------------- steps
+
+    @functools.cached_property
+    def recipes(self) -> dict[str, Recipe]:
+        """The jobs of each run."""
+        return {name: recipe_of(name, self.runs) for name in self.runs}
+
+    @functools.cached_property
+    def _former_recipes(self) -> dict[str, Recipe]:
+        return {
+            name: dataclasses.replace(self.recipes[name], jobs=jobs_of(name, of)) for name, of in self.former.items()
+        }
+
+    def recipe(self, video: str, name: str) -> Recipe:
+        """The jobs of a run for one video."""
+        return (self._former_recipes if self.keeps_former(video, name) else self.recipes)[name]
+
+    @functools.cached_property
+    def jobs(self) -> dict[str, dict[str, Job]]:
+        """The jobs of all presets and of their former recipes, by stage and key.
+
+        Of several flows that differ in ``Runtime`` options only, the one with the largest batch counts.
+        """
+        jobs = [job for recipe in (*self._former_recipes.values(), *self.recipes.values()) for job in recipe.jobs]
+        jobs.sort(key=lambda job: getattr(job.of, "batch", 0) if job.stage == "flow" else 0)
+        return {stage: {job.key: job for job in jobs if job.stage == stage} for stage in all_stages()}
+
+    @functools.cached_property
+    def methods(self) -> dict[str, dict[str, Method]]:
+        """The methods of the stages flow, features and depth, by key."""
+        return {
+            stage: {key: job.of for key, job in self.jobs[stage].items()} for stage in ("flow", "features", "depth")
+        }
+
+    def video(self, name: str) -> Video:
+        """A video or shot, as the stages see it."""
+        if name not in self._planned:
+            self._planned[name] = PlannedVideo(self, name)
+        return self._planned[name]
+
+    def step(self, name: str, wildcards: Any) -> Step:
+        """The step of a stage that has these wildcards."""
+        stage, video = stage_named(name), self.video(wildcards.video)
+        if stage.per == "key":
+            return Step(stage, video, self.jobs[stage.whole][wildcards.key])
+        return Step(stage, video, self.recipe(video.name, wildcards.preset) if stage.per == "preset" else None)
+
+    def steps(self, video: str) -> Iterator[Step]:
+        """The steps of a video or shot that a run asks for."""
+        return wanted_steps(self.video(video), [self.recipe(video, name) for name in self.runs_of(video)])
+
+    def job(self, stage: str, wildcards: Any) -> Job:
+        """The preset's job of a stage that has these wildcards."""
+        return self.step(stage, wildcards).job
+
+    def window_job(self, wildcards: Any) -> Job:
+        """What rule window runs on its frames."""
+        return self.job("window", wildcards)
+
+    def has_objects(self, video: str) -> bool:
+        """Whether objects are marked beside a video."""
+        return Step(stage_named("objects"), self.video(video)).is_wanted()
+
+    def stores_frames(self, video: str) -> bool:
+        """Whether the run writes ``frames.npy`` of a video."""
+        return not self.videos.is_streamed(video) or any(step.frames() is Frames.ALL for step in self.steps(video))
+
+    # ------------------------------------------------------------------------------------------------- rules
+
+    def params(self, stage: str) -> dict[str, Any]:
+        """The parameters of a stage's rule."""
+
+        def of_wildcards(value: Callable[[Step], Any]) -> Callable[[Any], Any]:
+            return lambda wildcards: value(self.step(stage, wildcards))
+
+        declared = stage_named(stage)
+        return {name: of_wildcards(of) for name, of in declared.parameters.items()} | {"version": declared.version}
+
+    def expected_files(self, stage: str, wildcards: Any) -> ExpectedFiles:
+        """The user's files that a job reads, with the content for which its result will be recorded."""
+        step = self.step(stage, wildcards)
+        is_shared = step.stage.role is Role.DECODING and step.entry.is_part  # other clips may be added to its file
+        files = [] if is_shared else step.files()
+        if (job := f"{wildcards.video}/{stage}/{step.key}") not in self.digests:
+            self.digests[job] = step.video.content(*files)
+        return ExpectedFiles(files, self.digests[job], self.videos.cache)
+
+    def inputs_of(self, stage: str, wildcards: Any) -> dict[str, Any]:
+        """The input files of a job, by the arguments of its stage."""
+        step = self.step(stage, wildcards)
+        inputs, video, frames = self._results_read(step, wildcards), wildcards.video, step.frames()
+        if frames is Frames.ALL or (frames is Frames.ON_DEMAND and not self.videos.is_streamed(video)):
+            inputs["frames"] = self.videos.path(video, "frames", file="frames.npy")
+        meta = self.videos.path(video, "frames", file="video.json")
+        if frames is not Frames.NONE and meta not in inputs.values():
+            inputs["meta"] = meta
+        return inputs
+
+    def inputs(self, result: Result) -> list[Result]:
+        """What the job of a result reads besides the frames, which every run makes."""
+        found = self._results_read(self.step(result.stage, result), result).values()
+        paths = [path for value in found for path in (value if isinstance(value, list) else [value])]
+        stages = all_stages()
+        return [path for path in paths if path.stage in stages and stages[path.stage].role is not Role.DECODING]
+
+    def _results_read(self, step: Step, wildcards: Any) -> dict[str, Any]:
+        """The declared inputs, and the two that only the workflow has: parts of features, and an imported model."""
+        inputs = {name: self._paths(given) for name, given in step.inputs().items()}
+        if step.stage.name == "features" and not getattr(wildcards, "shard", ""):
+            inputs |= self.feature_parts(wildcards)
+        is_imported = "model" in step.stage.inputs and step.recipe.preset.reads_checkpoint
+        if is_imported and os.path.exists(model := self.imported(wildcards.video)):  # else its job explains
+            inputs["model"] = model
+        return inputs
+
+    def _paths(self, given: Input | list[Input]) -> Any:
+        """The path of an input, or the paths of several inputs or shards."""
+        if isinstance(given, list):
+            return list(map(self._paths, given))
+        stage, key = given.step.stage.name, given.step.key
+        video = given.step.video.parent if stage == "shots" else given.step.video.name
+        if given.file:
+            return self.videos.path(video, stage, key, file=given.file)
+        count = self.window_jobs(video, key) if stage == "window" else self.shards(stage, video, key)
+        return [self.videos.path(video, stage, key, f"{shard}of{count}") for shard in range(1, count + 1)]
+
+    def feature_parts(self, wildcards: Any) -> dict[str, list[str]]:
+        """The files of rule features_part that rule features joins; empty for short videos."""
+        count = self.shards("features", wildcards.video, wildcards.key)
+        if count == 1:
+            return {}
+        places = [(wildcards.video, "features", wildcards.key, f"{n}of{count}") for n in range(1, count + 1)]
+        names = {"parts": "features.npy", "descriptions": "features.json"}
+        return {kind: [self.videos.path(*place, file=name) for place in places] for kind, name in names.items()}
+
+    def shards(self, stage: str, video: str, key: str) -> int:
+        """How many jobs share the flows or features of a video.
+
+        It depends on the speed of a GPU wherever the jobs run, because other shards would compute finished work again.
+        """
+        size, method = self.videos.size(video), self.methods[stage][key]
+        wanted = costs.pieces(method.cost(size).seconds / (stage_named(stage).gpu_speed or 1), self.config.jobs.minutes)
+        return min(wanted, costs.power_of_two(size.frames // 2))
+
+    def imported(self, video: str) -> Result:
+        """The model that ``everypoint import`` writes. No rule makes it."""
+        return self.videos.path(video, "imported", file="model.pt")

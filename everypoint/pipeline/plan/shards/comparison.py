@@ -1,0 +1,159 @@
+"""Compares the tasks of one preset with its stored rows: what is valid, and what a run will replace, and why."""
+
+from __future__ import annotations
+
+import collections
+import functools
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
+
+import pyarrow.compute as pc
+
+from everypoint.base.artifacts.journal import read_records
+from everypoint.base.artifacts.read_errors import unless_damaged
+from everypoint.base.artifacts.runs.set_aside import FREEING
+from everypoint.errors import some
+from everypoint.pipeline.dataset.clip_tables import Row, listed_columns, read_table
+from everypoint.pipeline.dataset.layout import DONE, Layout
+from everypoint.pipeline.dataset.stage_tables import stage_file
+from everypoint.pipeline.dataset.superseded import Superseded
+from everypoint.pipeline.plan import changes
+from everypoint.pipeline.plan.display.view import count
+from everypoint.pipeline.plan.shards import stored
+from everypoint.pipeline.plan.shards.tasks import Policy, Task
+from everypoint.pipeline.plan.weights import WITHOUT_WEIGHTS
+
+COMPARED = (
+    *("name", "status", "source", "source_bytes", "shard", "part", "stamp", "content", "options", "version"),
+    *("listed", "attempt", "shots", "finished"),
+)
+
+
+class Pending(NamedTuple):
+    """An outdated shard: all its clips, and those of them that are new or may have changed."""
+
+    tasks: list[Task]
+    outdated: list[Task]
+
+
+def stored_rows(layout: Layout, *, with_weights: bool = False) -> list[Row]:
+    """The rows of a preset's undamaged tables. ``with_weights`` adds what ``meta`` tells of missing ones."""
+    rows = []
+    for shard in layout.shards():
+        if table := unless_damaged(read_table, layout.table(shard), [*COMPARED, *["meta"] * with_weights]):
+            if with_weights:
+                marks = pc.if_else(pc.match_substring(table["meta"], WITHOUT_WEIGHTS), WITHOUT_WEIGHTS, "")
+                table = table.drop_columns("meta").append_column("meta", marks)
+            rows += table.to_pylist()
+    return rows
+
+
+class Comparison:
+    """Takes the tasks of a preset one by one. ``changed_options`` names those that differ from the last run's."""
+
+    def __init__(self, layout: Layout, rows: Sequence[Row], policy: Policy, changed_options: str) -> None:
+        self._layout, self._policy = layout, policy
+        self._unseen = {(row["shard"], row["name"]): row for row in rows}
+        self._shards = collections.defaultdict[int, Pending](lambda: Pending([], []))
+        self._damaged_tables = set(layout.shards()) - {row["shard"] for row in rows}
+        self._to_write = self._damaged_tables | set(layout.journals())
+        self._is_intact, self._previous = functools.cache(self._has_files), functools.cache(self._read_previous)
+        self._earlier = Superseded.load(layout)
+        is_resumed = changed_options == changes.OPTIONS and self._earlier.why
+        self.superseded = Superseded({}, self._earlier.why if is_resumed else changed_options)
+        self._replaced = collections.defaultdict[str, list[str]](list)  # by cause
+        self._restored: list[str] = []
+        self._losing_previous: list[str] = []
+        self.older = 0  # clips that are kept although an update has changed their stages
+
+    def add(self, task: Task, shard: int) -> None:
+        """Compare a clip with its row, or a split video with the rows of its shots."""
+        pending = self._shards[shard]
+        pending.tasks.append(task)
+        shots = task.shots(self._unseen.get((shard, task.name))) if task.shot else (task,)
+        needs_tracking = [self._compare(shot, shard) for shot in shots]
+        if any(needs_tracking):
+            pending.outdated.append(task)
+
+    def _compare(self, task: Task, shard: int) -> bool:
+        """Note what happens to the row of a task, and return whether its clip may have to be tracked."""
+        name = task.name
+        row = self._unseen.pop((shard, name), None)
+        if row and row["status"] == DONE and not self._is_intact(shard, row["part"], row["version"]):
+            self._replaced[changes.DAMAGED].append(name)
+            row = None
+        if row and row["listed"] != listed_columns(task.entry)["listed"]:
+            self._to_write.add(shard)
+        if row and self._fits(row, task):
+            self.older += row["status"] == DONE and row["version"] != task.options.version
+            if row["attempt"] or self._earlier.digests.get(name) == row["options"]:  # the user has gone back
+                self._to_write.add(shard)
+            return False
+        if row and row["status"] == DONE:
+            if row["options"] != task.options.digest:
+                self.superseded.digests[name] = row["options"]
+            if row["attempt"] and self._fits(stored.last_try(row), task):
+                return False
+            self._replaced[self._cause(row, task)].append(name)
+        self._to_write.add(shard)
+        if (previous := self._previous(shard).get(name)) and self._fits(previous, task):
+            self._restored.append(name)
+            return False
+        if previous and row and row["status"] == DONE:
+            self._losing_previous.append(name)
+        return True
+
+    def _fits(self, row: Mapping[str, Any], task: Task) -> bool:
+        return row["stamp"] == task.stamp and self._policy.keeps(row, task)
+
+    def _cause(self, row: Row, task: Task) -> str:
+        if row["options"] != task.options.digest:
+            return self.superseded.why
+        if self._policy.keeps(row, task):
+            return changes.FILES
+        return changes.WEIGHTS if self._policy.finds_weights(row) else changes.FORCED
+
+    def _has_files(self, shard: int, part: int, version: str) -> bool:
+        """Whether the files of a row are complete. The job of its shard reads those that were modified."""
+        files = [stage_file(self._layout, stage, shard, part) for stage in stored.stored_stages(version)]
+        if not all(map(stored.is_complete, files)):
+            return False
+        if any(stored.is_modified(file, self._layout.table(shard)) for file in files):
+            self._to_write.add(shard)
+        return True
+
+    def _read_previous(self, shard: int) -> dict[str, Row]:
+        records = read_records(stored.previous_path(self._layout, shard), verify=False)
+        return {record.header["name"]: record.header for record in records}
+
+    def pending(self) -> dict[int, Pending]:
+        """The shards that have a new, changed or removed clip, a missing or modified file, or a journal."""
+        return {shard: self._shards[shard] for shard in sorted(self._to_write | {shard for shard, _ in self._unseen})}
+
+    def sentences(self) -> Iterator[str]:
+        """What the run does to finished tracks."""
+        start = f"{self._layout.preset}: this run"
+        if tables := [self._layout.table(shard) for shard in sorted(self._damaged_tables)]:
+            yield f"{start} tracks the clips of {some(tables, 2)} again, because that is damaged."
+        for cause, names in self._replaced.items():
+            if cause == changes.FILES:
+                yield f"{start} compares the files of {_clips(names)}, and replaces the tracks of those that differ."
+            else:
+                yield f"{start} replaces the tracks of {_clips(names)}, because {cause}."
+        if removed := [row["name"] for row in self._unseen.values() if row["status"] == DONE]:
+            yield f"{start} removes the tracks of {_clips(removed)}, because they are no longer chosen."
+        if self._restored:
+            yield f"{start} restores the tracks of {_clips(self._restored)} that were set aside."
+        if removed or self._replaced.keys() - {changes.DAMAGED, changes.FILES}:
+            yield f"The former tracks are set aside until the next change, so going back computes nothing; {FREEING}."
+        gone = [
+            name
+            for (shard, name), row in self._unseen.items()
+            if row["status"] == DONE and name in self._previous(shard)
+        ]
+        if losing := self._losing_previous + gone:
+            yield changes.dropped_generation(f"the {self._layout.preset} tracks of up to {_clips(losing)}")
+
+
+def _clips(names: list[str]) -> str:
+    return f"{count(len(names), 'clip')} ({some(names, 2)})"

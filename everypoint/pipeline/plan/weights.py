@@ -1,0 +1,176 @@
+"""The weights that the jobs of a run will load: listed in a dry run, and fetched and checked before the first job.
+
+So a run never fails hours later for a missing file, and the nodes of a cluster need no network.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import importlib.util
+import logging
+import sys
+from collections.abc import Collection, Iterable, Iterator
+from operator import attrgetter
+from typing import Any
+
+from everypoint.base.artifacts import atomic
+from everypoint.config.applications.segmentation import Segmentation
+from everypoint.config.base import Options
+from everypoint.config.depth import DepthAnything, ZoeDepth
+from everypoint.config.features import Vit
+from everypoint.config.matches import CotrackerOptions
+from everypoint.config.trackers import Preset
+from everypoint.config.tracking.semantic import DEFAULT_WEIGHTS, SemanticOptions, without_weights
+from everypoint.config.trained.packages import COTRACKER, TINY_CUDA_NN, Package
+from everypoint.config.user import Config
+from everypoint.data.assets.cache import cache_folder
+from everypoint.data.assets.fetch import first_address, is_at_hand, is_offline, locate
+from everypoint.data.assets.registry import Asset, registry
+from everypoint.errors import AssetError, EverypointError, ends_with_a_sentence, some
+from everypoint.pipeline.plan.plan import Plan, expanded
+from everypoint.pipeline.stages.framework.registry import all_stages
+from everypoint.trackers.trained.cotracker.install import CURE
+
+Stages = Collection[tuple[str, str]]  # of jobs, each with its key or preset
+WITHOUT_WEIGHTS = '"semantic": "not searched"'  # in the description of tracks
+SECOND_WITHOUT_WEIGHTS = '"second_tracker": "not searched"'  # the same for a model's second tracker
+
+logger = logging.getLogger(__name__)
+
+
+def every_stage(plan: Plan) -> list[tuple[str, str]]:
+    """All jobs of a plan that may load weights, without those of former recipes, whose models are finished."""
+    return [(job.stage, job.key) for recipe in plan.recipes.values() for job in recipe.jobs]
+
+
+def weights_of(plan: Plan, stages: Stages) -> list[str]:
+    """The names of the assets and files that these jobs load."""
+    return sorted({name for name, method in _used(plan, stages) if not _is_timm(name, method)})
+
+
+def _of_timm(plan: Plan, stages: Stages) -> list[tuple[str, str]]:
+    """The options ``weights: timm`` or ``timm@REVISION`` of these jobs, each with its model."""
+    return sorted({(name, method.model) for name, method in _used(plan, stages) if _is_timm(name, method)})
+
+
+def _is_timm(name: str, method: Any) -> bool:
+    return isinstance(method, Vit) and name.partition("@")[0] == "timm"
+
+
+def _is_optional(plan: Plan, stages: Stages, name: str) -> bool:
+    """Whether these jobs also work without some weights."""
+    users = [method for used, method in _used(plan, stages) if used == name]
+    return name == DEFAULT_WEIGHTS and all(isinstance(method, SemanticOptions) for method in users)
+
+
+def _used(plan: Plan, stages: Stages) -> Iterator[tuple[str, Any]]:
+    """The names of all weights that these jobs load, each with the options that name it."""
+    stages = list(stages)
+    if ("shots", "") in stages:  # the jobs that follow are not known yet
+        stages += every_stage(plan)
+    for part in (part for stage, key in stages for part in _parts(plan, stage, key)):
+        yield from ((name, attrgetter(of)(part) if of else part) for of, name in part.weights_used() if name)
+
+
+def _parts(plan: Plan, name: str, key: str) -> Iterable[Options]:
+    """The options of the methods that a job runs itself; none for the rules that are no stage of a video."""
+    if (stage := all_stages().get(name)) is None:
+        return ()
+    job: Any = plan.recipes[key].job(stage.whole) if stage.per == "preset" else plan.jobs[stage.whole].get(key)
+    return stage.weights(plan.config, job)
+
+
+def gains_from_weights(config: Config, preset: Preset) -> bool:
+    """Whether a preset can run without DINOv2's weights, but finds them now."""
+    search = preset.semantic_search
+    if search is None or search.weights != DEFAULT_WEIGHTS:
+        return False
+    return is_at_hand(registry()[DEFAULT_WEIGHTS], expanded(config.assets))
+
+
+def fitted_without_weights(videos: list[str]) -> str:
+    """The sentence about models that are kept although DINOv2's weights have arrived since."""
+    return (
+        f"The models of {some(videos, 2)} were fitted without DINOv2, whose weights are there now. "
+        "`snakemake --forcerun long_tracks` fits them again; for a long video, force `window`."
+    )
+
+
+def made_without_weights(tracks: str, mark: str) -> bool:
+    """Whether the description in a file of tracks has a ``mark``: ``WITHOUT_WEIGHTS`` or ``SECOND_WITHOUT_WEIGHTS``."""
+    with contextlib.suppress(EverypointError):  # the job that reads the file explains that
+        return mark in str(atomic.load_npz(tracks, ["meta"]).get("meta"))
+    return False
+
+
+def packages_of(plan: Plan, stages: Stages) -> list[Package]:
+    """The optional packages that these jobs import."""
+    packages = [COTRACKER] if any(isinstance(method, CotrackerOptions) for _, method in _used(plan, stages)) else []
+    models = [plan.jobs["optimize"][key].of.model for stage, key in stages if stage in ("optimize", "window")]
+    if any(
+        (model.nvp.code, model.nvp.hash_grid) == ("hash", "tinycudann") for model in models if hasattr(model, "nvp")
+    ):
+        packages.append(TINY_CUDA_NN)
+    return packages
+
+
+def missing_packages(plan: Plan, stages: Stages) -> Iterator[str]:
+    """A sentence per package that these jobs need and that is missing. Jobs may have their own, so it is no error."""
+    for package in packages_of(plan, stages):
+        if not _is_installed(package.module):
+            cure = CURE if package is COTRACKER else f"run `{package.install}`"
+            yield f"{package.name} is not installed, so its jobs will fail unless Snakemake uses conda; {cure}."
+    users = ZoeDepth, DepthAnything, Segmentation
+    if any(isinstance(method, users) for _, method in _used(plan, stages)) and not _is_installed("transformers"):
+        cure = "install everypoint with the extra [all]"
+        yield f"transformers is not installed, so its jobs will fail unless Snakemake uses conda; {cure}."
+
+
+def _is_installed(module: str) -> bool:
+    return bool(sys.modules.get(module) or importlib.util.find_spec(module))
+
+
+def downloads(plan: Plan, stages: Stages) -> Iterator[str]:
+    """One line per weight file or package that these jobs need and this machine lacks."""
+    yield from (f"WARNING: {sentence}" for sentence in missing_packages(plan, stages))
+    folder = expanded(plan.config.assets)
+    for name in weights_of(plan, stages):
+        item = registry().get(name)
+        try:
+            if item and is_at_hand(item, folder):
+                continue
+            if item and not (item.by_hand or item.needs_acceptance or is_offline()):
+                yield f"to download: {_described(item)} into {cache_folder(folder)}"
+            else:
+                locate(name, folder)  # downloads nothing in these cases, and explains what is missing
+        except AssetError as error:
+            yield f"WARNING: {without_weights(error) if _is_optional(plan, stages, name) else error}"
+    for name, model in _of_timm(plan, stages):
+        yield f"to download unless the Hub's cache has it: {name} for {model}"
+
+
+@ends_with_a_sentence()
+def fetch_weights(plan: Plan, stages: Stages) -> None:
+    """Download and check the weights of these jobs, or end the process."""
+    for sentence in missing_packages(plan, stages):
+        logger.warning("%s", sentence)
+    folder = expanded(plan.config.assets)
+    for name in weights_of(plan, stages):
+        item = registry().get(name)
+        if item and item.sources and not (is_offline() or item.needs_acceptance or is_at_hand(item, folder)):
+            logger.warning("First use: a download of %s.", _described(item), extra={"in_summary": False})
+        try:
+            locate(name, folder)
+        except AssetError as error:
+            if not _is_optional(plan, stages, name):
+                raise
+            logger.warning("%s", without_weights(error))
+    for name, model in _of_timm(plan, stages):
+        from everypoint.correspondences.features.vit_weights import weight_file  # imports torch
+
+        weight_file(name, model)
+
+
+def _described(item: Asset) -> str:
+    size = f"{item.bytes / 1e6:.0f} MB, " if item.bytes else ""
+    return f"{item.name} ({size}{item.licence}) from {first_address(item)}"

@@ -1,0 +1,12 @@
+"""One module per rule of the workflow. Each has three members:
+
+* ``run(...)`` opens files, calls the library and publishes files. Its arguments have the names of the stage's inputs,
+  outputs, options and arguments; see :func:`everypoint.pipeline.jobs.job.arguments_of`.
+* ``STAGE`` declares these, with the user's files, weights, device and cost; see ``declaration``. The rules, shards,
+  estimates and downloads all follow from it.
+* ``VERSION`` is raised when the stage would now write something else. Cheap results are then made again. Expensive
+  ones and those of shards are kept until the user asks for the update.
+
+``registry`` finds the stages, and ``runner`` runs them in one process. Modules import torch and the like inside
+``run``, because the workflow reads every declaration before it starts.
+"""

@@ -1,0 +1,60 @@
+"""Stage evaluate: one video's tracks measured against its ground truth."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.runs.fit_log import SCORES
+from everypoint.base.artifacts.stored_tracks import load_tracks
+from everypoint.base.artifacts.video import load_meta
+from everypoint.config.sections import EvaluateOptions
+from everypoint.pipeline.stages.framework.declaration import Frames, Stage, Step
+
+VERSION = 1
+
+
+def run(
+    *, tracks: str, annotations: str, frames: str, options: Mapping[str, Any], video: str, preset: str, output: str
+) -> None:
+    """Write ``metrics.json``: the scores of every query mode with the protocol they were measured under."""
+    from everypoint.data.video.sources.badja import Joints
+    from everypoint.evaluate.joints import evaluate_joints
+    from everypoint.evaluate.protocol import evaluate_tracks
+
+    chosen = EvaluateOptions.model_validate(dict(options))
+    truth, meta = atomic.load_npz(annotations), load_meta(Path(frames).parent)
+    if "area" in truth:
+        joints = Joints(truth["points"].swapaxes(0, 1), ~truth["occluded"].T, truth["area"])
+        scores = evaluate_joints(load_tracks(tracks), joints)
+    else:
+        scores = evaluate_tracks(
+            load_tracks(tracks),
+            truth["points"],
+            truth["occluded"],
+            chosen.query_modes,
+            chosen.query_stride,
+            working_size=meta.size,
+        )
+    scores |= {"rendered": True} if truth.get("rendered") else {}
+    atomic.write_json(output, {"video": video, "preset": preset, **scores})
+
+
+def _main_scores(step: Step, path: str) -> dict[str, Any]:
+    """TAP-Vid's main scores in the first query mode."""
+    scores = atomic.read_json(path)["modes"].get(step.config.evaluate.query_modes[0], {})
+    return {name: scores.get(name) for name in SCORES}
+
+
+STAGE = Stage(
+    __name__,
+    per="preset",
+    wanted=lambda step: step.video.is_annotated,
+    frames=Frames.NONE,
+    inputs={"frames": "frames/video.json", "annotations": "queries/annotations.npz", "tracks": "tracks"},
+    outputs={"metrics": "metrics.json"},
+    options={"options": lambda step: step.config.evaluate.depends()},
+    columns=_main_scores,
+)

@@ -1,0 +1,50 @@
+"""Stage export: the tracks of one video and preset in the format of another program."""
+
+from __future__ import annotations
+
+import logging
+from pathlib import Path
+
+from everypoint.base.artifacts.folder import FolderWriter, sha256_of
+from everypoint.base.artifacts.stored_tracks import load_tracks
+from everypoint.config.cost import NOTES, Cost
+from everypoint.pipeline.jobs import costs
+from everypoint.pipeline.stages.framework.declaration import Frames, Role, Stage, Step
+
+VERSION = 3
+
+logger = logging.getLogger(__name__)
+
+
+def run(*, tracks: str, kind: str, output: str) -> None:
+    """Write the folder ``output``: one file a track, or for formats that are one file that file, ``tracks`` by name."""
+    from everypoint.applications.exports.formats import FORMATS, write
+
+    found, out = load_tracks(tracks), Path(output)
+    if FORMATS[kind].per_track:
+        written = write(found, out, kind)
+    else:
+        folder, results = FolderWriter(out, {"format": kind, "tracks": sha256_of(tracks)}), []
+        folder.add(f"tracks{FORMATS[kind].suffix}", lambda path: results.append(write(found, path, kind)))
+        folder.publish()
+        written = results[0]
+    logger.info("%d of %d tracks", written.count, written.total)
+    if written.count + written.unseen < written.total:
+        logger.warning("only %d tracks, evenly chosen; everypoint export has --limit", written.count)
+
+
+def _cost(step: Step) -> Cost:
+    size = step.video.size
+    return costs.small(size, step.video.points * (size.frames * costs.IN_EXPORT + 300.0) + NOTES)
+
+
+STAGE = Stage(
+    __name__,
+    per="preset",
+    role=Role.PRESENTATION,
+    wanted=lambda step: step.config.exports,
+    frames=Frames.NONE,
+    inputs={"tracks": "tracks"},
+    targets=lambda step: step.config.exports,
+    cost=_cost,
+)

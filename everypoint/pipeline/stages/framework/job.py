@@ -1,0 +1,81 @@
+"""The jobs that a preset chooses, for any video. ``pipeline/plan/preset_jobs.py`` derives them from its options."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, cast
+
+from everypoint.data.video.sources.discover import Entry
+from everypoint.data.video.sources.user_files import user_file, user_paths
+
+
+@dataclass(frozen=True)
+class Job:
+    """One stage of one preset, for any video. Besides its inputs, every job reads the frames."""
+
+    stage: str
+    key: str  # from the model on, the preset's name
+    of: Any  # the method of flow, features or depth; else the preset, which long_tracks and optimize read whole
+    options: dict[str, Any]  # what the result depends on, besides its inputs and the user's file
+    runtime: dict[str, Any]  # options that never affect it, for the stages that read ``options``
+    inputs: Mapping[str, Job | list[Job]]  # by the stage's argument
+    file: str | None = None  # the name of a user's file or folder that it reads; empty: the one beside the video
+    absorbed: Job | None = None  # a job whose work this one does itself; for keys and origins it counts as an input
+
+    @property
+    def source(self) -> str:
+        """The name of the source of a job of the stage sparse."""
+        return next(iter(self.options["source"]))
+
+    @property
+    def training_data(self) -> Job:
+        """The job of the long tracks or matches from which a job of the stage optimize learns."""
+        return cast(Job, self.inputs.get("long_tracks") or self.inputs["matches"])
+
+    def with_inputs(self) -> Iterator[Job]:
+        """All jobs that this one needs, each after its own inputs, and then itself. Shared ones come repeatedly."""
+        for given in self.inputs.values():
+            for job in given if isinstance(given, list) else [given]:
+                yield from job.with_inputs()
+        yield self
+
+    def user_file(self, video: str, entry: Entry | None) -> Path | None:
+        """Where the user's file is for a video. ``{video}`` in its name stands for the video's."""
+        return None if self.file is None else user_file(self.file, video, entry, depth=self.stage == "depth")
+
+    def user_paths(self, video: str, entry: Entry | None) -> list[Path]:
+        """The user's files and folders on whose content the result depends."""
+        return [] if self.file is None else user_paths(self.file, video, entry, depth=self.stage == "depth")
+
+
+@dataclass(frozen=True, eq=False)
+class Recipe:
+    """A preset or variant with one seed."""
+
+    jobs: Sequence[Job]  # each after its inputs
+    method: str = ""
+    seed: int | None = None  # None: that of the video
+    start: Recipe | None = None  # whose model it trains further
+
+    @property
+    def name(self) -> str:
+        """That of its folders."""
+        return self.jobs[-1].key
+
+    @property
+    def preset(self) -> Any:
+        """Its options."""
+        return self.jobs[-1].of
+
+    def job(self, stage: str) -> Job:
+        """Its job of a stage per preset; the last one if it has none of that stage."""
+        return next((job for job in self.jobs if job.stage == stage), self.jobs[-1])
+
+
+def window_options(job: Job) -> dict[str, Any]:
+    """All that the temporal windows of a job of the stage optimize depend on."""
+    inputs = sorted({of.key for one in job.with_inputs() for of in (one, one.absorbed) if of and of is not job})
+    features = job.of.features and job.of.features.depends()
+    return {"frames": job.of.window_frames, "model": job.options, "inputs": inputs, "features": features}

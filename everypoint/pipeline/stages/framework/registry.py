@@ -1,0 +1,50 @@
+"""Finds the stages: every module of this package that has a ``STAGE``."""
+
+from __future__ import annotations
+
+import functools
+import importlib
+import pkgutil
+import sys
+from collections.abc import Iterable, Iterator
+
+from everypoint.pipeline.stages.framework.declaration import Role, Stage, Step, stage_named
+from everypoint.pipeline.stages.framework.job import Recipe
+from everypoint.pipeline.stages.framework.video import Video
+
+PACKAGE = "everypoint.pipeline.stages"
+
+
+@functools.cache
+def all_stages() -> dict[str, Stage]:
+    """The stages of a video by name, each after those that it reads."""
+    names = (module.name for module in pkgutil.iter_modules(sys.modules[PACKAGE].__path__))
+    modules = (importlib.import_module(f"{PACKAGE}.{name}") for name in names)
+    stages = [module.STAGE for module in modules if hasattr(module, "STAGE")]
+    return {stage.name: stage for stage in sorted(stages, key=lambda stage: (_depth(stage), stage.name))}
+
+
+def _depth(stage: Stage) -> int:
+    """The length of the longest chain of inputs that leads from the frames to a stage."""
+    if stage.role is Role.DECODING:
+        return 0
+    return 1 + max((_depth(stage_named(path.partition("/")[0])) for path in stage.inputs.values()), default=0)
+
+
+def stages_with(role: Role) -> tuple[str, ...]:
+    """The names of the stages that have a role."""
+    return tuple(name for name, stage in all_stages().items() if stage.role is role)
+
+
+def wanted_steps(video: Video, recipes: Iterable[Recipe]) -> Iterator[Step]:
+    """The steps that a run asks for: those of the video, then those of each preset. Their inputs lead to the rest."""
+    for recipe in (None, *recipes):
+        for stage in all_stages().values():
+            is_own = stage.per == ("preset" if recipe else "video") and not stage.part_of
+            if is_own and (step := Step(stage, video, recipe)).is_wanted():
+                yield step
+
+
+def shard_steps(video: Video, recipe: Recipe) -> list[Step]:
+    """Those of them whose results a data set keeps."""
+    return [step for step in wanted_steps(video, [recipe]) if step.stage.role is Role.RESULT]

@@ -1,0 +1,50 @@
+"""Stage networks: the part of the stage long_tracks that keeps a GPU busy, if that is a job of its own.
+
+The job exists only where it gets a GPU. It is no part of a result's origin, so a folder of results moves between a
+laptop and a cluster without new fits.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from everypoint.pipeline.jobs import costs
+from everypoint.pipeline.jobs.device import prepare
+from everypoint.pipeline.stages.framework.declaration import JOB, JOB_OPTIONS, SEED, Role, Stage, job_file, job_files
+from everypoint.pipeline.stages.framework.job import Job
+from everypoint.pipeline.stages.long_tracks import VERSION as VERSION
+from everypoint.pipeline.stages.long_tracks import networks_of, open_video
+
+
+def run(
+    *,
+    frames: str,
+    job: Job,
+    seed: int,
+    output: str,
+    device: str,
+    threads: int,
+    file: Path | None = None,
+) -> None:
+    """Write the outputs of ResNet, DINOv2, RAFT and trained trackers into the folder ``output``."""
+    video = open_video(frames, file)
+    place = prepare(device, threads)
+
+    from everypoint.motion.inputs.long_tracks.networks import Networks
+
+    Networks(video, job.of, seed, place).write_all(Path(output), threads)
+
+
+STAGE = Stage(
+    __name__,
+    per="key",
+    role=Role.EXPENSIVE,
+    part_of="long_tracks",
+    options=JOB_OPTIONS | SEED,
+    files=job_files,
+    arguments=JOB | {"file": job_file},
+    weights=lambda _, job: networks_of(job.of),
+    gpu_speed=30.0,
+    needs_device=lambda step: step.cost().seconds > 0,
+    cost=lambda step: costs.networks(step.video.size, step.job.of),
+)

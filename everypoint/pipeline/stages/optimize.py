@@ -1,0 +1,138 @@
+"""Stage optimize: one globally consistent motion model of one video, from its long tracks or matches."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.long_tracks import Labels
+from everypoint.base.artifacts.video import VideoMeta, load_meta
+from everypoint.base.artifacts.window_models import save_windows
+from everypoint.config.trackers import ModelPreset
+from everypoint.data.video.sources.discover import Entry
+from everypoint.pipeline.clip.objects import objects_in
+from everypoint.pipeline.jobs import costs
+from everypoint.pipeline.jobs.device import prepare
+from everypoint.pipeline.stages.framework.declaration import (
+    ENTRY,
+    JOB,
+    SEED,
+    Frames,
+    Inputs,
+    Role,
+    Stage,
+    Step,
+    stage_named,
+)
+from everypoint.pipeline.stages.framework.job import Job, window_options
+
+VERSION = 3
+
+
+def run(
+    *,
+    job: Job,
+    seed: int,
+    output: str,
+    device: str,
+    matches: str = "",
+    long_tracks: str = "",
+    frames: str = "",
+    depth: str | None = None,
+    preset: str = "",
+    windows: Sequence[str] = (),
+    meta: str = "",
+    objects: str | None = None,
+    labels: Labels | None = None,
+    start: str | None = None,
+    annotated: Entry | None = None,
+) -> None:
+    """Write ``model.pt``, ``train.jsonl`` and TensorBoard events into the folder of ``output``.
+
+    ``job`` holds the preset. A try that was killed goes on from its last checkpoint.
+    It learns from ``long_tracks`` or ``matches``. ``depth`` is the prior that a model starts from.
+    With ``windows``, the folders of the stage window, their models are joined.
+    Objects come from the stage's listing ``objects``, or as ``labels``. ``start`` is a model to train further.
+    ``annotated`` is the source, whose annotations score the snapshots of ``optimize.score_every``.
+    """
+    chosen: ModelPreset = job.of
+    if windows:
+        models = [model for folder in windows for model in sorted(Path(folder).glob("*.pt"))]
+        join(models, load_meta(Path(meta).parent), chosen.features and chosen.features.depends(), Path(output))
+        return
+
+    from everypoint.data.video.sidecars import read_annotations
+    from everypoint.motion.fit import optimize
+
+    place = prepare(device, threads=1)  # torch adds up gradients in an order that depends on the number of threads
+    prior = Path(depth) if depth else None
+    video = load_meta(Path(frames).parent)
+    labels = labels or labels_in(objects, video)
+    known = labels(range(video.frames)) if labels and chosen.long_tracks else None
+    folder = Path(output).parent
+    finished = Path(start) if start else None
+    truth = read_annotations(annotated, video) if annotated and chosen.optimize.score_every else None
+    data = Path(long_tracks or matches)
+    optimize(data, Path(frames).parent, chosen, folder, place, seed, prior, preset, known, finished, truth)
+
+
+def labels_in(listing: str | None, video: VideoMeta) -> Labels | None:
+    """Those of the objects that their stage has listed, if it has."""
+    found = objects_in(listing, video)
+    return None if found is None else found.coarse
+
+
+def join(models: Sequence[Path], video: VideoMeta, features: dict[str, Any] | None, output: Path) -> None:
+    """Write the models of all temporal windows as one file, and their training logs as one whose steps run on."""
+    rows: list[dict[str, Any]] = []
+    for model in models:
+        before, lines = rows[-1]["step"] if rows else 0, model.with_suffix(".jsonl").read_bytes().splitlines()
+        for row in map(json.loads, lines):
+            steps = {key: before + row.get(key, 1) for key in ("step", "phase_start")}
+            rows.append(row | steps | {"window": model.stem})
+    atomic.write_text(output.with_name("train.jsonl"), "".join(f"{json.dumps(row)}\n" for row in rows))
+    save_windows(output, models, video, features)
+
+
+def fit_inputs(step: Step, inputs: Inputs) -> Inputs:
+    """Add the model that a fit trains further. Only a fit to long tracks can use the objects."""
+    inputs = {name: given for name, given in inputs.items() if name != "objects" or step.job.of.long_tracks}
+    start = step.recipe.start
+    return inputs | ({"start": Step(stage_named("optimize"), step.video, start).result()} if start else {})
+
+
+def options_of_windows(step: Step) -> dict[str, Any]:
+    """All that temporal windows depend on. They run the earlier stages themselves, so the user's files count here."""
+    video = step.video
+    paths = [path for job in step.job.with_inputs() for path in job.user_paths(video.parent, video.entry)]
+    return window_options(step.job) | ({"files": video.content(*paths)} if paths else {})
+
+
+def _joins(step: Step) -> bool:
+    return step.video.window_jobs(step.recipe) > 0
+
+
+def _inputs(step: Step, inputs: Inputs) -> Inputs:
+    return {"windows": step.other("window").result()} if _joins(step) else fit_inputs(step, inputs)
+
+
+STAGE = Stage(
+    __name__,
+    per="preset",
+    role=Role.EXPENSIVE,
+    wanted=lambda step: step.recipe.preset.fits_model,
+    frames=lambda step: Frames.META if _joins(step) else Frames.ALL,
+    inputs={"long_tracks": "long_tracks", "matches": "matches", "depth": "depth", "objects": "objects"},
+    choose_inputs=_inputs,
+    outputs={"model": "model.pt", "training": "train.jsonl"},
+    targets=lambda _: ["train.jsonl"],
+    options={"options": lambda step: options_of_windows(step) if _joins(step) else step.job.options} | SEED,
+    arguments=JOB | {"annotated": ENTRY["entry"]},
+    gpu_speed=60.0,
+    needs_device=lambda step: not _joins(step),
+    cost=lambda step: costs.optimize(step.video.size, step.job.of),
+    imports=("everypoint.motion.fit", "everypoint.trackers.clip"),
+)

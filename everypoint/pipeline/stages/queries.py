@@ -1,0 +1,189 @@
+"""Stage queries: which points are tracked, and the ground truth of the frames used, where there is one."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.external.containers import load_arrays
+from everypoint.base.artifacts.points import NO_CORRECTIONS, Corrections, Role, save_queries
+from everypoint.base.artifacts.runs.notes import noted
+from everypoint.base.artifacts.video import VideoMeta, load_frames, load_meta
+from everypoint.config.cost import NOTES
+from everypoint.config.sections import EvaluateOptions, QueryOptions
+from everypoint.data.points.formats.deeplabcut import surroundings
+from everypoint.data.points.units import names_a_length
+from everypoint.data.video.paths import shown
+from everypoint.data.video.sources.badja import is_joints, read_joints
+from everypoint.data.video.sources.content import content_of
+from everypoint.data.video.sources.discover import Entry
+from everypoint.errors import InputError
+from everypoint.pipeline.clip.footage import Footage
+from everypoint.pipeline.clip.objects import objects_in
+from everypoint.pipeline.clip.queries import Queries, grid_queries, masks_of, place_points, refill_of
+from everypoint.pipeline.jobs import costs
+from everypoint.pipeline.stages.framework.declaration import ENTRY, SHOT, SOURCE, Frames, Inputs, Stage, Step
+
+VERSION = 3
+
+logger = logging.getLogger(__name__)
+
+
+def default_queries(entry: Entry, meta: VideoMeta, options: QueryOptions) -> Queries:
+    """The grid of a video without queries of its own, inside its mask where it has one."""
+    from everypoint.data.video.sidecars import read_mask
+
+    mask, path = None, entry.mask if options.mask == "auto" else None
+    is_later_range = entry.listing.is_range and meta.start > 0
+    if path and path.is_file() and is_later_range:
+        cure = "if it marks something that moves, give one mask per frame in a folder"
+        logger.warning("the mask %s is applied at frame %d of its video; %s", shown(path.name), meta.start, cure)
+    if path and not (options.random or options.every):
+        source_frame = meta.start + options.query_frame * meta.stride
+        mask = read_mask(entry, source_frame, meta.original_size)
+        if mask is None:
+            logger.warning("%s has no mask for frame %d; the whole frame is tracked", entry.name, source_frame)
+    return grid_queries(meta, options.grid, options.query_frame, mask)
+
+
+def collect(
+    entry: Entry, meta: VideoMeta, options: QueryOptions, evaluate: EvaluateOptions, *, shot: bool = False
+) -> tuple[Queries, tuple[np.ndarray, np.ndarray], Corrections, dict[str, Role]]:
+    """A video's queries (its file and its ground truth, else a grid), annotations (N may be 0), corrections and roles.
+
+    A file without a query is an error, except for a shot, whose frames may have none.
+    """
+    from everypoint.data.points.queries_csv import queries_of
+    from everypoint.data.points.reading import read_labels
+    from everypoint.data.video.calibration import completed
+    from everypoint.data.video.sidecars import read_annotations
+    from everypoint.evaluate.protocol import queries_from_annotations
+
+    truth = read_annotations(entry, meta)
+    labels = entry.queries and read_labels(entry.queries, completed(meta, entry), entry)
+    listed, names, corrections = queries_of(labels, meta) if labels else (np.zeros((0, 3)), [], NO_CORRECTIONS)
+    if entry.queries is not None and not names and not shot:
+        raise InputError(
+            f"{entry.queries.name} contains no query in the frames in use", cure="check start, stride and max_frames"
+        )
+    if names and entry.mask is not None and options.mask == "auto":
+        logger.warning("the mask %s is not used, because points have been chosen", shown(entry.mask.name))
+    given = listed, np.array(names), np.full(len(names), "csv")  # first, so that corrections count their queries
+    annotated = queries_from_annotations(*truth, evaluate.query_modes, evaluate.query_stride, meta.original_size)
+    parts = [part for part in (given, annotated) if len(part[0])] or [default_queries(entry, meta, options)]
+    queries, ids, sets = (np.concatenate(column) for column in zip(*parts, strict=True))
+    return (queries, ids, sets), truth, corrections, labels.roles if labels else {}
+
+
+def _write_joints(path: Path, meta: VideoMeta, folder: Path) -> None:
+    """The files of :func:`run` for a clip of BADJA, whose protocol leaves no choice of queries."""
+    from everypoint.data.video.sidecars import used_frames
+    from everypoint.evaluate.joints import IDS, MODE
+
+    joints = read_joints(path, used_frames(meta))
+    queries = joints.queries(meta.original_size)
+    save_queries(folder / "queries.npz", queries, np.array(IDS), np.full(len(IDS), MODE), NO_CORRECTIONS)
+    points = joints.xy.swapaxes(0, 1).astype(np.float32)
+    atomic.save_npz(folder / "annotations.npz", points=points, occluded=~joints.visible.T, area=joints.area)
+    atomic.write_json(folder / "query_frames.json", [joints.first])
+
+
+def _frames(entry: Entry, meta: VideoMeta, folder: Path) -> Any:
+    from everypoint.data.video.lazy import LazyFrames
+
+    return load_frames(folder, verify=False) if (folder / "frames.npy").is_file() else LazyFrames(entry, meta)
+
+
+def _check_against_video(path: Path, entry: Entry, meta: VideoMeta, frames_folder: Path) -> None:
+    """Refuse the user's annotations in ``path`` if a cheap flow shows that they have been misread."""
+    from everypoint.correspondences.flow.agreement import FlowReference
+    from everypoint.data.video.annotations import load_annotations
+    from everypoint.data.video.frame_names import FrameNames
+    from everypoint.evaluate.video_check import check_annotations_follow
+
+    flow = FlowReference(_frames(entry, meta, frames_folder), meta.cuts)
+    count = FrameNames(entry).count
+    check_annotations_follow(shown(path.name), *load_annotations(path, count), flow, meta, count)
+
+
+def run(
+    *,
+    entry: Entry,
+    options: Mapping[str, Any],
+    evaluate: Mapping[str, Any],
+    frames: str,
+    output: str,
+    shot: int = 0,
+    objects: str | None = None,
+    footage: Footage | None = None,
+) -> None:
+    """Write ``queries.npz``, ``annotations.npz``, ``query_frames.json`` and notes into the folder of ``output``."""
+    folder = Path(output).parent
+    meta = load_meta(Path(frames).parent)
+    options = dict(options)
+    seed = options.pop("seed", 0)
+    chosen = QueryOptions.model_validate(dict(options)), EvaluateOptions.model_validate(dict(evaluate))
+    if entry.annotations is not None and is_joints(entry.annotations):
+        with noted(folder):
+            _write_joints(entry.annotations, meta, folder)
+        return
+    with noted(folder):
+        (queries, ids, sets), truth, corrections, roles = collect(entry, meta, *chosen, shot=shot > 0)
+        rendered = entry.annotations is not None and "rendered" in load_arrays(entry.annotations)
+        if entry.annotations is not None and not rendered:
+            _check_against_video(entry.annotations, entry, meta, Path(frames).parent)
+        refill, found, is_grid = None, objects_in(objects, meta), sets[0] == "grid"
+        mask = entry.mask if chosen[0].mask == "auto" else None
+        if (found and found.names) or (is_grid and (chosen[0].random or chosen[0].every)):  # a shot may have no objects
+            images = footage.frames if footage else _frames(entry, meta, Path(frames).parent)
+            grid = place_points(images, meta, chosen[0], masks_of(mask, entry, meta), found, seed)
+            queries, ids, sets, refill = grid.queries, np.array(grid.ids), np.full(len(grid.ids), "grid"), grid.refill
+        elif chosen[0].refill and is_grid:
+            refill = refill_of(meta, chosen[0], masks_of(mask, entry, meta))
+        elif chosen[0].random or chosen[0].every or (chosen[0].horizon and not is_grid):
+            logger.warning("random, every and horizon do not apply to a video with its own points or ground truth")
+    points, occluded = truth
+    logger.info("%d queries, %d corrections, %d annotated tracks", len(queries), len(corrections.column), len(points))
+    horizon = (chosen[0].horizon or 0) if is_grid else 0
+    save_queries(folder / "queries.npz", queries, ids, sets, corrections, roles, refill, horizon)
+    atomic.save_npz(folder / "annotations.npz", points=points, occluded=occluded, rendered=np.array(rendered))
+    atomic.write_json(folder / "query_frames.json", sorted({int(t) for t in queries[:, 0]}))
+
+
+def _inputs(step: Step, inputs: Inputs) -> Inputs:
+    """The grid lies on the objects, unless points or a mask have been chosen."""
+    is_chosen = step.entry.queries or step.entry.mask or step.video.is_annotated
+    return {"frames": inputs["frames"]} if is_chosen or step.config.queries.mask == "ignore" else inputs
+
+
+def _files(step: Step) -> list[Path | None]:
+    entry = step.entry
+    mask = entry.mask if step.config.queries.mask != "ignore" else None
+    scale = entry.measure if entry.measure and entry.queries and names_a_length(entry.queries) else None
+    return [entry.annotations, entry.queries, mask, scale]
+
+
+STAGE = Stage(
+    __name__,
+    frames=Frames.ON_DEMAND,
+    inputs={"frames": "frames/video.json", "objects": "objects"},
+    choose_inputs=_inputs,
+    outputs={"queries": "queries.npz", "annotations": "annotations.npz", "query_frames": "query_frames.json"},
+    targets=lambda _: (),
+    options={
+        "options": lambda step: (
+            step.config.queries.depends() | ({"seed": step.seed} if step.config.queries.random else {})
+        ),
+        "evaluate": lambda step: step.config.evaluate.depends() if step.video.is_annotated else {},
+    },
+    files=_files,
+    excerpt=lambda step: step.entry.queries and surroundings(step.entry.queries, step.entry.path.absolute()),
+    no_content=content_of([]),
+    arguments=ENTRY | SOURCE | SHOT,
+    cost=lambda step: costs.small(step.video.size, 60.0 * step.video.points + NOTES),
+)

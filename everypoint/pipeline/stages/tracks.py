@@ -1,0 +1,112 @@
+"""Stage tracks: every query followed through all frames, written in coordinates of the original video."""
+
+from __future__ import annotations
+
+import logging
+import shutil
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from everypoint.base.artifacts.stored_tracks import save_tracks, save_tracks_csv
+from everypoint.config.cost import Cost
+from everypoint.config.presets import second_preset
+from everypoint.config.trackers import Preset, parse_preset
+from everypoint.data.video.sources.discover import Entry
+from everypoint.pipeline.clip.footage import Footage
+from everypoint.pipeline.clip.objects import objects_in
+from everypoint.pipeline.clip.queries import load_request
+from everypoint.pipeline.jobs import costs
+from everypoint.pipeline.jobs.device import prepare
+from everypoint.pipeline.stages.framework.declaration import ENTRY, JOB_OPTIONS, SEED, Frames, Stage, Step
+from everypoint.pipeline.stages.framework.video import job_footage
+
+VERSION = 26
+
+logger = logging.getLogger(__name__)
+
+
+def run(
+    *,
+    queries: str,
+    options: Mapping[str, Any],
+    preset: str,
+    seed: int,
+    output: str,
+    table: str | None,
+    device: str,
+    threads: int,
+    frames: str | None = None,
+    meta: str = "",
+    entry: Entry | None = None,
+    flow: Sequence[str] = (),
+    rival: Sequence[str] = (),
+    features: str | None = None,
+    model: str | None = None,
+    original: Entry | None = None,
+    objects: str | None = None,
+    geometry: str | None = None,
+    footage: Footage | None = None,
+) -> None:
+    """Write ``tracks.npz`` (``output``) and ``tracks.csv`` (``table``) of one video and preset."""
+    from everypoint.applications.reconstruction.result import load_geometry
+    from everypoint.pipeline.clip.clip import Clip
+
+    chosen = parse_preset(options)
+    prepare(device, threads, network=chosen.needs_device or (chosen.uses_torch and device != "cpu"))
+    footage = job_footage(
+        footage, frames or meta, frames, entry or original, resized=original is None, device=device, seed=seed
+    )
+    video = footage.meta
+    unfinished = Path(output).with_name(f"unfinished-{VERSION}")
+    stored: dict[str, Any] = {"model": model, "flow": flow, "rival": rival, "features": features}
+    clip = Clip.of(footage, preset, chosen, **stored, reuse=False, threads=threads, unfinished=unfinished)
+    if video.cuts and not clip.ends_at_cuts:
+        logger.warning("%s has a cut at frame %s; tracks cross it", video.name, ", ".join(map(str, video.cuts)))
+    request = load_request(queries)
+    result = clip.answer(request, objects_in(objects, video), load_geometry(geometry) if geometry else None)
+    if table:
+        save_tracks_csv(table, result)
+    save_tracks(output, result)
+    shutil.rmtree(unfinished, ignore_errors=True)
+
+
+def frames_of_tracker(step: Step) -> Frames:
+    """What the tracker of a preset reads of the frames."""
+    in_windows = costs.reads_windows(step.recipe.preset) or step.video.window_jobs(step.recipe)
+    return Frames.ON_DEMAND if in_windows else Frames.ALL
+
+
+def original_of(step: Step) -> Entry | None:
+    """The source for trackers, which look at the original frames unless an exact size is set."""
+    return None if step.config.frames.resize else step.video.entry
+
+
+def _presets_with_weights(preset: Preset) -> list[Preset]:
+    """The presets whose weights the job loads. A fitted model needs none itself."""
+    tracker = second_preset(preset) if preset.fits_model else preset
+    return [tracker] if tracker else []
+
+
+def _cost(step: Step) -> Cost:
+    size, points = step.video.size, step.video.points
+    tracking: Any = costs.tracks_in_windows if step.video.window_jobs(step.recipe) else costs.tracks
+    return step.config.geometry.with_settling(tracking(size, step.recipe.preset, points), size, points)
+
+
+TRACKER_INPUTS = {"model": "optimize", "flow": "flow", "rival": "flow", "features": "features", "objects": "objects"}
+
+STAGE = Stage(
+    __name__,
+    per="preset",
+    frames=frames_of_tracker,
+    inputs=TRACKER_INPUTS | {"geometry": "geometry", "queries": "queries"},
+    outputs={"tracks": "tracks.npz", "table": "tracks.csv"},
+    options=JOB_OPTIONS | SEED,
+    arguments=ENTRY | {"original": original_of},
+    weights=lambda _, job: _presets_with_weights(job.of),
+    gpu_speed=8.0,
+    needs_device=lambda step: step.recipe.preset.needs_device,
+    cost=_cost,
+    imports=("everypoint.trackers.clip",),
+)

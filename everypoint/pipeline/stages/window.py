@@ -1,0 +1,179 @@
+"""Stage window: the motion model of one temporal window of a long video, with all that it learns from.
+
+The stage optimize then joins the windows. Their frames, flows and features are deleted as soon as a model is finished.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import logging
+import os
+import shutil
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.folder import fingerprint_of, sha256_of
+from everypoint.base.artifacts.long_tracks import Labels, labels_from
+from everypoint.base.artifacts.stored_tracks import Tracks, save_tracks
+from everypoint.base.artifacts.video import VideoMeta, load_meta
+from everypoint.base.artifacts.window_models import name_of
+from everypoint.base.host.progress import Progress
+from everypoint.config.base import Options
+from everypoint.config.user import Config
+from everypoint.data.assets.hub import link_or_copy
+from everypoint.data.video.sources.discover import Entry
+from everypoint.data.video.sources.user_files import user_file
+from everypoint.errors import InputError, shown
+from everypoint.geometry import index_to_raster
+from everypoint.pipeline.clip.footage import Footage
+from everypoint.pipeline.clip.opening import frames_for
+from everypoint.pipeline.clip.runs import parent_of
+from everypoint.pipeline.jobs.shards import shard_of
+from everypoint.pipeline.stages import depth, features, flow, long_tracks, matches, optimize, sparse
+from everypoint.pipeline.stages.framework.declaration import ENTRY, JOB, SEED, Frames, Role, Stage, Step, stage_named
+from everypoint.pipeline.stages.framework.job import Job, Recipe
+from everypoint.pipeline.stages.framework.runner import Runner
+from everypoint.pipeline.stages.framework.video import Video
+from everypoint.pipeline.stages.framework.video_folder import video_folder
+from everypoint.trackers.windows.ranges import windows_of
+
+VERSION = 1 + sum(stage.VERSION for stage in (depth, features, flow, long_tracks, matches, optimize, sparse))
+
+logger = logging.getLogger(__name__)
+
+
+def run(
+    *,
+    meta: str,
+    job: Job,
+    options: Mapping[str, Any],
+    seed: int,
+    shard: str,
+    output: str,
+    device: str,
+    threads: int,
+    frames: str | None = None,
+    entry: Entry | None = None,
+    objects: str | None = None,
+    start: str | None = None,
+    footage: Footage | None = None,
+) -> None:
+    """Write the model and the training log of each window of a shard into the folder ``output``.
+
+    ``job`` is the preset's job of the stage optimize, and ``options`` all that its result depends on. A try that was
+    killed continues in the stage that it had reached. ``start`` is a model to train further.
+    """
+    footage = footage or Footage(frames_for(meta, frames, entry), load_meta(Path(meta).parent), entry)
+    footage, video, work = footage.with_options(device=device, seed=seed), footage.meta, Path(f"{output}.unfinished")
+    windows = windows_of(video.frames, options["frames"], video.cuts).of_job(*shard_of(shard))
+    finished = [sha256_of(start)] if start else []
+    folder = work / fingerprint_of([options, dataclasses.asdict(video), seed, VERSION, *finished])[:12]
+    events, labels = Path(output).with_name("events"), optimize.labels_in(objects, video)
+    models = fit_windows(job, footage, windows, folder, events, threads, labels, start)
+    shutil.rmtree(output, ignore_errors=True)
+    with atomic.atomic_path(output) as temporary:
+        temporary.mkdir()
+        for file in (*models, *(model.with_suffix(".jsonl") for model in models)):
+            link_or_copy(file, temporary / file.name)
+    shutil.rmtree(work, ignore_errors=True)
+
+
+def fit_windows(
+    job: Job,
+    footage: Footage,
+    windows: Sequence[range],
+    folder: Path,
+    events: Path,
+    threads: int,
+    labels: Labels | None = None,
+    start: str | None = None,
+) -> list[Path]:
+    """Fit the windows that are not yet in ``folder``; returns the model files of all, each beside its training log."""
+    models, work = [folder / name_of(chosen) for chosen in windows], folder / "work"
+    with Progress(len(windows), "models", unit="windows", logger=logger) as progress:
+        for chosen, model in zip(windows, models, strict=True):
+            with progress.item():
+                if model.exists():
+                    continue
+                logger.info("frames %d to %d of %d", chosen[0], chosen[-1], footage.meta.frames)
+                made = _fit(job, footage, chosen, work, threads, labels, start)
+                shutil.rmtree(events / model.stem, ignore_errors=True)
+                kept = {"events": events / model.stem, "train.jsonl": model.with_suffix(".jsonl"), made.name: model}
+                for name, path in kept.items():
+                    if made.with_name(name).exists():
+                        with atomic.atomic_path(path) as temporary:
+                            os.replace(made.with_name(name), temporary)
+                shutil.rmtree(work, ignore_errors=True)
+    return models
+
+
+def _fit(
+    job: Job, whole: Footage, chosen: range, work: Path, threads: int, labels: Labels | None, start: str | None
+) -> Path:
+    """Run all stages of one window in the folder ``work``, and return the file of its model."""
+    from everypoint.data.video.views import window
+
+    footage = dataclasses.replace(whole, frames=window(whole.frames, chosen), meta=_meta_of(whole.meta, chosen))
+    folder = video_folder(work, footage.frames, footage.meta, footage.config.seed)
+    name = parent_of(whole.meta.name)
+    given = {"objects": None, "labels": labels_from(labels, chosen.start), "start": start, "whole": whole.meta}
+    runner = Runner(footage, folder, threads, file=_own_tracks(job, name, whole, chosen, folder), **given)
+    runner.store_frames()
+    getattr(whole.frames, "close", lambda: atomic.release(whole.frames))()  # the stages read their own copy
+    video = Video(whole.config, name, whole.entry)  # without a size, so it is not divided again
+    return Path(runner.made(Step(optimize.STAGE, video, Recipe([job]))))
+
+
+def _own_tracks(job: Job, name: str, whole: Footage, chosen: range, folder: Path) -> Path | None:
+    """Write a window's part of the user's tracks as a file of ours. They are checked against the whole video."""
+    from everypoint.motion.inputs.sources.match_file import holds_matches
+    from everypoint.motion.inputs.sources.track_files import read_tracks
+
+    options = job.of.sparse.tracks
+    if options is None or (file := user_file(options.file or "", name, whole.entry, depth=False)) is None:
+        return None
+    if holds_matches(file):
+        why = "it contains matches, which cannot be divided into temporal windows"
+        raise InputError(f"{shown(file)} cannot be used", why, "pass tracks, or use fewer frames")
+    xy, visible, score = (of[chosen.start : chosen.stop] for of in read_tracks(file, whole.meta, options, whole.frames))
+    queries, ids = np.zeros((xy.shape[1], 3)), np.arange(xy.shape[1])
+    tracks = Tracks(index_to_raster(xy), visible, score, queries, ids.astype(str), whole.meta.size, whole.meta.fps)
+    save_tracks(path := folder / "tracks.npz", tracks)
+    return path
+
+
+def _meta_of(video: VideoMeta, window: range) -> VideoMeta:
+    """Describes a window as a video of its own."""
+    return dataclasses.replace(
+        video,
+        name=f"{video.name} (frames {window[0]} to {window[-1]})",
+        frames=len(window),
+        start=video.start + window.start * video.stride,
+        timestamps=video.timestamps[window.start : window.stop],
+        cuts=[],
+        warnings=[],
+    )
+
+
+def _weights(config: Config, fit: Job) -> list[Options]:
+    return [options for job in fit.with_inputs() for options in stage_named(job.stage).weights(config, job)]
+
+
+STAGE = Stage(
+    __name__,
+    per="preset",
+    role=Role.EXPENSIVE,
+    part_of="optimize",
+    frames=Frames.ON_DEMAND,
+    inputs={"objects": "objects"},
+    choose_inputs=optimize.fit_inputs,
+    options={"options": optimize.options_of_windows} | SEED,
+    arguments=ENTRY | JOB,
+    weights=_weights,
+    gpu_speed=60.0,
+    imports=("everypoint.motion.fit", "everypoint.trackers.clip"),
+)

@@ -1,1 +1,0 @@
-"""One reader per format of another program. ``everypoint.points.reading.READERS`` lists them."""

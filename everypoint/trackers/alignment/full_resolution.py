@@ -1,0 +1,183 @@
+"""Full-resolution refinement, which brings back the detail that shrinking the frames has lost.
+
+Each visible point is aligned with its query's patch at the video's own size. Where that no longer fits, it is aligned
+with its patch in the frame before. A track is then the compromise between these measurements and its old places. What
+no patch confirms stays where it is.
+
+The frames are decoded once, one at a time. Of those before a query, small windows wait until its frame comes.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import TYPE_CHECKING, Protocol
+
+import numpy as np
+from scipy.linalg import solveh_banded
+
+from everypoint.base.track_arrays import TrackArrays, TracksWithError, batches, concatenate_tracks
+from everypoint.errors import InputError
+from everypoint.geometry import index_to_raster, inside_index, length, raster_to_index
+from everypoint.trackers.alignment.patch_loops import align
+from everypoint.trackers.alignment.patches import Patches, cut, warps, windows
+
+if TYPE_CHECKING:
+    from everypoint.data.video.originals import Originals
+
+# Lengths are in px of the working frame, unless they say otherwise.
+RADIUS_SAMPLES = 14  # on each side of a point
+ORIGINAL_SPACING_PX, SPACING_PX = 1.9, (0.4, 0.6)  # between them in the original, as far as that is within these
+STEEP = 4.0  # times the usual slope of the point's own surface, at which a pixel's weight is a quarter
+MAX_MISFIT, PLACED_PX, MAX_MOVE_PX = 0.35, 0.2, 2.0  # of a measurement that counts; the second is its deviation
+UNDERRATED = 2.0  # mean error of a measurement in deviations, because neighbouring pixels err alike
+STILL_WRONG_SHARE = 0.5  # of the uncertainty of a point that is left once a measurement confirms it
+TRACK_ERROR_PX = 0.5  # of the old places
+POINTS_AT_ONCE = 128  # that are aligned: more would leave the processor's cache
+POINTS_PER_DECODING = 1600  # of the originals: 90 kB each, and 3 kB per frame before a query
+
+logger = logging.getLogger(__name__)
+
+
+class Video(Protocol):
+    """What is read of a tracker's inputs."""
+
+    @property
+    def frames(self) -> np.ndarray: ...
+    @property
+    def originals(self) -> Originals | None: ...
+    @property
+    def threads(self) -> int: ...
+
+
+def in_batches(
+    finish: Callable[..., TracksWithError], found: TrackArrays, queries: np.ndarray, *others: TrackArrays
+) -> TracksWithError:
+    """``finish`` the tracks of queries [N, 3], as many at a time as share one decoding of the original frames.
+
+    It also gets the same columns of ``others``, which are further tracks of these queries.
+    """
+    return concatenate_tracks(
+        finish(found.columns(rows), queries[rows], *(of.columns(rows) for of in others))
+        for rows in batches(len(queries), POINTS_PER_DECODING)
+    )
+
+
+@contextlib.contextmanager
+def unless_moved() -> Iterator[None]:
+    """Leave the block with a warning if the video cannot be read: it may have been moved since its frames were."""
+    try:
+        yield
+    except (InputError, FileNotFoundError) as error:
+        logger.warning("tracks are only as exact as the shrunk frames allow: %s", error)
+
+
+def at_full_resolution(
+    found: TracksWithError, queries: np.ndarray, shapes: np.ndarray | None, video: Video
+) -> TracksWithError:
+    """Tracks [T, N] of queries [N, 3] (t, x, y index), as exact as the original frames allow.
+
+    ``shapes`` [T, N, 2, 2] deform the patches of the queries. The tracks stay as they are if the frames were not
+    shrunk, or if the video can no longer be read.
+    """
+    if video.originals is None:
+        return found
+    size, own = (video.frames.shape[1], video.frames.shape[2]), queries[:, 0].astype(int)
+    shapes = np.broadcast_to(np.eye(2), (*found.tracks.shape, 2)) if shapes is None else shapes
+    groups = [_Group(found.columns(of), own[of], shapes[:, of], size) for of in batches(len(own), POINTS_AT_ONCE)]
+    frames = np.flatnonzero(found.visible.any(1)).tolist()
+    with unless_moved(), ThreadPoolExecutor(video.threads) as pool:
+        for t, image in zip(frames, video.originals(frames), strict=True):
+            list(pool.map(_Group.measure, groups, [t] * len(groups), [image] * len(groups)))
+        found = concatenate_tracks(group.adjusted() for group in groups)
+    return found._replace(visible=found.visible & inside_index(found.tracks, *size))
+
+
+def _cut(image: np.ndarray, warp: np.ndarray, kept: np.ndarray | None = None) -> Patches:
+    """Patches in which steep edges count little. These are mostly outlines, which may move with another thing."""
+    patches = cut(image, warp, RADIUS_SAMPLES, kept)
+    slope = np.hypot(patches.changes[:, 2], patches.changes[:, 5])
+    steep = slope**2 / ((STEEP * np.vecdot(slope, patches.core)[:, None]) ** 2 + 0.1)
+    return patches._replace(weight=patches.weight / (1 + steep) ** 2)
+
+
+class _Group:
+    """What the original frames say of some tracks."""
+
+    def __init__(self, found: TracksWithError, own: np.ndarray, shapes: np.ndarray, size: tuple[int, int]) -> None:
+        self._found, self._own, self._shapes, self._size = found, own, shapes, size
+        self._queries: Patches | None = None  # valid for those that have passed
+        self._waiting: dict[int, list[tuple[int, int, np.ndarray]]] = defaultdict(list)  # frame, row and window
+        self._before: tuple[np.ndarray, Patches] | None = None  # unconfirmed points of the last frame
+        # By how much a place should move [T, N, 2], and by how much more than that before; the errors [T, N] of both.
+        self._move, self._step = np.zeros((2, *found.tracks.shape))
+        self._move_error, self._step_error = np.full((2, *found.visible.shape), np.inf)
+
+    def measure(self, t: int, image: np.ndarray) -> None:
+        """Align the points that frame t shows. Frames come in rising order."""
+        visible = self._found.visible
+        if len(rows := np.flatnonzero(visible[t] & (self._own > t))):
+            start = self._warps(t, rows, image, self._shapes[t, rows])
+            for row, window in zip(rows.tolist(), windows(image, start, RADIUS_SAMPLES), strict=True):
+                self._waiting[self._own[row]].append((t, row, window))
+        if len(rows := np.flatnonzero(self._own == t)):
+            self._begin(t, rows, image)
+        if self._queries is not None and len(rows := np.flatnonzero(visible[t] & (self._own <= t))):
+            start = self._warps(t, rows, image, self._shapes[t, rows])
+            self._move[t, rows], self._move_error[t, rows] = self._aligned(self._queries.of(rows), image, start)
+        if self._before is not None:
+            rows, patches = self._before
+            self._step[t, rows], self._step_error[t, rows] = self._aligned(patches, image, self._warps(t, rows, image))
+        rows = np.flatnonzero(visible[t] & visible[t + 1 : t + 2].any(0) & (self._move_error[t] > PLACED_PX / 2))
+        self._before = (rows, _cut(image, self._warps(t, rows, image))) if len(rows) else None
+
+    def _begin(self, t: int, rows: np.ndarray, image: np.ndarray) -> None:
+        """Cut out the queries of frame t, and align with it the windows that have waited for them."""
+        new = _cut(image, self._warps(t, rows, image))
+        self._queries = self._queries or new.of(np.zeros(len(self._own), int))
+        self._queries.put(rows, new)
+        waiting = self._waiting.pop(t, [])
+        for some in batches(len(waiting), POINTS_AT_ONCE):
+            s, n, kept = map(np.array, zip(*waiting[some], strict=True))
+            patches = _cut(image, self._warps(s, n, image, self._shapes[s, n]), kept)
+            beside_query, self._move_error[s, n] = self._aligned(patches, image, self._warps(t, n, image))
+            self._move[s, n] = -np.matvec(self._shapes[s, n], beside_query)
+
+    def adjusted(self) -> TracksWithError:
+        """The tracks that agree best with all measurements: least squares, one band matrix for all of them."""
+        self._step_error[1:][self._move_error[:-1] <= PLACED_PX / 2] = np.inf  # taken before the query confirmed them
+        placed, linked = (error.T.reshape(-1, 1) ** -2 for error in (self._move_error, self._step_error))
+        move, step = (of.swapaxes(0, 1).reshape(-1, 2) for of in (self._move, self._step))
+        diagonal = TRACK_ERROR_PX**-2 + placed + linked + np.roll(linked, -1)  # no step leads to a track's first frame
+        target = placed * move + linked * step - np.roll(linked * step, -1, axis=0)
+        moved = solveh_banded(np.hstack([-linked, diagonal]).T, target).reshape(len(self._own), -1, 2).swapaxes(0, 1)
+        wrong = STILL_WRONG_SHARE * (1 - self._found.confidence)
+        error = np.minimum(self._found.error, self._move_error + wrong * self._found.error)
+        return self._found._replace(
+            tracks=(self._found.tracks + moved).astype(np.float32), error=error.astype(np.float32)
+        )
+
+    def _scale(self, image: np.ndarray) -> np.ndarray:
+        return np.divide(image.shape[:2], self._size)[::-1]
+
+    def _spacing(self, image: np.ndarray) -> float:
+        """Larger frames get patches that show less of the scene, and so lie on one surface nearer to its edge."""
+        return float(np.clip(ORIGINAL_SPACING_PX / self._scale(image).max(), *SPACING_PX))
+
+    def _warps(
+        self, t: int | np.ndarray, rows: np.ndarray, image: np.ndarray, shapes: np.ndarray | None = None
+    ) -> np.ndarray:
+        """Warps [n, 2, 3] to where some points are tracked in an original frame."""
+        scale = self._scale(image)
+        xy = raster_to_index(index_to_raster(self._found.tracks[t, rows]) * scale)
+        return warps(xy, self._spacing(image) * scale[:, None] * (np.eye(2) if shapes is None else shapes))
+
+    def _aligned(self, patches: Patches, image: np.ndarray, start: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        """How far an alignment moves points [n, 2], and its error [n]; inf where it does not confirm them."""
+        found = align(patches, image, start)
+        moved, deviation = (found.xy - start[..., 2]) / self._scale(image), self._spacing(image) * found.deviation
+        counts = (found.relit < MAX_MISFIT) & (deviation < PLACED_PX) & (length(moved) < MAX_MOVE_PX)
+        return np.where(counts[:, None], moved, 0), np.where(counts, UNDERRATED * deviation, np.inf)

@@ -1,0 +1,43 @@
+"""Drift: a point at an occluder's edge is carried on with the occluder.
+
+Near an edge a flow network gives what is about to be covered the motion of what covers it. There and back it agrees
+with itself, since what moves so is the occluder, and from then on the track follows that. Only its appearance tells: it
+falls away from the query's in one step, in the features and in the pixels. Either alone also happens to points
+that are seen (features to thin and turning parts, pixels to fine texture half a pixel off), so both are asked.
+"""
+
+from __future__ import annotations
+
+import numpy as np
+
+from everypoint.trackers.chaining.boundary import contrast, difference, patches
+
+CONTRAST_SHARE = 0.5  # of a patch's own contrast by which the landing's differs, at least ...
+NOISE_LEVELS = 15.0  # ... with so much added to that contrast, for patches that have hardly any
+
+
+def drifted(
+    images: np.ndarray,
+    frames: tuple[int | np.ndarray, int | np.ndarray],
+    before: np.ndarray,
+    after: np.ndarray,
+    fall: np.ndarray,
+    least_fall: float,
+) -> np.ndarray:
+    """Whether steps of points [N, 2] from frames i to j [N, 2] ended on another surface, bool [N].
+
+    Args:
+        images: uint8 [T, H, W, 3].
+        frames: i and j, the same for all points or int [N].
+        before, after: finite index points.
+        fall: of the similarity [N] with the queries, see :class:`everypoint.trackers.alignment.appearance.Compared`.
+        least_fall: by how much it has to be.
+    """
+    found = fall > least_fall
+    rows = np.flatnonzero(found)
+    if len(rows):
+        i, j = (np.broadcast_to(t, len(before))[rows] for t in frames)
+        start = patches(images, i, before[rows])
+        differs = difference(start, patches(images, j, after[rows]))
+        found[rows] = differs > CONTRAST_SHARE * (contrast(start) + NOISE_LEVELS)
+    return found

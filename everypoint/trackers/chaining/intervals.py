@@ -1,0 +1,128 @@
+"""``walk``: for every query and frame the best chain over several intervals, with occlusion from its evidence.
+
+At frame t a point can arrive from any earlier frame s of its own track with a flow s -> t. Each arrival has a cost: the
+cost of the track at s, plus a constant, plus the squared forward-backward error of the flow there. Among the arrivals
+whose checks hold, the cheapest and most alike its query is taken; where none holds the point is occluded and keeps
+the cheapest arrival's position, at a penalty, so that later frames prefer flows that jump over the occlusion.
+Later steps correct the tracks from both directions of time (everypoint.trackers.quick.refinement.steps). The idea of
+choosing among intervals by evidence is MFT's (Neoral et al., WACV 2024).
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import numpy as np
+
+from everypoint.base.track_arrays import TrackArrays, batches, empty_tracks
+from everypoint.config.tracking.walk import WalkOptions
+from everypoint.geometry import inside_index, length
+from everypoint.trackers.alignment.appearance import Appearance
+from everypoint.trackers.chaining.drift import drifted
+from everypoint.trackers.chaining.evidence import Evidence
+from everypoint.trackers.chaining.mismatch import mismatched
+
+NEVER = 1e9  # more than any cost: an arrival that holds comes before one that does not
+MAX_ERROR_PX = 20.0  # at which the cost of one step saturates
+ROWS_AT_ONCE = 512  # queries whose arrivals are judged at once: more would leave the processor's cache
+
+
+class Arrivals(NamedTuple):
+    """Points that could arrive in one frame from several earlier ones."""
+
+    xy: np.ndarray  # float32 [M, 2]
+    cost: np.ndarray  # float32 [M], what the track has cost when it arrives this way
+    unlike: np.ndarray  # float32 [M], price of looking unlike the query; decides, but is not handed on
+    holds: np.ndarray  # bool [M], the evidence says visible
+
+
+def walk_tracks(evidence: Evidence, queries: np.ndarray, frames: int, at_once: int = 0) -> TrackArrays:
+    """Track queries [N, 3] (t, x, y index) through ``frames`` frames, forwards and backwards in time.
+
+    Every interval of the evidence's options that its flows hold is used. ``at_once`` replaces ``ROWS_AT_ONCE``.
+    """
+    out = empty_tracks(frames, queries)
+    cost = np.full((frames, len(queries)), np.inf, np.float32)
+    start = queries[:, 0].astype(int)
+    cost[start, np.arange(len(queries))] = 0
+    appearance = evidence.appearance(queries)
+    for away in range(1, frames):  # frames from the query, both ways at once
+        ahead, back = np.flatnonzero(start + away < frames), np.flatnonzero(start >= away)
+        rows = np.concatenate([ahead, back])
+        direction = np.repeat([1, -1], [len(ahead), len(back)])
+        for part in batches(len(rows), at_once or ROWS_AT_ONCE):
+            step = _Step(rows[part], start[rows[part]], direction[part], away)
+            _arrive(evidence, out, cost, step, appearance)
+    return out
+
+
+class _Step(NamedTuple):
+    """Queries [n] that arrive in new frames, so many frames from their own."""
+
+    rows: np.ndarray
+    start: np.ndarray  # their own frames
+    direction: np.ndarray  # 1 or -1
+    away: int
+
+    @property
+    def target(self) -> np.ndarray:
+        """The new frames."""
+        return self.start + self.away * self.direction
+
+
+def consistent(before: np.ndarray, after: np.ndarray, error: np.ndarray, options: WalkOptions) -> np.ndarray:
+    """Whether steps [n, 2] -> [n, 2] with these forward-backward errors [n] pass the cycle check.
+
+    A fast point may err more: the threshold grows by ``cycle_relative`` px per px of motion.
+    """
+    motion = length(after - before)
+    return error <= options.cycle_threshold + options.cycle_relative * motion
+
+
+def _arrive(evidence: Evidence, out: TrackArrays, cost: np.ndarray, step: _Step, appearance: Appearance) -> None:
+    """Write the best arrival of each query of a step."""
+    options, (rows, t) = evidence.options, (step.rows, step.target)
+    gaps = np.array([gap for gap in options.intervals if gap <= step.away], int)
+    source = t - gaps[:, None] * step.direction  # [K, n]
+    way, column = np.nonzero(evidence.known(np.minimum(source, t), gaps[:, None], len(cost)))
+    found = _by_flows(evidence, out, cost, (rows[column], source[way, column], t[column]), step.away, appearance)
+    best = _best_of_each(found, column)
+    t, rows = t[column[best]], rows[column[best]]
+    holds, price = found.holds[best], found.cost[best]
+    out.tracks[t, rows], out.visible[t, rows] = found.xy[best], holds
+    cost[t, rows] = price + np.where(holds, 0, options.occlusion_cost)
+    out.confidence[t, rows] = np.where(holds, 1 / (1 + price / options.cycle_threshold**2), 0)
+
+
+def _best_of_each(found: Arrivals, point: np.ndarray) -> np.ndarray:
+    """The number of the best arrival of each ``point`` [M] that has any: those that hold first, then by cost."""
+    rank = found.cost.astype(np.float64) + found.unlike + np.where(found.holds, 0, NEVER)
+    order = np.argsort(rank, kind="stable")[: np.isfinite(rank).sum()]
+    return order[np.unique(point[order], return_index=True)[1]]
+
+
+def _by_flows(
+    evidence: Evidence,
+    out: TrackArrays,
+    cost: np.ndarray,
+    steps: tuple[np.ndarray, np.ndarray, np.ndarray],
+    away: int,
+    appearance: Appearance,
+) -> Arrivals:
+    """Arrivals along flows of queries [M] from frames [M] to frames [M] that are ``away`` from the queries' own."""
+    (rows, source, target), options = steps, evidence.options
+    before = out.tracks[source, rows]
+    xy, error = evidence.step(source, target, before)
+    holds = consistent(before, xy, error, options) & inside_index(xy, *evidence.size) & out.visible[source, rows]
+    looks = appearance.compare(rows, (source, before), (target, xy), options, holds)
+    holds &= looks.same_surface
+    if options.slip_fall and away > 1:  # not in the first step, because queries are often blurred
+        holds &= ~drifted(evidence.images, (source, target), before, xy, looks.fall, options.slip_fall)
+    if options.refuse_leaps:
+        way = 2 * rows + (target > source)  # each query walks in both directions at once
+        holds &= ~mismatched(evidence, way, (source, before), (target, xy), holds, looks.similarity)
+    price = cost[source, rows] + options.step_cost + np.minimum(error, MAX_ERROR_PX) ** 2
+    return Arrivals(xy, price.astype(np.float32), options.appearance_cost * (1 - looks.similarity), holds)
+
+
+chain_multi_tracks = walk_tracks  # its former name

@@ -1,0 +1,332 @@
+"""A video held open: it takes queries and returns tracks in original pixels, while trackers see the working frames.
+
+It is the engine of :class:`everypoint.pipeline.clip.clip.Clip`, through which all entry points track.
+"""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from everypoint.base.artifacts.folder import fingerprint_of
+from everypoint.base.artifacts.long_tracks import Labels, labels_key
+from everypoint.base.artifacts.points import NO_CORRECTIONS, Corrections
+from everypoint.base.artifacts.stored_dense import Dense
+from everypoint.base.artifacts.stored_tracks import Tracks, describe
+from everypoint.base.artifacts.video import VideoMeta
+from everypoint.base.track_arrays import Follow, TracksWithError, cut
+from everypoint.config.cost import OVERLAP_FRAMES, WINDOW_FRAMES
+from everypoint.config.presets import second_preset
+from everypoint.config.trackers import FlowPreset, Preset, WalkPreset
+from everypoint.config.tracking.semantic import MIN_SIDE_PX
+from everypoint.data.video.views import enlarged, window
+from everypoint.errors import InputError, TrainingError
+from everypoint.geometry import queries_to_index, scale_index, tracks_to_original
+from everypoint.trackers.base import open_tracker
+from everypoint.trackers.corrections import correct, pin, with_queries
+from everypoint.trackers.dense import dense_tracks, followed
+from everypoint.trackers.growing import GrowingPoints
+from everypoint.trackers.quick.preparation import FlowPreparation, Preparation
+from everypoint.trackers.redetection.semantic.search import without_search
+from everypoint.trackers.track_inputs import TrackInputs
+from everypoint.trackers.windows.checkpoint import Checkpoint
+from everypoint.trackers.windows.ranges import Windows, windows_of
+from everypoint.trackers.windows.tracker import WindowedTracker
+
+if TYPE_CHECKING:
+    import torch
+
+DENSE = 256  # frames through which every pixel can be tracked: their flows fit in memory
+FEW = 8  # points that may need neither all frames nor support points
+
+
+def tracked_windows(frames: int) -> Windows:
+    """The temporal windows of ``quick`` and ``best``. Their flows bridge a short insert, so cuts end none."""
+    return windows_of(frames, WINDOW_FRAMES, overlap=OVERLAP_FRAMES)
+
+
+class ClipTracker:
+    """One video with the tracker of one preset. Positions are raster pixels (x, y) of the original frames.
+
+    Args:
+        inputs: the frames, and what earlier stages have stored for the preset.
+        meta: describes the frames.
+        preset: its options.
+        name: of the preset.
+        seed: noted in the tracks.
+        device: where networks and models run.
+        threads: of the flows that are computed here.
+        unfinished: folder in which the tracks of a long video are kept until all is done, so that another process can
+            continue; None: nowhere.
+        keep: how many windows of a long video stay in memory, with all that is prepared of them, for further calls.
+    """
+
+    def __init__(
+        self,
+        inputs: TrackInputs,
+        meta: VideoMeta,
+        preset: Preset,
+        name: str,
+        *,
+        seed: int = 0,
+        device: torch.device | str = "cpu",
+        threads: int = 1,
+        unfinished: Path | None = None,
+        keep: int = 0,
+    ) -> None:
+        self.meta, self.preset, self.name = meta, preset, name
+        self._size, self._seed, self._unfinished, self._keep = preset.tracked_size(meta.size), seed, unfinished, keep
+        self._inputs = replace(inputs, threads=threads, original_size=meta.original_size, cuts=tuple(meta.cuts))
+        self.device, self.threads = device, threads
+
+    @functools.cached_property
+    def preparation(self) -> Preparation:
+        """Opens the trackers of ``quick`` and ``best``. Until its first use, ``preset`` may be replaced."""
+        if not isinstance(self.preset, WalkPreset):
+            raise InputError(f"the preset {self.name} prepares no flows and features", cure="use quick")
+        return Preparation(self._inputs, self._size, self.preset, self.device)
+
+    @property
+    def frames(self) -> np.ndarray:
+        """The frames uint8 [T, H, W, 3] RGB, at working size."""
+        return self._inputs.frames
+
+    def original_frames(self) -> Iterator[np.ndarray]:
+        """The frames one by one, at their original size where the source is known."""
+        numbers, read = range(len(self.frames)), self._inputs.originals
+        return read(numbers) if read else (self.frames[t] for t in numbers)
+
+    def with_labels(self, labels: Labels) -> ClipTracker:
+        """The tracker that knows these objects. Motion models and the semantic search use them."""
+        if self._inputs.model is None and not self.preset.semantic_search:
+            return self
+        return self._sibling(replace(self._inputs, labels=labels), self.preset)
+
+    def _sibling(self, inputs: TrackInputs, preset: Preset) -> ClipTracker:
+        """Another tracker of the same video, on the same device. It shares nothing that this one has computed."""
+        return ClipTracker(
+            inputs,
+            self.meta,
+            preset,
+            self.name,
+            seed=self._seed,
+            device=self.device,
+            threads=self.threads,
+            unfinished=self._unfinished,
+            keep=self._keep,
+        )
+
+    def prepare(self) -> None:
+        """Compute now what all points share; otherwise the first call of :meth:`track` does.
+
+        ``everypoint.base.host.progress.listeners`` are told how far it is.
+        """
+        if isinstance(self.preset, WalkPreset):
+            self.preparation.at_once = self.preparation.in_advance = True
+        _ = self._follow
+        if self.grows:
+            self._windowed.prepare()
+        if self._second:
+            self._second.prepare()
+
+    def track(self, queries: np.ndarray, ids: Sequence[str], corrections: Corrections | None = None) -> Tracks:
+        """Follow queries [N, 3] (t, x, y), each named by an id, through all frames, both ways in time.
+
+        Args:
+            queries: the points; t counts the frames of this clip.
+            ids: their names.
+            corrections: further places through which their tracks go, and frames in which they are hidden. Tracks
+                without corrections stay as they are.
+
+        Raises :class:`TrainingError` where the preset's model gives positions that are no numbers.
+        """
+        corrections = corrections or NO_CORRECTIONS
+        asked, corrected = self._to_index(queries, corrections)
+        if len(corrections.column):
+            excerpts = self.preset.fits_model  # a model's tracks depend on the frames that it sees
+            found = correct(asked, corrected, self._averaged, self._images, self._within, fixed_ranges=excerpts)
+        else:
+            found = self._averaged(asked)
+        positions, visible, confidence, error = found = self.in_original(found)
+        pin(found, with_queries(queries, corrections), range(len(self.frames)))
+        if not np.isfinite(positions).all():
+            raise TrainingError(f"preset {self.name} gave positions of {self.meta.name} that are not numbers")
+        return Tracks(
+            xy=positions,
+            visible=visible,
+            confidence=confidence,
+            error=error,
+            queries=queries,
+            query_ids=np.asarray(ids, np.str_),
+            frame_size=self.meta.original_size,
+            fps=self.meta.fps / self.meta.stride,
+            meta=self.made,
+        )
+
+    @without_search()
+    def within(self, queries: np.ndarray, frames: range) -> TracksWithError:
+        """The tracks of queries [N, 3] in some frames around them. Both are index points of the working frames."""
+        self._expect_many_points()
+        asked = queries.astype(np.float32)
+        asked[:, 1:] = scale_index(asked[:, 1:], self.meta.size, self._size)
+        if self._within and len(frames) < len(self.frames):
+            found = TracksWithError.of(self._within(asked, frames))
+        else:
+            found = cut(TracksWithError.of(self._follow(asked)), frames, np.arange(len(asked)))
+        return found._replace(tracks=scale_index(found.tracks, self._size, self.meta.size))
+
+    def _averaged(self, queries: np.ndarray) -> TracksWithError:
+        """The tracks of index points through the whole video, averaged with those of a model's second tracker."""
+        found, second = TracksWithError.of(self._follow(queries)), self._second
+        if second is None or not len(queries):
+            return found
+        from everypoint.trackers.averaged import averaged
+        from everypoint.trackers.resized import ResizedTracker  # which the other presets never load
+
+        return averaged(found, ResizedTracker(second._follow, second._size, self._size)(queries), self._size)
+
+    @functools.cached_property
+    def _second(self) -> ClipTracker | None:
+        """The second tracker of a model, if it has one."""
+        preset = second_preset(self.preset)
+        return preset and self._sibling(replace(self._inputs, model=None), preset)
+
+    @property
+    def _within(self) -> Callable[[np.ndarray, range], TracksWithError] | None:
+        """What tracks through some frames in less time than through all, if the preset can."""
+        windows = self.preset.reads_on_demand or (self.grows and len(self._windowed.windows) > 1)
+        return self._follow_within if windows else getattr(self._follow, "within", None)
+
+    def grow(self, queries: np.ndarray, corrections: Corrections = NO_CORRECTIONS) -> GrowingPoints:
+        """The same tracks, window by window, for presets that compute cheap flows."""
+        if not self.grows:
+            raise InputError(f"the preset {self.name} cannot track in temporal windows", cure="use quick")
+        return GrowingPoints(self._windowed, self._images, *self._to_index(queries, corrections))
+
+    @property
+    def grows(self) -> bool:
+        """Whether the preset can track window by window: it follows points along several flows, computed on the way."""
+        return self.preset.grows
+
+    @property
+    def ends_at_cuts(self) -> bool:
+        """Whether a point is occluded beyond a cut, unless it is found again."""
+        return hasattr(self._inputs.model, "windows") or getattr(self._inputs.model, "calibrated", False)
+
+    def to_original(self, positions: np.ndarray) -> np.ndarray:
+        """Positions [..., 2] of :meth:`grow` in raster pixels of the original frames."""
+        return tracks_to_original(positions, self._size, self.meta.original_size)
+
+    def in_original(self, found: TracksWithError) -> TracksWithError:
+        """A copy of tracks in pixels of the original frames. The errors of hidden points are unknown."""
+        error = np.where(found.visible, found.error, np.nan) * max(np.divide(self.meta.original_size, self._size))
+        positions = self.to_original(np.asarray(found.tracks, np.float32))
+        return TracksWithError(
+            positions, np.array(found.visible, bool), np.array(found.confidence, np.float32), error.astype(np.float32)
+        )
+
+    @without_search()
+    def dense(self, frame: int) -> Dense:
+        """Track every pixel of a frame through the clip.
+
+        Raises :class:`InputError` for presets that compute no cheap flows, long videos, and frames that do not exist.
+        """
+        direct = self.preset.follows_all
+        if not direct and not self.grows:
+            raise InputError(f"the preset {self.name} cannot track every pixel", cure="use quick")
+        if len(self.frames) > DENSE and not direct:
+            why = f"it has {len(self.frames)} frames, and every pixel can be tracked through {DENSE}"
+            raise InputError(f"{self.meta.name} is too long", why, "choose fewer with start and max_frames")
+        if not 0 <= frame < len(self.frames):
+            raise InputError(f"{self.meta.name} has no frame {frame}", f"it has {len(self.frames)} frames")
+        if direct:
+            found = followed(self._size, frame, self._follow)
+        else:
+            self.prepare()
+            whole = self.preparation.whole
+            found = dense_tracks(whole.flows, whole.frames, frame, self.preset.walk, self._follow)
+        places = self.to_original(found.places)
+        return Dense.of(frame, self.meta.original_size, places - places[frame], found.visible, self.made)
+
+    def _to_index(self, queries: np.ndarray, corrections: Corrections) -> tuple[np.ndarray, Corrections]:
+        """Both in index coordinates of the working frame. Many queries make the tracker prepare all at once."""
+        if len(queries) > FEW:
+            self._expect_many_points()
+        sizes = self.meta.original_size, self._size
+        return queries_to_index(queries, *sizes), corrections._replace(
+            places=queries_to_index(corrections.places, *sizes)
+        )
+
+    def _expect_many_points(self) -> None:
+        if isinstance(self.preset, WalkPreset):
+            self.preparation.at_once = True
+        elif self._second:
+            self._second._expect_many_points()
+
+    @functools.cached_property
+    def _images(self) -> np.ndarray:
+        """The frames at the size at which points are tracked."""
+        return enlarged(self._inputs.frames, self._size)
+
+    @property
+    def made(self) -> dict[str, Any]:
+        """What tracks record about their origin. A tracker notices missing DINOv2 weights only while it tracks."""
+        made = describe(self.meta, self.name, self.preset, self._seed)
+        trackers = {"semantic": self, "second_tracker": self._second}
+        return made | {key: "not searched" for key, tracker in trackers.items() if tracker and tracker._lacks_search}
+
+    @property
+    def _lacks_search(self) -> bool:
+        """Whether DINOv2 was wanted, but had no weights here or took no part in the model's fit."""
+        if not self.preset.semantic_search or min(self.meta.size) < MIN_SIDE_PX:
+            return False
+        return self.preparation.lacks_weights if isinstance(self.preset, WalkPreset) else self._fitted_without_search
+
+    @functools.cached_property
+    def _fitted_without_search(self) -> bool:
+        model = self._inputs.model
+        tracks = getattr(model.window(0) if hasattr(model, "windows") else model, "long_tracks", None)
+        return tracks is not None and tracks.key_times is None
+
+    @functools.cached_property
+    def _follow(self) -> Follow:
+        """The tracker of the whole video."""
+        return self._windowed if self.grows else self._open(self._images, 0)
+
+    def _open(self, frames: np.ndarray, first: int) -> Follow:
+        """The tracker of the successive ``frames`` that begin with the number ``first``."""
+        if isinstance(self.preset, WalkPreset):
+            return self.preparation.open(frames, first)
+        if isinstance(self.preset, FlowPreset):
+            return FlowPreparation(self._inputs, self._size, self.preset, self.device).open(frames, first)
+        reads_on_demand = self.preset.reads_on_demand or hasattr(self._inputs.model, "windows")
+        inputs = self._inputs.of_frames(frames if reads_on_demand else frames[:], first)
+        return open_tracker(self.preset, inputs, self.device)
+
+    def _follow_within(self, queries: np.ndarray, frames: range) -> TracksWithError:
+        """The tracks of queries in some frames around them, which takes less time than all."""
+        if len(frames) == len(self.frames):
+            return TracksWithError.of(self._follow(queries))
+        if self.grows:
+            return self._windowed.within(queries, frames)
+        follow = self._open(window(self._images, frames), frames.start)
+        return TracksWithError.of(follow(queries - np.float32([frames.start, 0, 0])))
+
+    @functools.cached_property
+    def _windowed(self) -> WindowedTracker:
+        """The tracker of a preset that grows. A short video is one window."""
+        video = self.preparation
+        windows = tracked_windows(len(video.counted)).in_frames(video.counted)
+        objects = labels_key(self._inputs.labels, self.meta) if self._unfinished else []
+        key = fingerprint_of(self.made | {"frames": len(self.frames), "seams": windows.seams, "objects": objects})
+        checkpoint = Checkpoint(self._unfinished, key) if self._unfinished else None
+        keep, lazy = self._keep, video.focuses
+        return WindowedTracker(video.images, windows, video.open, video.search(), checkpoint, keep=keep, lazy=lazy)
+
+
+Clip = ClipTracker  # its former name

@@ -1,0 +1,72 @@
+"""Tracks that people see while they are computed: first a draft, then the final ones, window by window.
+
+``Clip.follow``, napari and the viewer all collect them in :class:`LiveTracks`.
+"""
+
+from __future__ import annotations
+
+from enum import IntEnum
+from typing import Any
+
+import numpy as np
+
+from everypoint.base.artifacts.points import Corrections
+from everypoint.base.artifacts.stored_tracks import Tracks
+from everypoint.base.track_arrays import TracksWithError
+from everypoint.trackers.corrections import pin
+
+FIELDS = "xy", "visible", "confidence", "error"  # what files and Tracks call the arrays of Rated
+
+
+class Rank(IntEnum):
+    """How good a position is. A better one is never replaced by a worse one."""
+
+    UNKNOWN = 0
+    DRAFT = 1
+    BETTER = 2  # of the final tracker, but the next window may still change it
+    FINAL = 3
+
+
+class LiveTracks:
+    """The best known tracks ``rows`` [T, N] in raster pixels of the original frames, with their ``rank`` [T, N].
+
+    Args:
+        shape: (T, N).
+        given: the queries and corrections, through which the final tracks go exactly.
+    """
+
+    def __init__(self, shape: tuple[int, int], given: Corrections) -> None:
+        xy, error = np.full((*shape, 2), np.nan, np.float32), np.full(shape, np.nan, np.float32)
+        self.rows = TracksWithError(xy, np.zeros(shape, bool), np.zeros(shape, np.float32), error)
+        self.rank, self._given = np.zeros(shape, np.uint8), given
+        self.changes: list[range] = []  # the frames of each write that changed something
+
+    def write(
+        self, first: int, rows: TracksWithError, rank: Rank | np.ndarray, columns: np.ndarray | slice = np.s_[:]
+    ) -> None:
+        """Write tracks [F, n] from the frame ``first`` on, except where better ones are. Ranks [F, n] may differ."""
+        frames = range(first, first + len(rows.visible))
+        at, ranks = np.s_[frames.start : frames.stop, columns], np.asarray(rank, np.uint8)
+        new = self.rank[at] <= ranks
+        for mine, theirs in zip(self.rows, rows, strict=True):
+            mine[at] = np.where(new[..., None] if mine.ndim == 3 else new, theirs, mine[at])
+        self.rank[at] = np.maximum(self.rank[at], ranks)
+        if isinstance(rank, Rank) and rank > Rank.DRAFT:
+            pin(self.rows, self._given, frames)
+        if new.any():
+            self.changes.append(frames)
+
+    @property
+    def final(self) -> np.ndarray:
+        """In which frames all tracks are final, bool [T]."""
+        return (self.rank == Rank.FINAL).all(axis=1)
+
+
+def rated_of(tracks: Tracks) -> TracksWithError:
+    """The arrays [T, N] of tracks."""
+    return TracksWithError(*(getattr(tracks, name) for name in FIELDS))
+
+
+def fields_of(rows: TracksWithError) -> dict[str, Any]:
+    """Copies of these arrays by their names in :class:`Tracks`."""
+    return {name: array.copy() for name, array in zip(FIELDS, rows, strict=True)}

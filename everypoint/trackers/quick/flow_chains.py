@@ -1,0 +1,62 @@
+"""Multi-interval flow chaining with its refinement: the first steps of ``quick`` and ``best``, and of ``planes``."""
+
+from __future__ import annotations
+
+import numpy as np
+
+from everypoint.base.host.progress import Progress
+from everypoint.base.track_arrays import TrackArrays
+from everypoint.config.trackers import ModelPreset, WalkPreset
+from everypoint.config.tracking.walk import CompanionOptions
+from everypoint.trackers.chaining.evidence import Evidence
+from everypoint.trackers.chaining.intervals import walk_tracks
+from everypoint.trackers.quick.refinement.steps import refine_tracks
+from everypoint.trackers.quick.refinement.support_points import Block, Later, starts
+from everypoint.trackers.redetection.matcher import Matcher
+from everypoint.trackers.track_inputs import TrackInputs, needed
+from everypoint.trackers.windows.ranges import windows_around
+
+
+class FlowChains:
+    """Chains the flows of one video and refines the tracks, with support points and a ``matcher`` if there are any."""
+
+    def __init__(self, preset: WalkPreset | ModelPreset, inputs: TrackInputs, matcher: Matcher | None = None) -> None:
+        self._frames, self._readout, self._matcher = len(inputs.frames), preset.readout, matcher
+        given = inputs.features, inputs.frames, inputs.rival
+        self.evidence = Evidence(needed(inputs.flows, "flows"), preset.walk, *given)
+        self.support: Later | None = None
+        if preset.readout.companions.every:
+            without_boundary_check = preset.walk.model_copy(update={"boundary_radius": 0.0})
+            cheaper = Evidence(self.evidence.store, without_boundary_check, *given)
+            self.support = Later(lambda: track_support_points(cheaper, len(inputs.frames), preset.readout.companions))
+            if inputs.at_once:
+                self.support.compute_now()
+
+    def track(self, queries: np.ndarray, proposed: TrackArrays | None = None) -> TrackArrays:
+        """Follow queries [N, 3] (t, x, y index), given their tracks by a model, if any."""
+        return self.refine(self.chain(queries), queries, proposed)
+
+    def chain(self, queries: np.ndarray) -> TrackArrays:
+        """The first step of :meth:`track`."""
+        return walk_tracks(self.evidence, queries, self._frames)
+
+    def refine(self, chained: TrackArrays, queries: np.ndarray, proposed: TrackArrays | None = None) -> TrackArrays:
+        """The second step of :meth:`track`."""
+        return refine_tracks(chained, proposed, self.evidence, queries, self._readout, self.support, self._matcher)
+
+
+def track_support_points(evidence: Evidence, frames: int, options: CompanionOptions) -> list[Block]:
+    """The support points of a video of so many frames. Each is tracked in one window, so their cost is linear."""
+    queries, windows, found = starts(evidence.store, frames, options), windows_around(frames, options.span), []
+    with Progress(len(queries), "support points", unit="points") as progress:
+        for number, followed in enumerate(windows):
+            if len(own := queries[windows.at(queries[:, 0]) == number]):
+                part = evidence.between(followed.start, followed.stop)
+                moved = own - np.array([followed.start, 0, 0], np.float32)
+                walked, appearance = walk_tracks(part, moved, len(followed)), part.appearance(moved)
+                alike = np.zeros(walked.visible.shape, np.float32)
+                for t, rows in enumerate(map(np.flatnonzero, walked.visible)):
+                    alike[t, rows] = appearance.similarity(rows, walked.tracks[t, rows], t)
+                found.append(Block(followed.start, walked._replace(confidence=alike)))
+            progress.advance(len(own))
+    return found

@@ -1,0 +1,231 @@
+"""Flows and features only where and when a point needs them.
+
+If the camera stands still and only a small region of the frames changes, that region is tracked as a video of its own,
+at a higher resolution. Template alignment (``draft``) is enough for the points outside it. In the temporal windows of a
+long video, it also finishes the points of which it is certain in every frame. A thing that is too faint to shape the
+region is tracked in the whole frames.
+
+The region depends on the frames alone, and each point's way on its own query. So no track depends on the other points.
+"""
+
+from __future__ import annotations
+
+import functools
+import gc
+from collections.abc import Callable, Generator, Sequence
+from dataclasses import replace
+from typing import NamedTuple, cast
+
+import cv2
+import numpy as np
+
+from everypoint.base.artifacts.long_tracks import Labels
+from everypoint.base.track_arrays import Follow, TracksWithError
+from everypoint.config.tracking.draft import DraftOptions
+from everypoint.geometry import index_to_raster, raster_to_index
+from everypoint.trackers import draft
+from everypoint.trackers.alignment.full_resolution import at_full_resolution, unless_moved
+from everypoint.trackers.quick.between_keys import WindowKeys
+from everypoint.trackers.track_inputs import TrackInputs
+from everypoint.trackers.windows.tracker import open_and_follow
+
+CERTAIN = 0.9  # confidence of template alignment
+CELL_PX = 4  # side of the squares in which colours are averaged, which removes most of the noise
+CHANGE_LEVELS = 10  # by which the colour of such a cell must vary over time to count as changing
+STILL_EDGES = 16  # between cells that do not change, from which the camera is known to stand still
+NOISE_FACTOR, NOISE_LEVELS = 2, 2  # times the median variation of all cells, and levels more, that noise does not reach
+FAINT_SHARE, AROUND_CELLS = 0.5, 5  # of the contrast in a square of so many cells, by which a moving thing changes them
+MARGIN_PX = 64.0  # of the working frame, around what changes
+EDGE_PX = 12.0  # from the edge of a region, within which a point may have left it
+SMALL = 0.5  # share of the frame that a region may cover
+SHARP = 0.3  # share of the working frame's pixels up to which a region is read at a higher resolution
+RESTING_ERROR_PX = 1.0  # of a point that has too little texture to be aligned, where nothing changes
+
+Open = Callable[[TrackInputs, float], Follow]  # the tracker of some frames, given their share of the whole frame
+
+
+class Region(NamedTuple):
+    """A rectangle of the working frame, in raster coordinates (x, y)."""
+
+    first: np.ndarray
+    last: np.ndarray
+
+    def grown(self, margin: float, sides: np.ndarray) -> Region:
+        """The region with a margin, within a frame with the ``sides`` (W, H). An empty one stays empty."""
+        if (self.last <= self.first).any():
+            return self
+        return Region(np.maximum(self.first - margin, 0), np.minimum(self.last + margin, sides))
+
+    def share(self, sides: np.ndarray) -> float:
+        """Its share of the area of a frame with the ``sides`` (W, H)."""
+        return float(np.prod((self.last - self.first) / sides))
+
+    def contains(self, xy: np.ndarray) -> np.ndarray:
+        """Whether index points [..., 2] lie in it, bool [...]."""
+        xy = index_to_raster(xy)
+        return np.asarray(((xy >= self.first) & (xy <= self.last) & (self.first < self.last)).all(-1))
+
+
+class Changes(NamedTuple):
+    """Where the frames of a still camera change."""
+
+    region: Region  # the bounding box of all that changes clearly; empty if nothing does
+    faint: np.ndarray  # bool [h, w], the cells near a change that is above the noise, and large for their contrast
+
+    def near_faint_change(self, xy: np.ndarray, sides: np.ndarray) -> np.ndarray:
+        """Whether index points [N, 2] of a frame with the ``sides`` (W, H) lie on a cell of ``faint``, bool [N]."""
+        cells = np.array(self.faint.shape[::-1])
+        x, y = (index_to_raster(xy) * cells / sides).astype(int).clip(0, cells - 1).T
+        return self.faint[y, x]
+
+
+def changes_in(frames: np.ndarray) -> Changes | None:
+    """What changes in frames uint8 [T, H, W, 3].
+
+    Returns None if the region with its margin is too large to save time, or if nothing shows that the camera is still.
+    """
+    sides = np.array(frames.shape[2:0:-1])
+    cells = np.maximum(sides // CELL_PX, 1)
+    lowest = np.full((*cells[::-1], 3), 255, np.uint8)
+    highest = np.zeros_like(lowest)
+    region = Region(np.zeros(2), np.zeros(2))
+    for frame in frames:
+        small = cv2.resize(frame, cells, interpolation=cv2.INTER_AREA)
+        lowest, highest = np.minimum(lowest, small), np.maximum(highest, small)
+        variation = (highest - lowest).max(-1)
+        x, y, width, height = cv2.boundingRect((variation > CHANGE_LEVELS).astype(np.uint8))
+        region = Region(sides / cells * (x, y), sides / cells * (x + width, y + height))
+        if region.grown(MARGIN_PX, sides).share(sides) > SMALL:
+            return None
+    still = highest.astype(float)
+    still[y : y + height, x : x + width] = np.nan
+    edges = sum((np.abs(np.diff(still, axis=axis)) > 2 * CHANGE_LEVELS).any(-1).sum() for axis in (0, 1))
+    if edges < STILL_EDGES:
+        return None
+    around = np.ones((AROUND_CELLS, AROUND_CELLS), np.uint8)
+    contrast = (cv2.dilate(highest, around) - cv2.erode(lowest, around)).max(-1)
+    faint = variation > np.maximum(NOISE_FACTOR * np.median(variation) + NOISE_LEVELS, FAINT_SHARE * contrast)
+    return Changes(region, cv2.dilate(faint.astype(np.uint8), around) > 0)
+
+
+class Focused:
+    """A tracker of successive frames that opens the tracker of a region, or of the whole frames, when a point needs it.
+
+    Args:
+        inputs: the frames and their originals.
+        open_region: opens the tracker of a region.
+        whole: opens that of the whole frames.
+        skip: whether template alignment alone may finish a point that moves.
+        keys: the key frames, if both trackers see only these. Template alignment needs small steps, so it sees all.
+    """
+
+    def __init__(
+        self,
+        inputs: TrackInputs,
+        open_region: Open,
+        whole: Callable[[], Follow],
+        skip: bool,
+        keys: WindowKeys | None = None,
+    ) -> None:
+        self._keys = keys or WindowKeys(np.arange(len(inputs.frames)), [])
+        self._inputs, self._open_region, self._open_whole, self._skip = inputs, open_region, whole, skip
+        self._sides = np.array(inputs.frames.shape[2:0:-1])
+
+    def __call__(self, queries: np.ndarray) -> TracksWithError:
+        """Follow queries [N, 3] (t, x, y index)."""
+        found = TracksWithError.empty(len(self._inputs.frames), queries)
+        left, size = np.ones(len(queries), bool), self._inputs.frames.shape[1:3]  # points without a track so far
+        if self._skip:
+            left[self._align(found, queries, np.flatnonzero(left))] = False
+        if left.any() and (changes := self._changes) is not None:
+            inside = left & changes.region.grown(MARGIN_PX / 2, self._sides).contains(queries[:, 1:])
+            outside = left & ~inside
+            resting = outside & ~changes.near_faint_change(queries[:, 1:], self._sides)
+            found.visible[:, resting], found.confidence[:, resting] = True, CERTAIN
+            found.error[:, resting], left[resting] = RESTING_ERROR_PX, False
+            if not self._skip:
+                left[self._align(found, queries, np.flatnonzero(outside))] = False
+            if inside.any():
+                found.put(inside, open_and_follow(lambda: self._in_region, queries[inside], size))
+                core = changes.region.grown(MARGIN_PX - EDGE_PX, self._sides)
+                left[inside] = (found.visible & ~core.contains(found.tracks)).any(0)[inside]
+        if left.any():
+            found.put(left, open_and_follow(lambda: self._in_whole_frames, queries[left], size))
+        return found
+
+    def prepare(self) -> None:
+        """Open now the tracker that most moving points need."""
+        if self._changes is None:
+            _ = self._in_whole_frames
+        elif self._changes.region.share(self._sides):
+            _ = self._in_region
+
+    @functools.cached_property
+    def _changes(self) -> Changes | None:
+        return changes_in(self._inputs.frames)
+
+    def _align(self, found: TracksWithError, queries: np.ndarray, rows: np.ndarray) -> np.ndarray:
+        """Write the tracks of those ``rows`` of which template alignment is certain in all frames, and return them."""
+        drafted = draft.open_tracker(DraftOptions(memory_mb=32), self._inputs)(queries[rows])
+        certain = (drafted.visible & (drafted.confidence >= CERTAIN)).all(0)
+        if len(rows := rows[certain]):
+            found.put(rows, at_full_resolution(drafted.columns(certain), queries[rows], None, self._inputs))
+        return rows
+
+    @functools.cached_property
+    def _in_whole_frames(self) -> Follow:
+        return self._keys.extend(self._open_whole(), self._inputs)
+
+    @functools.cached_property
+    def _in_region(self) -> Follow:
+        region = cast(Changes, self._changes).region.grown(MARGIN_PX, self._sides)
+        share = region.share(self._sides)
+        gc.collect()  # loading compiled loops leaves cycles, which hold the flows of the window before
+        cut, keys = None, self._inputs.of_times(self._keys.times)
+        with unless_moved():
+            cut = _cut(keys, region, share)
+        inputs, per_pixel, corner = cut or _cut(replace(keys, originals=None), region, share)
+        follow = self._open_region(inputs, share)
+
+        def in_region(queries: np.ndarray) -> TracksWithError:
+            asked = queries.copy()
+            asked[:, 1:] = raster_to_index((index_to_raster(queries[:, 1:]) - corner) / per_pixel)
+            found = TracksWithError.of(follow(asked))
+            xy = raster_to_index(index_to_raster(found.tracks) * per_pixel + corner)
+            return found._replace(tracks=xy, error=found.error * per_pixel.max())
+
+        return self._keys.extend(in_region, self._inputs)
+
+
+def _cut(inputs: TrackInputs, region: Region, share: float) -> tuple[TrackInputs, np.ndarray, np.ndarray]:
+    """The frames of a region, the size (x, y) of their pixels in the working frame, and where they begin there."""
+    frames, originals = inputs.frames, inputs.originals
+    images, scale = iter(frames), np.ones(2)
+    if originals is not None:
+        scale = np.divide(inputs.original_size or frames.shape[1:3], frames.shape[1:3])[::-1]
+        images = originals(range(len(frames)))
+    first, last = np.rint(region.first * scale).astype(int), np.rint(region.last * scale).astype(int)
+    box, sides = np.s_[first[1] : last[1], first[0] : last[0]], last - first
+    size = np.rint(sides * min(1.0, max(1.0, (SHARP / share) ** 0.5) / scale.max())).astype(int)
+
+    def own(numbers: Sequence[int]) -> Generator[np.ndarray, None, None]:
+        yield from (np.ascontiguousarray(image[box]) for image in originals(numbers))  # type: ignore[misc]
+
+    cut = np.stack([cv2.resize(image[box], size, interpolation=cv2.INTER_AREA) for image in images])
+    shrunk = originals is not None and (sides > 1.1 * size).any()
+    labels = inputs.labels and _labels_in(inputs.labels, region, np.array(frames.shape[2:0:-1]))
+    inputs = replace(inputs, frames=cut, originals=own if shrunk else None, labels=labels)
+    return inputs, sides / size / scale, first / scale
+
+
+def _labels_in(labels: Labels, region: Region, sides: np.ndarray) -> Labels:
+    """The label images of a region of frames with the ``sides`` (W, H). They have a resolution of their own."""
+
+    def cut(frames: range) -> np.ndarray:
+        images = labels(frames)
+        scale = images.shape[:0:-1] / sides
+        first = np.floor(region.first * scale).astype(int)
+        last = np.ceil(region.last * scale).astype(int)
+        return images[:, first[1] : last[1], first[0] : last[0]]
+
+    return cut

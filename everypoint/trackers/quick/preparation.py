@@ -1,0 +1,266 @@
+"""Computes what ``chain``, ``quick`` and ``best`` read, and opens their tracker: cheap flows, features, key frames."""
+
+from __future__ import annotations
+
+import functools
+import weakref
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from everypoint.base.artifacts import atomic
+from everypoint.base.host import progress
+from everypoint.base.track_arrays import Follow
+from everypoint.config.cost import OVERLAP_FRAMES, WINDOW_FRAMES
+from everypoint.config.features import FeatureMethod
+from everypoint.config.trackers import FlowPreset, WalkPreset
+from everypoint.config.tracking.semantic import KEPT_WINDOWS, MIN_SIDE_PX
+from everypoint.correspondences.features.cache import FeatureCache
+from everypoint.correspondences.features.key_frames import KeyFrame, LiveKeyFrames
+from everypoint.correspondences.flow.key_motion import KeyMotion
+from everypoint.correspondences.flow.live import LiveFlows
+from everypoint.correspondences.flow.pairs import plan_pairs
+from everypoint.data.video.decoding.cuts import find_cuts
+from everypoint.data.video.views import enlarged, picked
+from everypoint.trackers.base import open_tracker
+from everypoint.trackers.quick.between_keys import WindowKeys
+from everypoint.trackers.quick.focus import Focused
+from everypoint.trackers.redetection.at_seam import CACHED_FRAMES, SeamSearch
+from everypoint.trackers.track_inputs import TrackInputs
+from everypoint.trackers.windows.tracker import Search, in_blocks
+
+if TYPE_CHECKING:
+    import torch
+
+    from everypoint.correspondences.features.base import FeatureBackend
+    from everypoint.correspondences.flow.kept_flows import KeptFlows
+    from everypoint.correspondences.flow.raft.composed import ComposedRaft
+
+Times = np.ndarray  # int [n], the numbers that some frames have in the whole video
+SCANNED_FRAMES = 1000  # of a video whose motion is measured before its first window opens
+
+
+class FlowPreparation:
+    """Prepares one video for a tracker that reads flows alone: all frames, or a temporal window.
+
+    Args:
+        inputs: the frames, and what earlier stages have stored.
+        size: (H, W) at which points are tracked.
+        preset: its options.
+        device: where its networks run.
+    """
+
+    def __init__(
+        self, inputs: TrackInputs, size: tuple[int, int], preset: FlowPreset, device: torch.device | str
+    ) -> None:
+        self._stored, self._preset, self._device = inputs, preset, device
+        self.images = enlarged(inputs.frames, size)
+        self.kept_flows: KeptFlows | None = None  # where flows are kept for the next time
+        self.cut_threshold: float | None = None  # by which each window finds its cuts, if the video's are unknown
+        self._opened = weakref.WeakKeyDictionary[LiveFlows, Times]()
+        self._flows, self._ready = 0.55, 0.91  # of the time until points are followed
+
+    def open(self, frames: np.ndarray, first: int) -> Follow:
+        """The tracker of the successive ``frames`` of ``images`` that begin with the number ``first``."""
+        return self._open_uncropped(self._inputs_of(frames, first), first + np.arange(len(frames)))
+
+    @functools.cached_property
+    def whole(self) -> TrackInputs:
+        """What the tracker reads of the whole video."""
+        return self._prepared(self._all, np.arange(len(self.images)))
+
+    @functools.cached_property
+    def _all(self) -> TrackInputs:
+        return self._with_cuts(self._stored.of_frames(self.images, 0))
+
+    def _inputs_of(self, frames: np.ndarray, first: int) -> TrackInputs:
+        return self._with_cuts(self._stored.of_frames(frames, first)) if len(frames) < len(self.images) else self._all
+
+    def _with_cuts(self, inputs: TrackInputs) -> TrackInputs:
+        """The inputs of uncropped frames, with their cuts if these have yet to be found."""
+        if self.cut_threshold is None:
+            return inputs
+        return replace(inputs, cuts=tuple(find_cuts(inputs.frames, self.cut_threshold)))
+
+    def _open_uncropped(self, inputs: TrackInputs, times: Times) -> Follow:
+        """Prepare all frames or a temporal window without cropping them to a region, and open their tracker."""
+        prepared = self._prepared(inputs, times) if len(inputs.frames) < len(self.images) else self.whole
+        with progress.within(self._ready, 1.0):
+            return open_tracker(self._preset, prepared, self._device)
+
+    def _prepared(self, inputs: TrackInputs, times: Times, *, cropped: bool = False) -> TrackInputs:
+        """The inputs of the frames ``times``, with their flows. Only uncropped frames share and keep them."""
+        inputs = replace(inputs, frames=inputs.frames[:])
+        if (live := self._live_flows(inputs)) is not None:
+            with progress.within(0.0, self._flows):
+                if cropped:
+                    live.prepare(inputs.threads)
+                else:
+                    self._complete(live, times, inputs.threads)
+        return replace(inputs, flows=inputs.flows or live)
+
+    def _live_flows(self, inputs: TrackInputs) -> LiveFlows | None:
+        """Flows that are computed when the tracker reads them; None for presets that store them."""
+        if (flow := self._preset.live_flow) is None:
+            return None
+        plan = plan_pairs(len(inputs.frames), flow.gaps)
+        return LiveFlows(inputs.frames, flow, plan, network=self._flow_network(inputs))  # type: ignore[arg-type]
+
+    def _flow_network(self, inputs: TrackInputs) -> ComposedRaft | None:
+        """The network that computes the composed flows instead of DIS, if any."""
+        return None
+
+    def _complete(self, live: LiveFlows, times: Times, threads: int) -> None:
+        """Compute those flows of a window that no open window has, and that were not kept the last time."""
+        for flows, theirs in list(self._opened.items()):
+            _, here, there = np.intersect1d(times, theirs, return_indices=True)
+            if len(here) and np.ptp(here) == np.ptp(there) == len(here) - 1:  # neither has further frames between
+                live.adopt(flows, int(there[0] - here[0]))
+        self._opened[live] = times
+        kept = self.kept_flows and self.kept_flows.of_frames(times.tolist())
+        if kept:
+            kept.load(live, int(times[0]))
+        live.prepare(threads)
+        if kept:
+            kept.save(live, int(times[0]))
+
+
+class Preparation(FlowPreparation):
+    """Prepares one video for ``quick`` or ``best``, with features and key frames. It may also prepare only a region."""
+
+    _preset: WalkPreset
+
+    def __init__(
+        self, inputs: TrackInputs, size: tuple[int, int], preset: WalkPreset, device: torch.device | str
+    ) -> None:
+        super().__init__(inputs, size, preset, device)
+        self.focuses = preset.focuses
+        self.lacks_weights = False  # whether lost points could not be searched with DINOv2
+        self.in_advance = False  # whether a window is prepared when it opens, and not when a point needs it
+        self.at_once = False  # whether what only some points need is computed before the first of them is followed
+        self._backend: Callable[[FeatureMethod], FeatureBackend] = functools.cache(lambda method: method.open(device))
+        self.motion = KeyMotion(self.images, preset.uses_key_frames)
+        self._shared_maps = FeatureCache[np.ndarray](OVERLAP_FRAMES + CACHED_FRAMES)
+        every = preset.semantic.every if preset.semantic else 1
+        self._semantic_frames = FeatureCache[KeyFrame](KEPT_WINDOWS * WINDOW_FRAMES // every)
+        if preset.points is not None and preset.points.flows:
+            self._flows, self._ready = 0.07, 0.19
+
+    def open(self, frames: np.ndarray, first: int) -> Follow:
+        if not self.focuses:
+            return in_blocks(super().open(frames, first))
+        inputs, keys = self._inputs_of(frames, first), WindowKeys.of(self.motion, range(first, first + len(frames)))
+        uncropped = functools.partial(self._open_uncropped, inputs.of_times(keys.times), first + keys.times)
+        region = functools.partial(self._open_region, first + keys.times)
+        focused = Focused(inputs, region, uncropped, skip=len(frames) < len(self.images), keys=keys)
+        if self.in_advance:
+            focused.prepare()
+        return focused
+
+    @functools.cached_property
+    def counted(self) -> Times:
+        """The frames that temporal windows count: the key frames, unless scanning for them would delay the start."""
+        frames = range(len(self.images))
+        return self.motion.times(frames) if len(frames) <= SCANNED_FRAMES else np.array(frames)
+
+    def search(self) -> Search:
+        """Compares the points of a long video with their queries, where they enter a temporal window."""
+        features = self._preset.features
+        maps_of = features and functools.partial(self._cached_maps, features)
+        search = SeamSearch(self.images, features, self._device, self._preset.points, maps_of)
+        return lambda window, queries, tracked: search(self.motion.times(window).tolist(), queries, tracked)
+
+    def _open_region(self, times: Times, inputs: TrackInputs, share: float) -> Follow:
+        """The tracker of a region that is this share of the frame. Its support points lie as densely as ever."""
+        readout, options = self._preset.readout, self._preset.readout.companions
+        fewer = {"points": max(1, round(options.points * share)), "radius": options.radius / share**0.5}
+        readout = readout.model_copy(update={"companions": options.model_copy(update=fewer)})
+        prepared = self._prepared(inputs, times, cropped=True)
+        return open_tracker(self._preset.model_copy(update={"readout": readout}), prepared, self._device)
+
+    def _prepared(self, inputs: TrackInputs, times: Times, *, cropped: bool = False) -> TrackInputs:
+        """The inputs with flows, features and the frames of the semantic search."""
+        inputs = replace(inputs, frames=inputs.frames[:], at_once=self.at_once)
+        inputs = super()._prepared(self._encoded(inputs), times, cropped=cropped)
+        with progress.within(self._flows, self._ready):
+            features = self._features(inputs, None if cropped or np.ptp(times) + 1 == len(self.images) else times)
+        atomic.release(inputs.frames)  # what follows reads few of them
+        return self._with_semantic_frames(replace(inputs, features=features), times, cropped)
+
+    def _encoded(self, inputs: TrackInputs) -> TrackInputs:
+        """The inputs with the frames as the network of ``points`` sees them, if there is one."""
+        if (points := self._preset.points) is None:
+            return inputs
+        from everypoint.correspondences.flow.raft.frames import EncodedFrames  # torch is needed for networks only
+
+        encoded = EncodedFrames(inputs.frames, points.weights, self._device, points.resolution)
+        return replace(inputs, encoded=encoded)
+
+    def _flow_network(self, inputs: TrackInputs) -> ComposedRaft | None:
+        if inputs.encoded is None or (points := self._preset.points) is None or not points.flows:
+            return None
+        from everypoint.correspondences.flow.raft.composed import ComposedRaft
+
+        return ComposedRaft(inputs.encoded, points.iterations)
+
+    def _features(self, inputs: TrackInputs, shared: Times | None) -> np.ndarray | None:
+        """The appearance features of ``preset.features``, or else of RAFT's encoder, joined with ``preset.looks``.
+
+        Returns None if there are none, or if RAFT's are the only ones and are encoded on demand. ``shared`` numbers
+        the frames if other windows may need them too.
+        """
+        own, looks = inputs.features, self._preset.looks
+        with progress.within(0.0, 0.3 if looks else 1.0):
+            if (method := self._preset.features) is not None:
+                from everypoint.correspondences.features.compact import whitened  # torch is needed for networks only
+
+                own = whitened(
+                    self._maps(method, inputs.frames)
+                    if shared is None
+                    else self._cached_maps(method, shared.tolist(), inputs.frames)
+                )
+            elif inputs.encoded is not None and (inputs.at_once or looks):
+                own = inputs.encoded.features
+        if looks is None:
+            return own  # type: ignore[return-value]
+        from everypoint.correspondences.features.joined import joined
+
+        with progress.within(0.3, 1.0):
+            maps = self._maps(looks, inputs.frames)
+        return maps if own is None else joined(own, maps)  # type: ignore[arg-type]
+
+    def _maps(self, method: FeatureMethod, frames: np.ndarray) -> np.ndarray:
+        with progress.Progress(len(frames), "features", unit="frames") as bar:
+            return self._backend(method).features(frames, bar.advance)
+
+    def _cached_maps(self, method: FeatureMethod, times: Sequence[int], frames: np.ndarray | None = None) -> np.ndarray:
+        """The maps of the uncropped frames ``times``. A window passes its ``frames``, and reports its progress."""
+
+        def compute(missing: list[int]) -> list[np.ndarray]:
+            if frames is None:
+                maps = self._backend(method).features(self.images[[times[index] for index in missing]])
+            else:
+                maps = self._maps(method, picked(frames, missing))
+            return [one.copy() for one in maps]  # a view would keep all of them in memory
+
+        return np.stack(self._shared_maps.get(times, compute))
+
+    def _with_semantic_frames(self, inputs: TrackInputs, times: Times, cropped: bool) -> TrackInputs:
+        """The inputs with all that the semantic search needs. Its frames are encoded when a lost point needs them.
+
+        They outlast their window, since points that are tracked backwards, such as corrections, open it again.
+        """
+        if (options := self._preset.semantic_search) is None or min(self._stored.frames.shape[1:3]) < MIN_SIDE_PX:
+            return inputs
+        region = times[0] if cropped else None  # each window has its own
+        names = [(region, t) for t in times]
+        offset = -int(np.searchsorted(self.counted, times[0])) % options.every
+        keys = LiveKeyFrames(
+            inputs.frames, options, self._device, self._note_missing_weights, self._semantic_frames, names, offset
+        )
+        return replace(inputs, key_frames=keys)
+
+    def _note_missing_weights(self) -> None:
+        self.lacks_weights = True

@@ -1,0 +1,165 @@
+"""The steps that refine the tracks of the walk. Their order is the method; docs/methods.md has the same names."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import NamedTuple, cast
+
+import numpy as np
+
+from everypoint.base.track_arrays import TrackArrays
+from everypoint.config.tracking.walk import CompanionOptions, ReadoutOptions
+from everypoint.geometry import inside_index, length
+from everypoint.trackers.alignment.appearance import Appearance
+from everypoint.trackers.chaining.evidence import Evidence
+from everypoint.trackers.quick.refinement.adjust import adjust
+from everypoint.trackers.quick.refinement.anchor import anchor
+from everypoint.trackers.quick.refinement.by_flow import redetect_by_flow
+from everypoint.trackers.quick.refinement.by_matching import redetect_by_matching
+from everypoint.trackers.quick.refinement.coherent_neighbours import places_by_neighbours
+from everypoint.trackers.quick.refinement.plain import steady
+from everypoint.trackers.quick.refinement.squeeze import dragged_by_occluder
+from everypoint.trackers.quick.refinement.support_points import Block
+from everypoint.trackers.redetection.matcher import Matcher
+
+KNOWN_SHARE, KNOWN_PX = 0.3, 0.5  # a model knows a track if it is this many px off at most in this share of its frames
+ELSEWHERE_PX = 2.0  # from where such a model has a point, from which on the point cannot be there
+
+
+class Proposal(NamedTuple):
+    """Where points are expected while they are hidden."""
+
+    xy: np.ndarray  # float32 [T, N, 2]; meaningless where not known
+    known: np.ndarray  # bool [T, N]
+
+
+def refine_tracks(
+    walked: TrackArrays,
+    proposal: TrackArrays | None,
+    evidence: Evidence,
+    queries: np.ndarray,
+    options: ReadoutOptions,
+    support: Iterable[Block] | None = None,
+    matcher: Matcher | None = None,
+) -> TrackArrays:
+    """Refine the chained tracks of queries [N, 3] (t, x, y index).
+
+    All else is optional: a model's ``proposal``, support points, and a matcher.
+    """
+    around = _Around(evidence, queries, evidence.appearance(queries), options, proposal, support)
+    found = walked if support is None else around.with_support_points(walked)
+    if matcher is None:
+        found = around.recovery(found)
+    else:
+        predicted = (found.visible & ~walked.visible) | (found.tracks != walked.tracks).any(-1)
+        found = redetect_by_matching(found, queries, matcher, evidence, predicted)  # matches of single points
+    if proposal is not None:
+        found = _hiding(found, covered(found, proposal))  # the depth order of a model
+    found = adjust(found, evidence, queries, options, matcher)
+    if support is not None and proposal is None and evidence.images is not None:
+        found = steady(found, evidence.images, queries, support)  # plain surfaces
+        found = _hiding(found, dragged_by_occluder(found, queries, evidence, around.appearance))  # squeezed points
+    return around.hidden_places(found)
+
+
+def _hiding(found: TrackArrays, hidden: np.ndarray) -> TrackArrays:
+    return found._replace(visible=found.visible & ~hidden)
+
+
+class _Around(NamedTuple):
+    """All that tells where a hidden point may be."""
+
+    evidence: Evidence
+    queries: np.ndarray
+    appearance: Appearance
+    options: ReadoutOptions
+    proposal: TrackArrays | None
+    support: Iterable[Block] | None
+
+    def recovery(self, found: TrackArrays) -> TrackArrays:
+        """Show hidden points where flows from both directions of time agree with where they are expected."""
+        return redetect_by_flow(
+            found, self._expected(found, self._proposed(found)), self.evidence, self.options, self.appearance
+        )
+
+    def with_support_points(self, found: TrackArrays) -> TrackArrays:
+        """Look for hidden and suspect points where their support points went."""
+        looks, options = self.appearance, self.options.companions
+        if not looks.knows:
+            return found
+        typical = looks.typical(found)
+        here = looks.likeness(typical, found.tracks)  # [T, N]
+        suspect = suspects(found, self.queries, here, options.doubt)
+        there = cast(Proposal, self._proposed(_hiding(found, suspect)))
+        return redetect_by_support_points(
+            found, suspect, there, (here, looks.likeness(typical, there.xy)), self.evidence.size, options
+        )
+
+    def hidden_places(self, found: TrackArrays) -> TrackArrays:
+        """Put points that stay hidden where they are expected, and hide those that were moved out of the frame."""
+        tracks = np.where(found.visible[..., None], found.tracks, self._expected(found, self._proposed(found)))
+        visible = found.visible & inside_index(tracks, *self.evidence.size)
+        confidence = np.where(visible, found.confidence, 0 if self.proposal is None else 0.3 * self.proposal.confidence)
+        return TrackArrays(tracks.astype(np.float32), visible, confidence.astype(np.float32))
+
+    def _proposed(self, found: TrackArrays) -> Proposal | None:
+        if self.support is None:
+            return None
+        options, side = self.options.companions, max(self.evidence.size)
+        xy = places_by_neighbours(
+            found.tracks, found.visible, ~found.visible, self.support, options.radius * side, options.neighbours
+        )
+        return Proposal(np.nan_to_num(xy), np.isfinite(xy[..., 0]))
+
+    def _expected(self, found: TrackArrays, there: Proposal | None) -> np.ndarray:
+        """Where hidden points are expected [T, N, 2].
+
+        By a model that is sure, else by support points, else by a model that is of use, else where they are.
+        """
+        expected, proposal = found.tracks, self.proposal
+        model = None if proposal is None else anchor(found, proposal, self.options.agreement)
+        if model is not None:
+            expected = np.where(model.usable[..., None], model.xy, expected)
+        if there is not None:
+            expected = np.where(there.known[..., None], there.xy, expected)
+        if model is not None:
+            expected = np.where(model.sure[..., None], model.xy, expected)
+        return expected
+
+
+def suspects(found: TrackArrays, queries: np.ndarray, likeness: np.ndarray, least: float) -> np.ndarray:
+    """Visible points [T, N] that look unlike themselves; queries [N, 3] are never suspect."""
+    suspect = found.visible & (likeness < least)
+    suspect[queries[:, 0].astype(int), np.arange(len(queries))] = False
+    return suspect
+
+
+def covered(found: TrackArrays, proposal: TrackArrays) -> np.ndarray:
+    """Visible points [T, N] that a model which knows their tracks has elsewhere, and not in sight.
+
+    Neither its depth order nor its places alone say so in real videos, where models know little of what articulates.
+    """
+    away = length(found.tracks - proposal.tracks)  # [T, N]
+    known = np.nanquantile(np.where(found.visible, away, np.nan), KNOWN_SHARE, axis=0) <= KNOWN_PX
+    return found.visible & ~proposal.visible & (away > ELSEWHERE_PX) & known
+
+
+def redetect_by_support_points(
+    found: TrackArrays,
+    suspect: np.ndarray,
+    there: Proposal,
+    likeness: tuple[np.ndarray, np.ndarray],
+    size: tuple[int, int],
+    options: CompanionOptions,
+) -> TrackArrays:
+    """Hidden points seen again, and suspect ones put right, where support points expect them.
+
+    ``likeness`` [T, N] says how much the points look like themselves where they are, and where they are expected.
+    """
+    here, looks = likeness
+    usable = there.known & inside_index(there.xy, *size) & (looks >= options.similarity)
+    again = usable & ~found.visible
+    changed = again | (usable & suspect & (looks >= here + options.margin))
+    tracks = np.where(changed[..., None], there.xy, found.tracks)
+    confidence = np.where(changed, 0.5, found.confidence)
+    return TrackArrays(tracks, found.visible | again, confidence.astype(np.float32))

@@ -1,0 +1,38 @@
+"""The loop of every global search: find the gaps of tracks, propose places, track from these, verify, and splice."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Protocol, TypeVar
+
+import numpy as np
+
+from everypoint.base.track_arrays import TrackArrays, TracksWithError
+
+REDETECTED_CONFIDENCE = 0.5  # of a point that was lost and found again, at most
+Found = TypeVar("Found", TrackArrays, TracksWithError)
+
+
+class Search(Protocol[Found]):
+    """A search in K gaps of the tracks ``found`` [T, N]. It finds the gaps when it is created."""
+
+    found: Found
+    rows: np.ndarray  # int [K], the track of each gap
+
+    def propose(self) -> np.ndarray:
+        """One place [K, 3] (t, x, y index) per gap at which its point may be; NaN if there is none."""
+
+    def verify(self, gaps: np.ndarray, again: Found) -> tuple[Found, np.ndarray]:
+        """The tracks ``again`` [T, k] from the places of some gaps [k], rated, and where they replace the old ones."""
+
+
+def redetect(search: Search[Found], follow: Callable[[np.ndarray], Found]) -> Found:
+    """The tracks of a search, spliced with those that ``follow`` gives from the places that it proposes."""
+    places = search.propose()
+    if not len(gaps := np.flatnonzero(np.isfinite(places).all(1))):
+        return search.found
+    again, accepted = search.verify(gaps, follow(places[gaps]))
+    out, (t, k) = type(search.found)(*(of.copy() for of in search.found)), np.nonzero(accepted)
+    for whole, piece in zip(out, again, strict=True):
+        whole[t, search.rows[gaps[k]]] = piece[t, k]
+    return out

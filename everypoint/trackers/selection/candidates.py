@@ -1,0 +1,82 @@
+"""The candidates of the selection: guesses of where points are in all frames, each with what its source knows."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import cv2
+import numpy as np
+from scipy.special import logit
+
+from everypoint.trackers.alignment.templates import TemplateFits
+from everypoint.trackers.chaining.cycle import Flows
+from everypoint.trackers.confidence.regression import Predictors
+
+CAMERA_GRID = 16  # points along each side of a frame, whose flows give the camera's motion
+CAMERA_TOLERANCE_PX = 1.0
+
+
+class Candidate(NamedTuple):
+    """The positions of N points in T frames according to one source."""
+
+    kind: str  # of the source; the network knows those that it was trained with
+    xy: np.ndarray  # [T, N, 2], index points
+    shape: np.ndarray | None = None  # [T, N, 2, 2], how their surroundings are deformed since the queries
+    cues: Predictors | None = None  # [T, N] each, which only this source has
+
+    def part(self, index: tuple[slice | np.ndarray, ...]) -> Candidate:
+        """The candidate at an ``index`` of its frames and points."""
+        cues = {name: values[index] for name, values in (self.cues or {}).items()}
+        return Candidate(self.kind, self.xy[index], None if self.shape is None else self.shape[index], cues)
+
+
+def tracked(kind: str, xy: np.ndarray, visible: np.ndarray, confidence: np.ndarray | None = None) -> Candidate:
+    """The tracks of a tracker that has its own opinion of them."""
+    cues = {"visible": 2.0 * visible - 1}
+    if confidence is not None:
+        cues["confidence"] = logit(confidence.clip(0.01, 0.99)) / 3
+    return Candidate(kind, xy, cues=cues)
+
+
+def by_templates(fits: TemplateFits) -> Candidate:
+    """Where template alignment has followed the points."""
+    misfits = {"misfit": fits.misfit, "step": fits.step, "on the track": fits.on_track, "deviation": fits.deviation}
+    cues = {name: _logged(values) for name, values in misfits.items()}
+    return Candidate("template", fits.warp[..., 2], fits.warp[..., :2], cues)
+
+
+def by_neighbours(xy: np.ndarray, shape: np.ndarray | None, track: np.ndarray) -> Candidate:
+    """Where other tracks around the queries have gone. Where that is NaN, the points keep to their ``track``."""
+    unknown = np.isnan(xy[..., 0])
+    shape = None if shape is None else np.where(unknown[..., None, None], np.eye(2, dtype=np.float32), shape)
+    return Candidate("neighbours", np.where(unknown[..., None], track, xy), shape, {"unknown": unknown})
+
+
+def _logged(misfit: np.ndarray) -> np.ndarray:
+    return np.log(0.02 + np.fmin(misfit, 10)) + 1
+
+
+def at_rest(queries: np.ndarray, frames: int) -> Candidate:
+    """Queries [N, 3] that stay where they are in the image."""
+    return Candidate("rest", np.broadcast_to(queries[:, 1:], (frames, len(queries), 2)))
+
+
+def with_camera(queries: np.ndarray, camera: np.ndarray) -> Candidate:
+    """Queries [N, 3] that rest in a plane, into which the homographies ``camera`` [T, 3, 3] map each frame."""
+    homographies = np.linalg.pinv(camera)[:, None] @ camera[queries[:, 0].astype(int)]  # [T, N, 3, 3]
+    moved = np.matvec(homographies, np.column_stack([queries[:, 1:], np.ones(len(queries))]))
+    depth = moved[..., 2:].clip(min=1e-2)  # a point behind the camera lands far outside the frame
+    xy = moved[..., :2] / depth
+    shape = (homographies[..., :2, :2] - xy[..., None] * homographies[..., 2:, :2]) / depth[..., None]
+    return Candidate("camera", xy.astype(np.float32), shape.astype(np.float32))
+
+
+def camera_by_flows(flows: Flows, frames: int) -> np.ndarray:
+    """Homographies [T, 3, 3] from each frame to the first one: the motion that most of the image shares."""
+    cells = np.indices((CAMERA_GRID, CAMERA_GRID)).reshape(2, -1).T + 0.5
+    grid, camera = (cells * flows.size[::-1] / CAMERA_GRID).astype(np.float32), [np.eye(3)]
+    for t in range(1, frames):
+        before = grid + np.nan_to_num(flows.sample(t, t - 1, grid))
+        step = cv2.findHomography(grid, before, cv2.RANSAC, CAMERA_TOLERANCE_PX, maxIters=200)[0]
+        camera.append(camera[-1] if step is None else camera[-1] @ step)
+    return np.array(camera)

@@ -1,0 +1,267 @@
+"""What speaks for and against each candidate: its path, the pixels and features along it, and the flows.
+
+A cue is an array that broadcasts to [K, T, N], for K candidates, with values of about -2 to 2. All cues of a point
+depend on the video and on its own candidates alone.
+"""
+
+from __future__ import annotations
+
+import functools
+import itertools
+from collections.abc import Sequence
+
+import cv2
+import numpy as np
+
+from everypoint.geometry import length, scale_index
+from everypoint.trackers.alignment.appearance import Appearance, FeatureVolume
+from everypoint.trackers.alignment.patch_loops import sample
+from everypoint.trackers.alignment.patches import grid, warps
+from everypoint.trackers.chaining.cycle import Flows
+from everypoint.trackers.confidence.regression import Predictors
+from everypoint.trackers.selection.candidates import Candidate
+from everypoint.trackers.selection.outline import Outlines
+from everypoint.trackers.selection.support import SupportBlock, support_cues
+
+UNIT_CELLS = 256  # a unit of length is a pixel of a frame with this many pixels squared, as in TAP-Vid's metrics
+RADIUS_SAMPLES = 4  # of a patch
+FINE_SPACING_PX, COARSE_SPACING_PX, COARSE_SHRINK = 1.75, 7.0, 4  # the coarse patch is read from a smaller frame
+SURFACE_LEVELS = 14.0  # colour difference up to which a pixel of a patch belongs to the point's own surface
+EQUAL_LEVELS = 6.0  # colour difference at which two pixels count as half equal
+MAX_STRETCH = 3.0  # of a candidate's patch
+RING_PX = 12.0 * np.array([(1, 0), (0, 1), (-1, 0), (0, -1)], np.float32)  # places from which a point should stand out
+THUMBNAIL = 64  # side of the images that show whether the camera stands still
+NOISE_LEVELS, CLEAR_DETAIL_LEVELS = 3.0, 10.0  # of the local contrast in those
+CHANGED_SHARE = 0.25  # of that contrast, by which a pixel counts as half changed
+
+_AWAY = (grid(RADIUS_SAMPLES)[:2] ** 2).sum(0)
+# The weights of a patch's samples: over all of it, and over its middle.
+_BELL = np.exp(-_AWAY / RADIUS_SAMPLES**2) / np.exp(-_AWAY / RADIUS_SAMPLES**2).sum()
+_MIDDLE = np.exp(-2 * _AWAY) / np.exp(-2 * _AWAY).sum()
+
+
+def unit_px(size: Sequence[int]) -> float:
+    """The unit of the network's lengths in frames of ``size`` (H, W)."""
+    return float(np.sqrt(size[0] * size[1]) / UNIT_CELLS)
+
+
+class Cues:
+    """Computes the cues of candidates in ``images`` uint8 [T, H, W, 3]. All other evidence is optional."""
+
+    def __init__(
+        self, images: np.ndarray, features: FeatureVolume | None, flows: Flows | None, support: Sequence[SupportBlock]
+    ) -> None:
+        self._images, self._features, self._flows, self._support = images, features, flows, support
+        self.size = images.shape[1], images.shape[2]
+        self.unit = unit_px(self.size)
+
+    def of(self, candidates: Sequence[Candidate], queries: np.ndarray) -> Predictors:
+        """The cues of the candidates for queries [N, 3] (t, x, y index). Their kinds differ; the track is first."""
+        xy, own = np.array([of.xy for of in candidates], np.float32), queries[:, 0].astype(int)
+        unshaped = np.broadcast_to(np.eye(2, dtype=np.float32), (*xy.shape[1:], 2))
+        shapes = np.array([unshaped if of.shape is None else of.shape for of in candidates], np.float32)
+        shapes = shapes.clip(-MAX_STRETCH, MAX_STRETCH)
+        cues = self._of_paths(xy, queries) | self._of_frames(own)
+        cues["deformed"] = np.sqrt(np.abs(shapes - unshaped).max((-2, -1)))
+        cues |= _of_patches("fine", self._images, queries, warps(xy, FINE_SPACING_PX * shapes))
+        coarse = functools.partial(scale_index, from_size=self.size, to_size=self._small.shape[1:3])
+        starts = np.column_stack([own, coarse(queries[:, 1:])])
+        coarse_warps = warps(coarse(xy), COARSE_SPACING_PX / COARSE_SHRINK * shapes)
+        cues |= _of_patches("coarse", self._small, starts, coarse_warps)
+        cues |= self._of_outlines(Outlines.around(self._images, queries), xy, shapes)
+        if self._features is not None:
+            cues |= _of_features(Appearance(self._features, queries), xy, own)
+        if self._flows is not None:
+            cues |= self._of_flows(self._flows, xy, own)
+        cues |= support_cues(self._support, xy, own)
+        cues["shown by the tracker"] = (candidates[0].cues or {}).get("visible", np.zeros(1))
+        for number, candidate in enumerate(candidates):
+            is_own = (np.arange(len(candidates)) == number)[:, None, None]
+            cues[candidate.kind] = is_own
+            for name, values in (candidate.cues or {}).items():
+                cues[f"{candidate.kind}: {name}"] = is_own * values
+        return cues
+
+    def _of_paths(self, xy: np.ndarray, queries: np.ndarray) -> Predictors:
+        """Where candidates [K, T, N, 2] lie, and how they move."""
+        own, steps = queries[:, 0].astype(int), np.diff(xy, axis=1)
+        margin = np.minimum(xy + 0.5, np.array(self.size[::-1], np.float32) - 0.5 - xy).min(-1) / self.unit
+        return {
+            "time": np.log1p(np.abs(np.arange(xy.shape[1])[:, None] - own)) / 2 - 1,
+            "inside": np.tanh(margin / 2),
+            "margin": np.tanh(margin / 16),
+            "from the query": self._logged(xy - queries[:, 1:]),
+            "from the track": self._logged(xy - xy[0]),
+            "jolt": self._logged(np.diff(np.pad(steps, ((0, 0), (1, 1), (0, 0), (0, 0)), "edge"), axis=1)),
+            **_on_both_sides("speed", self._logged(steps), own),
+        }
+
+    def _of_outlines(self, outlines: Outlines, xy: np.ndarray, shapes: np.ndarray) -> Predictors:
+        """How large the queries' surfaces are, and whether their edges lie where each candidate expects them."""
+        poses = outlines.poses(xy, shapes)
+        shares = [outlines.compare(self._images[t], poses[:, t]) for t in range(xy.shape[1])]
+        cues = {f"outline {name}": 4 * np.stack([of[name] for of in shares], 1) - 2 for name in shares[0]}
+        cues["outline radius"] = np.log(outlines.radius / self.unit) - 2.5
+        cues["outline contrast"] = 4 * outlines.weight.mean(1) - 3
+        return cues
+
+    def _of_flows(self, flows: Flows, xy: np.ndarray, own: np.ndarray) -> Predictors:
+        """How far the flows to the next frame and back miss each candidate, and how much they vary around the track."""
+
+        def flow(points: np.ndarray, direction: int) -> np.ndarray:
+            """At points [K, T - 1, N, 2]: forwards from all frames but the last, or back from all but the first."""
+            source = np.broadcast_to(np.arange(points.shape[1])[:, None] + (direction < 0), points.shape[:-1]).ravel()
+            return np.nan_to_num(flows.sample(source, source + direction, points.reshape(-1, 2))).reshape(points.shape)
+
+        steps, around = np.diff(xy, axis=1), flow(xy[0, :-1] + RING_PX[:, None, None] / 2, 1)
+        misses = np.array([self._logged(flow(xy[:, :-1], 1) - steps), self._logged(flow(xy[:, 1:], -1) + steps)])
+        return {
+            "has flows": np.ones(1),
+            **_on_both_sides("better flow misses", misses.min(0), own),
+            **_on_both_sides("worse flow misses", misses.max(0), own),
+            **_on_both_sides("flows vary", self._logged(around - around.mean(0)).mean(0, keepdims=True), own),
+        }
+
+    def _of_frames(self, own: np.ndarray) -> Predictors:
+        """How much of the image's detail is where it was in the queries' frames, and in the adjacent frames."""
+        frames, column = np.unique(own, return_inverse=True)
+        since_query = np.column_stack([self._unchanged(t, slice(None)) for t in frames])[:, column]
+        return {"image unchanged": since_query, **_on_both_sides("image still", self._stillness[None, :, None], own)}
+
+    @functools.cached_property
+    def _stillness(self) -> np.ndarray:
+        """:meth:`_unchanged` [T - 1] from each frame to the next, which all batches of points share."""
+        return self._unchanged(slice(None, -1), slice(1, None))
+
+    def _unchanged(self, first: np.ndarray | slice, second: slice) -> np.ndarray:
+        """The share of the detail of the frames ``first`` that is unchanged in the frames ``second``, as a cue."""
+        thumbnails, detail = self._thumbnails
+        change = np.abs(thumbnails[second] - thumbnails[first]) / (detail[first] + NOISE_LEVELS)
+        is_unchanged = 1 / (1 + (change / CHANGED_SHARE) ** 2)
+        weight = np.minimum(detail[first], CLEAR_DETAIL_LEVELS) ** 2 + 1e-3  # noise has little weight
+        share = (weight * is_unchanged).sum(-1) / weight.sum(-1)
+        return 4 * share - 2
+
+    def _logged(self, offsets: np.ndarray) -> np.ndarray:
+        """The lengths of offsets [..., 2] as a cue."""
+        return np.log(0.3 + np.minimum(length(offsets) / self.unit, UNIT_CELLS)) / 1.5
+
+    @functools.cached_property
+    def _small(self) -> np.ndarray:
+        """The frames at a quarter of their sides."""
+        sides = [max(side // COARSE_SHRINK, 2) for side in self.size[::-1]]
+        return np.array([cv2.resize(image, sides, interpolation=cv2.INTER_AREA) for image in self._images])
+
+    @functools.cached_property
+    def _thumbnails(self) -> tuple[np.ndarray, np.ndarray]:
+        """Small grey frames without their low frequencies, and the local contrast of each pixel; both [T, P]."""
+        sides = THUMBNAIL, THUMBNAIL
+        greys = [cv2.resize(image.mean(-1, np.float32), sides, interpolation=cv2.INTER_AREA) for image in self._small]
+        sharp = [grey - cv2.blur(grey, (5, 5)) for grey in greys]
+        detail = [cv2.blur(np.abs(image), (3, 3)) for image in sharp]
+        return np.reshape(sharp, (len(greys), -1)), np.reshape(detail, (len(greys), -1))
+
+
+def _on_both_sides(name: str, steps: np.ndarray, own: np.ndarray) -> Predictors:
+    """Values [K, T - 1, N] of the steps between frames as two cues: of the step towards the query, and the other."""
+    padded = np.pad(steps, ((0, 0), (1, 1), (0, 0)), "edge")
+    before, after, later = padded[:, :-1], padded[:, 1:], np.arange(steps.shape[1] + 1)[:, None] > own
+    return {f"{name}, inwards": np.where(later, before, after), f"{name}, outwards": np.where(later, after, before)}
+
+
+def _of_features(appearance: Appearance, xy: np.ndarray, own: np.ndarray) -> Predictors:
+    """The cosines of candidates [K, T, N, 2] with their queries, and with themselves in the adjacent frames.
+
+    A candidate stands out if it is more like its query than all places on a ring around the first candidate.
+    """
+    cosine = np.array([appearance.like_queries(candidate) for candidate in xy])
+    ring = np.max([appearance.like_queries(xy[0] + offset) for offset in RING_PX], axis=0)
+    features = (appearance.at(t, xy[:, t].reshape(-1, 2)) for t in range(xy.shape[1]))
+    steps = [np.vecdot(before, after).reshape(len(xy), -1) for before, after in itertools.pairwise(features)]
+    return {
+        "has features": np.ones(1),
+        "like the query": 3 * cosine - 1.5,
+        "stands out": 4 * (cosine - ring),
+        **_on_both_sides("like itself", 3 * np.stack(steps, 1) - 2, own),
+    }
+
+
+def _of_patches(scale: str, images: np.ndarray, queries: np.ndarray, warp: np.ndarray) -> Predictors:
+    """Compare the patches at warps [K, T, N, 2, 3] with those of the queries, and with those of the frame before."""
+    own, columns = queries[:, 0].astype(int), np.arange(len(queries))
+    start = warps(queries[:, 1:], warp[0, own, columns, :, :2])
+    first = np.empty((len(own), 3, len(_BELL)), np.float32)
+    for t in np.unique(own):
+        first[own == t] = sample(images[t], start[own == t], RADIUS_SAMPLES)
+    query, compared, changes, before = _QueryPatches(first), [], [], None
+    for t in range(warp.shape[1]):
+        colours = sample(images[t], warp[:, t].reshape(-1, 2, 3), RADIUS_SAMPLES).reshape(len(warp), *first.shape)
+        compared.append(query.compare(colours))
+        if before is not None:
+            changes.append(_changes(before, colours))
+        before = colours
+    cues = query.texture | {name: np.stack([of[name] for of in compared], 1) for name in compared[0]}
+    for name in changes[0]:
+        cues |= _on_both_sides(name, np.stack([of[name] for of in changes], 1), own)
+    return {f"{scale} {name}": values for name, values in cues.items()}
+
+
+class _QueryPatches:
+    """The ``colours`` [N, 3, P] around N queries: luma and two differences of colours."""
+
+    def __init__(self, colours: np.ndarray) -> None:
+        self._colours, self._middle = colours, colours @ _MIDDLE
+        from_middle = _distance(colours, self._middle[..., None])
+        surface = _BELL / (1 + (from_middle / SURFACE_LEVELS) ** 4)
+        self._surface = surface / surface.sum(1, keepdims=True)
+        self._luma = colours[:, 0] - (colours[:, 0] @ _BELL)[:, None]
+        self._contrast = np.sqrt(self._luma**2 @ _BELL)
+        side = 2 * RADIUS_SAMPLES + 1
+        slopes = np.gradient(colours[:, 0].reshape(-1, side, side), axis=(1, 2))
+        down, across = (of.reshape(len(colours), -1) for of in slopes)
+        edges = _BELL * (np.hypot(down, across) + 0.1)
+        self._edges = edges / edges.sum(1, keepdims=True)
+        xx, xy, yy = (product @ _BELL for product in (across**2, across * down, down**2))
+        weakest = (xx + yy) / 2 - np.hypot((xx - yy) / 2, xy)
+        self.texture = {
+            "contrast": _levels(self._contrast),
+            "corner": _levels(np.sqrt(weakest.clip(0))),
+            "surface contrast": _levels(np.vecdot(from_middle, self._surface)),
+            "surface share": 3 * surface.sum(1) - 1.5,
+        }
+
+    def compare(self, colours: np.ndarray) -> Predictors:
+        """How patches [K, N, 3, P] differ from these, each [K, N]. A shadow changes the luma, but hardly the hue."""
+        apart, middle = _distance(colours, self._colours), colours @ _MIDDLE
+        equal = 1 / (1 + (apart / EQUAL_LEVELS) ** 2)
+        luma = colours[..., 0, :] - (colours[..., 0, :] @ _BELL)[..., None]
+        contrast = np.sqrt(luma**2 @ _BELL)
+        hues = [of[..., 1:] / (of[..., :1] + 16) for of in (middle, self._middle)]
+        return {
+            "middle differs": _levels(apart @ _MIDDLE),
+            "surface differs": _levels(np.vecdot(apart, self._surface)),
+            "all differs": _levels(apart @ _BELL),
+            "surface equal": 3 * np.vecdot(equal, self._surface) - 1.5,
+            "edges equal": 3 * np.vecdot(equal, self._edges) - 1.5,
+            "correlation": 1.5 * ((luma * self._luma) @ _BELL) / (contrast * self._contrast + 1),
+            "more contrast": np.log((contrast + 1) / (self._contrast + 1)),
+            "brighter": 2 * np.log((middle[..., 0] + 16) / (self._middle[:, 0] + 16)),
+            "other hue": _levels(100 * length(hues[0] - hues[1])),
+        }
+
+
+def _changes(before: np.ndarray, after: np.ndarray) -> Predictors:
+    """How patches [K, N, 3, P] of two adjacent frames differ, each [K, N]."""
+    apart = _distance(before, after)
+    return {"middle changes": _levels(apart @ _MIDDLE), "all changes": _levels(apart @ _BELL)}
+
+
+def _distance(first: np.ndarray, second: np.ndarray) -> np.ndarray:
+    """Between colours [..., 3, P]."""
+    difference = first - second
+    return np.sqrt(np.einsum("...cp,...cp->...p", difference, difference))
+
+
+def _levels(difference: np.ndarray) -> np.ndarray:
+    """A difference of up to 255 levels as a cue."""
+    return np.log(1 + difference) - 2

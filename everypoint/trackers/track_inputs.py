@@ -1,0 +1,72 @@
+"""What every tracker and motion model reads of a video."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Any, TypeVar
+
+import numpy as np
+
+from everypoint.base.artifacts.flows import FlowStore
+from everypoint.base.artifacts.long_tracks import Labels, labels_from
+from everypoint.data.video.views import picked
+from everypoint.errors import ArtifactError
+
+if TYPE_CHECKING:
+    from everypoint.correspondences.features.key_frames import KeyFrames
+    from everypoint.correspondences.flow.live import LiveFlows
+    from everypoint.correspondences.flow.raft.frames import EncodedFrames
+    from everypoint.correspondences.flow.raft.maps import FeatureMaps
+    from everypoint.data.video.originals import Originals
+
+Value = TypeVar("Value")
+
+
+@dataclass(frozen=True)
+class TrackInputs:
+    """What the stages before have made of one video; None where the preset does not need it."""
+
+    frames: np.ndarray  # uint8 [T, H, W, 3]
+    flows: FlowStore | LiveFlows | None = None
+    rival: FlowStore | None = None  # flows of a second network
+    features: np.ndarray | FeatureMaps | None = None  # float16 [T, h, w, C]
+    encoded: EncodedFrames | None = None  # for presets that match points
+    model: Any = None  # the path of a file, or a motion model that is loaded
+    at_once: bool = True  # whether what only some points need is computed when the tracker opens
+    originals: Originals | None = None  # reads the frames at the video's own size, if they were shrunk
+    threads: int = 1
+    original_size: tuple[int, int] | None = None  # (H, W)
+    labels: Labels | None = None  # of objects
+    cuts: tuple[int, ...] = ()  # the frames with which shots begin
+    key_frames: KeyFrames | None = None  # of the semantic search; a motion model has its own
+
+    def of_frames(self, frames: np.ndarray, first: int) -> TrackInputs:
+        """The inputs with successive ``frames`` from the number ``first`` on, whose originals are counted from 0."""
+        read = self.originals
+        return replace(
+            self,
+            frames=frames,
+            labels=labels_from(self.labels, first),
+            cuts=tuple(cut - first for cut in self.cuts),
+            originals=read and (lambda at: read([first + t for t in at])),
+        )
+
+    def of_times(self, times: np.ndarray) -> TrackInputs:
+        """The inputs of the frames with the rising numbers ``times`` alone, as a video of their own."""
+        if len(times) == len(self.frames):
+            return self
+        numbers, read, labels = times.tolist(), self.originals, self.labels
+        return replace(
+            self,
+            frames=picked(self.frames, numbers),
+            labels=labels and (lambda at: np.concatenate([labels(range(numbers[k], numbers[k] + 1)) for k in at])),
+            cuts=tuple(np.searchsorted(times, self.cuts).tolist()),
+            originals=read and (lambda at: read([numbers[k] for k in at])),
+        )
+
+
+def needed(value: Value | None, name: str) -> Value:
+    """``value``, or an :class:`ArtifactError` that names what is missing."""
+    if value is None:
+        raise ArtifactError(f"an input of this preset is missing, {name}", cure="run the workflow again")
+    return value

@@ -1,0 +1,104 @@
+"""Runs a tracker that is a function of frames and queries: resizing, batches of points, and the backward pass."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import cv2
+import numpy as np
+
+from everypoint.base.track_arrays import TrackArrays, rows_of
+from everypoint.geometry import index_to_raster, raster_to_index, scale_index
+from everypoint.plugins import Tracker
+from everypoint.trackers.trained.point_tracks import PointTracks, judged, untracked
+from everypoint.trackers.trained.validation import validated
+
+# Frames uint8 [T, H, W, 3] and queries [N, 3] (t, x, y) -> positions [T, N, 2] and visibility [T, N]
+TrackFunction = Callable[[np.ndarray, np.ndarray], Any]
+
+
+class FunctionTracker:
+    """A tracker's function on one video. Queries and tracks are in index coordinates of ``frames``.
+
+    Args:
+        name: of the tracker, for messages.
+        function: does the tracking.
+        frames: uint8 [T, H, W, 3] RGB.
+        threshold: the least visibility that counts as visible.
+        traits: what the function needs. None: it gets all frames and queries as they are, in one call.
+    """
+
+    def __init__(
+        self, name: str, function: TrackFunction, frames: np.ndarray, threshold: float, traits: Tracker | None = None
+    ) -> None:
+        self._name, self._function, self._frames, self._threshold = name, function, frames, threshold
+        self._traits = traits or Tracker()
+        self._size: tuple[int, int] = frames.shape[1:3]
+        self._input_size = self._traits.size or self._size
+
+    def __call__(self, queries: np.ndarray) -> TrackArrays:
+        """The tracks of queries [N, 3], whose confidence is the function's visibility."""
+        return judged(self.track(queries), queries, self._size, self._threshold)
+
+    def track(self, queries: np.ndarray) -> PointTracks:
+        """Follow queries [N, 3] (t, x, y) to both ends of the video."""
+        found, times = untracked(len(self._frames), queries), queries[:, 0].astype(int)
+        for columns in self._batches(times):
+            for span, wanted in self._passes(times[columns]):
+                if not wanted.any():
+                    continue
+                starts = np.abs(times[columns] - span.start)
+                xy, visibility = self._call(self._input[span], starts, queries[columns, 1:])
+                found.xy[span, columns] = np.where(wanted[span, :, None], xy, found.xy[span, columns])
+                found.visibility[span, columns] = np.where(wanted[span], visibility, found.visibility[span, columns])
+        found.confidence[:] = 1  # `judged` multiplies it by the visibility
+        _hold_lost_points(found.xy, times)
+        return found
+
+    def _batches(self, times: np.ndarray) -> Iterator[np.ndarray]:
+        """The indices of the queries that share a call."""
+        groups = times if self._traits.first_frame_only else np.zeros_like(times)
+        for group in np.unique(groups):
+            yield from rows_of(groups == group, self._traits.points_at_once or len(times))
+
+    def _passes(self, times: np.ndarray) -> list[tuple[slice, np.ndarray]]:
+        """The frames of each call for queries at these times, and which positions it provides, bool [T, N]."""
+        numbers = np.arange(len(self._frames))[:, None]
+        if self._traits.causal or self._traits.first_frame_only:
+            return [(slice(times.min(), None), numbers > times), (slice(times.max(), None, -1), numbers < times)]
+        return [(slice(0, None), numbers != times)]
+
+    def _call(self, frames: np.ndarray, times: np.ndarray, points: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        """Call the function once, converting to its coordinates and back."""
+        resized, raster = self._input_size != self._size, self._traits.coordinates == "raster"
+        points = scale_index(points, self._size, self._input_size) if resized else points
+        queries = np.column_stack([times, index_to_raster(points) if raster else points]).astype(np.float32)
+        xy, visibility = validated(self._name, self._function(frames, queries.copy()), frames.shape, queries)
+        xy = raster_to_index(xy) if raster else xy
+        return scale_index(xy, self._input_size, self._size) if resized else xy, visibility
+
+    @functools.cached_property
+    def _input(self) -> np.ndarray:
+        """The frames at the function's size."""
+        if self._input_size == self._size:
+            return self._frames
+        height, width = self._input_size
+        smaller = min(width, self._size[1]), min(height, self._size[0])
+        resized = np.empty((len(self._frames), height, width, 3), np.uint8)
+        for t, frame in enumerate(self._frames):
+            # Only INTER_AREA shrinks without aliasing, but it cannot also enlarge the other axis.
+            shrunk = cv2.resize(frame, smaller, interpolation=cv2.INTER_AREA)
+            resized[t] = cv2.resize(shrunk, (width, height), interpolation=cv2.INTER_LINEAR)
+        return resized
+
+
+def _hold_lost_points(xy: np.ndarray, times: np.ndarray) -> None:
+    """Replace each position of ``xy`` [T, N, 2] that is not finite by the last finite one on the way from its query."""
+    lost = ~np.isfinite(xy).all(-1)
+    frames = np.flatnonzero(lost.any(1))
+    for step in (1, -1):
+        for t in frames[::step]:
+            if (columns := lost[t] & (np.sign(t - times) == step)).any():
+                xy[t, columns] = xy[t - step, columns]

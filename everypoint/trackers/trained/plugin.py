@@ -1,0 +1,59 @@
+"""Another package's function as a tracker."""
+
+from __future__ import annotations
+
+import logging
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from everypoint.base.track_arrays import Follow, TrackArrays
+from everypoint.config.trained.plugin import PluginOptions
+from everypoint.correspondences.flow.agreement import MIN_STEPS, FlowReference
+from everypoint.data.assets.fetch import locate
+from everypoint.plugins import load_plugin
+from everypoint.trackers.track_inputs import TrackInputs
+from everypoint.trackers.trained.function import FunctionTracker
+
+if TYPE_CHECKING:
+    import torch
+
+logger = logging.getLogger(__name__)
+
+_compared_with_flow: set[str] = set()  # once per tracker and process, because the flow may cost more than the tracker
+
+
+def open_tracker(preset: PluginOptions, inputs: TrackInputs, device: torch.device | str) -> Follow:
+    """See :func:`everypoint.trackers.base.open_tracker`.
+
+    A function that swaps x and y in both queries and positions passes validation. Only the optical flow reveals that.
+    """
+    tracker = plugin_tracker(preset, inputs.frames, device)
+
+    def follow(queries: np.ndarray) -> TrackArrays:
+        found = tracker(queries)
+        if len(queries) >= MIN_STEPS and preset.name not in _compared_with_flow:
+            _compared_with_flow.add(preset.name)
+            agreement = FlowReference(inputs.frames, inputs.cuts).compare(found.tracks, found.visible)
+            if agreement.contradicted:
+                message = "the tracks of %s do not follow the video: %s; check its weights and the order of x and y."
+                logger.warning(message, preset.name, agreement.describe())
+        return found
+
+    return follow
+
+
+def plugin_tracker(options: PluginOptions, frames: np.ndarray, device: torch.device | str) -> FunctionTracker:
+    """The installed function on a video, with its options, its weights and its device."""
+    options.check_weights()
+    plugin, arguments = load_plugin(options.name), dict(options.options)
+    if options.needs_device:
+        arguments["device"] = str(device)
+    if options.weights:
+        arguments["weights"] = locate(options.weights)
+
+    def call(clip: np.ndarray, queries: np.ndarray) -> Any:
+        # It gets a copy: it may write into the frames, and torch refuses the negative strides of a reversed video.
+        return plugin.function(np.array(clip, order="C"), queries, **arguments)
+
+    return FunctionTracker(options.name, call, frames, options.visibility, options.traits)

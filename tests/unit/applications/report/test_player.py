@@ -1,0 +1,127 @@
+"""The player: its data say where points are, and the page follows one track alone."""
+
+from __future__ import annotations
+
+import base64
+
+import numpy as np
+import pytest
+from PIL import Image
+from playwright.sync_api import expect
+
+from everypoint.applications.report.data import PresetReport, VideoReport
+from everypoint.applications.report.html import write_report
+from everypoint.applications.report.player import track_data
+from everypoint.applications.report.software import software_used
+from everypoint.base.artifacts import atomic
+from everypoint.config.sections import ReportOptions
+from tests.browser import browser
+from tests.unit.applications.report.made import meta, metrics, player_files, tracks_of
+
+
+def test_positions_are_rounded_by_a_fraction_of_a_pixel():
+    rng = np.random.default_rng(0)
+    xy = rng.uniform([-854, -480], [2 * 854, 2 * 480], (5, 7, 2))
+    xy[0, 0], xy[1, 1] = np.nan, [1e9, -1e9]
+    visible = rng.random((5, 7)) < 0.5
+    data = track_data(tracks_of(xy, (480, 854), visible))
+    steps = np.frombuffer(base64.b64decode(data["positions"]), "<u2").reshape(5, 7, 2)
+    found = (steps / 21845 - 1) * [854, 480]
+    assert found[0, 0].tolist() == [-854, -480]
+    assert found[1, 1].tolist() == [2 * 854, -480]
+    xy[0, 0], xy[1, 1] = found[0, 0], found[1, 1]
+    assert np.abs(found - xy).max() < 0.02
+    bits = np.unpackbits(np.frombuffer(base64.b64decode(data["visible"]), np.uint8))[:35]
+    assert np.array_equal(bits.reshape(5, 7), visible)
+
+
+@pytest.mark.slow
+def test_the_page_follows_the_track_under_the_pointer(tmp_path):
+    """It opens from disk, without a server."""
+    frames, tracks = player_files(tmp_path)  # all points are at (20, 20) in the first of 6 frames and move by (1, 1)
+    video = VideoReport("clip", meta(), {"chain": PresetReport(tracks=tracks)}, frames=frames)
+    write_report(tmp_path / "report.html", tmp_path / "metrics.csv", [video], ReportOptions(), software_used({}))
+    errors = []
+    with browser() as chromium:
+        page = chromium.new_page(viewport={"width": 1200, "height": 900})
+        page.on("pageerror", errors.append)
+        page.on("console", lambda message: errors.append(message.text))
+        page.goto((tmp_path / "report.html").as_uri())
+        canvas, name = page.locator(".player canvas"), page.locator(".picture output")
+        canvas.scroll_into_view_if_needed()
+        scale = canvas.bounding_box()["width"] / 64
+        for frame, text in ((0, "0"), (5, "")):  # in the last frame the point is elsewhere
+            page.locator(".transport input").fill(str(frame))
+            canvas.hover(position={"x": 50, "y": 50})
+            canvas.hover(position={"x": 20 * scale, "y": 20 * scale})
+            assert name.text_content() == text
+    assert errors == []
+
+
+@pytest.mark.slow
+def test_the_first_screen_has_the_video_and_its_files(tmp_path):
+    """What somebody wants who has tracked one clip, without ground truth."""
+    frames, tracks = player_files(tmp_path)
+    made = PresetReport(tracks=tracks, table=tmp_path / "tracks.csv", exports=(tmp_path / "after-effects",))
+    video = VideoReport("clip", meta(), {"quick": made}, frames=frames)
+    write_report(tmp_path / "report.html", tmp_path / "metrics.csv", [video], ReportOptions(), software_used({}))
+    with browser() as chromium:
+        page = chromium.new_page(viewport={"width": 1280, "height": 800})
+        page.goto((tmp_path / "report.html").as_uri())
+        picture = page.locator(".player canvas").bounding_box()
+        assert picture["y"] + picture["height"] < 800
+        for name in ("tracks.csv", "tracks.npz", "after-effects"):
+            link = page.get_by_role("link", name=name)
+            assert link.get_attribute("href") == f"./{name}"
+            assert link.bounding_box()["y"] < 400
+
+
+@pytest.mark.slow
+def test_a_page_with_scores_opens_playing_all_presets_beside_the_depth_and_the_paint(tmp_path):
+    frames, tracks = player_files(tmp_path)
+    atomic.save_npy(tmp_path / "depth.npy", np.full((6, 12, 16), 255, np.uint8))
+    for t in range(6):
+        Image.new("RGBA", (8, 6), (0, 0, 255, 255)).save(tmp_path / f"{t}.png")
+    model = PresetReport(
+        metrics(0.8) | {"rendered": True},
+        tracks=tracks,
+        depth=tmp_path / "depth.npy",
+        propagated=tmp_path / "video.mp4",
+    )
+    video = VideoReport(
+        "clip", meta(), {"quick": PresetReport(metrics(0.5), tracks=tracks), "model": model}, frames=frames
+    )
+    write_report(tmp_path / "report.html", tmp_path / "metrics.csv", [video], ReportOptions(), software_used({}))
+    with browser() as chromium:
+        page = chromium.new_page(viewport={"width": 1200, "height": 800})
+        page.goto((tmp_path / "report.html").as_uri())
+        expect(page.locator(".tabs [aria-pressed=true]")).to_have_text("model")
+        for canvas in page.locator(".player canvas").all():
+            expect(canvas).to_be_in_viewport(ratio=1)
+        red = "document.querySelector('.depth canvas').getContext('2d').getImageData(9, 9, 1, 1).data[0]"
+        page.wait_for_function(f"() => {red} > 240")
+        page.wait_for_function(f"() => {red.replace('.depth', '[data-layer=paint]').replace('[0]', '[2]')} > 240")
+        expect(page.locator("[data-preset] output")).to_have_text(["quick", "model"])
+        expect(page.locator(".transport button")).to_have_attribute("aria-label", "Pause")
+        expect(page.locator(".tiles")).to_contain_text("rendered scene")
+
+
+@pytest.mark.slow
+def test_on_a_phone_players_are_drawn_before_they_are_seen_and_no_number_is_cut(tmp_path):
+    frames, tracks = player_files(tmp_path)
+    results = {
+        name: PresetReport(metrics(0.8), tracks=tracks) for name in ("quick", "best", "omnimotion-fast", "chain")
+    }
+    videos = [VideoReport(f"clip-{n}", meta(), results, frames=frames) for n in range(3)]
+    write_report(tmp_path / "report.html", tmp_path / "metrics.csv", videos, ReportOptions(), software_used({}))
+    with browser() as chromium:
+        page = chromium.new_page(viewport={"width": 390, "height": 700})
+        page.goto((tmp_path / "report.html").as_uri())
+        expect(page.locator(".player canvas").last).not_to_be_in_viewport()
+        opaque = "(canvas) => canvas.getContext('2d').getImageData(99, 99, 1, 1).data[3]"
+        page.wait_for_function(f"() => [...document.querySelectorAll('.player canvas')].every({opaque})")
+        assert (
+            page.evaluate("[...document.querySelectorAll('.scroll')].filter((e) => e.scrollWidth > e.clientWidth)")
+            == []
+        )
+        expect(page.locator(".tiles")).to_contain_text("80.0 %accuracy (average Jaccard)")

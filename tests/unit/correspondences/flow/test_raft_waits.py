@@ -1,0 +1,68 @@
+"""How often the host waits for a GPU in RAFT. While it waits it queues no work, so the GPU runs idle afterwards."""
+
+import numpy as np
+import pytest
+import torch
+
+from everypoint.config.flow import Raft
+from everypoint.config.tracking.walk import PointOptions
+from everypoint.correspondences.flow.raft.frames import EncodedFrames
+from everypoint.correspondences.flow.raft.points import POINTS_AT_ONCE, PointMatcher
+from everypoint.geometry import sample_resized
+from tests.fakes.cuda import fake_cuda
+from tests.unit.correspondences.flow.scenes import shifted_texture
+from tests.unit.correspondences.flow.weights import formula_weights
+
+FRAMES = shifted_texture(2, (128, 128), (1, 0))
+
+
+@pytest.fixture(scope="module")
+def weights(tmp_path_factory):
+    torch.save(formula_weights(True), path := tmp_path_factory.mktemp("raft") / "small.pth")
+    return str(path)
+
+
+def test_the_mock_counts_waits():
+    with fake_cuda() as waits:
+        values, host = torch.ones(3, device="cuda"), torch.ones(3)
+        host.to("cuda", non_blocking=True)[values[1:].long()].sum()
+        assert not waits
+        for work in (
+            *(values.cpu, values.tolist, values.nonzero, values[0].item, lambda: bool(values[0])),
+            *(host.cuda, lambda: values.new_tensor([1, 2]), lambda: host.copy_(values)),
+            *(lambda: values[values > 0], lambda: values[np.array([0])], lambda: values[[0, 1]]),
+        ):
+            work()
+            assert waits.total() == 1
+            waits.clear()
+
+
+@pytest.mark.parametrize("lookup", ["volume", "sampled"])
+@pytest.mark.slow
+def test_a_call_waits_only_for_its_result(weights, lookup):
+    with fake_cuda() as waits:
+        session = Raft(weights=weights, iterations=2, lookup=lookup).open("cuda").open(FRAMES)
+        waits.clear()
+        dict(session.group_flows({0: [1]}))
+        assert waits.total() == 4, waits  # two frames for their features, one for its context, and the result
+
+
+@pytest.mark.slow
+def test_the_waits_of_a_batch_of_points_do_not_grow_with_their_number(weights):
+    def waited(count, updates):
+        frames, xy = np.zeros(count, int), np.linspace(20, 100, 2 * count).reshape(-1, 2)
+        waits.clear()
+        matcher.match(frames, frames + 1, xy, xy, updates)
+        return waits.total()
+
+    with fake_cuda() as waits:
+        encoded = EncodedFrames(FRAMES, weights, "cuda")
+        matcher = PointMatcher(encoded, PointOptions())
+        encoded.context(0), encoded.pyramid(1), encoded.features  # once per frame
+        assert waited(POINTS_AT_ONCE, 2) == waited(1, 1) <= 15
+
+
+def test_sampling_a_map_never_waits():
+    with fake_cuda() as waits:
+        sample_resized(torch.ones(1, 4, 4, device="cuda"), torch.ones(3, 2, device="cuda"), (8, 8))
+        assert not waits

@@ -1,0 +1,122 @@
+"""Results and a video to open, and a tracker that costs nothing."""
+
+from __future__ import annotations
+
+import functools
+import threading
+from pathlib import Path
+
+import cv2
+import numpy as np
+
+from everypoint import api
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.points import load_queries
+from everypoint.base.artifacts.stored_dense import Dense
+from everypoint.base.artifacts.stored_tracks import Tracks, describe, save_tracks
+from everypoint.base.artifacts.video import VideoMeta
+from everypoint.base.track_arrays import TrackArrays, empty_tracks
+from everypoint.interfaces.viewer.opened import Opened
+from everypoint.interfaces.viewer.tracking import improving
+from everypoint.interfaces.viewer.videos import find_videos
+from everypoint.pipeline.stages import queries
+from tests.unit.base.artifacts.made import save_video
+
+FRAMES, HEIGHT, WIDTH = 12, 48, 64
+STEP = 2.0  # px per frame to the right
+GIGABYTES = 0  # that are kept
+HOSTILE = "<img src=x onerror=alert(1)>"
+
+
+class Moving(api.Clip):
+    """Every point moves to the right; between two given places its track changes over from one to the other."""
+
+    def __init__(self, *arguments, **options):
+        super().__init__(*arguments, **options)
+        self.preparation.open = lambda *_: self._whole
+
+    @functools.cached_property
+    def _whole(self):
+        return functools.partial(follow, step=STEP * self.tracker._size[1] / WIDTH)
+
+    def dense(self, frame):
+        """See :func:`moving`."""
+        return moving(frame, describe(self.meta, self.name, self.preset, 0))
+
+
+def follow(queries, step) -> TrackArrays:
+    """Points that move to the right by ``step`` px per frame."""
+    found = empty_tracks(FRAMES, queries)
+    found.tracks[..., 0] += step * (np.arange(FRAMES)[:, None] - queries[:, 0])
+    found.visible[:], found.confidence[:] = True, 1
+    return found
+
+
+def in_a_thread(video, link) -> None:
+    """Start the exact tracker in this process, where tests can replace its parts."""
+    threading.Thread(target=improving.Improver(video, link, lambda: None).run, daemon=True).start()
+
+
+OPENED: list[Opened] = []  # which a fixture closes after each test
+
+
+def open_here(video) -> Opened:
+    """A video whose exact tracker is :class:`Moving`, of which nothing is kept."""
+    OPENED.append(Opened(video, GIGABYTES, in_a_thread))
+    return OPENED[-1]
+
+
+def moving(frame: int, meta: dict) -> Dense:
+    """Every pixel of a frame moves to the right, too; the upper half is visible in its own frame only."""
+    away = (np.arange(FRAMES) - frame).reshape(-1, 1, 1)
+    x, y = np.meshgrid(np.arange(WIDTH // 2), np.arange(HEIGHT // 2))
+    moved = np.stack([STEP * away + 0 * x, 0.0 * away * x], axis=-1).astype(np.float32)
+    return Dense.of(frame, (HEIGHT, WIDTH), moved, (away == 0) | (y >= HEIGHT // 4), meta)
+
+
+def made_tracks(xy, visible, queries, ids) -> Tracks:
+    """Tracks with certain positions."""
+    sure = np.ones(visible.shape, np.float32)
+    return Tracks(xy.astype(np.float32), visible, sure, queries, np.array(ids), (HEIGHT, WIDTH), 25.0)
+
+
+def frames() -> np.ndarray:
+    """Frames uint8 [T, H, W, 3] with a value of its own in every pixel."""
+    return np.random.default_rng(0).integers(0, 256, (FRAMES, HEIGHT, WIDTH, 3), np.uint8)
+
+
+def make_video(folder: Path) -> Path:
+    """A folder of images."""
+    folder.mkdir(parents=True)
+    for t, frame in enumerate(frames()):
+        cv2.imwrite(str(folder / f"{t:03d}.png"), cv2.cvtColor(frame, cv2.COLOR_RGB2BGR))
+    return folder
+
+
+def track_saved(results: Path, presets: dict[str, float]) -> None:
+    """Run the stage that reads the saved points, and let each preset track them some pixels below their queries."""
+    (video,) = find_videos(results)
+    frames, output = video.results / "frames" / "frames.npy", video.results / "queries" / "queries.npz"
+    queries.run(entry=video.entry, options={}, evaluate={}, frames=frames, output=output)
+    points, ids, _ = load_queries(output)
+    for name, below in presets.items():
+        xy = np.repeat(points[None, :, 1:], FRAMES, axis=0) + np.array([0, below])
+        tracks = made_tracks(xy, np.ones(xy.shape[:2], bool), points, ids)
+        save_tracks(video.results / "tracks" / name / "tracks.npz", tracks)
+
+
+def make_results(folder: Path, name: str, source: Path | None = None) -> Path:
+    """Results of a video as the workflow writes them: the preset "quick" and the ground truth of one of its tracks."""
+    meta = VideoMeta(name, "", "ab", 25.0, FRAMES, HEIGHT, WIDTH, HEIGHT, WIDTH)
+    save_video(folder / name / "frames", frames(), meta)
+    middle = np.full((1, FRAMES, 2), 0.5, np.float32)  # stays there
+    atomic.save_npz(folder / name / "queries" / "annotations.npz", points=middle, occluded=np.zeros((1, FRAMES), bool))
+    queries = np.array([[0, WIDTH / 2, HEIGHT / 2], [3, 10, 20]], np.float32)
+    xy = np.repeat(queries[None, :, 1:], FRAMES, axis=0) + np.arange(FRAMES)[:, None, None] * [STEP, 0]
+    tracks = made_tracks(xy, np.ones((FRAMES, 2), bool), queries, ["strided-0-0", HOSTILE])
+    save_tracks(folder / name / "tracks" / "quick" / "tracks.npz", tracks)
+    scores = {"modes": {"first": {"average_jaccard": 0.5}}}
+    atomic.write_json(folder / name / "evaluate" / "quick" / "metrics.json", scores)
+    if source is not None:
+        atomic.write_json(folder / "sources.json", {name: [str(source), "ab", str(source)]})
+    return folder

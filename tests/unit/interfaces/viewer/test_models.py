@@ -1,0 +1,91 @@
+"""A click under a model's name is answered by that model, and its pseudo-depth is a layer."""
+
+from __future__ import annotations
+
+import re
+import shutil
+
+import cv2
+import numpy as np
+import pytest
+import torch
+from playwright.sync_api import expect
+from starlette.testclient import TestClient
+
+from everypoint.config.presets import load_preset
+from everypoint.interfaces.viewer.server import make_server
+from everypoint.interfaces.viewer.tracking import improving
+from everypoint.interfaces.viewer.videos import find_videos
+from everypoint.motion.files import save_model
+from everypoint.motion.lattice.model import LEVELS
+from tests.unit.interfaces.viewer import made
+from tests.unit.interfaces.viewer.test_page_answers import at, expect_place, page_of
+from tests.unit.motion.inputs.long_tracks.made import KINDS
+
+
+@pytest.fixture
+def results(tmp_path, monkeypatch):
+    """The exact tracker moves points to the right; the model moves them down, and has the left half nearer."""
+    monkeypatch.setattr(improving, "Clip", made.Moving)
+    monkeypatch.setenv("EVERYPOINT_ASSETS", str(tmp_path / "cache"))
+    folder = made.make_results(tmp_path / "results", "clip") / "clip"
+    options = load_preset("motion-model", {"motion-model": KINDS["motion-model"]}).model
+    model = options.build(made.FRAMES, (made.HEIGHT, made.WIDTH), 0)
+    shifts = model.bijection.levels[2].nodes.data[1, :, :, ::2]  # of y, in a frame of height 2
+    shifts[:] = torch.arange(made.FRAMES)[:, None, None] * (-2 / (made.HEIGHT - 1) / LEVELS[2][2])
+    model.depth.maps().data[..., :8] = -0.5
+    save_model(folder / "optimize" / "cadex-fast" / "model.pt", model)
+    shutil.copytree(folder / "tracks" / "quick", folder / "tracks" / "cadex-fast")
+    return folder.parent
+
+
+def test_the_server_answers_each_point_by_its_own_tracker(results):
+    client = TestClient(make_server(find_videos(results), "t", open_video=made.open_here), "http://localhost/t/videos/")
+    place = [{"t": 0, "x": 10, "y": 20, "visible": True}]
+    points = [{"id": "a", "places": place, "model": "cadex-fast"}, {"id": "b", "places": place}]
+    table = client.post("0/export", json={"kind": "csv", "preset": None, "points": points[:1]}).text
+    assert re.search(r"\b10\.0+,31\.0+\b", table)
+    client.post("0/track", json=points).raise_for_status()
+    assert "clip', 'cadex-fast')" in client.post("0/python", json=points).text
+    picture = cv2.imdecode(np.frombuffer(client.get("0/results/cadex-fast/depth/3.png").content, np.uint8), 0)
+    assert picture[:, :20].min() > 200 > 50 > picture[:, 44:].max()
+    assert "has no model of quick" in client.get("0/results/quick/depth/3.png").json()["error"]
+    assert client.get("0/results/cadex-fast/depth/12.png").status_code == 404
+
+
+def test_one_point_and_dense_get_the_answer_of_each_method(results):
+    client = TestClient(make_server(find_videos(results), "t", open_video=made.open_here), "http://localhost/t/videos/")
+    shutil.copytree(results / "clip/optimize/cadex-fast", results / "clip/optimize/other")
+    point = {"id": "a", "places": [{"t": 0, "x": 10, "y": 20, "visible": True}]}
+    asked = [point | {"model": "cadex-fast"}, point | {"model": "other", "have": 1}]
+    news = client.post("0/follow", json={"t": 0, "points": asked}).json()["points"]
+    assert [(of["model"], len(of["pieces"])) for of in news] == [("cadex-fast", 1), ("other", 0)]
+
+    def coloured(query):
+        return cv2.imdecode(np.frombuffer(client.get(f"0/dense/0/8.png{query}").content, np.uint8), -1)[..., 3] > 0
+
+    down, right = coloured("?model=cadex-fast"), coloured("")
+    assert (down[1, 20], down[18, 2]) == (False, True)
+    assert (right[18, 2], right[18, 20]) == (False, True)
+    assert "has no model of quick" in client.get("0/dense/0?model=quick").json()["error"]
+
+
+@pytest.mark.slow
+def test_the_page(window, results):
+    with page_of(window[0].context.browser, results) as page:
+        expect(page.locator("#presets [aria-pressed=true]")).to_contain_text("quick")
+        with page.expect_response("**/results/cadex-fast/depth/0.png"):
+            page.keyboard.press("p")
+        page.locator("#presets button", has_text="quick").click()
+        expect(page.locator("#panels canvas")).to_have_count(1)
+        page.mouse.click(*at(page, 50.5, 8.5))
+        page.keyboard.press("End")
+        expect_place(page, "point-1", 50.5, 19.5)
+        expect(page.locator("#chosen p")).to_contain_text("by cadex-fast")
+        with page.expect_response("**/dense/11/11.png?model=cadex-fast"):
+            page.keyboard.press("d")
+        with page.expect_response("**/dense/11/11.png"):
+            page.locator("#presets button", has_text="quick").click()
+        page.locator("#presets button", has_text="cadex-fast").click()
+        expect_place(page, "point-1", 50.5 + 11 * made.STEP, 8.5)
+        expect(page.locator("#chosen p")).to_contain_text("by quick")

@@ -1,0 +1,100 @@
+"""The results of a run in a real browser: its grid is corrected and hidden, and its presets are compared."""
+
+import numpy as np
+import pytest
+from playwright.sync_api import expect
+
+from everypoint.base.artifacts.points import load_queries
+from everypoint.base.artifacts.stored_tracks import load_tracks, save_tracks
+from tests.unit.interfaces.viewer import made, test_page
+from tests.unit.interfaces.viewer.test_page import at
+from tests.unit.interfaces.viewer.test_page_tracks import colour, drag
+
+pytestmark = pytest.mark.slow
+visit, _quick = test_page.visit, test_page._quick
+
+
+@pytest.fixture
+def results(tmp_path):
+    """A grid of 32 x 24 still points at odd coordinates. The tracks of chain lie 0.25 px below those of quick."""
+    folder = made.make_results(tmp_path / "results", "clip", made.make_video(tmp_path / "clip"))
+    made.track_saved(folder, {"chain": 0.25, "quick": 0})
+    return folder
+
+
+def save(page):
+    page.click("#save")
+    expect(page.locator("#message")).to_contain_text("Saved in clip.queries.csv")
+
+
+def test_a_correction_keeps_the_other_tracks_of_the_grid(visit, results):
+    file = results / "clip" / "queries" / "queries.npz"
+    grid, ids, _ = load_queries(file)
+    page = visit(results)
+    page.keyboard.press("End")
+    drag(page, at(page, 3, 1), at(page, 20, 20))
+    expect(page.locator("#rows .name")).to_have_text(["grid-1"])  # the page tracks no other point
+    page.reload()
+    expect(page.locator("#rows .name")).to_have_text(["grid-1"])
+    save(page)
+    expect(page.locator("#message")).not_to_contain_text("instead")
+
+    made.track_saved(results, {})
+    queries, saved_ids, corrections = load_queries(file)
+    assert np.array_equal(queries, grid)
+    assert np.array_equal(saved_ids, ids)
+    assert corrections.column.tolist() == [1]
+    assert corrections.places[0] == pytest.approx([11, 20, 20], abs=0.2)  # a pixel of the window is 0.1 px
+
+
+def test_undo_gives_the_grid_back_and_save_tells_when_points_replace_it(visit, results):
+    page = visit(results)
+    drag(page, at(page, 3, 1), at(page, 20, 20))
+    expect(page.locator("#save")).to_be_enabled()
+    page.reload()
+    expect(page.locator("#rows .name")).to_have_text(["grid-1"])
+    page.keyboard.press("Control+z")
+    expect(page.locator("#save")).to_be_disabled()
+    page.mouse.click(*at(page, 3, 1))
+    expect(page.locator("#chosen p")).to_have_text("grid-1  3.0, 1.0  visible")
+    page.mouse.click(*at(page, 20, 20))
+    save(page)
+    expect(page.locator("#message")).to_contain_text("only your points, instead of the grid of 768")
+
+
+def test_a_click_adds_a_point_where_a_track_of_the_hidden_grid_lies(visit, results):
+    page = visit(results)
+    page.click("#grid")
+    page.mouse.click(*at(page, 21, 21))
+    expect(page.locator("#chosen p")).to_have_text("point-1  21.0, 21.0  visible")
+    page.keyboard.press("g")
+    page.mouse.click(*at(page, 3, 1))
+    expect(page.locator("#chosen p")).to_contain_text("grid-1")
+
+
+def test_tracks_on_which_two_presets_disagree_are_counted_and_marked(visit, results):
+    file = results / "clip" / "tracks" / "chain" / "tracks.npz"
+    tracks = load_tracks(file)
+    tracks.xy[5:8, 0] += 20
+    tracks.visible[6, 1:3] = False
+    save_tracks(file, tracks)
+    page = visit(results)
+    expect(page.locator("#differences")).to_be_hidden()
+    page.click("#presets button[value=chain]")
+    expect(page.locator("#disagreement output")).to_have_text("0 of 768")
+    page.click("#disagreement button")
+    expect(page.locator("#number")).to_have_text("6 / 11")
+    expect(page.locator("#disagreement output")).to_have_text("3 of 768")
+
+    def is_marked():
+        """Whether a red line passes between the two positions of the first track."""
+        page.evaluate("() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))")
+        x, y = at(page, 10, 10.125)
+        pixels = [colour(page, x + shift, y, "#panels figure canvas") for shift in (-1, 0, 1)]
+        return any(red > 220 and max(green, blue) < 90 for red, green, blue, _ in pixels)
+
+    page.keyboard.press("t")
+    assert is_marked()
+    page.click("#differences")
+    expect(page.locator("#disagreement")).to_be_hidden()
+    assert not is_marked()

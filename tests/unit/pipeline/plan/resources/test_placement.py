@@ -1,0 +1,107 @@
+"""Which jobs share a submission, get a GPU, or need another environment."""
+
+from types import SimpleNamespace
+
+import pytest
+import yaml
+from snakemake.iocontainers import Wildcards
+
+from everypoint.base.artifacts import atomic
+from everypoint.config.trained.packages import COTRACKER, TINY_CUDA_NN
+from everypoint.pipeline.plan.files import workflow_folder
+from everypoint.pipeline.plan.make import make_plan
+from everypoint.pipeline.plan.resources.needs import Needs
+from everypoint.pipeline.plan.resources.placement import AFTER, BEFORE, Placement
+from everypoint.pipeline.plan.weights import every_stage, missing_packages
+from tests.unit.pipeline.plan.resources import test_needs
+
+videos = test_needs.videos
+pytestmark = pytest.mark.usefixtures("videos")
+
+
+def on_cluster(preset="motion-model", resources=None, **keys):
+    workflow = SimpleNamespace(dryrun=False, local_exec=False, group_settings=SimpleNamespace(group_components={}))
+    workflow.resource_settings = SimpleNamespace(overwrite_resources=resources or {})
+    needs = Needs(make_plan({"methods": [preset], **keys}, "c.yaml"))
+    return Placement(workflow, needs), needs
+
+
+def wildcards(needs, stage, video="short"):
+    own = {} if stage == "frames" else {"preset": needs.plan.config.methods[0]}
+    if stage in ("networks", "long_tracks"):
+        own = {"key": next(iter(needs.plan.jobs["long_tracks"]))}
+    return Wildcards(fromdict={"video": video} | own)
+
+
+def grouped(placement, needs, video="short"):
+    return tuple(stage for stage in BEFORE + AFTER if placement.group(stage)(wildcards(needs, stage, video)))
+
+
+def test_only_short_jobs_without_a_gpu_are_grouped():
+    assert grouped(*on_cluster()) == BEFORE + AFTER
+    assert grouped(*on_cluster(), "long") == AFTER
+    assert grouped(*on_cluster("best-model", overrides={"best-model": {"second_tracker": None}})) == AFTER
+    assert grouped(*on_cluster(device="cuda")) == ()
+
+
+@pytest.mark.parametrize(
+    "keys",
+    [
+        {"jobs": {"group_minutes": 0}},
+        {"per_video": {"long": {"frames": {"on_cut": "split"}}}},
+        {"resources": {"tracks": {"slurm_partition": "own"}}},
+    ],
+)
+def test_some_runs_have_no_groups(keys):
+    assert grouped(*on_cluster(**keys)) == ()
+
+
+def test_after_a_failure_each_job_of_that_video_runs_alone():
+    atomic.write_json("results/short/logs/overlay.motion-model.error.json", {})
+    assert grouped(*on_cluster()) == ()
+    assert grouped(*on_cluster(), "long") == AFTER
+
+
+@pytest.mark.parametrize(("preset", "apart"), [("motion-model", False), ("best-model", True)])
+def test_no_gpu_waits_for_the_chaining(preset, apart):
+    _, needs = on_cluster(preset)
+    job = wildcards(needs, "long_tracks")
+    assert bool(needs.networks(job)) == apart
+    assert needs.of("long_tracks")["gpu"](job) == 0
+
+
+@pytest.mark.parametrize(("preset", "gpus"), [("motion-model", 0), ("best-model", 1)])
+def test_the_tracks_of_a_model_request_a_gpu_only_for_raft(preset, gpus):
+    _, needs = on_cluster(preset)
+    assert needs.of("tracks")["gpu"](wildcards(needs, "tracks")) == gpus
+
+
+def test_omnimotion_requests_the_time_that_its_authors_report():
+    _, needs = on_cluster("omnimotion")
+    job = wildcards(needs, "optimize")
+    assert 8 <= needs.seconds("optimize", job) / 3600 <= 9
+    assert 13 <= needs.minutes("optimize", job) / 60 <= 14
+
+
+def test_only_the_jobs_that_import_a_package_get_its_environment(monkeypatch):
+    changes = {"source": "cotracker", "model": {"nvp": {"code": "hash", "hash_grid": "tinycudann"}}}
+    placement, needs = on_cluster("omnimotion-fast", overrides={"omnimotion-fast": changes})
+    expected = {"networks": "cotracker", "long_tracks": "torch", "optimize": "tinycudann", "tracks": "torch"}
+    for stage, name in expected.items():
+        assert placement.environment(stage)(wildcards(needs, stage)) == f"../envs/{name}.yaml"
+    monkeypatch.setattr("importlib.util.find_spec", lambda _: None)
+    assert [line.split()[0] for line in missing_packages(needs.plan, every_stage(needs.plan))] == [
+        "CoTracker",
+        "tiny-cuda-nn",
+    ]
+
+
+@pytest.mark.parametrize("package", [COTRACKER, TINY_CUDA_NN])
+def test_environments_and_docs_have_the_commit_of_the_messages(package):
+    root = workflow_folder()
+    assert any(package.install.split()[-1] in path.read_text() for path in root.glob("docs/*.md"))
+    own, common = (yaml.safe_load((root / f"envs/{name}.yaml").read_text()) for name in (package.module, "torch"))
+    pins = set(own["dependencies"][-1]["pip"])
+    compiled = {line.partition("=")[0].replace("pytorch-gpu", "torch") for line in own["dependencies"][:-1]}
+    assert package.name in compiled or package.install.split()[-1] in pins
+    assert all(pin in pins or pin.partition("=")[0] in compiled for pin in common["dependencies"][-1]["pip"])

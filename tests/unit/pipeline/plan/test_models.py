@@ -1,0 +1,214 @@
+"""Plans of motion models: what long tracks are made from, which recipe a video has, and what people are told."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import cv2
+import numpy as np
+import pytest
+import torch
+
+from everypoint.base.artifacts import atomic
+from everypoint.config.cost import Size
+from everypoint.config.presets import load_preset
+from everypoint.errors import ConfigError
+from everypoint.pipeline.jobs import costs
+from everypoint.pipeline.plan.advice import advice, advise, unproven
+from everypoint.pipeline.plan.make import make_plan
+from everypoint.pipeline.plan.resources.estimate import estimate, jobs_of, total
+from everypoint.pipeline.plan.resources.needs import Needs
+from everypoint.pipeline.plan.videos import Videos
+from everypoint.pipeline.plan.weights import weights_of
+
+
+@pytest.fixture(autouse=True)
+def videos(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    add_video("a", 3), add_video("b", 3)
+
+
+def add_video(name, frames):
+    Path("videos", name).mkdir(parents=True)
+    for t in range(frames):
+        cv2.imwrite(f"videos/{name}/{t}.png", np.zeros((32, 32, 3), np.uint8))
+
+
+def needs_of(*methods, device="cpu", **overrides):
+    keys = {"methods": methods, "device": device, "overrides": overrides, "overlay": {"enabled": False}}
+    return Needs(make_plan(keys, "c.yaml"))
+
+
+def stages(needs, video="a"):
+    return sorted(job.stage for job in jobs_of(needs, video) if job.stage not in ("frames", "queries", "tracks"))
+
+
+def test_the_fast_presets_share_their_long_tracks():
+    needs = needs_of("motion-model", "cadex-fast", "omnimotion-fast")
+    assert stages(needs) == ["long_tracks", "optimize", "optimize", "optimize"]
+    assert {name for preset in needs.plan.presets.values() for _, name in preset.weights_used()} == {
+        "dinov2-vits14",
+        "resnet18",
+    }
+    other = needs_of("motion-model", "cadex-fast", **{"cadex-fast": {"long_tracks": {"losses": {"depth": 1}}}})
+    assert other.plan.jobs["long_tracks"].keys() == needs.plan.jobs["long_tracks"].keys()
+
+
+def test_a_published_preset_takes_long_tracks_in_place_of_its_matches():
+    assert "matches" in stages(needs_of("cadex"))
+    assert stages(needs_of("cadex", cadex={"long_tracks": {}})) == [
+        "depth",
+        "features",
+        "flow",
+        "long_tracks",
+        "optimize",
+    ]
+
+
+@pytest.fixture
+def lengths(monkeypatch):
+    """The frames of 854x480 that the headers of the videos state."""
+    found = {"a": 3, "b": 3}
+    monkeypatch.setattr(Videos, "source_size", lambda _, name: Size(found[name], 480, 854))
+    return found
+
+
+def test_a_long_video_has_one_job_per_window_and_no_stored_frames(lengths):
+    lengths |= {"a": 600, "b": 601}
+    needs = needs_of("motion-model")
+    assert stages(needs, "a") == ["long_tracks", "optimize"]
+    assert stages(needs, "b") == ["optimize"] + 8 * ["window"]
+    assert [needs.plan.stores_frames(video) for video in "ab"] == [True, False]
+    assert weights_of(needs.plan, [("window", "motion-model")]) == ["dinov2-vits14", "resnet18"]
+    assert "window" not in stages(needs_of("planes"), "b")
+
+
+def test_frames_are_stored_only_for_the_methods_of_that_video(lengths):
+    lengths |= {"a": 601, "b": 601}
+    plan = make_plan({"methods": ["quick", "planes"], "per_video": {"b": {"methods": ["quick"]}}}, "c.yaml")
+    assert [plan.stores_frames(video) for video in "ab"] == [True, False]
+
+
+def test_the_cost_of_a_published_preset_grows_linearly(lengths):
+    lengths |= {"a": 250, "b": 1800}
+    needs = needs_of("omnimotion", device="cuda")
+    short, long = (total(jobs_of(needs, video)).pairs for video in "ab")
+    assert 6 * short < long < 12 * short
+    (sentence,) = advice(needs)
+    assert sentence.startswith("omnimotion fits b in overlapping windows of up to 250 frames (9 jobs)")
+
+
+def test_a_window_job_requests_the_time_of_all_its_shots(lengths):
+    lengths |= {"a": 400, "b": 400}
+    needs = needs_of("omnimotion", device="cuda")
+    jobs = [needs.plan.videos.path("a", "window", "omnimotion", f"{n}of2") for n in (1, 2)]
+    one = needs.minutes("window", jobs[0])
+    assert one == needs.minutes("window", jobs[1])
+    meta = {"frames": 400, "cuts": list(range(28, 197, 28))}  # seven shots, and one of 204 frames
+    atomic.write_json("results/a/frames/video.json", meta)  # the same plan, after the job that finds the cuts
+    fit = costs.optimize(needs.plan.videos.size("a")._replace(frames=28), load_preset("omnimotion")).seconds
+    assert 7 * fit < needs.cost("window", jobs[0]).seconds < 8 * fit
+    assert needs.minutes("window", jobs[0]) > 4 * one
+    assert needs.minutes("window", jobs[1]) == one
+    assert total(jobs_of(needs, "a")).gpu_seconds > 2 * total(jobs_of(needs, "b")).gpu_seconds
+
+
+def test_a_finished_model_of_a_long_video_stays_whole(lengths):
+    """That of b was fitted to fewer frames, with max_frames."""
+    lengths |= {"a": 300, "b": 300}
+    for video, frames in (("a", 300), ("b", 100)):
+        Path(f"results/{video}/optimize/cadex").mkdir(parents=True)
+        torch.save({"schema_version": 1, "frames": frames}, f"results/{video}/optimize/cadex/model.pt")
+    advise(needs_of("cadex"), ())
+    Path("results/a/optimize/cadex/model.pt").unlink()
+    assert [needs_of("cadex").plan.window_jobs(video, "cadex") for video in "ab"] == [0, 2]
+    assert needs_of("cadex", cadex={"windows": {"frames": 250}}).plan.window_jobs("a", "cadex") == 2
+
+
+def test_what_will_be_refused_is_told_first_and_the_users_tracks_get_windows(lengths):
+    lengths |= {"a": 1, "b": 601}
+    needs = needs_of("motion-model", **{"motion-model": {"sparse": {"tracks": {}}}})
+    (few,) = (line for line in estimate(needs.plan).lines if line.startswith("REFUSED"))
+    assert "Fewer than 2 frames of a" in few
+    assert "window" in stages(needs, "b")
+    assert "window" not in stages(needs_of("cadex", cadex={"sparse": {"tracks": {}}}), "b")  # it may be a table
+
+
+@pytest.mark.parametrize("name", ["motion-model", "cadex-fast", "omnimotion-fast"])
+def test_a_fast_preset_reserves_a_gpu_only_for_its_training(lengths, name):
+    lengths["a"] = 96
+    assert [job.stage for job in jobs_of(needs_of(name, device="auto"), "a") if job.work.gpu_seconds] == ["optimize"]
+
+
+def test_jobs_are_sized_by_the_points_that_they_track(lengths):
+    lengths["a"] = 500
+
+    def seconds():
+        needs = needs_of("quick")
+        return needs.seconds("tracks", needs.plan.videos.path("a", "tracks", "quick"))
+
+    grid = seconds()
+    Path("videos/a.queries.csv").write_text("t,x,y\n" + 20_000 * "0,1,1\n")
+    assert seconds() > 3 * grid
+    atomic.save_npz("results/a/queries/queries.npz", queries=np.zeros((5, 3)))
+    assert seconds() < grid
+
+
+def test_hours_without_a_gpu_are_announced():
+    (sentence,) = advice(needs_of("quick", "omnimotion", "omnimotion-fast"))
+    assert sentence.startswith("omnimotion needs a GPU: on a CPU its optimisation takes about 1999 hours for 2 videos")
+    assert "omnimotion-fast takes minutes" in sentence
+    assert not list(advice(needs_of("omnimotion", device="cuda")))
+
+
+def test_cadex_as_published_warns_once_for_all_videos():
+    (sentence,) = advice(needs_of("cadex", "cadex-fast", device="cuda"))
+    assert sentence.startswith("cadex learns from pairwise matches")
+    assert not list(advice(needs_of("cadex", device="cuda", cadex={"long_tracks": {}})))
+
+
+def test_cadex_warns_of_its_depth_losses_only_in_small_frames_and_with_their_published_weights():
+    def warns(**changes):
+        return "outweigh the flow loss" in "".join(advice(needs_of("cadex", device="cuda", cadex=changes)))
+
+    assert warns()
+    assert not warns(model={"losses": {"depth": 6}})
+    assert not warns(model={"median_depth": 1})
+    assert "outweigh" not in unproven("cadex", load_preset("cadex"), 854)
+
+
+def test_a_finished_model_keeps_its_recipe_until_its_folder_is_deleted(caplog):
+    for video, content in (("a", {}), ("b", {"long_tracks": {}})):
+        Path(f"results/{video}/optimize/motion-model").mkdir(parents=True)
+        torch.save(content, f"results/{video}/optimize/motion-model/model.pt")
+    needs = needs_of("motion-model")
+    assert needs.plan.preset("a", "motion-model") == load_preset("planes")
+    assert stages(needs, "b") == ["long_tracks", "optimize"]
+    advise(needs, ())
+    assert "motion-model of a keeps the recipe" in caplog.text
+    Path("results/a/optimize/motion-model/model.pt").unlink()  # as Snakemake does before a job on a cluster plans again
+    assert "matches" in stages(needs_of("motion-model"))
+    shutil.rmtree("results/a/optimize/motion-model")
+    assert "long_tracks" in stages(needs_of("motion-model"))
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [
+        {"model": {"plane_channels": 4}},
+        {"flow": {"iterations": 5}},
+        {"matches": {"chain": True}},
+        {"sparse": {"xfeat": {}}},
+        {"long_tracks": None},
+    ],
+)
+def test_options_of_the_former_recipe_keep_their_effect(changes):
+    assert load_preset("motion-model", {"motion-model": changes}) == load_preset("planes", {"planes": changes})
+
+
+def test_options_of_both_recipes_change_the_present_one():
+    preset = load_preset("motion-model", {"motion-model": {"optimize": {"steps": 9}, "rival": None}})
+    assert (preset.model.kind, preset.optimize.steps) == ("lattice", 9)
+    with pytest.raises(ConfigError, match="field learns last"):
+        load_preset("omnimotion-fast", {"omnimotion-fast": {"optimize": {"max_seconds": 5}}})

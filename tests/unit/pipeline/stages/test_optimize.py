@@ -1,0 +1,44 @@
+"""Stage optimize: the same model whatever the number of threads that torch had."""
+
+from __future__ import annotations
+
+import pytest
+import torch
+
+from everypoint.base.artifacts.folder import sha256_of
+from everypoint.base.artifacts.matches import save_matches
+from everypoint.motion.training import camera
+from everypoint.pipeline.plan.preset_jobs import optimize_job
+from everypoint.pipeline.stages import optimize
+from tests.unit.motion.training.made import camera_matches
+from tests.unit.motion.training.test_run import small_preset, video
+
+
+@pytest.fixture(autouse=True)
+def same_threads_afterwards():
+    before = torch.get_num_threads()
+    yield
+    torch.set_num_threads(before)
+
+
+@pytest.mark.slow
+def test_the_model_does_not_depend_on_the_number_of_threads(tmp_path, monkeypatch):
+    monkeypatch.setattr(camera, "ADJUSTMENT_STEPS", 20)
+    matches = camera_matches(frames=6, gaps=(1, 2), square=(2.0, 0.0))
+    save_matches(tmp_path / "matches.npz", matches)
+    frames = video(tmp_path / "frames", 6, matches.size)
+    preset = small_preset(steps=6, sampler={"batch": 4096})
+    models = []
+    for threads in (1, 2):
+        output = tmp_path / str(threads) / "model.pt"
+        torch.set_num_threads(threads)
+        optimize.run(
+            matches=str(tmp_path / "matches.npz"),
+            frames=str(frames / "frames.npy"),
+            job=optimize_job("small", preset),
+            seed=0,
+            output=str(output),
+            device="cpu",
+        )
+        models.append(sha256_of(output))
+    assert len(set(models)) == 1

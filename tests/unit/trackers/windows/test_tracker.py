@@ -1,0 +1,283 @@
+"""Long videos in parts, and many points in blocks: the same tracks as in one piece, and lost points come back."""
+
+from __future__ import annotations
+
+import weakref
+from types import SimpleNamespace
+
+import numpy as np
+import pytest
+
+from everypoint.base.host import progress
+from everypoint.base.track_arrays import TrackArrays, TracksWithError, empty_tracks
+from everypoint.config.tracking.walk import PointOptions
+from everypoint.correspondences.flow.raft.frames import EncodedFrames
+from everypoint.correspondences.flow.raft.points import PointMatcher
+from everypoint.trackers.alignment.appearance import FeatureVolume
+from everypoint.trackers.redetection.at_seam import redetect_at_seam
+from everypoint.trackers.redetection.by_surroundings import Redetector
+from everypoint.trackers.windows import tracker
+from everypoint.trackers.windows.checkpoint import Checkpoint
+from everypoint.trackers.windows.ranges import Windows
+from everypoint.trackers.windows.tracker import WindowedTracker, in_blocks
+from tests.unit.correspondences.flow.weights import things
+
+FRAMES, SIZE = 50, (40, 60)
+
+
+WINDOWS = Windows(range(first, first + 15) for first in (0, 9, 18, 27, 35))
+
+
+def numbered() -> np.ndarray:
+    """Frames that tell their number."""
+    return np.broadcast_to(np.arange(FRAMES, dtype=np.uint8)[:, None, None, None], (FRAMES, *SIZE, 3))
+
+
+def true_place(t: np.ndarray, start: np.ndarray) -> np.ndarray:
+    """Where a point of frame 0 is in frames t, on a curve."""
+    return start + np.stack([np.sin(t / 5) * 8, t * 0.25], -1)
+
+
+def truth(queries: np.ndarray, hidden: range = range(0)) -> TrackArrays:
+    """Exact tracks; points are hidden in some frames, where they stand still."""
+    t = np.arange(FRAMES, dtype=float)[:, None]
+    tracks = true_place(t, queries[:, 1:] - true_place(queries[:, 0], np.zeros(2))).astype(np.float32)
+    visible = np.ones(tracks.shape[:2], bool)
+    visible[hidden.start : hidden.stop] = False
+    return TrackArrays(tracks, visible, visible.astype(np.float32))
+
+
+def open_exact(hidden: range = range(0), opened: list | None = None):
+    """Opens trackers that know the truth of the frames they get, and nothing of others."""
+
+    def open_window(images: np.ndarray, _: int):
+        first = int(images[0, 0, 0, 0])
+        if opened is not None:
+            opened.append(range(first, first + len(images)))
+
+        def follow(queries: np.ndarray) -> TrackArrays:
+            assert ((queries[:, 0] >= 0) & (queries[:, 0] < len(images))).all()
+            whole = truth(queries + np.float32([first, 0, 0]), hidden)
+            return TrackArrays(*(of[first : first + len(images)] for of in whole))
+
+        return follow
+
+    return open_window
+
+
+def some_queries(frames) -> np.ndarray:
+    rng = np.random.default_rng(0)
+    return np.column_stack([frames, rng.uniform(15, 30, (len(frames), 2))]).astype(np.float32)
+
+
+def test_tracks_are_those_of_the_whole_video():
+    queries = some_queries([0, 49, 25, 7, 0, 33, 13, 14])
+    found = WindowedTracker(numbered(), WINDOWS, open_exact())(queries)
+    for mine, theirs in zip(found, TracksWithError.of(truth(queries)), strict=True):
+        np.testing.assert_allclose(mine, theirs, atol=1e-4)
+
+
+def test_every_window_is_opened_once_where_all_queries_are_in_the_first_frame():
+    opened = []
+    WindowedTracker(numbered(), WINDOWS, open_exact(opened=opened))(some_queries([0, 0]))
+    assert opened == WINDOWS
+
+
+def test_windows_that_are_kept_are_opened_once():
+    opened, queries = [], some_queries([0, 49])
+    kept = WindowedTracker(numbered(), WINDOWS, open_exact(opened=opened), keep=len(WINDOWS))
+    kept.prepare()
+    assert opened == WINDOWS
+    for mine, theirs in zip(kept(queries), TracksWithError.of(truth(queries)), strict=True):
+        np.testing.assert_allclose(mine, theirs, atol=1e-4)
+    assert opened == WINDOWS
+
+
+@pytest.mark.parametrize("lazy", [False, True])
+def test_the_window_before_is_open_while_the_next_one_is_prepared_and_no_other(lazy):
+    exact, alive, counts = open_exact(), weakref.WeakSet(), []
+
+    def open_window(*part):
+        def follow(queries):
+            counts.extend([len(alive) - 1] * lazy)
+            return exact(*part)(queries)
+
+        counts.extend([len(alive)] * (not lazy))
+        alive.add(follow)
+        return follow
+
+    WindowedTracker(numbered(), WINDOWS, open_window, lazy=lazy)(some_queries([0]))
+    assert counts == [0] + [1] * (len(WINDOWS) - 1)
+
+
+def test_no_track_is_surer_than_where_it_comes_from():
+    """A part begins with a point that looks as sure as a query, wherever it was handed over."""
+    exact = open_exact()
+
+    def unsure(*part):
+        follow, (images, _) = exact(*part), part
+
+        def half(queries: np.ndarray) -> TrackArrays:
+            found = follow(queries)
+            sure = np.where(np.arange(len(images))[:, None] == queries[:, 0], 1.0, 0.5)
+            return found._replace(confidence=sure.astype(np.float32))
+
+        return half
+
+    confidence = WindowedTracker(numbered(), WINDOWS, unsure)(some_queries([0, 25])).confidence
+    assert (confidence == 1).sum(0).tolist() == [1, 1]
+
+
+@pytest.mark.parametrize(("off_px", "faded_px"), [(20, [0, 0, 0, 0]), (5, [4, 3, 2, 1])])
+def test_a_point_passes_to_the_next_window_where_it_is_confident_and_fades_from_there(off_px, faded_px):
+    exact, queries = open_exact(), some_queries([0])
+
+    def on_an_occluder(images, first):
+        def follow(places):
+            found = exact(images, first)(places)
+            if first == 0:  # the middle of its overlap is frame 12
+                found.tracks[11:] += off_px
+                found.confidence[11:] = 0.4
+            return found
+
+        return follow
+
+    found = WindowedTracker(numbered(), WINDOWS, on_an_occluder)(queries)
+    expected = truth(queries).tracks
+    expected[11:15] += np.reshape(faded_px, (4, 1, 1))
+    np.testing.assert_allclose(found.tracks, expected, atol=1e-4)
+
+
+def test_a_textureless_point_is_searched_in_whole_frames_only_if_it_is_lost():
+    images = np.full((20, 80, 160, 3), 120, np.uint8)
+    images[0, :, 80:] = np.random.default_rng(0).integers(256, size=(80, 80, 1))
+    queries = np.float32([(0, 30, 40), (0, 30, 40), (0, 120, 40)])
+    tracked, look_alike = np.float32([(12, 35, 40), (np.nan,) * 3, (12, 125, 40)]), np.float32([2, 5, 5])
+    finder = SimpleNamespace(
+        matcher=SimpleNamespace(error=1.0),
+        match=lambda _, expected: np.full_like(expected, np.nan),
+        find=lambda _, asked: np.where(asked.any(0)[:, None], look_alike, np.nan),
+    )
+    places = redetect_at_seam(lambda _: finder, images, range(10, 20), queries, tracked)
+    assert places[:, 1:].tolist() == [[35, 40], [5, 5], [5, 5]]
+
+
+def test_a_point_that_is_hidden_between_two_windows_is_searched_for():
+    hidden, queries = range(9, 21), some_queries([0, 0, 49])
+    lost = WindowedTracker(numbered(), WINDOWS, open_exact(hidden))(queries)
+    assert not lost.visible[21:, :2].any()
+    assert np.isfinite(lost.tracks).all()
+    asked = []
+
+    def search(part: range, given: np.ndarray, tracked: np.ndarray) -> np.ndarray:
+        asked.append(given.copy())
+        if 30 not in part:
+            return tracked
+        again = np.column_stack([np.full(len(given), 30), truth(given).tracks[30]]).astype(np.float32)
+        return np.where(np.isfinite(tracked), tracked, again)
+
+    found = WindowedTracker(numbered(), WINDOWS, open_exact(hidden), search)(queries)
+    expected = truth(queries, hidden)
+    np.testing.assert_allclose(found.tracks[22:], expected.tracks[22:], atol=1e-4)  # the parts meet in frame 21
+    assert found.visible[22:].all()
+    assert not found.visible[list(hidden)].any()
+    assert all(np.isin(given, queries).all() for given in asked)  # always the user's own queries
+
+
+def test_a_track_fades_from_one_window_into_the_next():
+    """The second window moves points by half a pixel more per frame."""
+    exact, queries = open_exact(), some_queries([0])
+
+    def faster(images: np.ndarray, first: int):
+        def follow(some: np.ndarray) -> TrackArrays:
+            found = exact(images, first)(some)
+            found.tracks[..., 0] += 0.5 * (first > 0) * (np.arange(len(images))[:, None] - some[:, 0])
+            return found
+
+        return follow
+
+    found = WindowedTracker(numbered(), Windows([range(30), range(20, 50)]), faster)(queries)
+    off = (found.tracks - truth(queries).tracks)[24:32, 0, 0]
+    np.testing.assert_allclose(off, 0.5 * np.array([0, 0, 1 / 5, 4 / 5, 9 / 5, 16 / 5, 5, 6]), atol=1e-4)
+
+
+def test_a_stopped_job_continues_after_its_last_window(tmp_path):
+    queries, opened = some_queries([0, 49]), []
+    exact = open_exact(opened=opened)
+
+    def stopped(*part):
+        if len(opened) == 3:
+            raise KeyboardInterrupt
+        return exact(*part)
+
+    with pytest.raises(KeyboardInterrupt):
+        WindowedTracker(numbered(), WINDOWS, stopped, checkpoint=Checkpoint(tmp_path, "a"))(queries)
+    found = WindowedTracker(numbered(), WINDOWS, exact, checkpoint=Checkpoint(tmp_path, "a"))(queries)
+    steps = 2 * len(WINDOWS) - 1  # both ways in time
+    assert len(opened) == steps
+    for mine, theirs in zip(found, TracksWithError.of(truth(queries)), strict=True):
+        np.testing.assert_allclose(mine, theirs, atol=1e-4)
+    WindowedTracker(numbered(), WINDOWS, exact, checkpoint=Checkpoint(tmp_path, "b"))(queries)  # of other options
+    assert len(opened) == 2 * steps
+    for path in tmp_path.iterdir():
+        path.write_bytes(b"damaged")
+    assert WindowedTracker(numbered(), WINDOWS, exact, checkpoint=Checkpoint(tmp_path, "a"))(queries).visible.all()
+
+
+def test_progress_grows_steadily_from_window_to_window(monkeypatch):
+    told, exact = [], open_exact()
+    monkeypatch.setattr(progress, "listeners", [told.append])
+
+    def open_window(images: np.ndarray, _: int):
+        with progress.within(0, 0.5), progress.Progress(2, "flows") as flows:
+            flows.advance(), flows.advance()
+        return exact(images, 0)
+
+    WindowedTracker(numbered(), WINDOWS, open_window)(some_queries([0, 49]))
+    steps = 2 * len(WINDOWS) - 1
+    assert told == sorted(told)
+    assert told[-1] == 1
+    assert max(np.diff(told)) < 1 / steps
+
+
+def test_blocks_of_points_change_nothing(monkeypatch):
+    monkeypatch.setattr(tracker, "POINTS_AT_ONCE", 3)
+    queries, sizes = some_queries(np.arange(8)), []
+
+    def follow(some: np.ndarray) -> TrackArrays:
+        sizes.append(len(some))
+        return truth(some)
+
+    for mine, theirs in zip(in_blocks(follow)(queries), TracksWithError.of(truth(queries)), strict=True):
+        np.testing.assert_array_equal(mine, theirs)
+    assert sizes == [3, 3, 2]
+    assert in_blocks(lambda some: empty_tracks(5, some))(queries[:0]).visible.shape == (5, 0)
+
+
+@pytest.mark.slow
+def test_points_are_compared_with_their_queries_by_the_network():
+    """A picture goes out of sight and comes back, shifted: its points are found there, and never where it is not."""
+    texture = np.random.default_rng(0).integers(0, 256, (12, 16, 3), np.uint8).repeat(16, 0).repeat(16, 1)
+    images = np.zeros((FRAMES, 128, 192, 3), np.uint8)
+    images[0], images[40:] = texture[:128, :192], texture[8:136, 16:208]
+    queries, weights = np.float32([[0, 60, 50], [0, 100, 80]]), str(things())
+
+    def open_redetector(numbers: list[int]) -> Redetector:
+        encoded = EncodedFrames(images[numbers], weights)
+        return Redetector(FeatureVolume(encoded.maps, encoded.size), PointMatcher(encoded, PointOptions()))
+
+    lost, there = np.full((2, 3), np.nan, np.float32), queries[:, 1:] - np.float32([16, 8])
+    assert np.isnan(redetect_at_seam(open_redetector, images, range(10, 26), queries, lost)).all()
+    found = redetect_at_seam(open_redetector, images, range(34, 50), queries, lost)
+    assert (found[:, 0] >= 40).all()
+    np.testing.assert_allclose(found[:, 1:], there, atol=1.0)
+
+    def come_in(away: list) -> np.ndarray:
+        """Where points come into a part whose tracks are so far from the truth in frame 41."""
+        tracked = np.column_stack([[41, 41], there + away]).astype(np.float32)
+        return redetect_at_seam(open_redetector, images, range(34, 50), queries, tracked)
+
+    np.testing.assert_allclose(come_in([4, -3])[:, 1:], there, atol=1.0)  # drift
+    np.testing.assert_allclose(come_in([60, 30])[:, 1:], there, atol=1.0)  # something else
+    tracked = np.column_stack([[20, 20], there]).astype(np.float32)  # where nothing can be compared
+    np.testing.assert_array_equal(redetect_at_seam(open_redetector, images, range(10, 26), queries, tracked), tracked)
