@@ -64,7 +64,7 @@ test-hosts: $(STAMP) ## Open exports and plug-ins in Blender, napari, DeepLabCut
 	@xvfb-run -a .venv-hosts/napari/bin/python -m pytest tests/hosts
 
 accuracy: $(STAMP) ## Compare the tracks of draft, quick, chain and motion-model with the commit before, or BEFORE=commit.
-	@$(BIN)/python benchmarks/accuracy.py $(BEFORE)
+	@$(BIN)/python benchmarks/accuracy/accuracy.py $(BEFORE)
 
 ci-all: ## Run .ci/run with every suite, whatever has changed (up to an hour).
 	@.ci/run all

@@ -1,5 +1,5 @@
 # Weights for tests and benchmarks on machines that reach a package index but not the publishers. These wheels belong to
-# others, so users never get weights from them. tests/conftest.py and benchmarks/runs.py name this file in
+# others, so users never get weights from them. tests/conftest.py and benchmarks/common/runs.py name this file in
 # EVERYPOINT_REGISTRY. Its entries replace those of everypoint/data/assets/registry.yaml, and have the same hashes.
 
 raft-things:

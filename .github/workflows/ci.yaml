@@ -19,7 +19,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with:
-          fetch-depth: 0 # the type check, the choice of suites and the comparison of accuracy need the history
+          fetch-depth: 0 # the choice of suites and the comparison of accuracy need the history
       - uses: actions/setup-python@v7
         with:
           python-version: "3.11"

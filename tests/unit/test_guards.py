@@ -119,7 +119,7 @@ def test_no_large_or_weight_like_file_is_tracked():
     """Clips and the weights of others are downloaded, never committed."""
     assert [name for name in tracked() if (ROOT / name).stat().st_size > 2_000_000] == []
     weights = [name for name in tracked() if name.endswith((".pt", ".pth", ".ckpt", ".safetensors", ".pkl", ".whl"))]
-    # These are our own, from benchmarks/train_selection.py.
+    # These are our own, from benchmarks/training/train_selection.py.
     assert weights == ["everypoint/trackers/selection/weights.safetensors"]
 
 

@@ -507,7 +507,7 @@ badja-joints:
   licence: MIT
   licence_url: https://github.com/benjiebob/BADJA
   note: the repository of BADJA, with the joints of animals in seven clips of DAVIS; it has none of their frames
-  fits: benchmarks/build_data.py
+  fits: benchmarks/common/build_data.py
   sources:
     - url: https://github.com/benjiebob/BADJA/archive/e96f94da975e512e707462c2b5c1412b4c10b555.zip
 
@@ -517,7 +517,7 @@ sleap-flies:
   licence: BSD-3-Clause-Clear
   licence_url: https://github.com/talmolab/sleap/blob/1aa1a19fa3ec261f8229b86db8a7ec8c6b7bc676/LICENSE
   note: two flies in 1,500 frames, from SLEAP's tests; an earlier licence of SLEAP allowed only academic and research use
-  fits: benchmarks/build_data.py
+  fits: benchmarks/common/build_data.py
   sources:
     - url: https://github.com/talmolab/sleap/raw/6035702fe6551d5e94ed47a0892826bcab9c1ed6/tests/data/tracks/clip.mp4
 
@@ -527,6 +527,6 @@ sleap-flies-labels:
   licence: BSD-3-Clause-Clear
   licence_url: https://github.com/talmolab/sleap/blob/1aa1a19fa3ec261f8229b86db8a7ec8c6b7bc676/LICENSE
   note: 13 body parts of each fly of sleap-flies, under the same terms
-  fits: benchmarks/build_data.py
+  fits: benchmarks/common/build_data.py
   sources:
     - url: https://github.com/talmolab/sleap/raw/a2738ec10ee5dd2c16df678edfddc1d0eb8aadc8/tests/data/tracks/clip.slp

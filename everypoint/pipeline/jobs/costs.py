@@ -1,8 +1,8 @@
 """What jobs cost: seconds, memory and disk of every stage by the size of its video.
 
 The methods of flow, features and depth state their own cost (:mod:`everypoint.config`). The rest is here. Seconds are
-those of one core of a Xeon at 2 GHz; ``benchmarks/costs.py`` compares them with the records of any run. The part that
-stays on the host comes from ``benchmarks/host.py``.
+those of one core of a Xeon at 2 GHz; ``benchmarks/speed/costs.py`` compares them with the records of any run. The part
+that stays on the host comes from ``benchmarks/speed/host.py``.
 On a GPU the rest is divided by the stage's ``gpu_speed``, a careful guess until it is measured.
 
 Jobs request a multiple of the estimate, since a job that is killed for its time or memory costs more than one that

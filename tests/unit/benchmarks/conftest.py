@@ -1,14 +1,11 @@
-"""The benchmarks are scripts that import each other by their bare names."""
+"""The benchmarks load much, so only the tests that need one import it."""
 
 import importlib
 
 import pytest
 
-from tests.shared import ROOT
-
 
 @pytest.fixture
-def script(monkeypatch):
-    """Imports a script of benchmarks/ by its name."""
-    monkeypatch.syspath_prepend(ROOT / "benchmarks")
-    return importlib.import_module
+def script():
+    """Imports a script of benchmarks/ by its dotted name."""
+    return lambda name: importlib.import_module(f"benchmarks.{name}")

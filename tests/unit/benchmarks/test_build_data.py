@@ -1,4 +1,4 @@
-"""benchmarks/build_data.py, on doubles of the publishers' files."""
+"""benchmarks/common/build_data.py, on doubles of the publishers' files."""
 
 import io
 import zipfile
@@ -23,7 +23,7 @@ FRAMES = datasets.DAVIS_FRAMES | datasets.DAVIS_TRAINING_FRAMES
 def builder(script, monkeypatch, tmp_path):
     monkeypatch.setenv("EVERYPOINT_ASSETS", str(tmp_path / "cache"))
     monkeypatch.setenv("EVERYPOINT_OFFLINE", "1")
-    return script("build_data")
+    return script("common.build_data")
 
 
 def in_cache(name):

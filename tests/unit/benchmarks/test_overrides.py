@@ -16,14 +16,14 @@ from everypoint.pipeline.clip.opening import preset_in_force
     ],
 )
 def test_python_gets_the_preset_that_the_workflow_gets(script, preset, given):
-    runs = script("runs")
+    runs = script("common.runs")
     overrides = runs.read_overrides(given, [preset])
     assert preset_in_force(None, preset, runs.options_of(preset, overrides), "test") == load_preset(preset, overrides)
 
 
 def test_later_overrides_win_and_other_presets_are_left_out(script, tmp_path):
     (tmp_path / "a.yaml").write_text("quick: {patches: false, focus: false}\nbest: {patches: false}")
-    found = script("runs").read_overrides([str(tmp_path / "a.yaml"), '{"quick": {"focus": true}}'], ["quick"])
+    found = script("common.runs").read_overrides([str(tmp_path / "a.yaml"), '{"quick": {"focus": true}}'], ["quick"])
     assert found == {"quick": {"patches": False, "focus": True}}
 
 
@@ -41,4 +41,4 @@ def test_later_overrides_win_and_other_presets_are_left_out(script, tmp_path):
 )
 def test_overrides_that_would_be_ignored_are_refused(script, text, complaint):
     with pytest.raises(SystemExit, match=complaint):
-        script("runs").read_overrides([text], ["quick"])
+        script("common.runs").read_overrides([text], ["quick"])

@@ -1,4 +1,4 @@
-"""benchmarks/refit.py: its regressions, and the order in which it fits and stores weights."""
+"""benchmarks/training/refit.py: its regressions, and the order in which it fits and stores weights."""
 
 import json
 
@@ -10,7 +10,7 @@ from everypoint.trackers.confidence.regression import WEIGHTS, weights_of
 
 
 def test_the_regressions_recover_known_weights(script):
-    fitting, random = script("fitting"), np.random.default_rng(0)
+    fitting, random = script("training.fitting"), np.random.default_rng(0)
     x = random.normal(0, 3, 20_000)
     predictors, z = {"always": np.ones_like(x), "x": x}, 0.2 - 0.5 * x
     expected = pytest.approx({"always": 0.2, "x": -0.5}, abs=0.05)  # three standard errors
@@ -21,14 +21,14 @@ def test_the_regressions_recover_known_weights(script):
 
 
 def test_each_fit_tracks_with_the_weights_of_the_fits_before_it(script, monkeypatch, tmp_path):
-    refit, shipped, seen = script("refit"), WEIGHTS.read_bytes(), []
+    refit, shipped, seen = script("training.refit"), WEIGHTS.read_bytes(), []
 
     def mock_fit(weights):
         return lambda *_: seen.append(weights_of("draft")["right"] == {"new": 1}) or weights
 
-    monkeypatch.setattr(script("calibration"), "refit", mock_fit({"right": {"new": 1}}))
-    monkeypatch.setattr(script("semantic_calibration"), "refit", mock_fit({"error": {"new": 1}}))
-    refit.refit(["semantic", "draft"], tmp_path / "weights.json", script("fitting").Workspace(tmp_path))
+    monkeypatch.setattr(script("accuracy.calibration"), "refit", mock_fit({"right": {"new": 1}}))
+    monkeypatch.setattr(script("training.semantic_calibration"), "refit", mock_fit({"error": {"new": 1}}))
+    refit.refit(["semantic", "draft"], tmp_path / "weights.json", script("training.fitting").Workspace(tmp_path))
 
     assert seen == [False, True]
     expected = json.loads(shipped)
@@ -41,14 +41,14 @@ def test_each_fit_tracks_with_the_weights_of_the_fits_before_it(script, monkeypa
 
 def test_a_dry_run_cannot_replace_the_weights_of_the_package(script, monkeypatch, capsys):
     monkeypatch.setattr("sys.argv", ["refit.py", "--tiny"])
-    monkeypatch.setattr(script("refit"), "refit", lambda *_: pytest.fail("it ran"))
+    monkeypatch.setattr(script("training.refit"), "refit", lambda *_: pytest.fail("it ran"))
     with pytest.raises(SystemExit):
-        script("refit").main()
+        script("training.refit").main()
     assert "--tiny needs --output" in capsys.readouterr().err
 
 
 def test_visibility_is_fitted_even_if_no_track_reaches_the_end_of_its_clip(script):
-    visibility, random, shape = script("visibility"), np.random.default_rng(0), (20, 50)
+    visibility, random, shape = script("training.visibility"), np.random.default_rng(0), (20, 50)
     confidence, kind = random.normal(size=shape), np.repeat([visibility.ANNOTATED, visibility.SUBJECT], 25)
     confidence[0] = 1  # the queries lie on the mask
     clip = {name: random.normal(size=shape) for name in visibility.PREDICTORS} | {

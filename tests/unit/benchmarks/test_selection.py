@@ -15,7 +15,7 @@ needs_opengl = pytest.mark.skipif(not ctypes.util.find_library("OSMesa"), reason
 @pytest.mark.parametrize(("kind", "seed"), [("table", 16), ("field", 17)])
 def test_simulated_tracks_keep_their_colours_while_they_are_visible(script, monkeypatch, kind, seed):
     """The images come from OpenGL and the truth from rays, so each checks the other."""
-    video = script("simulation.video")
+    video = script("training.simulation.video")
     monkeypatch.setattr(video, "spoiled", lambda images, _: images.astype(np.uint8))
     frames, xy, visible = video.simulate(kind, seed)
 
@@ -35,7 +35,7 @@ def test_simulated_tracks_keep_their_colours_while_they_are_visible(script, monk
 
 @pytest.mark.slow
 def test_training_learns_the_cue_that_marks_the_right_candidate(script):
-    training, random, shape = script("selection_training"), np.random.default_rng(0), (6, 40)
+    training, random, shape = script("training.selection_training"), np.random.default_rng(0), (6, 40)
     right = np.arange(2)[:, None, None] == random.integers(2, size=shape[1]) + np.zeros(shape)
     visible = random.random(shape) < 0.7
     cues = np.stack(np.broadcast_arrays(right, visible, random.normal(size=shape)), -1).astype(np.float16)
@@ -56,13 +56,13 @@ def example_of_ones(training, kinds, names):
 
 
 def test_a_video_without_some_cues_has_zeros_in_their_columns(script):
-    training = script("selection_training")
+    training = script("training.selection_training")
     batch = training.drawn(example_of_ones(training, ["track"], ["a", "c"]), list("abcd"), np.random.default_rng(0))
     assert (batch.cues == [1, 0, 2, 0]).all()
 
 
 def test_the_training_also_sees_few_candidates_without_flows(script):
-    training, random = script("selection_training"), np.random.default_rng(0)
+    training, random = script("training.selection_training"), np.random.default_rng(0)
     few = ["track", "template", "neighbours", "rest"]
     example = example_of_ones(training, [*few, "chained", "camera", "outline"], ["has flows", "time"])
     batches = [training.augmented(example, random) for _ in range(100)]
@@ -72,6 +72,6 @@ def test_the_training_also_sees_few_candidates_without_flows(script):
 
 
 def test_no_reported_clip_is_a_training_video(script):
-    names = script("selection_cases").names()
+    names = script("training.selection_cases").names()
     assert len(set(names)) == len(names)
-    assert not {name.split(".")[1] for name in names} & {"camel", "bmx-trees", *script("cases").FURTHER}
+    assert not {name.split(".")[1] for name in names} & {"camel", "bmx-trees", *script("common.cases").FURTHER}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 import torch
 
-from benchmarks.problem import problem, with_long_range
+from benchmarks.common.problem import problem, with_long_range
 from tests.unit.motion.cadex import compare_cadex as compare
 from tests.unit.motion.omnimotion.compare_omnimotion import AGREE
 from tests.unit.motion.training.made import terms_of

@@ -7,7 +7,7 @@ where it starts, because its author reads both depths at the first pixel.
 
 import torch
 
-from benchmarks.problem import problem
+from benchmarks.common.problem import problem
 from everypoint.config.presets import load_preset
 from everypoint.motion.fit import prepare
 from everypoint.motion.omnimotion.training import Given

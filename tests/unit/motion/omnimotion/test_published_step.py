@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 import torch
 
-from benchmarks.problem import problem
+from benchmarks.common.problem import problem
 from everypoint.config.presets import load_preset
 from everypoint.motion.fit import prepare
 from everypoint.motion.omnimotion import schedules as omnimotion_schedules

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 import torch
 
-from benchmarks.problem import problem
+from benchmarks.common.problem import problem
 from everypoint.config.cost import START_TORCH, Cost, Size
 from everypoint.config.flow import Raft
 from everypoint.config.presets import load_preset, preset_names

@@ -1,0 +1,194 @@
+"""What each search and refinement step adds to ``quick``: the scores when it alone is left out, and its time.
+
+    python benchmarks/accuracy/ablation.py  # all held-out clips; about 45 minutes on one core
+    python benchmarks/accuracy/ablation.py --aj dog goat --badja dog --ends  # other clips, and no column of ends
+
+Each clip stays open, so its flows, features, support points and key frames are computed once, with all steps.
+A step's time is its share of the processor time of a grid on goat, including the key frames that it needs.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import pkgutil
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator
+from typing import Any
+from unittest import mock
+
+import numpy as np
+
+import everypoint
+from benchmarks.accuracy import badja, whole_clips
+from benchmarks.accuracy.tracking import NAMES
+from benchmarks.common import cases
+from benchmarks.common.long_clips import NEAR
+from benchmarks.common.runs import add_overrides, markdown, options_of, provenance, read_overrides
+from everypoint.base.track_arrays import TrackArrays, TracksWithError
+from everypoint.data.scenes.presets import PRESETS
+from everypoint.evaluate.joints import joint_scores
+from everypoint.evaluate.tapvid import SCORED_SIZE
+from everypoint.geometry import length, scale_raster
+from everypoint.trackers.chaining.boundary import Alternatives
+from everypoint.trackers.selection.candidates import Candidate
+
+SCENES, GRID = (*PRESETS, "covered"), 32
+NO_ALTERNATIVES = Alternatives(np.zeros(0, int), np.zeros((0, 2), np.float32), np.zeros(0, np.float32))
+QUICK, REFINEMENT = "everypoint.trackers.quick.quick_and_best", "everypoint.trackers.quick.refinement.steps"
+
+Measure = Callable[[], list[float]]  # tracks an open clip, and returns the scores from 0 to 1 that a column averages
+
+
+OPTIONS: dict[str, Any] = {}  # of quick, from the command line
+
+
+def unchanged(found: TrackArrays, *_: Any) -> TrackArrays:
+    """Replaces a step that takes tracks and returns better ones."""
+    return found
+
+
+def unselected(_: Any, proposed: list[Candidate], *__: Any, exact: np.ndarray) -> TracksWithError:
+    """Replaces the selection by the tracker's own track."""
+    visible = proposed[0].cues["visible"] > 0
+    return TracksWithError.of(TrackArrays(proposed[0].xy, visible, visible.astype(np.float32)))
+
+
+# In the tracker's order: the function that carries out each step, and a replacement that changes nothing.
+STEPS: dict[str, tuple[str, Callable[..., Any]]] = {
+    "competing flows at boundaries": ("everypoint.trackers.chaining.evidence.alternatives", lambda *_: NO_ALTERNATIVES),
+    "drift check": ("everypoint.trackers.chaining.intervals.drifted", lambda _, __, xy, *___: np.zeros(len(xy), bool)),
+    "mismatch check": (
+        "everypoint.trackers.chaining.intervals.mismatched",
+        lambda _, point, *__: np.zeros(len(point), bool),
+    ),
+    "search by support points": (f"{REFINEMENT}._Around.with_support_points", lambda _, found: found),
+    "search by local correlation": (f"{REFINEMENT}.redetect_by_matching", unchanged),
+    "least-squares adjustment": (f"{REFINEMENT}.adjust", unchanged),
+    "textureless surfaces": (f"{REFINEMENT}.steady", unchanged),
+    "squeeze check": (f"{REFINEMENT}.dragged_by_occluder", lambda found, *_: np.zeros_like(found.visible)),
+    "search in whole frames": (f"{QUICK}.redetect", lambda search, _: search.found),
+    "placing by templates": (f"{QUICK}.placed", lambda _, found, *__: (found, np.zeros_like(found.visible))),
+    "selection": ("everypoint.trackers.selection.selector.Selector.select", unselected),
+    "search with DINOv2": (f"{QUICK}.SemanticSearch.redetect", lambda _, found, __: found),
+}
+# What several steps read, so that it cannot be left out alone.
+INPUTS = {
+    "flows": "everypoint.correspondences.flow.live.LiveFlows.prepare",
+    "ResNet": "everypoint.correspondences.features.base.FeatureBackend.features",
+    "support points": "everypoint.trackers.quick.flow_chains.track_support_points",
+    "template alignment": f"{QUICK}.align_templates",
+}
+
+
+def open_clip(video: Any) -> everypoint.Clip:
+    """A video with ``quick``."""
+    return everypoint.open_clip(video, "quick", "cpu", options=OPTIONS, on_cut="ignore")
+
+
+def average_jaccard(name: str) -> Measure:
+    """AJ on the first 32 frames of an annotated clip, or on a rendered scene of accuracy.py."""
+    if name == "covered":
+        case = cases.covered((128, 128), 36, range(8, 26))
+    else:
+        case = cases.rendered(name, (128, 128), 10) if name in SCENES else cases.real(name)
+    clip = open_clip(case.frames)
+
+    def measure() -> list[float]:
+        found = clip.track(case.queries)
+        return [case.scores(found.xy, found.visible)["average_jaccard"]]
+
+    return measure
+
+
+def pck(name: str) -> Measure:
+    """PCK-T on a clip of BADJA."""
+    case, joints = badja.clip(name)
+    clip = open_clip(case.frames)
+
+    def measure() -> list[float]:
+        found = clip.track(case.queries)
+        return [joint_scores(joints, found.xy / found.frame_size[::-1], found.visible)["pck_t"]]
+
+    return measure
+
+
+def arrivals(name: str) -> Measure:
+    """Whether each point of whole_clips.py arrives at the other end of its clip."""
+    clip, ends = open_clip(whole_clips.folder_of(name)), whole_clips.true_ends(name)
+
+    def measure() -> list[float]:
+        off = scale_raster(whole_clips.found_ends(clip, ends) - ends[::-1], clip.meta.original_size, SCORED_SIZE)
+        return list((length(off) <= NEAR).ravel())
+
+    return measure
+
+
+def column(open_measure: Callable[[str], Measure], names: list[str]) -> dict[str, str]:
+    """The mean score in % with all steps, and how it changes without each one."""
+    scores: dict[str, list[float]] = {step: [] for step in ("all", *STEPS)}
+    for measure in map(open_measure, names):
+        scores["all"] += measure()
+        for step, (target, replacement) in STEPS.items():
+            with mock.patch(target, replacement):
+                scores[step] += measure()
+    means = {step: 100 * np.mean(values) for step, values in scores.items()}
+    return {"all": f"{means['all']:.1f}"} | {step: f"{means[step] - means['all']:+z.1f}" for step in STEPS}
+
+
+@contextlib.contextmanager
+def timed(target: str, seconds: Counter[str]) -> Iterator[None]:
+    """Add the processor time of all calls of a function to ``seconds[target]``."""
+    function = pkgutil.resolve_name(target)
+
+    def wrapper(*arguments: Any, **keywords: Any) -> Any:
+        began = time.process_time()
+        result = function(*arguments, **keywords)
+        seconds[target] += time.process_time() - began  # type: ignore[assignment]
+        return result
+
+    with mock.patch(target, wrapper):
+        yield
+
+
+def time_shares() -> dict[str, str]:
+    """The seconds of a grid, and the shares of the steps and of their inputs."""
+    targets, frames = {step: target for step, (target, _) in STEPS.items()} | INPUTS, cases.real("goat").frames
+    open_clip(np.ascontiguousarray(frames[:5, 100:250, 300:500])).track(grid=8)  # loads weights and compiled loops
+    seconds: Counter[str] = Counter()
+    with contextlib.ExitStack() as stack:
+        for target in targets.values():
+            stack.enter_context(timed(target, seconds))
+        began = time.process_time()
+        open_clip(frames).track(grid=GRID)
+        total = time.process_time() - began
+    return {"all": f"{total:.0f} s"} | {name: f"{seconds[target] / total:.1%}" for name, target in targets.items()}
+
+
+def main() -> None:
+    """Print the table."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    columns = {
+        "aj": ("AJ", average_jaccard, cases.FURTHER, NAMES),
+        "badja": ("PCK-T", pck, badja.HELD_OUT, badja.TUNING),
+        "ends": ("ends, %", arrivals, whole_clips.HELD_OUT, whole_clips.TUNING),
+        "scenes": ("AJ, scenes", average_jaccard, SCENES, ()),
+    }
+    for option, (_, _, default, others) in columns.items():
+        parser.add_argument(f"--{option}", nargs="*", default=default, choices=(*default, *others), metavar="CLIP")
+    parser.add_argument("--no-time", action="store_true", help="skip the grid")
+    add_overrides(parser)
+    given = vars(parser.parse_args())
+    OPTIONS.update(options_of("quick", read_overrides(given["overrides"], ["quick"])))
+    table = {title: column(how, given[option]) for option, (title, how, *_) in columns.items() if given[option]}
+    table |= {} if given["no_time"] else {"time": time_shares()}
+    rows = [["all steps", *(cells["all"] for cells in table.values())]]
+    rows += [[f"without {step}", *(cells[step] for cells in table.values())] for step in STEPS]
+    print(provenance(), markdown(["", *table], rows), sep="\n\n")
+    if "time" in table:
+        print("\nInputs:", ", ".join(f"{name} {table['time'][name]}" for name in INPUTS))
+
+
+if __name__ == "__main__":
+    main()

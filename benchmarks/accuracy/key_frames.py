@@ -1,0 +1,85 @@
+"""Time, memory and accuracy on the slow videos of simulated robots. Needs the shared data.
+
+    python benchmarks/accuracy/key_frames.py quick
+    python benchmarks/accuracy/key_frames.py quick --overrides '{quick: {every_frame: true}}'    # without key frames
+    python benchmarks/accuracy/key_frames.py quick --clips hammer-0 --repeat 4                   # each frame four times
+    python benchmarks/accuracy/key_frames.py quick --every 6                                     # a low frame rate
+    python benchmarks/accuracy/key_frames.py quick --noise 5 --crf 35                            # a poor camera
+
+The scores are those of protocol.py in query mode first. Time is the processor time of Python's interface.
+"""
+
+from __future__ import annotations
+
+import argparse
+import time
+from typing import Any, NamedTuple
+
+import numpy as np
+
+import everypoint
+from benchmarks.accuracy.flies import peak_megabytes
+from benchmarks.accuracy.protocol import COLUMNS, DATA, cells, scores
+from benchmarks.common.runs import add_overrides, markdown, options_of, provenance, read_overrides
+from benchmarks.training.simulation.spoiling import compressed
+from everypoint.config.presets import load_preset
+from everypoint.evaluate.sampling import sample_queries
+
+ROBOTS = DATA / "robots"
+
+
+class Clip(NamedTuple):
+    """A video with TAP-Vid's annotations of N points."""
+
+    frames: np.ndarray  # uint8 [T, H, W, 3]
+    points: np.ndarray  # [N, T, 2], from 0 to 1
+    occluded: np.ndarray  # bool [N, T]
+
+
+def robot_clip(name: str, every: int, repeat: int, noise: float, crf: int | None) -> Clip:
+    """One of the robots' clips, changed as the command's options of the same names say."""
+    frames = everypoint.open_clip(ROBOTS / f"{name}.mp4", "draft").frames[:]
+    times = np.arange(0, len(frames), every).repeat(repeat)
+    frames = frames[times]
+    if noise:
+        random = np.random.default_rng(0)
+        frames = np.array([random.normal(frame, noise).clip(0, 255).round().astype(np.uint8) for frame in frames])
+    if crf is not None:
+        frames = compressed(frames, crf)
+    with np.load(ROBOTS / f"{name}.annotations.npz") as labels:
+        return Clip(frames, labels["points"][:, times], labels["occluded"][:, times])
+
+
+def measure(clip: Clip, preset: str, options: dict[str, Any]) -> list[float]:
+    """The scores of one clip, and the processor seconds of fitting and tracking."""
+    frames, points, occluded = clip
+    asked = sample_queries(points * frames.shape[2:0:-1], occluded, "first")
+    started = time.process_time()
+    prepare = everypoint.fit if load_preset(preset).fits_model else everypoint.open_clip
+    tracker = prepare(frames, preset, device="cpu", options=options)
+    tracks = tracker.track(asked.query_points[:, [0, 2, 1]], list(asked.ids))
+    seconds = time.process_time() - started
+    return [*scores(tracks, points, occluded, "first"), seconds]
+
+
+def main() -> None:
+    """Print one row per clip, and their mean."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("preset")
+    parser.add_argument("--clips", nargs="+", default=sorted(path.stem for path in ROBOTS.glob("*.mp4")))
+    parser.add_argument("--every", type=int, default=1, help="keep one of so many frames")
+    parser.add_argument("--repeat", type=int, default=1, help="show each frame so many times")
+    parser.add_argument("--noise", type=float, default=0.0, help="standard deviation of added noise, in levels")
+    parser.add_argument("--crf", type=int, help="then compress by H.264 with this constant rate factor")
+    add_overrides(parser)
+    given = parser.parse_args()
+    options = options_of(given.preset, read_overrides(given.overrides, [given.preset]))
+    changes = given.every, given.repeat, given.noise, given.crf
+    found = {name: measure(robot_clip(name, *changes), given.preset, options) for name in given.clips}
+    rows = [[name, *cells([values])] for name, values in found.items()]
+    table = markdown(["clip", *COLUMNS, "seconds"], [*rows, ["mean", *cells(list(found.values()))]])
+    print(provenance(), table, f"The peak memory was {peak_megabytes():.0f} MB.", sep="\n\n")
+
+
+if __name__ == "__main__":
+    main()
