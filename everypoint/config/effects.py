@@ -12,7 +12,6 @@ from typing import Any
 
 from everypoint.config.base import Options
 from everypoint.config.features import Vit
-from everypoint.config.flow import Dis
 from everypoint.config.models import Cadex, Lattice, Pixels, Planes, RayField
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.tracking.walk import WalkOptions
@@ -25,6 +24,8 @@ _warn_once = functools.cache(logging.getLogger(__name__).warning)
 
 def warn_of_ignored(name: str, base: Preset, preset: Preset) -> None:
     """Log the options in which ``preset`` differs from ``base`` without any effect."""
+    if base.grows and preset.tracker == base.tracker and not preset.grows:
+        _warn_once(f"{name} stores this flow, so it uses no key frames, regions, temporal windows or enlarged frames.")
     by_reason: dict[str, list[str]] = {}
     for path in changed_options(base, preset):
         if why := why_ignored(preset, path):
@@ -36,7 +37,7 @@ def warn_of_ignored(name: str, base: Preset, preset: Preset) -> None:
 def why_ignored(preset: Preset, path: str) -> str:
     """Why an option such as ``model.losses.flow`` cannot change the results of a preset; empty if it can."""
     if not isinstance(preset, ModelPreset):
-        return "RAFT always encodes frames in float32" if path == "points.precision" else ""
+        return ""
     rules = *_of_inputs(preset), *_of_features_and_depth(preset), *_of_refinement(preset), *_of_training(preset)
     for paths, why in rules:
         if any(f"{path}.".startswith(f"{ignored}.") for ignored in paths):
@@ -81,8 +82,8 @@ def _of_inputs(preset: ModelPreset) -> Rules:
     if preset.long_tracks:
         yield ["matches", "sparse.mutual", "sparse.xfeat", "sparse.per_pair", "sparse.tracks.gap"], ON_TRACKS
         yield from _of_chaining(preset, "long_tracks.chaining", preset.long_tracks.chaining)
-    if preset.track_sources or not isinstance(preset.flow, Dis):
-        yield ["long_tracks.every_frame"], "only the tracks of DIS alone use key frames"
+    if preset.track_sources or not preset.has_cheap_flow:
+        yield ["long_tracks.every_frame"], "only the tracks of a cheap flow alone use key frames"
     if not (preset.track_sources if preset.long_tracks else preset.sparse.sources):
         yield ["sparse.per_pair", "sparse.appearance_threshold"], "it uses no source in sparse"
     if not preset.flow:

@@ -44,6 +44,10 @@ def count_pairs(frames: int, gaps: Gaps = "all") -> int:
 class FlowMethod(Method):
     """Optical flow between pairs of frames, always in both directions."""
 
+    # A cheap flow is computed on the CPU when a tracker reads it, and never stored. So it can be computed for key
+    # frames, regions, temporal windows and enlarged frames. Any other flow has a job of its own, for the whole video.
+    is_cheap: ClassVar[bool] = False
+
     gaps: Gaps = Field(
         POWERS,
         description="Frames between the two of a pair: `all`, the largest gap, or a list of gaps.",
@@ -52,6 +56,14 @@ class FlowMethod(Method):
     def disk(self, size: Size) -> float:
         """Bytes of all flows of a video: two int16 per pixel and pair."""
         return count_pairs(size.frames, self.gaps) * (4 * size.pixels + 22) + NOTES
+
+    def is_composed(self, gap: int) -> bool:
+        """Whether flows over ``gap`` frames start from the sum of two shorter ones."""
+        return False
+
+    def cost_in_memory(self, size: Size) -> tuple[float, float]:
+        """The core seconds and megabytes of all flows of a cheap method."""
+        return self.cost(size).seconds, self.disk(size) / 1e6
 
 
 class Raft(FlowMethod):
@@ -92,6 +104,7 @@ class Dis(FlowMethod):
     kind: Literal["dis"] = "dis"
     implementation: ClassVar[str] = "everypoint.correspondences.flow.dis"
     needs_device: ClassVar[bool] = False
+    is_cheap: ClassVar[bool] = True
 
     quality: Literal["ultrafast", "fast", "lean", "medium"] = Field(
         "medium", description="OpenCV's preset, or `lean`: our faster search, with fewer patches than `medium`."
@@ -103,7 +116,6 @@ class Dis(FlowMethod):
     )
 
     def is_composed(self, gap: int) -> bool:
-        """Whether flows over ``gap`` frames start from the sum of two shorter ones."""
         return gap <= self.composed and gap % 2 == 0
 
     @property
@@ -120,6 +132,13 @@ class Dis(FlowMethod):
         pixels = size.megapixels
         seconds = self.seconds_per_megapixel * count_pairs(size.frames, self.gaps) * pixels
         return Cost(seconds, PLAIN_MB + 100 * pixels, START, disk=self.disk(size))
+
+    def cost_in_memory(self, size: Size) -> tuple[float, float]:
+        searches = count_pairs(size.frames, self.gaps)
+        if self.is_fine:
+            searches += 3 * 2 * (size.frames - 1)  # neighbours at full size cost four
+        megapixels = searches * size.megapixels
+        return self.seconds_per_megapixel * megapixels, megapixels * 4 / (4 if self.is_fine else 16)
 
 
 Flow = choice(FlowMethod)

@@ -10,16 +10,16 @@ from everypoint.config.reading.checking import deep_merge
 RENAMED = {"chain-multi": "quick", "cpu": "best", "fast": "best"}  # former names, and what replaces them
 FORMER = {"motion-model": "planes"}  # presets whose recipe has changed, and the preset that has the former one
 FORMER_SECTIONS = ("rival", "matches", "walk", "readout")  # which only such recipes read
-# The changes that turn best into its former recipe, which overrides of ``points`` or ``looks`` were written for.
-FORMER_BEST = {
-    "flow": {"quality": "medium"},
-    "features": None,
-    "points": {"flows": True},
-    "looks": {"kind": "vit", "model": "dinov2-vits14"},
-    "semantic": {"every": 3, "cells": 700},
-    "direct": None,
-    "focus": False,
+RETIRED = {  # options of the former recipe of best, and what replaces them
+    "points": "the RAFT of best has its options in direct",
+    "looks": "DINOv2 has its options in semantic",
 }
+
+
+@functools.cache
+def warn_of_retired(option: str) -> None:
+    """Warn once that an option of ``RETIRED`` is ignored."""
+    logging.getLogger(__name__).warning("the option %s has no effect any more; %s", option, RETIRED[option])
 
 
 @functools.cache

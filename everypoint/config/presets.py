@@ -4,18 +4,17 @@ from __future__ import annotations
 
 import functools
 import logging
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
 from everypoint.config.base import Method, Options
 from everypoint.config.effects import warn_of_ignored
 from everypoint.config.features import Vit
-from everypoint.config.legacy import FORMER, FORMER_BEST, FORMER_SECTIONS, successor, with_successors
+from everypoint.config.legacy import FORMER, FORMER_SECTIONS, RETIRED, successor, warn_of_retired, with_successors
 from everypoint.config.reading.checking import TOP_LEVEL, checked
 from everypoint.config.reading.yaml_file import read_yaml
 from everypoint.config.trackers import TRACKERS, ModelPreset, Preset
-from everypoint.config.tracking.direct import DirectOptions
 from everypoint.config.trained.plugin import PluginOptions
 from everypoint.config.user import Config
 from everypoint.errors import ConfigError, nearest
@@ -32,6 +31,11 @@ def preset_names() -> list[str]:
 def built_in_names() -> list[str]:
     """Names of our own presets. A plug-in cannot replace one."""
     return sorted(path.stem for path in FOLDER.glob("*.yaml"))
+
+
+def offered(names: Iterable[str]) -> list[str]:
+    """The presets from which people choose. Former recipes are left out, since they exist for stored results."""
+    return [name for name in names if name not in FORMER.values()]
 
 
 def load_preset(
@@ -55,7 +59,7 @@ def recipe_of(name: str, overrides: Mapping[str, Any] | None, source: str) -> tu
     """The preset, and the name of its former recipe if the overrides select that."""
     name, overrides = successor(name), with_successors({"overrides": overrides or {}})["overrides"]
     if name not in built_in_names() and name not in plugin_names():
-        raise ConfigError(f"{source}: unknown preset {name!r}, {nearest(name, preset_names())}")
+        raise ConfigError(f"{source}: unknown preset {name!r}, {nearest(name, offered(preset_names()))}")
     former, own = former_preset(name, overrides, source), overrides.get(name) or {}
     try:
         preset = _overridden(_published(name), name, overrides, source)
@@ -93,10 +97,6 @@ def changed_preset(
     """Options that come from the preset ``name``, with checked changes; see :func:`laid_over`."""
     if isinstance(preset, ModelPreset) and isinstance(changes.get("source"), str):
         preset = _parsed(laid_over(preset, _taught_by(changes["source"], preset, source)), source)
-    names_former_steps = "direct" not in changes and ("points" in changes or "looks" in changes)
-    if name == "best" and names_former_steps and dict(preset).get("direct") == DirectOptions():
-        _warn_once("points and looks are options of the former, slower recipe of best, so that one is used")
-        preset = _former_best(preset, source)
     value = laid_over(preset, changes, only_known=only_known)
     if name == "quick" and changes.get("points", ...) is None and "features" not in changes:
         value["features"] = None  # `points: null` has always meant that quick needs no weights
@@ -108,13 +108,6 @@ def second_preset(preset: Preset) -> Preset | None:
     if not (isinstance(preset, ModelPreset) and preset.refine and (second := preset.resolved_second_tracker)):
         return None
     return _built_in("quick").model_copy(update=dict(second, semantic=preset.semantic))
-
-
-def _former_best(preset: Preset, source: str) -> Preset:
-    """``best`` with its former recipe in every section that the user has not changed."""
-    published = _built_in("best")
-    changes = {key: of for key, of in FORMER_BEST.items() if getattr(preset, key) == getattr(published, key)}
-    return _parsed(laid_over(preset, changes), source)
 
 
 def _taught_by(tracker: str, preset: ModelPreset, source: str) -> dict[str, Any]:
@@ -132,8 +125,11 @@ def _taught_by(tracker: str, preset: ModelPreset, source: str) -> dict[str, Any]
 
 def check_overrides_for_all(changes: Mapping[str, Any], source: str) -> None:
     """Raise :class:`ConfigError` for a key that no preset has: it is misspelt."""
-    presets = [*map(_built_in, built_in_names()), _former_best(_built_in("best"), source)]
-    known = {path for preset in presets for path in _paths(preset.model_dump())}
+    for option in RETIRED:
+        if changes.get(option) is not None:
+            warn_of_retired(option)
+    changes = {key: value for key, value in changes.items() if key not in RETIRED}
+    known = {path for name in built_in_names() for path in _paths(_built_in(name).model_dump())}
     for path in _paths(changes, methods=False):  # a section that names its kind is checked with that method
         if path not in known:
             deeper = sorted(

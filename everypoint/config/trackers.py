@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterator, Mapping
 from typing import Any, ClassVar, Literal
 
-from pydantic import Field, PositiveFloat, model_validator
+from pydantic import Field, PositiveFloat, ValidationInfo, field_validator, model_validator
 
 from everypoint.config.base import Added, Options, Runtime
 from everypoint.config.cost import PLAIN_MB, START, TORCH_MB, Cost, Size
@@ -14,6 +14,7 @@ from everypoint.config.cotracker_cost import tracking_cost
 from everypoint.config.depth import Depth, DepthFiles, DepthMethod
 from everypoint.config.features import FeatureMethod, Features, RaftEncoder, ResNet
 from everypoint.config.flow import Dis, Flow, FlowMethod, Raft, gaps_within
+from everypoint.config.legacy import RETIRED, warn_of_retired
 from everypoint.config.matches import CotrackerOptions, MatchOptions, MatchSource, SparseOptions
 from everypoint.config.models import MotionModel, Planes
 from everypoint.config.optimize import OptimizeOptions
@@ -135,7 +136,7 @@ class FlowPreset(Preset):
 
     @property
     def live_flow(self) -> FlowMethod | None:
-        return self.flow if isinstance(self.flow, Dis) else None
+        return self.flow if self.flow.is_cheap else None
 
     @property
     def stored_flows(self) -> dict[str, FlowMethod]:
@@ -166,12 +167,12 @@ class WalkPreset(FlowPreset):
 
     features: Added[Features | None] = Field(
         None,
-        description="Appearance features, which check tracks and find lost points. Null: those of `points`, if any.",
+        description="Appearance features, which check tracks and find lost points. Null: none.",
     )
-    points: PointOptions | None = Field(None, description="RAFT, which finds lost points more exactly. Null: none.")
-    looks: Features | None = Field(None, description="Additional appearance features, such as DINOv2's. Null: none.")
+    points: PointOptions | None = Field(None, description="It has no effect; see `direct`.")
+    looks: Features | None = Field(None, description="It has no effect; see `semantic`.")
     semantic: Added[SemanticOptions | None] = Field(
-        None, description="Search lost points with DINOv2. Needs `patches`, and `features` or `points`. Null: do not."
+        None, description="Search lost points with DINOv2. Needs `patches` and `features`. Null: do not."
     )
     direct: Added[DirectOptions | None] = Field(
         None, description="With `patches`: RAFT's direct matches, as further candidates of the selection. Null: none."
@@ -181,13 +182,13 @@ class WalkPreset(FlowPreset):
     )
     patches: bool = Field(
         True,
-        description="With `features` or `points`: template alignment, the selection with its confidence and error, "
+        description="With `features`: template alignment, the selection with its confidence and error, "
         "and full-resolution refinement. False saves time with very many points.",
     )
     focus: Added[bool] = Field(
         False,
         description="Track only the region in which the frames change if that is small, and in long videos skip the "
-        "windows in which template alignment alone is certain. Needs `flow.kind: dis`, and `features` or `points`.",
+        "windows in which template alignment alone is certain. Needs a cheap flow such as `dis`, and `features`.",
     )
     every_frame: Added[bool] = Field(
         False, description="With `focus`: run all steps on every frame, instead of on key frames chosen by motion."
@@ -195,18 +196,24 @@ class WalkPreset(FlowPreset):
     walk: WalkOptions = WalkOptions()
     readout: ReadoutOptions = ReadoutOptions()
 
+    @field_validator(*RETIRED, mode="before")
+    @classmethod
+    def _ignore_retired(cls, value: Any, info: ValidationInfo) -> None:
+        if value is not None:
+            warn_of_retired(info.field_name)
+
     @model_validator(mode="after")
     def _has_neighbours(self) -> WalkPreset:
-        return _needs_neighbours(self, self.flow) if self.points or self.features or self.direct else self
+        return _needs_neighbours(self, self.flow) if self.features or self.direct else self
 
     @property
     def semantic_search(self) -> SemanticOptions | None:
-        return self.semantic if self.patches and (self.features or self.points) else None
+        return self.semantic if self.patches and self.features else None
 
     @property
     def focuses(self) -> bool:
         """Whether it may track within a region of the frames."""
-        return bool(self.live_flow and self.focus and (self.features or self.points))
+        return bool(self.live_flow and self.focus and self.features)
 
     @property
     def uses_key_frames(self) -> bool:
@@ -215,7 +222,7 @@ class WalkPreset(FlowPreset):
     @property
     def needs_device(self) -> bool:
         large = None if isinstance(self.features, ResNet) else self.features  # the flows take longer than ResNet
-        return any(part is not None for part in (large, self.points, self.looks, self.direct, self.alltracker))
+        return any(part is not None for part in (large, self.direct, self.alltracker))
 
     @property
     def uses_torch(self) -> bool:
@@ -287,7 +294,7 @@ class ModelPreset(Preset):
     @property
     def stored_flows(self) -> dict[str, FlowMethod]:
         if self.long_tracks:
-            return {} if self.flow is None or isinstance(self.flow, Dis) else {"flow": self.flow}
+            return {} if self.flow is None or self.flow.is_cheap else {"flow": self.flow}
         named = {"flow": self.flow, "rival": self.rival if self.refine else None}
         return {name: flow for name, flow in named.items() if flow is not None}
 
@@ -295,6 +302,11 @@ class ModelPreset(Preset):
     def feature_maps(self) -> FeatureMethod | None:
         needed = self.flow or self.long_tracks or self.sparse.appearance_threshold is not None
         return self.features if needed else None
+
+    @property
+    def has_cheap_flow(self) -> bool:
+        """Whether its flows can be computed while long tracks are chained."""
+        return self.flow is not None and self.flow.is_cheap
 
     @property
     def chains_with_features(self) -> bool:
@@ -327,7 +339,7 @@ class ModelPreset(Preset):
     def uses_key_frames(self) -> bool:
         """Whether its long tracks are chained through key frames. Stored flows and other sources have all frames."""
         wanted = self.long_tracks is not None and not self.long_tracks.every_frame
-        return wanted and isinstance(self.flow, Dis) and not self.track_sources
+        return wanted and self.has_cheap_flow and not self.track_sources
 
     @property
     def window_frames(self) -> int:
@@ -347,9 +359,9 @@ class ModelPreset(Preset):
     def fitted_size(self, size: tuple[int, int]) -> tuple[int, int]:
         """The size (H, W) at which a new model sees frames of ``size``.
 
-        Small frames are enlarged only if it learns from long tracks of DIS flows. Stored flows have the working size.
+        Small frames are enlarged only if it learns from long tracks of cheap flows. Stored ones have the working size.
         """
-        return enlarged_size(size, LARGEST_FOR_MODELS) if self.long_tracks and isinstance(self.flow, Dis) else size
+        return enlarged_size(size, LARGEST_FOR_MODELS) if self.long_tracks and self.has_cheap_flow else size
 
     def in_windows(self, frames: int) -> bool:
         """Whether a video of so many frames is fitted in temporal windows."""
@@ -383,7 +395,7 @@ class ModelPreset(Preset):
                 raise ValueError(f"a model of long tracks covers {MOST_FRAMES} frames: lower windows.frames")
             if self.flow is None and not self.track_sources:
                 raise ValueError("it has neither a flow nor a source of tracks in sparse, so there is nothing to learn")
-            if self.long_tracks.raft and not (isinstance(self.flow, Dis) and self.flow.is_composed(2)):
+            if self.long_tracks.raft and not (self.has_cheap_flow and self.flow.is_composed(2)):
                 raise ValueError("long_tracks.raft refines composed flows: set flow to {kind: dis, composed: 4}")
             if self.model.has_rays and (self.optimize.early_stop or self.optimize.max_seconds):
                 raise ValueError("its field learns last, so it cannot stop early; lower optimize.steps instead")

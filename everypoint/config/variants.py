@@ -12,7 +12,7 @@ from everypoint.config.depth import DepthFiles
 from everypoint.config.effects import changed_options, flat_options, warn_of_ignored
 from everypoint.config.file_names import windows_refuses
 from everypoint.config.legacy import RENAMED, successor
-from everypoint.config.presets import changed_preset, load_preset, preset_names
+from everypoint.config.presets import changed_preset, load_preset, offered, preset_names
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.user import Config
 from everypoint.errors import ConfigError, nearest
@@ -76,7 +76,7 @@ def check_variants(config: Config, source: str) -> None:
     known = [*preset_names(), *config.variants]
     for name in config.methods:
         if name not in known:
-            raise ConfigError(f"{source}: unknown preset {name!r}, {nearest(name, known)}")
+            raise ConfigError(f"{source}: unknown preset {name!r}, {nearest(name, offered(known))}")
     needs = {name: _needs(config, name) for name in config.variants}
     for name, others in needs.items():
         if not others:

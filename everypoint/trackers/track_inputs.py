@@ -15,8 +15,6 @@ from everypoint.errors import ArtifactError
 if TYPE_CHECKING:
     from everypoint.correspondences.features.key_frames import KeyFrames
     from everypoint.correspondences.flow.live import LiveFlows
-    from everypoint.correspondences.flow.raft.frames import EncodedFrames
-    from everypoint.correspondences.flow.raft.maps import FeatureMaps
     from everypoint.data.video.originals import Originals
 
 Value = TypeVar("Value")
@@ -29,8 +27,7 @@ class TrackInputs:
     frames: np.ndarray  # uint8 [T, H, W, 3]
     flows: FlowStore | LiveFlows | None = None
     rival: FlowStore | None = None  # flows of a second network
-    features: np.ndarray | FeatureMaps | None = None  # float16 [T, h, w, C]
-    encoded: EncodedFrames | None = None  # for presets that match points
+    features: np.ndarray | None = None  # float16 [T, h, w, C]
     model: Any = None  # the path of a file, or a motion model that is loaded
     at_once: bool = True  # whether what only some points need is computed when the tracker opens
     originals: Originals | None = None  # reads the frames at the video's own size, if they were shrunk

@@ -331,12 +331,12 @@ def test_trackers(name, tmp_path, monkeypatch):
             "weights": str(pips_weights(tmp_path / "pips.pth")), "size": [128, 128], "iterations": 1, "returns": 1,
         },
         "best": lambda: {
-            "points": {"weights": _raft(tmp_path, small=True)},
-            "looks": {"weights": authors_file(tmp_path, "dinov2-vits14")},
+            "features": {"weights": random_resnet(tmp_path)[1]},
+            "direct": {"weights": _raft(tmp_path, small=True), "iterations": 1},
         },
         "chain": dict,
         "draft": dict,
-    }.get(name, lambda: {"points": {"weights": _raft(tmp_path, small=True)}})()  # fmt: skip
+    }.get(name, lambda: {"features": {"weights": random_resnet(tmp_path)[1]}})()  # fmt: skip
     stored = load_preset(name).stored_flows
     flows = {key: constant_store(tmp_path / key, 3, SIZE, (1, 0)) for key in stored}
     expected, found = on_both(lambda device: _tracked(name, changes, device, FRAMES[:3], **flows))

@@ -96,9 +96,9 @@ def test_quick(seed, size, tmp_path):
 
 @slow
 @pytest.mark.parametrize(("preset", "seed"), [("chain", 18), ("chain", 23), ("best", 0), ("best", 19), ("best", 21)])
-@pytest.mark.parametrize("recipe", [{"looks": None}, {"features": None}], ids=["points", "direct"])
-def test_other_trackers(preset, seed, recipe, monkeypatch):
+def test_other_trackers(preset, seed, monkeypatch):
     """``best`` has a RAFT of random weights, and no DINOv2."""
+    recipe = {"features": None}
     monkeypatch.setattr("everypoint.correspondences.flow.raft.frames.locate", str)
     monkeypatch.setattr(
         "everypoint.correspondences.flow.raft.frames.load_weights", lambda _: (random_network(False)[1], False)

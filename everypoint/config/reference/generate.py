@@ -19,7 +19,7 @@ from everypoint.config.features import FeatureMethod
 from everypoint.config.flow import FlowMethod
 from everypoint.config.models import ModelMethod
 from everypoint.config.pips_training import PipsTrainingConfig
-from everypoint.config.presets import built_in_names, load_preset
+from everypoint.config.presets import built_in_names, load_preset, offered
 from everypoint.config.reference.common_options import is_common, section_of
 from everypoint.config.trackers import TRACKERS, Preset
 from everypoint.config.user import Config
@@ -127,7 +127,7 @@ def reference_markdown() -> str:
         "  best:\n    direct: {iterations: 6}\n```\n\n"
         "A preset has the defaults of the tables below, except for those that it lists. Each table begins with the "
         "options that presets and guides use. Those marked *advanced* serve experiments on the method itself.\n",
-        *(_preset_section(name) for name in built_in_names()),
+        *(_preset_section(name) for name in offered(built_in_names())),
         "## Trackers\n\nThe key `tracker` of a preset decides which other keys it has.\n",
         *(
             f"### `tracker: {name}`\n\n{tracker.__doc__}\n\n{_ranked_table(tracker)}"

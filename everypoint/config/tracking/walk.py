@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import functools
-import logging
-from typing import Annotated, Literal
+from typing import Annotated
 
-from pydantic import Field, PositiveFloat, PositiveInt, model_validator
+from pydantic import Field, PositiveFloat, PositiveInt
 
-from everypoint.config.base import Added, Options, Runtime, Weights
+from everypoint.config.base import Added, Options
 from everypoint.config.flow import POWERS
 
 
@@ -82,27 +80,12 @@ class ReadoutOptions(Options):
 
 
 class PointOptions(Options):
-    """RAFT at single points, which re-detects lost points."""
+    """Options of a former recipe of `best`, which are still accepted."""
 
-    weights: Weights = Field("raft-sintel", description="An asset's name or the path of a weight file.")
-    resolution: PositiveInt | None = Field(
-        None, description="Shrink frames for the network so that the shorter side has at most this many pixels."
-    )
-    cells: Annotated[int, Field(ge=4, le=16)] = Field(
-        6, description="The network sees a square of this many cells of 8 x 8 pixels around a point."
-    )
-    iterations: PositiveInt = Field(4, description="Updates of the network per match.")
-    precision: Added[Literal["float32", "int8"]] = Field("float32", description="It has no effect.")
-    norms_every: Runtime[PositiveInt] = Field(1, description="It has no effect.")
-    flows: bool = Field(
-        False, description="The network also computes the flows of flow.composed, with as many updates, for all pixels."
-    )
-
-    @model_validator(mode="after")
-    def _retired(self) -> PointOptions:
-        if self.norms_every != 1:
-            _warn_once("points.norms_every has no effect any more; remove it")
-        return self
-
-
-_warn_once = functools.cache(logging.getLogger(__name__).warning)
+    weights: str = Field("raft-sintel", description="It has no effect.")
+    resolution: int | None = Field(None, description="It has no effect.")
+    cells: int = Field(6, description="It has no effect.")
+    iterations: int = Field(4, description="It has no effect.")
+    precision: str = Field("float32", description="It has no effect.")
+    norms_every: int = Field(1, description="It has no effect.")
+    flows: bool = Field(False, description="It has no effect.")

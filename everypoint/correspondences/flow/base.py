@@ -16,6 +16,8 @@ from everypoint.config.flow import FlowMethod
 if TYPE_CHECKING:
     import torch
 
+    from everypoint.correspondences.flow.coarse import CoarseFlow
+
 
 class FlowSession(Protocol):
     """Computes the flows of one video. It may cache data about frames, within bounded memory."""
@@ -43,6 +45,19 @@ class GroupedFlows(Protocol):
         The flows are encoded (int16, :func:`.flows.encode_flow`). ``advance`` is called with the
         number of finished pairs. The result depends only on the frames, the options and the whole ``plan``.
         """
+        ...
+
+
+@runtime_checkable
+class CoarseFlows(Protocol):
+    """Extra methods of sessions of a cheap method that searches on a coarser grid, which saves memory."""
+
+    def grid(self, gap: int) -> tuple[int, int]:
+        """The size (h, w) of the flows over ``gap`` frames."""
+        ...
+
+    def coarse(self, source: int, target: int, read: Callable[[int, int], CoarseFlow] | None = None) -> CoarseFlow:
+        """One flow on its grid. ``read`` returns shorter flows from a cache."""
         ...
 
 

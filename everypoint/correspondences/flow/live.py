@@ -12,9 +12,9 @@ import numpy as np
 
 from everypoint.base.host.progress import Progress
 from everypoint.config.cost import HELD_MB
-from everypoint.config.flow import Dis
-from everypoint.correspondences.flow.coarse import CoarseFlow, unpack
-from everypoint.correspondences.flow.dis import DisSession
+from everypoint.config.flow import FlowMethod
+from everypoint.correspondences.flow.base import CoarseFlows, FlowSession
+from everypoint.correspondences.flow.coarse import CoarseFlow, pack, unpack
 from everypoint.correspondences.flow.flow_cache import FlowCache
 from everypoint.errors import ArtifactError
 
@@ -26,21 +26,39 @@ def _gap(pair: tuple[int, int]) -> int:
     return abs(pair[0] - pair[1])
 
 
+class _FullSizeFlows:
+    """Adapts a session that returns one vector per pixel to :class:`CoarseFlows`."""
+
+    def __init__(self, session: FlowSession, size: tuple[int, int]) -> None:
+        self._session, self._size = session, size
+
+    def grid(self, gap: int) -> tuple[int, int]:
+        return self._size
+
+    def coarse(self, source: int, target: int, read: object = None) -> CoarseFlow:
+        return pack(np.nan_to_num(self._session.flows(source, [target])[0].astype(np.float32)))
+
+
+def _open_session(frames: np.ndarray, options: FlowMethod) -> CoarseFlows:
+    session = options.open().open(frames)
+    return session if isinstance(session, CoarseFlows) else _FullSizeFlows(session, frames.shape[1:3])
+
+
 class LiveFlows:
     """The flows of one video, read like those of :class:`everypoint.base.artifacts.flows.FlowStore`.
 
     Args:
         frames: uint8 [T, H, W, 3] RGB, may be memory-mapped.
-        options: of DIS.
+        options: of a cheap method.
         plan: targets of every source frame, see :func:`everypoint.correspondences.flow.pairs.plan_pairs`.
         megabytes: flows held in memory. Dropped flows are computed again, with equal results.
-        network: computes the flows of ``options.composed`` instead of DIS. These are never dropped.
+        network: computes the flows of ``options.composed`` instead. These are never dropped.
     """
 
     def __init__(
         self,
         frames: np.ndarray,
-        options: Dis,
+        options: FlowMethod,
         plan: Mapping[int, Sequence[int]],
         megabytes: float = HELD_MB,
         network: ComposedRaft | None = None,
@@ -50,7 +68,7 @@ class LiveFlows:
         self.frames = len(frames)
         self.computed = 0  # flows, also those computed again
         self._frames, self.options, self._network = frames, options, network
-        self._session = DisSession(frames, options)
+        self._session = _open_session(frames, options)
         pairs = [(i, j) for i, targets in plan.items() for j in targets]
         self._pairs = sorted(pairs, key=lambda pair: (not self._of_network(pair), _gap(pair), pair))
         self._number = {pair: number for number, pair in enumerate(self._pairs)}
@@ -117,10 +135,10 @@ class LiveFlows:
         return bool(self.held.has(np.arange(len(self._pairs))).all())
 
     def prepare(self, threads: int, *, with_network: bool = False) -> None:
-        """Compute the flows of DIS that stay in memory, on several threads, and then perhaps those of the network."""
+        """Compute the cheap flows that stay in memory, on several threads, and then perhaps those of the network."""
         missing = np.flatnonzero(~self.held.has(np.arange(self.held.staying)))
         pairs = [pair for pair in (self._pairs[number] for number in missing) if not self._of_network(pair)]
-        sessions = [DisSession(self._frames, self.options) for _ in range(threads)]  # a search serves one thread
+        sessions = [_open_session(self._frames, self.options) for _ in range(threads)]  # a search serves one thread
         with ThreadPoolExecutor(threads) as pool, Progress(len(pairs), "flows", unit="pairs") as progress:
             for _, same in groupby(pairs, key=_gap):  # longer flows start from shorter ones
                 waiting = list(same)
@@ -132,7 +150,7 @@ class LiveFlows:
         for pair in filter(self._of_network, self._pairs) if with_network else ():
             self._coarse(*pair)
 
-    def _hold_several(self, session: DisSession, pairs: Sequence[tuple[int, int]]) -> None:
+    def _hold_several(self, session: CoarseFlows, pairs: Sequence[tuple[int, int]]) -> None:
         """Compute flows that stay in memory, with a session of its own. Other threads read only shorter ones."""
 
         def read(source: int, target: int) -> CoarseFlow:

@@ -127,7 +127,7 @@ def _follower(tracker: ClipTracker, footage: Footage, block: range, has_model: b
 
     def follow(queries: np.ndarray, frames: range) -> TracksWithError:
         shifted, own = queries - np.array([first, 0, 0], np.float32), range(frames.start - first, frames.stop - first)
-        if tracker.grows and isinstance(preset, WalkPreset) and preset.points is None:
+        if tracker.grows and isinstance(preset, WalkPreset):
             return tracker.in_original(_on_prepared(tracker, queries_to_index(shifted, meta.original_size, size), own))
         found = tracker.within(queries_to_index(shifted, meta.original_size, meta.size), own)
         return tracker.in_original(found._replace(tracks=scale_index(found.tracks, meta.size, size)))

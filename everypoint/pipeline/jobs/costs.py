@@ -14,7 +14,6 @@ from __future__ import annotations
 import math
 
 from everypoint.config.cost import (
-    CONTEXTS_HELD,
     CUDA_MB,
     HELD_MB,
     NOTES,
@@ -30,7 +29,7 @@ from everypoint.config.cost import (
 )
 from everypoint.config.cotracker_cost import source_cost
 from everypoint.config.features import ResNet
-from everypoint.config.flow import Dis, count_pairs
+from everypoint.config.flow import count_pairs
 from everypoint.config.matches import CotrackerMatches, MatchSource, SparseOptions
 from everypoint.config.presets import second_preset
 from everypoint.config.trackers import TRAINED, TRAINED_MB, DraftPreset, ModelPreset, Preset, WalkPreset
@@ -202,7 +201,7 @@ def chaining(size: Size, preset: ModelPreset) -> Cost:
     """The rest of long tracks. Two windows of flows are in memory at a time."""
     disk, size = _long_tracks_bytes(size, preset), _fitted(size, preset)
     span, seconds, memory = min(size.frames, preset.long_tracks.span), 0.0, 0.0
-    if isinstance(preset.flow, Dis):
+    if preset.has_cheap_flow:
         seconds, memory = _live_flows(size._replace(frames=span), WalkPreset(flow=preset.flow))
         seconds *= size.frames / span
     elif preset.flow:
@@ -333,7 +332,7 @@ def _quick_and_best(size: Size, preset: WalkPreset, points: int) -> Cost:
     video, carried = 4 * size.frames * size.megapixels, size.frames * points
     flows, memory = _live_flows(size, preset)
     walk, held = _walk(size, preset, points)
-    if preset.points is None and preset.features is None and preset.direct is None:
+    if preset.features is None and preset.direct is None:
         return Cost(flows, PLAIN_MB + video + held + memory, START, walk)
     seconds, memory = flows, memory + TORCH_MB + video + held
     if preset.features is not None:
@@ -341,20 +340,11 @@ def _quick_and_best(size: Size, preset: WalkPreset, points: int) -> Cost:
             seconds + 2 * preset.features.cost(size).seconds,
             memory + 2 * preset.features.disk(size) / 1e6,
         )
-    if preset.points is not None:
-        encoded = 512 * size.pixels / 64 * (size.frames + min(size.frames, CONTEXTS_HELD)) / 2**20
-        by_network = _composed_pairs(size, preset) if preset.points.flows else 0
-        encoding = 2.1 * size.frames * size.megapixels
-        seconds += encoding + 7e-4 * carried + 6.0 * size.megapixels * by_network
-        memory += 300 + encoded + by_network * size.megapixels
     if preset.direct is not None:
         seconds += preset.direct.seconds(size.frames)
         memory += preset.direct.megabytes(size.frames)
     if preset.patches:
         seconds, memory = seconds + 3e-4 * carried, memory + (0.09 + 0.003 * size.frames) * min(points, 1600)
-    if preset.looks is not None:
-        seconds += preset.looks.cost(size).seconds
-        memory += 2 * (256 + preset.looks.map_size(size)[2]) * size.pixels / 64 * size.frames / 2**20  # joined maps
     return Cost(seconds, memory, START_TORCH, walk)
 
 
@@ -363,21 +353,13 @@ def live_pairs(size: Size, preset: Preset) -> int:
     return count_pairs(size.frames, preset.live_flow.gaps) if preset.live_flow else 0
 
 
-def _composed_pairs(size: Size, preset: WalkPreset) -> int:
-    """Pairs whose flows start from the sum of two shorter ones."""
-    flow = preset.flow
-    return count_pairs(size.frames, [2**n for n in range(1, 9) if flow.is_composed(2**n)]) if preset.live_flow else 0
-
-
 def _live_flows(size: Size, preset: Preset) -> tuple[float, float]:
     """Core seconds and MB of the flows that are computed while a preset tracks."""
-    pairs, flow = live_pairs(size, preset), preset.live_flow
-    if not isinstance(flow, Dis):
+    if preset.live_flow is None:
         return 0.0, 0.0
-    searched = pairs + (3 * 2 * (size.frames - 1) if flow.is_fine else 0)  # neighbours at full size cost four
-    megabytes = searched * 4 * size.megapixels / (4 if flow.is_fine else 16)
+    seconds, megabytes = preset.live_flow.cost_in_memory(size)
     again = (SWEEPS - 1) * max(0.0, 1 - HELD_MB / megabytes)
-    return flow.seconds_per_megapixel * size.megapixels * searched * (1 + again), min(megabytes, HELD_MB)
+    return seconds * (1 + again), min(megabytes, HELD_MB)
 
 
 def _walk(size: Size, preset: WalkPreset | ModelPreset, points: int) -> tuple[float, float]:

@@ -4,16 +4,13 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
 from everypoint.base.numerics.lookups import features_at, per_point, readable
 from everypoint.base.track_arrays import TrackArrays, batches
 from everypoint.config.tracking.walk import WalkOptions
-
-if TYPE_CHECKING:
-    from everypoint.correspondences.flow.raft.maps import FeatureMaps
 
 SURE_COSINE = 0.4  # similarity with its query at which a point is surely itself
 ALIKE_COSINE = 0.6  # ... at which no step before it can have led to another surface
@@ -36,30 +33,26 @@ class FeatureVolume:
     """The appearance features of all frames of a video.
 
     Args:
-        features: float16 [T, h, w, C], or maps that are encoded where they are read. Cells tile the frame.
+        features: float16 [T, h, w, C]. Cells tile the frame.
         frame_size: (H, W) of the frames.
         first: the frame from which frames are counted.
     """
 
-    def __init__(self, features: np.ndarray | FeatureMaps, frame_size: tuple[int, int], first: int = 0) -> None:
-        self._given, self.size, self._first = features, frame_size, first
-        self._need = None if isinstance(features, np.ndarray) else features.need_frames
-        features = features if isinstance(features, np.ndarray) else features.values
+    def __init__(self, features: np.ndarray, frame_size: tuple[int, int], first: int = 0) -> None:
+        self.size, self._first = frame_size, first
         self._features = np.ascontiguousarray(features, np.float16)
         self._size = np.array(frame_size[::-1])  # (W, H)
         self._cells = np.array(features.shape[2:0:-1])  # (w, h)
 
     def since(self, first: int) -> FeatureVolume:
         """The same, with frames counted from the frame ``first``."""
-        return FeatureVolume(self._given, self.size, self._first + first)
+        return FeatureVolume(self._features, self.size, self._first + first)
 
     def at(self, t: int | np.ndarray, xy: np.ndarray) -> np.ndarray:
         """Unit features float32 [n, C] at index points [n, 2] of frames, one or int [n]: bilinear, edges extended."""
         t, xy = per_point(t + self._first, xy)
         if len(t) and not 0 <= t.min() <= t.max() < len(self._features):
             raise IndexError("there are no features of this frame")
-        if self._need is not None:
-            self._need(t)
         found = np.empty((len(xy), self._features.shape[3]), np.float32)
         features_at(readable(self._features.view(np.uint16)), self._cells / self._size, t, xy, found)
         return found
@@ -74,8 +67,6 @@ class FeatureVolume:
 
     def cells(self, t: int) -> np.ndarray:
         """The features float16 [h, w, C] of frame t."""
-        if self._need is not None:
-            self._need(t + self._first)
         return self._features[t + self._first]
 
     def most_alike(self, t: int, features: np.ndarray, count: int) -> tuple[np.ndarray, np.ndarray]:

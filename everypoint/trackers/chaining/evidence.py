@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 import numpy as np
 
 from everypoint.base.artifacts.flows import runs
@@ -12,9 +10,6 @@ from everypoint.trackers.alignment.appearance import Appearance, FeatureVolume
 from everypoint.trackers.chaining.boundary import alternatives
 from everypoint.trackers.chaining.cycle import Flows, step
 from everypoint.trackers.chaining.rival import the_better
-
-if TYPE_CHECKING:
-    from everypoint.correspondences.flow.raft.maps import FeatureMaps
 
 
 class Cut:
@@ -48,7 +43,7 @@ class Evidence:
         self,
         store: Flows,
         options: WalkOptions,
-        features: np.ndarray | FeatureMaps | FeatureVolume | None = None,
+        features: np.ndarray | FeatureVolume | None = None,
         images: np.ndarray | None = None,
         rival: Flows | None = None,
     ) -> None:

@@ -36,10 +36,10 @@ if TYPE_CHECKING:
 
     from everypoint.correspondences.features.base import FeatureBackend
     from everypoint.correspondences.flow.kept_flows import KeptFlows
-    from everypoint.correspondences.flow.raft.composed import ComposedRaft
 
 Times = np.ndarray  # int [n], the numbers that some frames have in the whole video
 SCANNED_FRAMES = 1000  # of a video whose motion is measured before its first window opens
+FLOWS_DONE, FEATURES_DONE = 0.55, 0.91  # shares of the time until points are followed
 
 
 class FlowPreparation:
@@ -60,7 +60,6 @@ class FlowPreparation:
         self.kept_flows: KeptFlows | None = None  # where flows are kept for the next time
         self.cut_threshold: float | None = None  # by which each window finds its cuts, if the video's are unknown
         self._opened = weakref.WeakKeyDictionary[LiveFlows, Times]()
-        self._flows, self._ready = 0.55, 0.91  # of the time until points are followed
 
     def open(self, frames: np.ndarray, first: int) -> Follow:
         """The tracker of the successive ``frames`` of ``images`` that begin with the number ``first``."""
@@ -87,14 +86,14 @@ class FlowPreparation:
     def _open_uncropped(self, inputs: TrackInputs, times: Times) -> Follow:
         """Prepare all frames or a temporal window without cropping them to a region, and open their tracker."""
         prepared = self._prepared(inputs, times) if len(inputs.frames) < len(self.images) else self.whole
-        with progress.within(self._ready, 1.0):
+        with progress.within(FEATURES_DONE, 1.0):
             return open_tracker(self._preset, prepared, self._device)
 
     def _prepared(self, inputs: TrackInputs, times: Times, *, cropped: bool = False) -> TrackInputs:
         """The inputs of the frames ``times``, with their flows. Only uncropped frames share and keep them."""
         inputs = replace(inputs, frames=inputs.frames[:])
         if (live := self._live_flows(inputs)) is not None:
-            with progress.within(0.0, self._flows):
+            with progress.within(0.0, FLOWS_DONE):
                 if cropped:
                     live.prepare(inputs.threads)
                 else:
@@ -106,11 +105,7 @@ class FlowPreparation:
         if (flow := self._preset.live_flow) is None:
             return None
         plan = plan_pairs(len(inputs.frames), flow.gaps)
-        return LiveFlows(inputs.frames, flow, plan, network=self._flow_network(inputs))  # type: ignore[arg-type]
-
-    def _flow_network(self, inputs: TrackInputs) -> ComposedRaft | None:
-        """The network that computes the composed flows instead of DIS, if any."""
-        return None
+        return LiveFlows(inputs.frames, flow, plan)
 
     def _complete(self, live: LiveFlows, times: Times, threads: int) -> None:
         """Compute those flows of a window that no open window has, and that were not kept the last time."""
@@ -145,8 +140,6 @@ class Preparation(FlowPreparation):
         self._shared_maps = FeatureCache[np.ndarray](OVERLAP_FRAMES + CACHED_FRAMES)
         every = preset.semantic.every if preset.semantic else 1
         self._semantic_frames = FeatureCache[KeyFrame](KEPT_WINDOWS * WINDOW_FRAMES // every)
-        if preset.points is not None and preset.points.flows:
-            self._flows, self._ready = 0.07, 0.19
 
     def open(self, frames: np.ndarray, first: int) -> Follow:
         if not self.focuses:
@@ -169,7 +162,7 @@ class Preparation(FlowPreparation):
         """Compares the points of a long video with their queries, where they enter a temporal window."""
         features = self._preset.features
         maps_of = features and functools.partial(self._cached_maps, features)
-        search = SeamSearch(self.images, features, self._device, self._preset.points, maps_of)
+        search = SeamSearch(self.images, features, self._device, maps_of)
         return lambda window, queries, tracked: search(self.motion.times(window).tolist(), queries, tracked)
 
     def _open_region(self, times: Times, inputs: TrackInputs, share: float) -> Follow:
@@ -183,53 +176,21 @@ class Preparation(FlowPreparation):
     def _prepared(self, inputs: TrackInputs, times: Times, *, cropped: bool = False) -> TrackInputs:
         """The inputs with flows, features and the frames of the semantic search."""
         inputs = replace(inputs, frames=inputs.frames[:], at_once=self.at_once)
-        inputs = super()._prepared(self._encoded(inputs), times, cropped=cropped)
-        with progress.within(self._flows, self._ready):
+        inputs = super()._prepared(inputs, times, cropped=cropped)
+        with progress.within(FLOWS_DONE, FEATURES_DONE):
             features = self._features(inputs, None if cropped or np.ptp(times) + 1 == len(self.images) else times)
         atomic.release(inputs.frames)  # what follows reads few of them
         return self._with_semantic_frames(replace(inputs, features=features), times, cropped)
 
-    def _encoded(self, inputs: TrackInputs) -> TrackInputs:
-        """The inputs with the frames as the network of ``points`` sees them, if there is one."""
-        if (points := self._preset.points) is None:
-            return inputs
-        from everypoint.correspondences.flow.raft.frames import EncodedFrames  # torch is needed for networks only
-
-        encoded = EncodedFrames(inputs.frames, points.weights, self._device, points.resolution)
-        return replace(inputs, encoded=encoded)
-
-    def _flow_network(self, inputs: TrackInputs) -> ComposedRaft | None:
-        if inputs.encoded is None or (points := self._preset.points) is None or not points.flows:
-            return None
-        from everypoint.correspondences.flow.raft.composed import ComposedRaft
-
-        return ComposedRaft(inputs.encoded, points.iterations)
-
     def _features(self, inputs: TrackInputs, shared: Times | None) -> np.ndarray | None:
-        """The appearance features of ``preset.features``, or else of RAFT's encoder, joined with ``preset.looks``.
+        """The appearance features, if any. ``shared`` numbers the frames if other windows may need them too."""
+        if (method := self._preset.features) is None:
+            return inputs.features
+        from everypoint.correspondences.features.compact import whitened  # torch is needed for networks only
 
-        Returns None if there are none, or if RAFT's are the only ones and are encoded on demand. ``shared`` numbers
-        the frames if other windows may need them too.
-        """
-        own, looks = inputs.features, self._preset.looks
-        with progress.within(0.0, 0.3 if looks else 1.0):
-            if (method := self._preset.features) is not None:
-                from everypoint.correspondences.features.compact import whitened  # torch is needed for networks only
-
-                own = whitened(
-                    self._maps(method, inputs.frames)
-                    if shared is None
-                    else self._cached_maps(method, shared.tolist(), inputs.frames)
-                )
-            elif inputs.encoded is not None and (inputs.at_once or looks):
-                own = inputs.encoded.features
-        if looks is None:
-            return own  # type: ignore[return-value]
-        from everypoint.correspondences.features.joined import joined
-
-        with progress.within(0.3, 1.0):
-            maps = self._maps(looks, inputs.frames)
-        return maps if own is None else joined(own, maps)  # type: ignore[arg-type]
+        if shared is None:
+            return whitened(self._maps(method, inputs.frames))
+        return whitened(self._cached_maps(method, shared.tolist(), inputs.frames))
 
     def _maps(self, method: FeatureMethod, frames: np.ndarray) -> np.ndarray:
         with progress.Progress(len(frames), "features", unit="frames") as bar:

@@ -20,7 +20,6 @@ from everypoint.trackers.alignment.templates import align_templates, placed
 from everypoint.trackers.alignment.texture import surfaces_of
 from everypoint.trackers.quick.flow_chains import FlowChains
 from everypoint.trackers.quick.refinement.coherent_neighbours import affine_tracks
-from everypoint.trackers.redetection.by_features import redetect_by_features
 from everypoint.trackers.redetection.by_surroundings import BySurroundings, Redetector
 from everypoint.trackers.redetection.loop import redetect
 from everypoint.trackers.redetection.semantic.search import SemanticSearch
@@ -42,9 +41,7 @@ def open_tracker(preset: WalkPreset, inputs: TrackInputs, device: torch.device |
 
 
 def redetector_of(preset: WalkPreset, inputs: TrackInputs) -> Redetector | None:
-    """What finds lost points again: the network of ``preset.points``, else the correlation of ``preset.features``."""
-    if preset.points is not None:
-        return Redetector.by_network(needed(inputs.encoded, "encoded frames"), preset.points)
+    """What finds lost points again, if the preset has features."""
     if preset.features is None:
         return None
     looks = FeatureVolume(needed(inputs.features, "features"), (inputs.frames.shape[1], inputs.frames.shape[2]))
@@ -56,8 +53,6 @@ class FlowTracker:
 
     def __init__(self, preset: WalkPreset, inputs: TrackInputs, device: torch.device | str) -> None:
         self._redetector, self._preset, self._trained = redetector_of(preset, inputs), preset, None
-        if inputs.features is None and inputs.encoded is not None:
-            inputs = replace(inputs, features=inputs.encoded.maps)
         self._walk, self._inputs = FlowChains(preset, inputs, self._redetector and self._redetector.matcher), inputs
         if preset.alltracker is not None:
             self._trained = base.open_tracker(AllTrackerPreset(**preset.alltracker.model_dump()), inputs, device)
@@ -84,9 +79,6 @@ class FlowTracker:
             found = walk.refine(chained, queries)
             if redetector is not None:  # the search in whole frames
                 found = redetect(BySurroundings(found, queries, redetector), walk.track)
-            if redetector is not None and self._preset.looks is not None:  # feature matching
-                plain, looks = surfaces_of(images, queries).plain, needed(walk.evidence.features, "features")
-                found = redetect_by_features(found, queries, looks, redetector.matcher, walk.track, plain)
             if aligns:  # templates, and the selection among all candidates
                 finish = functools.partial(self._align_and_select, replace(self._inputs, originals=originals))
                 found = in_batches(finish, found, queries, chained)

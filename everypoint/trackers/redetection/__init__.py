@@ -3,7 +3,6 @@
 ``loop`` has the one loop of all searches. They differ in how they propose places, and in what verifies a new track:
 
 by_surroundings   the cells around a point vote for a motion             quick, best
-by_features       the most similar cells, joined into a path over time   the option looks
 by_mutual_match   a match that leads back and has no look-alike          the fast models, and their long tracks
 
 ``at_seam`` proposes where points enter a temporal window, ``by_template`` and then by their surroundings.

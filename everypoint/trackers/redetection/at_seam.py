@@ -10,7 +10,6 @@ import numpy as np
 
 from everypoint.base.track_arrays import batches
 from everypoint.config.features import FeatureMethod
-from everypoint.config.tracking.walk import PointOptions
 from everypoint.geometry import length
 from everypoint.trackers.alignment.appearance import FeatureVolume
 from everypoint.trackers.alignment.texture import surfaces_of
@@ -33,9 +32,8 @@ class SeamSearch:
 
     Args:
         images: uint8 [T, H, W, 3].
-        features: in which points are compared. None: only templates are tried, unless there are ``points``.
+        features: in which points are compared. None: only templates are tried.
         device: where the networks run.
-        points: the network that compares and matches points instead of ``features``, or None.
         maps_of: returns the maps [n, h, w, C] of ``features`` in some frames, if the caller shares its own.
     """
 
@@ -44,10 +42,9 @@ class SeamSearch:
         images: np.ndarray,
         features: FeatureMethod | None,
         device: torch.device | str,
-        points: PointOptions | None = None,
         maps_of: Callable[[Sequence[int]], np.ndarray] | None = None,
     ) -> None:
-        self._images, self._device, self._points, self._compares = images, device, points, bool(features or points)
+        self._images, self._compares = images, bool(features)
         backend = functools.cache(lambda method: method.open(device))
         one = functools.lru_cache(CACHED_FRAMES)(lambda t: backend(features).features(images[[t]]))  # type: ignore[arg-type]
         self._maps = maps_of or (lambda numbers: np.concatenate([one(t) for t in numbers]))
@@ -61,11 +58,6 @@ class SeamSearch:
         """Features are whitened by the window alone, since the other frames depend on which points are tracked."""
         from everypoint.correspondences.features.compact import whitened  # torch is needed for networks only
 
-        if (points := self._points) is not None:
-            from everypoint.correspondences.flow.raft.frames import EncodedFrames
-
-            encoded = EncodedFrames(self._images[numbers], points.weights, self._device, points.resolution)
-            return Redetector.by_network(encoded, points)
         maps, sample = self._maps(numbers), self._maps(searched_frames(window))
         if sample[..., 0].size < MIN_CELLS_PER_CHANNEL * sample.shape[-1]:  # small frames, which cost little
             sample = self._maps(window)

@@ -9,7 +9,7 @@ Points that look unlike themselves for long count as absent, too: their tracks m
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
@@ -18,10 +18,6 @@ from everypoint.base.track_arrays import TrackArrays, before_and_after
 from everypoint.geometry import index_to_raster, inside_index, length
 from everypoint.trackers.alignment.appearance import SURE_COSINE, Appearance, FeatureVolume
 from everypoint.trackers.redetection.matcher import FeatureMatcher, Matcher
-
-if TYPE_CHECKING:
-    from everypoint.config.tracking.walk import PointOptions
-    from everypoint.correspondences.flow.raft.frames import EncodedFrames
 
 MIN_ABSENT_FRAMES, SEARCH_EVERY_FRAMES = 16, 16
 MAX_CELLS = 8192  # of each frame that are compared, 16 px wide or wider
@@ -43,13 +39,6 @@ class Redetector(NamedTuple):
     def by_correlation(cls, features: FeatureVolume) -> Redetector:
         """The one that matches points by the correlation of their features."""
         return cls(features, FeatureMatcher(features))
-
-    @classmethod
-    def by_network(cls, encoded: EncodedFrames, options: PointOptions) -> Redetector:
-        """The one that compares and matches points with RAFT."""
-        from everypoint.correspondences.flow.raft.points import PointMatcher  # torch is needed for networks only
-
-        return cls(FeatureVolume(encoded.maps, encoded.size), PointMatcher(encoded, options))
 
     def sure(self, found: TrackArrays, queries: np.ndarray) -> np.ndarray:
         """Where the tracks [T, N] of queries [N, 3] are visible and look like themselves, bool [T, N]."""

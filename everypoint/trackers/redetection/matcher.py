@@ -28,13 +28,8 @@ class Matcher(Protocol):
     alike: float  # cosine with a point's typical features from which on its match may show it
     certain: float  # cosine with the query from which on it does so even after a long absence
 
-    def match(
-        self, i: np.ndarray, j: np.ndarray, xy: np.ndarray, expected: np.ndarray, updates: int | None = None
-    ) -> np.ndarray:
-        """Where index points [N, 2] of frames i [N] lie in frames j [N], near the ``expected`` places [N, 2].
-
-        A network may be told to take fewer ``updates``.
-        """
+    def match(self, i: np.ndarray, j: np.ndarray, xy: np.ndarray, expected: np.ndarray) -> np.ndarray:
+        """Where index points [N, 2] of frames i [N] lie in frames j [N], near the ``expected`` places [N, 2]."""
 
 
 class FeatureMatcher:
@@ -45,9 +40,7 @@ class FeatureMatcher:
     def __init__(self, features: FeatureVolume) -> None:
         self._features, self.size = features, features.size
 
-    def match(
-        self, i: np.ndarray, j: np.ndarray, xy: np.ndarray, expected: np.ndarray, updates: int | None = None
-    ) -> np.ndarray:
+    def match(self, i: np.ndarray, j: np.ndarray, xy: np.ndarray, expected: np.ndarray) -> np.ndarray:
         """See :class:`Matcher`."""
         found = np.empty((len(xy), 2), np.float32)
         for part in batches(len(xy), POINTS_AT_ONCE):

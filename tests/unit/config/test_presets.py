@@ -10,7 +10,7 @@ import pytest
 
 import everypoint
 from everypoint.config.flow import Dis, FlowMethod
-from everypoint.config.legacy import RENAMED, successor
+from everypoint.config.legacy import RENAMED, successor, warn_of_retired
 from everypoint.config.load import parse_config, read_yaml
 from everypoint.config.presets import FOLDER, load_preset, preset_names
 from everypoint.config.trackers import parse_preset
@@ -83,19 +83,19 @@ def test_loading_does_not_change_what_is_loaded_next():
 
 
 @pytest.mark.parametrize("where", ["all", "best"])
-def test_weight_files_of_the_former_best_select_that_recipe_and_need_no_further_network(where):
-    preset = load_preset("best", {where: {"points": {"weights": "raft.pth"}, "looks": {"weights": "dino.pth"}}})
-    assert dict(preset.weights_used()) == {"points": "raft.pth", "looks": "dino.pth", "semantic": "dinov2-vits14"}
-    assert preset.points.flows
+def test_options_of_the_former_best_change_nothing_and_warn_once(where, caplog):
+    warn_of_retired.cache_clear()
+    overrides = {where: {"points": {"weights": "raft.pth"}, "looks": {"weights": "dino.pth"}}}
+    parse_config({"methods": ["best"], "overrides": overrides})
+    assert load_preset("best", overrides) == load_preset("best")
+    assert caplog.text.count("points has no effect") == caplog.text.count("looks has no effect") == 1
 
 
-@pytest.mark.parametrize(
-    "overrides", [{"best": {"points": {}, "direct": {}}}, {"all": {"direct": {"anchors": 1}}, "best": {"points": {}}}]
-)
-def test_an_override_of_direct_keeps_today_s_best(overrides):
-    preset = load_preset("best", overrides)
-    assert preset.direct
-    assert preset.uses_key_frames
+def test_a_former_recipe_loads_but_is_not_suggested():
+    assert load_preset("planes").fits_model
+    with pytest.raises(ConfigError) as error:
+        load_preset("plane")
+    assert "planes" not in str(error.value)
 
 
 def test_the_page_for_users_of_the_published_programs_names_keys_that_exist():

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import importlib
 from types import SimpleNamespace
 
 import numpy as np
@@ -21,7 +20,6 @@ from everypoint.motion.inference import tracker as model_tracker
 from everypoint.pipeline.stages import tracks as stage
 from everypoint.trackers import clip
 from everypoint.trackers.corrections import pin, with_queries
-from tests.shared import cached
 from tests.unit.motion.training.test_run import video
 
 
@@ -122,18 +120,6 @@ def test_a_model_is_read_out_with_the_arithmetic_of_its_training(tmp_path, monke
     )
     assert seen == [within]
     assert torch.backends.cuda.matmul.fp32_precision == before
-
-
-@pytest.mark.slow
-def test_looks_are_joined_with_the_features_of_the_network(monkeypatch):
-    cached("raft-sintel")
-    joined, sizes = importlib.import_module("everypoint.correspondences.features.joined"), []
-    monkeypatch.setattr(joined, "joined", lambda *maps: sizes.append([each.shape for each in maps]) or maps[0])
-    frames = np.random.default_rng(0).integers(0, 255, (3, 480, 640, 3), np.uint8)
-    preset = load_preset("quick", {"quick": {"looks": {"kind": "raft-encoder", "weights": "raft-sintel"}}})
-    whole = meta(frames=3, height=480, width=640, original_height=480, original_width=640)
-    clip.ClipTracker(clip.TrackInputs(frames), whole, preset, "quick").prepare()
-    assert sizes == [[(3, 52, 69, 96), (3, 60, 80, 256)]]  # quick's ResNet sees the area of 640x360
 
 
 def test_a_preset_that_is_replaced_before_the_first_track_counts():

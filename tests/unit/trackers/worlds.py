@@ -92,7 +92,7 @@ class TrueMatches:
         self._tracks, self._visible, self._reach = tracks, visible, reach
         self.asked: list[tuple[int, int, int | None]] = []
 
-    def match(self, i, j, xy, expected, updates=None):
+    def match(self, i, j, xy, expected):
         there = np.full((len(xy), 2), -100, np.float32)
         for n in range(len(xy)):
             row = self._row(i[n], xy[n])

@@ -15,7 +15,7 @@ from everypoint.base.artifacts.flows import FlowStore
 from everypoint.base.artifacts.long_tracks import LongTracks, joined
 from everypoint.base.host.progress import Progress
 from everypoint.base.track_arrays import TrackArrays
-from everypoint.config.flow import Dis
+from everypoint.config.flow import FlowMethod
 from everypoint.config.tracking.long_tracks import LongTrackOptions
 from everypoint.correspondences.features.compact import as_features
 from everypoint.correspondences.flow.live import LiveFlows
@@ -39,7 +39,7 @@ FOUND = 0.7  # evidence from which the consensus replaces a track's own position
 
 def chained_tracks(
     frames: np.ndarray,
-    flow: Dis | FlowStore,
+    flow: FlowMethod | FlowStore,
     appearance: np.ndarray,
     options: LongTrackOptions,
     seed: int,
@@ -48,14 +48,14 @@ def chained_tracks(
     stored: Path | None = None,
     luma: np.ndarray | None = None,
 ) -> LongTracks:
-    """Long tracks of frames uint8 [T, H, W, 3], from stored flows or from those of DIS, which are computed here.
+    """Long tracks of frames uint8 [T, H, W, 3], from stored flows or from cheap ones, which are computed here.
 
     ``appearance`` and ``luma`` are as in :class:`LongTracks`. RAFT runs on ``device``, unless its flows are ``stored``.
     """
     size, parts, random = (frames.shape[1], frames.shape[2]), [], np.random.default_rng(seed)
     windows = sliding_windows(len(frames), options.span)
     sources: Any
-    if isinstance(flow, Dis):
+    if isinstance(flow, FlowMethod):
         sources = WindowFlows(frames, flow, options, threads, device).complete(windows, stored)
     else:
         flow.check_all(threads)

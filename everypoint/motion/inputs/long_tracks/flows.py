@@ -10,7 +10,7 @@ import numpy as np
 import torch
 
 from everypoint.base.artifacts import atomic
-from everypoint.config.flow import Dis, Gaps, gaps_within
+from everypoint.config.flow import FlowMethod, Gaps, gaps_within
 from everypoint.config.tracking.long_tracks import LongTrackOptions
 from everypoint.correspondences.flow.live import LiveFlows
 from everypoint.correspondences.flow.pairs import plan_pairs
@@ -22,10 +22,10 @@ from everypoint.trackers.selection.direct import DirectMatches
 
 @dataclass
 class WindowFlows:
-    """Those of DIS and of RAFT, which runs on ``device``. ``frames`` are uint8 [T, H, W, 3]."""
+    """The cheap flows and those of RAFT, which runs on ``device``. ``frames`` are uint8 [T, H, W, 3]."""
 
     frames: np.ndarray
-    flow: Dis
+    flow: FlowMethod
     options: LongTrackOptions
     threads: int
     device: torch.device | str

@@ -11,7 +11,6 @@ import torch
 
 from everypoint.base.artifacts import atomic
 from everypoint.config.features import ResNet
-from everypoint.config.flow import Dis
 from everypoint.config.trackers import ModelPreset
 from everypoint.config.tracking.long_tracks import LongTrackOptions
 from everypoint.config.tracking.semantic import MIN_SIDE_PX
@@ -88,7 +87,7 @@ class Networks:
         for number, (xy, visible) in enumerate(self.tracks()):
             atomic.save_npz(folder / f"tracks-{number:06d}.npz", xy=xy, visible=visible)
         atomic.write_json(folder / NOTES, self.notes)
-        if self.options.raft and isinstance(self.preset.flow, Dis):
+        if self.options.raft and self.preset.flow:
             flows = WindowFlows(self.chained_images, self.preset.flow, self.options, threads, self.device)
             flows.write_short(sliding_windows(len(self.times), self.options.span), folder)
 

@@ -3,7 +3,6 @@
 The walk reaches each frame by one route, and what that route gets wrong stays in it. Here every flow between two frames
 that show a point is a measurement of where it goes, and its track is the robust least-squares solution of all of them,
 tied to the query. Errors that differ from route to route average out, and where a route is wrong the others outvote it.
-Matches with the query itself, where there is a network for them, keep long tracks from drifting.
 """
 
 from __future__ import annotations
@@ -18,15 +17,12 @@ from everypoint.config.tracking.walk import ReadoutOptions
 from everypoint.trackers.alignment.appearance import Appearance
 from everypoint.trackers.chaining.evidence import Evidence
 from everypoint.trackers.quick.refinement.by_flow import arrivals
-from everypoint.trackers.redetection.matcher import Matcher
 
 REWEIGHTINGS = 4  # of the robust loss
 STAY = 1e-3  # weight of a position's own place; a flow that agrees weighs 1
 MOST_ITERATIONS = 200  # of the linear solver
 BACK = 1.0  # px of forward-backward error at which a flow weighs half
 ENOUGH = 1e-4  # of the first residual, where the solver stops
-MATCHED = 2 ** np.arange(3, 16)  # frames from its query in which a visible point is matched with it
-UPDATES = 2  # of the network per match: visible points are nearly in place
 NUMBERS_AT_ONCE = 2**22  # pairs of frames times points that are solved together: 64 MB an array
 
 
@@ -44,7 +40,6 @@ def adjust(
     evidence: Evidence,
     queries: np.ndarray,
     options: ReadoutOptions,
-    matcher: Matcher | None = None,
 ) -> TrackArrays:
     """Move the visible positions of tracks to where the flows between them agree.
 
@@ -52,7 +47,6 @@ def adjust(
         found: tracks of queries [N, 3] (t, x, y index).
         evidence: the flows, and what judges them.
         options: ``agreement`` scales the robust loss.
-        matcher: finds single points, or None.
     """
     pairs = evidence.pairs(len(found.tracks))
     at_once = max(1, NUMBERS_AT_ONCE // max(1, len(pairs[0])))
@@ -60,10 +54,8 @@ def adjust(
     for part in (slice(n, n + at_once) for n in range(0, len(queries), at_once)):
         appearance, own = evidence.appearance(queries[part]), queries[part, 0].astype(int)
         here = found.columns(part)
-        measured = [measure(here, pairs, evidence, options, appearance)]
-        if matcher is not None and matcher.error <= BACK:
-            measured.append(matches(here, queries[part], matcher))
-        solved = solve(here.tracks, own, joined(*measured), options.agreement)
+        measured = measure(here, pairs, evidence, options, appearance)
+        solved = solve(here.tracks, own, measured, options.agreement)
         tracks[:, part] = np.where(here.visible[..., None], solved, here.tracks)
     return found._replace(tracks=tracks.astype(np.float32))
 
@@ -84,23 +76,6 @@ def measure(
         weight[pair, row] = 1 / (1 + (error / BACK) ** 2)
         motion[pair, row] = xy - found.tracks[i[pair], row]
     return Measurements(i, j, motion, weight)
-
-
-def matches(found: TrackArrays, queries: np.ndarray, matcher: Matcher) -> Measurements:
-    """The motion of queries [N, 3] from their own frames to some others that show them, by matches of single points."""
-    own, frames = queries[:, 0].astype(int), len(found.tracks)
-    away = np.abs(np.arange(frames)[:, None] - own)
-    t, n = np.nonzero(found.visible & np.isin(away, MATCHED))
-    there = matcher.match(own[n], t, queries[n, 1:], found.tracks[t, n], UPDATES)
-    pairs, pair = np.unique(own[n] * frames + t, return_inverse=True)
-    motion, weight = np.zeros((len(pairs), len(own), 2), np.float32), np.zeros((len(pairs), len(own)), np.float32)
-    motion[pair, n], weight[pair, n] = there - queries[n, 1:], 1
-    return Measurements(*divmod(pairs, frames), motion, weight)
-
-
-def joined(*parts: Measurements) -> Measurements:
-    """All measurements of some."""
-    return Measurements(*(np.concatenate(of) for of in zip(*parts, strict=True)))
 
 
 def solve(tracks: np.ndarray, own: np.ndarray, measured: Measurements, scale: float) -> np.ndarray:

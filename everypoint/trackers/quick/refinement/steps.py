@@ -55,7 +55,7 @@ def refine_tracks(
         found = redetect_by_matching(found, queries, matcher, evidence, predicted)  # matches of single points
     if proposal is not None:
         found = _hiding(found, covered(found, proposal))  # the depth order of a model
-    found = adjust(found, evidence, queries, options, matcher)
+    found = adjust(found, evidence, queries, options)
     if support is not None and proposal is None and evidence.images is not None:
         found = steady(found, evidence.images, queries, support)  # plain surfaces
         found = _hiding(found, dragged_by_occluder(found, queries, evidence, around.appearance))  # squeezed points

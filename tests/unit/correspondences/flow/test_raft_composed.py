@@ -14,11 +14,17 @@ from everypoint.correspondences.flow.dis import DisBackend, DisSession
 from everypoint.correspondences.flow.live import LiveFlows
 from everypoint.correspondences.flow.pairs import plan_pairs
 from everypoint.correspondences.flow.raft.composed import ComposedRaft
+from everypoint.correspondences.flow.raft.frames import EncodedFrames
 from tests.unit.correspondences.flow.scenes import shifted_texture
-from tests.unit.correspondences.flow.test_raft_points import encoded_by
 from tests.unit.correspondences.flow.weights import code_of, random_network
 
 SIDE = 128
+
+
+def encoded_by(frames: np.ndarray, network) -> EncodedFrames:
+    made = EncodedFrames(frames, "not read")
+    made.__dict__["network"] = network
+    return made
 
 
 def uniform(flow: tuple[float, float], size: tuple[int, int]) -> np.ndarray:

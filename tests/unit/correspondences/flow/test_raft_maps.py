@@ -7,7 +7,7 @@ import pytest
 import torch
 
 from everypoint.base.networks.raft_encoder import to_network_range
-from everypoint.config.presets import load_preset
+from everypoint.correspondences.flow.raft.frames import EncodedFrames
 from everypoint.correspondences.flow.raft.maps import FeatureMaps
 from everypoint.correspondences.flow.raft.network import RaftNetwork
 from tests.unit.correspondences.flow.weights import random_network
@@ -47,7 +47,7 @@ def test_only_frames_that_are_read_are_encoded_and_only_once(frames, network):
     assert sum(ready) == 2
 
 
-def test_the_option_of_shared_norms_is_accepted_and_changes_nothing(caplog):
-    old = [load_preset("quick", {"quick": {"points": {"norms_every": 8}}}) for _ in range(2)]
-    assert old[0].depends() == load_preset("quick", {"quick": {"points": {}}}).depends()
-    assert caplog.text.count("norms_every has no effect") == 1
+@pytest.mark.parametrize(("resolution", "cells"), [(None, (60, 107)), (720, (60, 107)), (360, (45, 81))])
+def test_a_smaller_resolution_has_fewer_cells(resolution, cells):
+    frames = np.zeros((1, 480, 854, 3), np.uint8)
+    assert EncodedFrames(frames, "not read", resolution=resolution).cells == cells

@@ -5,9 +5,6 @@ import pytest
 import torch
 
 from everypoint.config.flow import Raft
-from everypoint.config.tracking.walk import PointOptions
-from everypoint.correspondences.flow.raft.frames import EncodedFrames
-from everypoint.correspondences.flow.raft.points import POINTS_AT_ONCE, PointMatcher
 from everypoint.geometry import sample_resized
 from tests.fakes.cuda import fake_cuda
 from tests.unit.correspondences.flow.scenes import shifted_texture
@@ -45,21 +42,6 @@ def test_a_call_waits_only_for_its_result(weights, lookup):
         waits.clear()
         dict(session.group_flows({0: [1]}))
         assert waits.total() == 4, waits  # two frames for their features, one for its context, and the result
-
-
-@pytest.mark.slow
-def test_the_waits_of_a_batch_of_points_do_not_grow_with_their_number(weights):
-    def waited(count, updates):
-        frames, xy = np.zeros(count, int), np.linspace(20, 100, 2 * count).reshape(-1, 2)
-        waits.clear()
-        matcher.match(frames, frames + 1, xy, xy, updates)
-        return waits.total()
-
-    with fake_cuda() as waits:
-        encoded = EncodedFrames(FRAMES, weights, "cuda")
-        matcher = PointMatcher(encoded, PointOptions())
-        encoded.context(0), encoded.pyramid(1), encoded.features  # once per frame
-        assert waited(POINTS_AT_ONCE, 2) == waited(1, 1) <= 15
 
 
 def test_sampling_a_map_never_waits():

@@ -91,7 +91,7 @@ def test_only_the_search_for_lost_points_does_without_dinov2(plan_of, monkeypatc
     plan = plan_of("quick", "cadex-fast")
     fetch_weights(plan, every_stage(plan))
     assert ["not searched with DINOv2" in text for text in warned] == [True]
-    plan = plan_of("quick", "best", overrides={"best": {"looks": {}}})
+    plan = plan_of("quick", "best", overrides={"best": {"features": {"kind": "vit", "model": "dinov2-vits14"}}})
     with pytest.raises(AssetError):
         fetch_weights.__wrapped__(plan, every_stage(plan))
 
@@ -102,7 +102,9 @@ def test_timms_weights_are_listed_and_fetched_before_the_jobs(plan_of, monkeypat
         "everypoint.correspondences.features.vit_weights.weight_file", lambda *given: fetched.append(given)
     )
     monkeypatch.setattr("everypoint.pipeline.plan.weights.locate", lambda *_: None)
-    plan = plan_of("best", overrides={"best": {"looks": {"weights": "timm@0a1b2c"}}})
+    plan = plan_of(
+        "best", overrides={"best": {"features": {"kind": "vit", "model": "dinov2-vits14", "weights": "timm@0a1b2c"}}}
+    )
     assert "to download unless the Hub's cache has it: timm@0a1b2c for dinov2-vits14" in downloads(
         plan, every_stage(plan)
     )

@@ -10,7 +10,7 @@ from everypoint.config.tracking.walk import ReadoutOptions, WalkOptions
 from everypoint.trackers.chaining.evidence import Evidence
 from everypoint.trackers.quick.refinement import adjust as module
 from everypoint.trackers.quick.refinement.adjust import Measurements, adjust, measure, solve
-from tests.unit.trackers.worlds import TrueMatches, constant_store, exact_store, queries_of, scene, truth_of
+from tests.unit.trackers.worlds import constant_store, exact_store, queries_of, scene, truth_of
 
 FRAMES, POINTS, SCALE = 14, 5, 3.0
 GAPS = (1, 2, 4, 8)
@@ -143,28 +143,6 @@ def test_a_disturbed_track_of_a_scene_comes_back(made, world):
     np.testing.assert_array_equal(result.tracks[start], queries[:, 1:])
     np.testing.assert_array_equal(result.visible, visible)
     np.testing.assert_array_equal(result.tracks[~visible], moved[~visible])
-
-
-@pytest.mark.slow
-def test_matches_with_the_queries_keep_tracks_from_drifting(tmp_path, monkeypatch):
-    """All flows are a little too long, so that no vote among them shows it."""
-    frames, queries = 40, np.float32([[0, 20, 20], [0, 90, 40], [39, 60, 60]])
-    evidence = Evidence(constant_store(tmp_path / "flow", frames, (96, 128), (0.55, 0.0)), CHAIN)
-    times = np.arange(frames)[:, None]
-    truth = queries[:, 1:] + np.stack([0.5 * (times - queries[:, 0]), 0 * (times - queries[:, 0])], -1)
-    drifted = (truth + [0.05, 0] * (times - queries[:, 0])[..., None]).astype(np.float32)
-    visible = np.ones((frames, 3), bool)
-    visible[:9, 2] = False
-    found, matcher = TrackArrays(drifted, visible, visible.astype(np.float32)), TrueMatches(truth, visible)
-
-    def error(matcher) -> np.ndarray:
-        return np.linalg.norm(adjust(found, evidence, queries, OPTIONS, matcher=matcher).tracks - truth, axis=-1)
-
-    assert np.median(error(matcher)[visible]) < 0.8 * np.median(error(None)[visible])
-    expected = [(0, t, n) for n in (0, 1) for t in (8, 16, 32)] + [(39, t, 2) for t in (31, 23)]
-    assert sorted(matcher.asked) == sorted(expected)  # not where a point is hidden
-    matcher.error = 4.0  # such matches are less exact than the flows
-    np.testing.assert_array_equal(error(matcher), error(None))
 
 
 def test_hidden_frames_measure_nothing(made, world):

@@ -8,13 +8,9 @@ import cv2
 import numpy as np
 import pytest
 
+import everypoint
 from everypoint.base.track_arrays import TrackArrays
-from everypoint.config.presets import load_preset
-from everypoint.correspondences.flow.live import LiveFlows
-from everypoint.correspondences.flow.pairs import plan_pairs
-from everypoint.correspondences.flow.raft.frames import EncodedFrames
 from everypoint.trackers.alignment.appearance import FeatureVolume
-from everypoint.trackers.base import TrackInputs, track
 from everypoint.trackers.redetection.by_surroundings import (
     MIN_ABSENT_FRAMES,
     BySurroundings,
@@ -23,7 +19,7 @@ from everypoint.trackers.redetection.by_surroundings import (
     to_nearest,
 )
 from everypoint.trackers.redetection.loop import redetect
-from tests.unit.correspondences.flow.weights import things
+from tests.shared import cached
 
 CELLS, CELL, DEPTH = (24, 32), 8, 64  # of a frame
 SIZE = (CELLS[0] * CELL, CELLS[1] * CELL)
@@ -147,21 +143,16 @@ def test_tracks_are_joined_in_the_middle_of_a_gap():
 
 @pytest.mark.slow
 def test_points_are_tracked_again_when_the_camera_turns_back():
-    """With RAFT's published weights: flows alone lose what leaves the frame."""
-    weights, (h, w) = str(things()), (128, 192)
+    """With ResNet's published weights: flows alone lose what leaves the frame."""
+    cached("resnet18")
+    h, w = 128, 192
     away_and_back = np.abs(np.linspace(-1, 1, 49)) ** 0.5
     left = np.round(400 * (1 - away_and_back)).astype(int)
     noise = np.random.default_rng(0).integers(0, 256, (h // 8, 80, 3), np.uint8)
     picture = cv2.resize(noise, (640, h), interpolation=cv2.INTER_CUBIC)
     images = np.stack([picture[:, x : x + w] for x in left])
-    points = {"weights": weights, "resolution": None}
-    preset = load_preset(
-        "quick", {"quick": {"features": None, "points": points, "readout": {"companions": {"every": 0}}}}, "test"
-    )
-    flows = LiveFlows(images, preset.live_flow, plan_pairs(len(images), preset.live_flow.gaps))
-    inputs = TrackInputs(images, flows=flows, encoded=EncodedFrames(images, weights))
     queries = np.float32([[0, x, y] for x in (40, 90, 140) for y in (40, 80)])
-    found = track(preset, queries, inputs)
+    found = everypoint.track(images, queries, on_cut="ignore", options={"readout": {"companions": {"every": 0}}})
     assert found.visible[20:29].mean() < 0.05
-    np.testing.assert_allclose(found.tracks[-1], queries[:, 1:], atol=0.5)
+    np.testing.assert_allclose(found.xy[-1], queries[:, 1:], atol=0.5)
     assert found.visible[-1].all()

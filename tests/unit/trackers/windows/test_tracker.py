@@ -10,17 +10,14 @@ import pytest
 
 from everypoint.base.host import progress
 from everypoint.base.track_arrays import TrackArrays, TracksWithError, empty_tracks
-from everypoint.config.tracking.walk import PointOptions
-from everypoint.correspondences.flow.raft.frames import EncodedFrames
-from everypoint.correspondences.flow.raft.points import PointMatcher
-from everypoint.trackers.alignment.appearance import FeatureVolume
-from everypoint.trackers.redetection.at_seam import redetect_at_seam
-from everypoint.trackers.redetection.by_surroundings import Redetector
+from everypoint.config.features import ResNet
+from everypoint.trackers.redetection.at_seam import SeamSearch, redetect_at_seam
+from everypoint.trackers.redetection.matcher import FeatureMatcher
 from everypoint.trackers.windows import tracker
 from everypoint.trackers.windows.checkpoint import Checkpoint
 from everypoint.trackers.windows.ranges import Windows
 from everypoint.trackers.windows.tracker import WindowedTracker, in_blocks
-from tests.unit.correspondences.flow.weights import things
+from tests.shared import cached
 
 FRAMES, SIZE = 50, (40, 60)
 
@@ -255,29 +252,26 @@ def test_blocks_of_points_change_nothing(monkeypatch):
 
 
 @pytest.mark.slow
-def test_points_are_compared_with_their_queries_by_the_network():
+def test_points_are_compared_with_their_queries_by_their_features():
     """A picture goes out of sight and comes back, shifted: its points are found there, and never where it is not."""
     texture = np.random.default_rng(0).integers(0, 256, (12, 16, 3), np.uint8).repeat(16, 0).repeat(16, 1)
     images = np.zeros((FRAMES, 128, 192, 3), np.uint8)
     images[0], images[40:] = texture[:128, :192], texture[8:136, 16:208]
-    queries, weights = np.float32([[0, 60, 50], [0, 100, 80]]), str(things())
-
-    def open_redetector(numbers: list[int]) -> Redetector:
-        encoded = EncodedFrames(images[numbers], weights)
-        return Redetector(FeatureVolume(encoded.maps, encoded.size), PointMatcher(encoded, PointOptions()))
+    queries = np.float32([[0, 60, 50], [0, 100, 80]])
+    search = SeamSearch(images, ResNet(weights=str(cached("resnet18"))), "cpu")
 
     lost, there = np.full((2, 3), np.nan, np.float32), queries[:, 1:] - np.float32([16, 8])
-    assert np.isnan(redetect_at_seam(open_redetector, images, range(10, 26), queries, lost)).all()
-    found = redetect_at_seam(open_redetector, images, range(34, 50), queries, lost)
+    assert np.isnan(search(range(10, 26), queries, lost)).all()
+    found = search(range(34, 50), queries, lost)
     assert (found[:, 0] >= 40).all()
     np.testing.assert_allclose(found[:, 1:], there, atol=1.0)
 
     def come_in(away: list) -> np.ndarray:
         """Where points come into a part whose tracks are so far from the truth in frame 41."""
         tracked = np.column_stack([[41, 41], there + away]).astype(np.float32)
-        return redetect_at_seam(open_redetector, images, range(34, 50), queries, tracked)
+        return search(range(34, 50), queries, tracked)
 
-    np.testing.assert_allclose(come_in([4, -3])[:, 1:], there, atol=1.0)  # drift
-    np.testing.assert_allclose(come_in([60, 30])[:, 1:], there, atol=1.0)  # something else
+    for away in ([4, -3], [60, 30]):  # drift, and something else
+        assert np.linalg.norm(come_in(away)[:, 1:] - there, axis=1).max() < FeatureMatcher.error
     tracked = np.column_stack([[20, 20], there]).astype(np.float32)  # where nothing can be compared
-    np.testing.assert_array_equal(redetect_at_seam(open_redetector, images, range(10, 26), queries, tracked), tracked)
+    np.testing.assert_array_equal(search(range(10, 26), queries, tracked), tracked)
