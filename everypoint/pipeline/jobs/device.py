@@ -66,9 +66,9 @@ def is_fault_of_node(sentence: str) -> bool:
 def prepare(device: str, threads: int = 1, *, network: bool = True) -> torch.device | str:
     """Set the threads of torch and OpenCV and return the device that ``auto``, ``cpu`` or ``cuda`` means here.
 
-    ``network``: whether the job needs torch, whose import takes seconds. Of several GPUs this process takes a free one
-    (:mod:`.jobs.devices`). Raises :class:`ResourceError` for ``cuda`` on a machine without such a device,
-    and also for ``auto`` if SLURM has given this job a GPU that torch cannot use.
+    ``network``: whether the job needs torch, whose import takes seconds. Outside a workflow's job, which has its GPU
+    already, this process takes a free one (:mod:`.jobs.devices`). Raises :class:`ResourceError` for ``cuda`` on a
+    machine without such a device, and also for ``auto`` if SLURM has given this job a GPU that torch cannot use.
     """
     import cv2
 

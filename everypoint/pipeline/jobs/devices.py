@@ -4,6 +4,9 @@
 lives and sees that device alone; where ``jobs.per_gpu`` says so, several have one together. The lock is the operating
 system's, so a job that crashes frees its device at once. In an allocation of SLURM with several GPUs each job
 takes one of these; of one GPU there is nothing to take.
+
+CUDA reads its list of devices only once, and a plug-in may start it while it is imported. So :func:`.job.run` claims a
+job's devices before its stage starts. The job's workers inherit them.
 """
 
 from __future__ import annotations
@@ -26,6 +29,7 @@ VISIBLE = "CUDA_VISIBLE_DEVICES"
 STAND_INS = "EVERYPOINT_DEVICES"  # devices by name, instead of those that are found; for tests
 ALLOCATION = "SLURM_JOB_ID"  # a scheduler has given devices to this process, and perhaps to others beside it
 RANK = "LOCAL_RANK"  # of several processes of one job: each knows its device
+CLAIMED = "EVERYPOINT_CLAIMED_GPUS"  # tells child processes that their parent holds the locks of these devices
 DRIVERS = "/dev/nvidiactl", "/dev/kfd", "/dev/dxg"  # of NVIDIA, AMD, and Windows underneath
 WAIT = 0.5  # s between looks at devices that are all taken
 
@@ -45,11 +49,12 @@ def claim(count: int = 1) -> list[str]:
 
     One device may be shared (:func:`share`): this process then has one of its places, on the device with the most free
     ones. Several devices are taken whole. Nothing happens, and the answer is empty, where there is no GPU or where a
-    scheduler has given no more of them than that. A process that has claimed devices keeps them.
+    scheduler has given no more of them than that. A process that has claimed devices keeps them, as do its children.
 
     Raises :class:`ResourceError` when the machine has fewer devices than that.
     """
-    if _held or os.environ.get(RANK):
+    inherited = CLAIMED in os.environ and os.environ[CLAIMED] == os.environ.get(VISIBLE)
+    if _held or inherited or os.environ.get(RANK):
         return []
     names = present()
     if not names or (os.environ.get(ALLOCATION) and len(names) <= count):
@@ -59,7 +64,7 @@ def claim(count: int = 1) -> list[str]:
     if count > len(names):
         raise ResourceError(f"{count} GPUs are requested, but this machine has {len(names)}", cure="request fewer")
     taken = _take(names, count)
-    os.environ[VISIBLE] = ",".join(taken)
+    os.environ[VISIBLE] = os.environ[CLAIMED] = ",".join(taken)
     logger.info("on GPU %s", ", ".join(taken))
     return taken
 

@@ -28,6 +28,7 @@ from everypoint.config.load import deep_merge
 from everypoint.errors import EXIT_INTERRUPTED, EXIT_TRY_AGAIN, ArtifactError, EverypointError, ResourceError
 from everypoint.pipeline.jobs import devices, memory, slurm
 from everypoint.pipeline.jobs.device import device_of_job
+from everypoint.pipeline.jobs.gpu_requests import NEEDED_GPUS, requested_gpus
 
 logger = logging.getLogger(__name__)
 
@@ -118,6 +119,8 @@ def _failure_of(snakemake: Any, stage: Callable[..., None], arguments: dict[str,
     submitted = snakemake.config.get("runtime", {}).get("submitted", False)
     try:
         with slurm.back_into_the_queue(submitted=submitted), _cleaning(snakemake):
+            if arguments.get("device", "cpu") != "cpu":
+                _claim_gpus(snakemake.resources)
             if expected_files := snakemake.params.get("expected"):
                 expected_files.check()
             retried(stage)(**arguments)
@@ -136,6 +139,12 @@ def _failure_of(snakemake: Any, stage: Callable[..., None], arguments: dict[str,
                 atomic.write_bytes(final_failure_path(snakemake.log[0]), b"")
         return str(expected)
     return None
+
+
+def _claim_gpus(resources: Mapping[str, Any]) -> None:
+    """Take the GPUs that the plan has given to this job, or else those that a profile has."""
+    if count := resources.get(NEEDED_GPUS) or requested_gpus(resources)[0]:
+        devices.claim(count)
 
 
 def _is_final(error: EverypointError) -> bool:

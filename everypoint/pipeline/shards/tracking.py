@@ -24,7 +24,6 @@ from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.opening import open_footage
 from everypoint.pipeline.dataset.clip_tables import columns_of
 from everypoint.pipeline.dataset.layout import FAILED
-from everypoint.pipeline.jobs import devices
 from everypoint.pipeline.jobs.device import prepare
 from everypoint.pipeline.plan.preset_jobs import recipe_of
 from everypoint.pipeline.plan.shards.tasks import Task
@@ -55,7 +54,6 @@ class ClipRunner:
         self._recipe = recipe_of(preset, runs_of(self._config))
         self._preset, self._threads = self._recipe.preset, threads
         self._output, self._folder = scratch / "tracks.npz", scratch / "clip"
-        devices.share(self._config.jobs.per_gpu)
         prepare(device, threads, network=self._preset.needs_device or self._preset.uses_torch)
 
     @retried

@@ -16,7 +16,6 @@ from everypoint.base.artifacts import atomic
 from everypoint.base.host import system
 from everypoint.config.pips_training import PipsTrainOptions
 from everypoint.errors import EXIT_TRY_AGAIN, TrainingError, ends_with_a_sentence
-from everypoint.pipeline.jobs.devices import claim
 
 VERSION = 1
 PORT = 29431
@@ -76,8 +75,6 @@ def _launch(spec: Mapping[str, Any], options: PipsTrainOptions, threads: int) ->
         command = ["srun", f"--nodes={options.nodes}", "--ntasks-per-node=1", cores, *command]
         command += [f"--nnodes={options.nodes}", "--rdzv-backend=c10d", f"--rdzv-endpoint={host}:{PORT}"]
     else:
-        if spec["device"] != "cpu":
-            claim(options.processes)
         command.append("--standalone")
     command += ["-m", "everypoint.pipeline.pips_training.stages.train", str(path)]
     logger.info("starting %d processes: %s", options.processes * options.nodes, " ".join(command))

@@ -53,11 +53,18 @@ Inputs = dict[str, Input | list[Input]]  # by the argument of ``run``
 
 @dataclass(eq=False, slots=True)  # not frozen, which is slow for 100,000 clips
 class Step:
-    """One stage for one video. The functions of a declaration take it as their argument."""
+    """One stage for one video, such as the flows of a clip. The functions of a declaration take it as their argument.
+
+    A video can have several results of one stage, and ``scope`` selects one. It depends on the stage's ``per``:
+
+    * ``video``, as for the queries: None, since there is only one result.
+    * ``key``, as for flows: a :class:`Job`, which holds one choice of the stage's options and inputs.
+    * ``preset``, as for tracks: a :class:`Recipe`, which holds a preset with its ``Job`` for each stage.
+    """
 
     stage: Stage
     video: Video
-    scope: Job | Recipe | None = None  # for a stage per key, per preset, or per video
+    scope: Job | Recipe | None = None
 
     @property
     def config(self) -> Config:
@@ -76,8 +83,14 @@ class Step:
 
     @property
     def job(self) -> Job:
-        """The job of the preset that this step carries out. Stages after the tracks get that of the tracks."""
-        return self.scope if isinstance(self.scope, Job) else self.recipe.job(self.stage.whole)
+        """The options and inputs that the preset has chosen for this stage.
+
+        A stage that does a part of another one gets those of that stage: ``window`` those of ``optimize``. A stage for
+        which presets choose nothing, such as ``overlay``, gets those of ``tracks``.
+        """
+        if isinstance(self.scope, Job):
+            return self.scope
+        return self.recipe.job(self.stage.part_of or self.stage.name)
 
     @property
     def key(self) -> str:
@@ -181,7 +194,8 @@ class Stage:
         no_content: the digest that stands for no files.
         arguments: further ones of ``run``. Snakemake records those that are plain values, and no paths or objects.
         weights: the options that name the weights which a job loads.
-        gpu_speed: the cores that one GPU replaces; not measured. None: it never uses a GPU.
+        gpu_speed: the cores that one GPU replaces in the cost's ``device_seconds``; not measured.
+            None: it never uses a GPU.
         needs_device: whether a job does use one.
         cost: of a job, with all its shards.
         imports: slow ones, which the jobs of one machine share.

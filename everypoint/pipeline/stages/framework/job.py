@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import pkgutil
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from everypoint.data.video.sources.discover import Entry
 from everypoint.data.video.sources.user_files import user_file, user_paths
@@ -17,12 +18,30 @@ class Job:
 
     stage: str
     key: str  # from the model on, the preset's name
-    of: Any  # the method of flow, features or depth; else the preset, which long_tracks and optimize read whole
+    # The method of flow, features or depth; else the preset, which long_tracks and optimize read whole.
+    of: Any = field(repr=False)
     options: dict[str, Any]  # what the result depends on, besides its inputs and the user's file
     runtime: dict[str, Any]  # options that never affect it, for the stages that read ``options``
     inputs: Mapping[str, Job | list[Job]]  # by the stage's argument
     file: str | None = None  # the name of a user's file or folder that it reads; empty: the one beside the video
     absorbed: Job | None = None  # a job whose work this one does itself; for keys and origins it counts as an input
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Pickle ``of`` as plain values, which are parsed at its first use.
+
+        Snakemake unpickles a script's parameters before the job has claimed its GPU. That must not import a plug-in.
+        """
+        kind = type(self.of)
+        state = {name: value for name, value in vars(self).items() if name != "of"}
+        return state | {"_unparsed": (f"{kind.__module__}:{kind.__qualname__}", self.of.model_dump())}
+
+    if not TYPE_CHECKING:  # which would accept every attribute
+
+        def __getattr__(self, name: str) -> Any:
+            if name != "of":
+                raise AttributeError(name)
+            kind, values = self._unparsed
+            return vars(self).setdefault("of", pkgutil.resolve_name(kind).model_validate(values))
 
     @property
     def source(self) -> str:
