@@ -8,7 +8,7 @@ import shutil
 import pytest
 
 from everypoint.base.artifacts.locks import take
-from everypoint.pipeline.plan.patches.records import FOLDER
+from everypoint.pipeline.plan.patches.record_copies import COPIES, FOLDER
 from everypoint.pipeline.plan.results import LOCK
 from tests.workflow.conftest import Workflow, add_gif, frames_of
 
@@ -61,6 +61,8 @@ def test_results_that_were_moved_stay_up_to_date_and_those_without_records_do_no
     folder.results.rename(folder.folder / "moved")
     assert folder.finished("-n", "--config", "results=moved").jobs == []
     shutil.rmtree(folder.folder / "moved" / FOLDER)
+    assert folder.finished("-n", "--config", "results=moved").jobs == []
+    shutil.rmtree(folder.folder / "moved" / "clip" / COPIES)
     assert set(folder.finished("-n", "--config", "results=moved").rules) == {"frames", "queries", "tracks", "report"}
 
 

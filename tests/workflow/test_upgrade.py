@@ -48,8 +48,16 @@ def expensive(run):
     return set(run.rules) & set(EXPENSIVE)
 
 
+def forget_copies(work):
+    """Leave only the hidden records, as up to release 499157b."""
+    for folder in work.results.glob("*/records"):
+        shutil.rmtree(folder)
+    (work.results / MODEL).with_name("origin.json").unlink()
+
+
 def forget_origins(work):
-    """Leave only what earlier releases have recorded."""
+    """Leave only what the first releases have recorded."""
+    forget_copies(work)
     shutil.rmtree(work.results / ".records" / "origins")
 
 
@@ -80,7 +88,7 @@ def test_an_update_is_told_once_and_frames_with_the_same_pixels_keep_the_model(w
 
 
 def test_frames_that_a_correction_changes_make_the_model_again(work):
-    file = work.results / ".records" / "origins" / "clip.json"
+    file = work.results / "clip" / "records" / "origins.json"
     origins = json.loads(file.read_text())
     origins["frames/frames.npy"]["pixels"] = "as an earlier reader decoded them"
     file.write_text(json.dumps(origins))
@@ -162,6 +170,24 @@ def test_going_back_after_a_trial_computes_nothing_expensive(work):
     assert work.finished("-n").jobs == []
 
 
+def test_a_run_without_jobs_makes_earlier_results_independent_of_hidden_files(work):
+    forget_copies(work)
+    assert work.finished().jobs == []
+    shutil.rmtree(work.results / ".records")
+    assert work.finished("-n").jobs == []
+    (work.results / "clip" / "optimize").rename(work.folder / "models")
+    shutil.rmtree(work.results)
+    shutil.copytree(work.folder / "models", work.results / "clip" / "optimize")
+    assert expensive(work.finished("-n")) == {"flow", "matches"}  # which the tracks and the report read
+
+
+def test_a_run_tells_of_missing_records_and_of_what_it_sets_aside(work):
+    forget_copies(work)
+    shutil.rmtree(work.results / ".records")
+    output = work.finished("-n", "--forcerun", "matches").output
+    assert "the records of how they were made are missing. Those of flow and optimize are set aside" in output
+
+
 def test_tracks_that_are_cut_off_are_made_again(work):
     whole = (tracks := work.tracks("clip", "motion-model")).read_bytes()
     tracks.write_bytes(whole[:500])
@@ -171,7 +197,7 @@ def test_tracks_that_are_cut_off_are_made_again(work):
 
 
 def test_the_command_decodes_first(work):
-    file = work.results / ".records" / "origins" / "clip.json"
+    file = work.results / "clip" / "records" / "origins.json"
     origins = json.loads(file.read_text())
     file.write_text(
         json.dumps({name: made | {"version": 0} if "frames/" in name else made for name, made in origins.items()})

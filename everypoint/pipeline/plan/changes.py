@@ -17,6 +17,7 @@ OPTIONS_SHOWN = 3
 OPTIONS = "options have changed"
 FILES, FORCED, UPDATED = "their files have changed", "that was requested", "everypoint has been updated"
 WEIGHTS, DAMAGED = "DINOv2's weights were missing then", "their stored files are missing or damaged"
+UNRECORDED = "the records of how they were made are missing"
 
 logger = logging.getLogger(__name__)
 

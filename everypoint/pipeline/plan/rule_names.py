@@ -22,3 +22,11 @@ def our_name(rule: str) -> str:
 def rule_of(job: Any) -> str:
     """The same for the rule of one of Snakemake's jobs."""
     return our_name(job.rule.name)
+
+
+def label_of(job: Any) -> str:
+    """A job as users see it: its stage, preset and shard, such as ``window cadex 2 of 4``."""
+    stage = rule_of(job).removesuffix("_part")  # the rule features_part computes one shard of the stage features
+    number, _, count = job.wildcards.get("shard", "").partition("of")  # this wildcard is a folder's name, like 2of4
+    shard = f"{number} of {count}" if count else ""
+    return " ".join(filter(None, (stage, job.wildcards.get("preset"), shard)))

@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Iterator
 from pathlib import Path
 
 from everypoint.base.host import system
 
 FOLDER = ".previous"  # beside the result, so that deleting a result's folder leaves nothing to restore
-DEPTH = 3  # of the deepest folder of a result: VIDEO/STAGE/KEY
 FREEING = "`everypoint clean` frees that space"
 
 
@@ -30,9 +28,3 @@ def remove(path: Path) -> None:
         shutil.rmtree(path)
     else:
         path.unlink(missing_ok=True)
-
-
-def folders_in(results: Path) -> Iterator[Path]:
-    """All folders in which results have been set aside."""
-    for depth in range(DEPTH + 1):
-        yield from filter(Path.is_dir, results.glob("[!.]*/" * depth + FOLDER))

@@ -18,7 +18,7 @@ from everypoint.pipeline.plan.patches.replaced import replaced_results
 from everypoint.pipeline.plan.resources.estimate import estimate
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.resources.placement import is_for_a_cluster
-from everypoint.pipeline.plan.rule_names import rule_of
+from everypoint.pipeline.plan.rule_names import label_of, rule_of
 from everypoint.pipeline.plan.videos import UNKNOWN
 from everypoint.pipeline.plan.weights import downloads
 
@@ -110,9 +110,7 @@ class Jobs(logging.Handler):
     def _describe(self, job: Any) -> dict[str, Any]:
         """Video and stage of a job, and the seconds that it probably takes."""
         rule, wildcards = rule_of(job), job.wildcards
-        shard = wildcards.get("shard", "").replace("of", " of ")
-        stage = " ".join(filter(None, (rule.removesuffix("_part"), wildcards.get("preset", ""), shard)))
         video, seconds = wildcards.get("video"), START
         if video and self._needs.plan.videos.source_size(video) is not UNKNOWN:  # else it is probably broken
             seconds = self._needs.seconds(rule.removesuffix("_part"), wildcards, job.threads)
-        return {"log": str(job.log[0]), "video": video, "stage": stage, "seconds": round(seconds, 2)}
+        return {"log": str(job.log[0]), "video": video, "stage": label_of(job), "seconds": round(seconds, 2)}

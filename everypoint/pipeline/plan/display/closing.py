@@ -15,7 +15,7 @@ from everypoint.pipeline.plan.display.job_logs import cpu_fall_backs, recorded_c
 from everypoint.pipeline.plan.display.status import Status
 from everypoint.pipeline.plan.display.view import summary
 from everypoint.pipeline.plan.plan import Plan
-from everypoint.pipeline.plan.rule_names import rule_of
+from everypoint.pipeline.plan.rule_names import label_of, rule_of
 
 
 class ClosingSummary(logging.Handler):
@@ -81,9 +81,8 @@ def status_of(workflow: Any, plan: Plan) -> Status:
 
 
 def _describe(log: str, job: Any) -> dict[str, Any]:
-    shard = job.wildcards.get("shard", "").replace("of", " of ")
-    stage = " ".join(filter(None, (rule_of(job).removesuffix("_part"), job.wildcards.get("preset", ""), shard)))
-    return {"log": log, "video": job.wildcards.get("video"), "stage": stage, "seconds": 0.0}
+    """A job as the event ``jobs`` lists it. It has ended, so it needs no estimate of its time."""
+    return {"log": log, "video": job.wildcards.get("video"), "stage": label_of(job), "seconds": 0.0}
 
 
 closing_summary = ClosingSummary()  # one per process, although a workflow that imports ours may read it several times

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import logging
 import os
@@ -14,7 +15,7 @@ from everypoint.base.artifacts.read_errors import unless_damaged
 from everypoint.base.artifacts.runs.result import record_path
 from everypoint.base.artifacts.runs.set_aside import set_aside_damaged
 from everypoint.data.assets.hub import link_or_copy
-from everypoint.errors import ends_with_a_sentence, some
+from everypoint.errors import ResourceError, ends_with_a_sentence, some
 from everypoint.pipeline.plan.patches.kept_tracks import STAGES as RESULTS
 from everypoint.pipeline.plan.patches.kept_tracks import KeptTracks
 from everypoint.pipeline.plan.patches.origins import DECODING, EXPENSIVE, PARTS, Job, Origins, has_origin, stage_of
@@ -105,6 +106,10 @@ class Keeper:
         if self._unrestored:
             check_free(Path(self._plan.results))
             self._restore()
+        if not self._origins.is_saved():
+            with contextlib.suppress(ResourceError, OSError):  # results may be read-only, or in use
+                check_free(Path(self._plan.results))
+                self._origins.save()
         for sentence in self._notice_of_models():
             self._warn_once(sentence)  # Snakemake chooses its jobs several times
 
@@ -116,6 +121,11 @@ class Keeper:
         if not self._origins.is_known(job):
             return False
         return self.is_requested(job) or not self._origins.is_valid(job)
+
+    def lacks_record(self, job: Job) -> bool:
+        """Whether nothing tells how the outputs of a job were made."""
+        is_known = has_origin(job) and self._origins.is_known(job)
+        return not is_known and self._dag.workflow.persistence.metadata(job.output[0]) is None
 
     def _find_damage(self, job: Job) -> list[Path]:
         """The damaged archives among a job's outputs. No later job may read them, so modified ones are checked here."""
@@ -217,34 +227,52 @@ class Keeper:
 
     @ends_with_a_sentence()
     def begin(self) -> None:
-        """Before jobs start: note what is kept and what is given up, and set aside what will be replaced."""
+        """Prepare the folder of results for the jobs that will run. It is called again after each checkpoint."""
         if not self._begun:  # after a checkpoint, these files may be new already
             for job in self._dag.needrun_jobs():
                 for path in self.damaged_outputs(job):
                     set_aside_damaged(path)
         self._begun = True
         self._restore()
+        self._warn_of_outdated_results()
+        for job in set(filter(has_origin, self._dag.needrun_jobs())) - self._running:
+            self._running.add(job)
+            self._prepare_replacement(job)
+        self._origins.save()
+
+    def _warn_of_outdated_results(self) -> None:
         for sentence in self.notice(again=False):
             logger.warning("%s", sentence)
         for job in self._outdated():
             self._origins.note_told(job)
-        for job in set(filter(has_origin, self._dag.needrun_jobs())) - self._running:
-            self._running.add(job)
-            parts = [maker for maker in self._dag.dependencies[job] if rule_of(maker) in PARTS]
-            is_requested = any(map(self.is_requested, [job, *parts]))
-            if rule_of(job) == "optimize" or not is_requested:
-                self._set_aside(job)
-            if rule_of(job) in EXPENSIVE and is_requested:
-                self._origins.discard(job)  # so that the next run finishes what was requested
-            if rule_of(job) == "optimize" and os.path.exists(job.output.model):
-                model = Path(job.output.model)  # Snakemake deletes it when the job starts
-                with atomic.atomic_path(model.with_name(PREVIOUS)) as temporary:
-                    link_or_copy(model, temporary)
-        self._origins.save()
+
+    def _prepare_replacement(self, job: Job) -> None:
+        """Save the outputs of a job, which Snakemake deletes when it starts."""
+        self._set_aside(job)
+        if rule_of(job) in EXPENSIVE and self._is_forced(job):
+            self._origins.discard(job)  # so that the next run finishes what was requested
+        if _has_model(job):
+            model = Path(job.output.model)
+            with atomic.atomic_path(model.with_name(PREVIOUS)) as temporary:
+                link_or_copy(model, temporary)
+
+    def _is_forced(self, job: Job) -> bool:
+        """Whether the user has requested a job, or one that computes a part of its result."""
+        parts = [maker for maker in self._dag.dependencies[job] if rule_of(maker) in PARTS]
+        return any(map(self.is_requested, [job, *parts]))
+
+    def sets_aside(self, job: Job) -> bool:
+        """Whether a job's outputs outlast their replacement.
+
+        A model always does. Its inputs do unless they are temporary or unfinished, or the user has forced their job.
+        """
+        if rule_of(job) not in EXPENSIVE or not os.path.exists(job.output[0]):
+            return False
+        return _has_model(job) or not (_is_temporary(job) or job in self._incomplete or self._is_forced(job))
 
     def _set_aside(self, job: Job) -> None:
-        if rule_of(job) in EXPENSIVE and not _is_temporary(job) and job not in self._incomplete:
-            self.previous.keep(job)
+        if self.sets_aside(job):
+            self.previous.keep(job, is_recorded=job not in self._incomplete)
 
     def _restore(self) -> None:
         while self._unrestored:
@@ -263,6 +291,11 @@ class Keeper:
         if rule_of(job) in EXPENSIVE and all(map(os.path.exists, job.output)):
             Path(job.output[0]).with_name(PREVIOUS).unlink(missing_ok=True)
             self.previous.prune(job)
+
+
+def _has_model(job: Job) -> bool:
+    """Whether a job's output is a model that exists. Models are written atomically, so it is a finished one."""
+    return rule_of(job) == "optimize" and os.path.exists(job.output.model)
 
 
 def _is_temporary(job: Job) -> bool:

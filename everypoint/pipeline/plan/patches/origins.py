@@ -24,6 +24,7 @@ from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.base.artifacts.video import EXTRACTED
 from everypoint.data.video.cache import recall
 from everypoint.errors import ArtifactError
+from everypoint.pipeline.plan.patches.record_copies import RecordCopies
 from everypoint.pipeline.plan.rule_names import rule_of
 from everypoint.pipeline.stages.framework.declaration import Role, stage_named
 from everypoint.pipeline.stages.framework.registry import stages_with
@@ -32,6 +33,7 @@ DECODING = stages_with(Role.DECODING)
 EXPENSIVE = (*stages_with(Role.EXPENSIVE), "features_part")
 PARTS = ("features_part", "networks")  # the job that completes them could do their work itself
 FRAMES = "frames/frames.npy"
+MODEL_ORIGIN = "origin.json"  # beside a model
 
 Job = Any  # Snakemake's
 
@@ -64,15 +66,17 @@ class Records(Protocol):
 class Origins:
     """The origins of the results in one folder, kept in one file per video.
 
+    A model also has its origin in its own folder, and that one counts: it may have been copied there alone.
+
     Args:
         results: the folder of results.
-        folder: where the origins are kept.
+        copies: locates the files of origins.
         records: Snakemake's.
         overrides: the options of presets that the user has changed.
     """
 
-    def __init__(self, results: str, folder: Path, records: Records, overrides: Mapping[str, Any]) -> None:
-        self._results, self._folder, self._records, self._overrides = results, folder, records, overrides
+    def __init__(self, results: str, copies: RecordCopies, records: Records, overrides: Mapping[str, Any]) -> None:
+        self._results, self._copies, self._records, self._overrides = results, copies, records, overrides
         self._made: dict[str, dict[str, Made]] = {}  # by video and file
         self._origins: dict[str, dict[Job, str]] = defaultdict(dict)
         self._adopted: set[Job] = set()
@@ -169,12 +173,23 @@ class Origins:
             if made:
                 self._set(job, file, dataclasses.replace(made, told=job.params.version))
 
+    def is_saved(self) -> bool:
+        """Whether :meth:`save` has nothing to write."""
+        return not (self._unsaved or self._copies.missing())
+
     def save(self) -> None:
-        """Write what has changed."""
+        """Write what has changed, and the copies that results of earlier releases lack."""
+        self._copies.complete()
         while self._unsaved:
             video = self._unsaved.pop()
             files = {name: dataclasses.asdict(made) for name, made in self._made[video].items()}
-            atomic.write_json(self._folder / f"{video}.json", files)
+            for folder in self._model_folders(video):
+                prefix = f"optimize/{folder.name}/"
+                own = {name.removeprefix(prefix): made for name, made in files.items() if name.startswith(prefix)}
+                if own and own != recall(folder / MODEL_ORIGIN, dict[str, Any]) and os.access(folder, os.W_OK):
+                    atomic.write_json(folder / MODEL_ORIGIN, own)
+            for path in self._copies.origin_files(video):
+                atomic.write_json(path, files)
 
     def _adopt(self, job: Job) -> None:
         """Give an origin to outputs that have none. Only results of earlier releases need it, see ``legacy``."""
@@ -188,8 +203,21 @@ class Origins:
     def _files(self, job: Job) -> dict[str, Made]:
         video = job.wildcards.video
         if video not in self._made:
-            self._made[video] = recall(self._folder / f"{video}.json", dict[str, Made]) or {}
+            self._made[video] = self._load(video)
         return self._made[video]
+
+    def _load(self, video: str) -> dict[str, Made]:
+        copy, hidden = self._copies.origin_files(video)
+        files = recall(copy if copy.parent.is_dir() else hidden, dict[str, Made]) or {}
+        for folder in self._model_folders(video):
+            if own := recall(folder / MODEL_ORIGIN, dict[str, Made]):
+                files |= {f"optimize/{folder.name}/{name}": made for name, made in own.items()}
+            elif f"optimize/{folder.name}/model.pt" in files:
+                self._unsaved.add(video)
+        return files
+
+    def _model_folders(self, video: str) -> list[Path]:
+        return list(filter(Path.is_dir, Path(self._results, video, "optimize").glob("[!.]*")))
 
     def _set(self, job: Job, file: str, made: Made) -> None:
         files, name = self._files(job), self._name(job, file)

@@ -2,17 +2,21 @@
 
 Snakemake deletes the outputs of a job when it starts. Before that, they get hard links in a folder that is named after
 their origin. That folder appears at once and describes itself, so a kill can pair no file with another's origin.
+
+Outputs of unknown origin are set aside too. No run can restore them, so none deletes them either.
 """
 
 from __future__ import annotations
 
 import dataclasses
+import filecmp
 import os
 import shutil
 import time
 from pathlib import Path
 
 from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.base.artifacts.runs.set_aside import FOLDER, remove
 from everypoint.data.assets.hub import link_or_copy
 from everypoint.data.video.cache import recall
@@ -35,15 +39,24 @@ class PreviousResults:
 
     def would_drop(self, job: Job) -> bool:
         """Whether replacing the present outputs of a job deletes an earlier generation."""
-        made = self._origins.made(job)
-        return made is not None and any(
-            folder != _folder(job, made.origin, made.edition) for folder in _generations(job)
-        )
+        made = self._restorable(job)
+        if made is None:
+            return len(_generations(job)) > 1
+        return any(folder != _folder(job, made.origin, made.edition) for folder in _generations(job))
 
-    def keep(self, job: Job) -> None:
-        """Set the present outputs of a job aside, if they are complete and their origin is known."""
+    def _restorable(self, job: Job) -> Made | None:
+        """How the outputs of a job were made, if they are complete and their origin is known."""
         made = self._origins.made(job)
-        if made is None or not made.origin or not all(map(os.path.exists, job.output)):
+        return made if made and made.origin and all(map(os.path.exists, job.output)) else None
+
+    def keep(self, job: Job, *, is_recorded: bool = True) -> None:
+        """Set the outputs of a job aside, of which the first must exist.
+
+        ``is_recorded`` is False if a killed run may have replaced them without noting their origin.
+        """
+        made = self._restorable(job) if is_recorded else None
+        if made is None:
+            _keep_without_origin(job)
             return
         folder = _folder(job, made.origin, made.edition)
         if not folder.exists():
@@ -51,6 +64,8 @@ class PreviousResults:
                 atomic.write_json(temporary / DESCRIPTION, dataclasses.asdict(made))
                 for file in map(Path, job.output):
                     _link(file, temporary / file.name)
+        elif os.path.isfile(job.output[0]):
+            _keep_without_origin(job)  # in case another file of the same origin has taken that folder
         os.utime(folder)
 
     def restore(self, job: Job) -> None:
@@ -79,6 +94,19 @@ class PreviousResults:
     @staticmethod
     def _made_in(folder: Path) -> Made | None:
         return recall(folder / DESCRIPTION, Made)
+
+
+def _keep_without_origin(job: Job) -> None:
+    """Set the existing outputs of a job aside until ``everypoint clean``, unless a generation has them already."""
+    first = Path(job.output[0])
+    copies = filter(Path.is_file, (folder / first.name for folder in _generations(job)))
+    stamp = fingerprint_of([first.name, first.stat().st_size, first.stat().st_mtime_ns])
+    folder = first.parent / FOLDER / f"unknown-{stamp[:12]}"
+    if not folder.exists() and not any(filecmp.cmp(first, copy) for copy in copies):
+        with atomic.atomic_path(folder) as temporary:
+            temporary.mkdir()
+            for file in filter(Path.exists, map(Path, job.output)):
+                _link(file, temporary / file.name)
 
 
 def _generations(job: Job) -> list[Path]:

@@ -3,12 +3,14 @@
 Snakemake writes down with which options and inputs it made a file, and makes it again when they differ. It keeps these
 records in the working directory, and takes a file without a record for up to date. So a run from another directory
 would pass off old tracks as new ones. Here records lie beside the results, and a file without one is made again.
+Each also has a copy in the folder of its video; see :mod:`record_copies`.
 """
 
 from __future__ import annotations
 
 import functools
 import os
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
@@ -16,8 +18,10 @@ from everypoint.errors import ResourceError
 from everypoint.pipeline.plan.patches.keeper import Keeper
 from everypoint.pipeline.plan.patches.legacy import AdoptingOrigins
 from everypoint.pipeline.plan.patches.origins import Job
+from everypoint.pipeline.plan.patches.record_copies import FOLDER, MADE, UNFINISHED, RecordCopies, short_key
 from everypoint.pipeline.plan.patches.tested import require_tested_snakemake
 from everypoint.pipeline.plan.plan import Plan
+from everypoint.pipeline.plan.results import sources_of
 from everypoint.pipeline.plan.rule_names import rule_of
 
 require_tested_snakemake()  # before its private modules are imported
@@ -26,7 +30,6 @@ import snakemake.api  # noqa: E402 - also imports snakemake.workflow, which cann
 from snakemake.persistence import MetadataRecord, ParamsChange  # noqa: E402
 from snakemake.persistence.file import FilePersistence  # noqa: E402
 
-FOLDER = ".records"
 NAME_LENGTH = 143  # bytes, which the names of files may have everywhere, so that the folder can be copied anywhere
 
 
@@ -46,8 +49,9 @@ class Records(FilePersistence):
         self._max_len = NAME_LENGTH
         self._start = f"{results}/"  # of the files' names, as the workflow writes them
         folder = os.path.join(os.path.abspath(results), FOLDER)
-        self._metadata_path, self._incomplete_path = (os.path.join(folder, name) for name in ("made", "unfinished"))
-        origins = AdoptingOrigins(results, Path(folder, "origins"), self, plan.config.overrides)
+        self._metadata_path, self._incomplete_path = (os.path.join(folder, name) for name in (MADE, UNFINISHED))
+        self.copies = RecordCopies(Path(results).absolute(), {*plan.videos.entries, *sources_of(Path(results))})
+        origins = AdoptingOrigins(results, self.copies, self, plan.config.overrides)
         self.keeper = Keeper(self.dag, origins, plan)
         self._decides = self.dag is not None and self.dag.workflow.is_main_process  # not in the process of a job
         if self._decides:
@@ -70,6 +74,37 @@ class Records(FilePersistence):
             except ResourceError as error:  # Snakemake explains an OSError, and the outputs stay marked as incomplete
                 raise OSError(str(error)) from error
         await super().finished(job)
+
+    def _places(self, subject: str, key: str) -> list[tuple[str, str]]:
+        """The folders of a record, each with its key there. That of the copy comes first."""
+        folder = self.copies.folder_for(key)
+        copy = [(os.path.join(folder, os.path.basename(subject)), short_key(key))] if folder else []
+        return [*copy, (subject, key)]
+
+    def _place_to_read(self, subject: str, key: str) -> tuple[str, str]:
+        first = self._places(subject, key)[0]
+        return first if os.path.isdir(os.path.dirname(first[0])) else (subject, key)
+
+    def _io_read(self, subject: str, key: str) -> Any:
+        return super()._io_read(*self._place_to_read(subject, key))
+
+    def _io_write(self, subject: str, json_value: Any, key: str, *mode: Any) -> None:
+        if self._decides:
+            self.copies.complete()
+        for folder, name in self._places(subject, key):
+            # Snakemake writes in place, which would also change the hard links of a backup.
+            Path(self._record_path(folder, name)).unlink(missing_ok=True)
+            super()._io_write(folder, json_value, name, *mode)
+
+    def _io_delete(self, subject: str, key: str) -> bool:
+        found = False
+        for place in self._places(subject, key):
+            found |= super()._io_delete(*place)
+        return found
+
+    def _filter_incomplete_keys(self, keys: Iterable[str]) -> set[str]:
+        markers = {key: self._record_path(*self._place_to_read(self._incomplete_path, key)) for key in keys}
+        return {key for key, marker in markers.items() if os.path.exists(marker)}
 
     def _named(self, path: str) -> str:
         return str(path).removeprefix(self._start)

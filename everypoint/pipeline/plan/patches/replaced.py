@@ -8,11 +8,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from everypoint.base.artifacts.runs.set_aside import FREEING
+from everypoint.base.artifacts.runs.set_aside import FOLDER, FREEING
 from everypoint.errors import some
 from everypoint.pipeline.plan import changes
 from everypoint.pipeline.plan.display.view import count
-from everypoint.pipeline.plan.patches.origins import EXPENSIVE, Job
+from everypoint.pipeline.plan.patches.origins import Job
 from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.rule_names import rule_of
 
@@ -21,14 +21,15 @@ def replaced_results(workflow: Any, plan: Plan) -> list[str]:
     """Sentences about what a run replaces and restores; none if it only adds results."""
     records, sentences = workflow.persistence, []
     running = [job for job in workflow.dag.needrun_jobs() if rule_of(job) and job.wildcards.get("video")]
-    if jobs := [job for job in running if all(map(os.path.exists, job.output))]:
+    if jobs := [job for job in running if all(map(os.path.exists, job.output)) or records.keeper.sets_aside(job)]:
         causes = {cause for job in jobs for cause in _causes(job, records)} or {"their inputs have changed"}
         options = changes.changed_options(Path(plan.results), plan.config) if changes.OPTIONS in causes else ""
         why = " and ".join(options if cause == changes.OPTIONS else cause for cause in sorted(causes))
         sentences.append(f"This run replaces {_described(jobs)}, because {why}.")
-        if any(rule_of(job) in EXPENSIVE for job in jobs):
-            sentences[0] += f" Replaced models and their inputs are set aside; {FREEING}."
-        if dropped := [job for job in jobs if rule_of(job) in EXPENSIVE and records.keeper.previous.would_drop(job)]:
+        if saved := list(filter(records.keeper.sets_aside, jobs)):
+            stages = " and ".join(sorted(set(map(rule_of, saved))))
+            sentences[0] += f" Those of {stages} are set aside in folders named {FOLDER}; {FREEING}."
+        if dropped := list(filter(records.keeper.previous.would_drop, saved)):
             sentences.append(changes.dropped_generation(_described(dropped)))
     if restored := list(records.keeper.restored):
         sentences.append(f"This run restores {_described(restored)} that an earlier one has set aside.")
@@ -44,12 +45,14 @@ def _described(jobs: list[Job]) -> str:
 
 def _causes(job: Job, records: Any) -> Iterator[str]:
     """Why a job runs, unless it only follows its inputs."""
-    if records.keeper.damaged_outputs(job):
+    if records.keeper.damaged_outputs(job) or not all(map(os.path.exists, job.output)):
         yield changes.DAMAGED
     elif records.keeper.lacked_weights(job):
         yield changes.WEIGHTS
     elif records.keeper.is_requested(job):
         yield changes.FORCED
+    elif records.keeper.lacks_record(job):
+        yield changes.UNRECORDED
     elif record := records.metadata(job.output[0]):
         new = set(records.parameters(job)) - set(record.params or ())
         by_parameter = {"version": changes.UPDATED, "content": changes.FILES, "source": changes.FILES}
