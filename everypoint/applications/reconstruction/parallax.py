@@ -62,7 +62,11 @@ class View(NamedTuple):
         return np.where(points[2] > 0, points[:2] / np.maximum(points[2], 1e-6), np.float32(OUTSIDE))
 
     def triangulated(self, seen: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-        """For cells that are ``seen`` at [2, h, w]: the weight of their inverse depth, and its product with that."""
+        """The normal equation ``weight * w = total`` of the inverse depths w of cells that are ``seen`` at [2, h, w].
+
+        The projection ``seen = (far[:2] + w * epipole[:2]) / (far[2] + w * epipole[2])`` gives ``slope * w = offset``
+        for x and for y. Returns the weight and the total of their least squares, which add up over several views.
+        """
         slope, offset = self.epipole[:2] - seen * self.epipole[2], seen * self.far[2] - self.far[:2]
         return (slope * slope).sum(0), (slope * offset).sum(0)
 

@@ -29,7 +29,7 @@ CALM = 0.25  # s after a click in which distant frames are not decoded: that tak
 logger = logging.getLogger(__name__)
 
 
-class Walk:
+class Sweep:
     """The progress of a group of points that are tracked from one frame in one direction of time."""
 
     def __init__(self, keys: list[str], steps: Iterator[Arrived], start: int, direction: int, end: int) -> None:
@@ -51,7 +51,7 @@ class Corrected:
 
 
 class Drafts:
-    """The drafts of one video.
+    """The drafts of one video. A `Place` is one label of a point: its query, or a correction.
 
     Args:
         tracker: follows points.
@@ -71,11 +71,11 @@ class Drafts:
     ) -> None:
         self._tracker, self._board, self._size, self._original = tracker, board, size, original
         self._frames = frames
-        self._walks: list[Walk] = []
-        self._started: dict[str, range] = {}  # places that are followed or have been, and through which frames
-        self._known: set[str] = set()  # the keys of all points so far
-        self._joined: dict[str, list[Corrected]] = {}  # the points with several places, by the key of each place
-        self._look = 0
+        self._sweeps: list[Sweep] = []
+        self._tracked_ranges: dict[str, range] = {}  # the frames of each query or correction, by its key
+        self._point_keys: set[str] = set()  # of all points so far
+        self._corrected_points: dict[str, list[Corrected]] = {}  # by the key of each of their labels
+        self._frame_on_screen = 0
         self._closed = self._busy = False
         self._asked = threading.Condition()
         threading.Thread(target=self._run, name="drafts", daemon=True).start()
@@ -92,12 +92,12 @@ class Drafts:
     def resting(self) -> bool:
         """Whether no tracking is left to do within ``REACH`` of the frame on screen."""
         with self._asked:
-            return not self._busy and self._nearest(self._walks) is None
+            return not self._busy and self._nearest(self._sweeps) is None
 
     def look(self, t: int) -> None:
         """Set the frame on screen. The frames around it are tracked first."""
         with self._asked:
-            self._look = t
+            self._frame_on_screen = t
             if self._frames is not None:
                 self._frames.look(t)
             self._asked.notify_all()
@@ -105,8 +105,8 @@ class Drafts:
     def ask(self, points: Sequence[Sequence[Place]]) -> None:
         """Follow points, each given by its places: its query and its corrections."""
         with self._asked:
-            fresh = {key: places for places in points if (key := key_of(places)) not in self._known}
-            self._known |= fresh.keys()
+            fresh = {key: places for places in points if (key := key_of(places)) not in self._point_keys}
+            self._point_keys |= fresh.keys()
             new: dict[int, dict[str, Place]] = {}  # by frame
             corrected = []
             for places in fresh.values():
@@ -114,13 +114,13 @@ class Drafts:
                 if is_corrected := len(places) > 1:
                     corrected.append(point)
                 for key, (place, span) in point.followed.items():
-                    self._joined.setdefault(key, [])
+                    self._corrected_points.setdefault(key, [])
                     if is_corrected:
-                        self._joined[key].append(point)
-                    had = self._started.get(key, span)
+                        self._corrected_points[key].append(point)
+                    had = self._tracked_ranges.get(key, span)
                     wider = range(min(had.start, span.start), max(had.stop, span.stop))
-                    if wider != self._started.get(key):
-                        self._started[key] = wider
+                    if wider != self._tracked_ranges.get(key):
+                        self._tracked_ranges[key] = wider
                         new.setdefault(place.t, {})[key] = place
             for t, places_there in new.items():
                 self._start(places_there, t)
@@ -137,72 +137,72 @@ class Drafts:
         in_frame_zero = queries * [0, 1, 1]  # of tracks that have only one frame
         self._board.write(keys, t, TracksWithError.of(empty_tracks(1, in_frame_zero)), Rank.DRAFT)
         index_queries = geometry.queries_to_index(queries, self._original, self._size)
-        first = min(self._started[key][0] for key in keys)
-        last = max(self._started[key][-1] for key in keys)
+        first = min(self._tracked_ranges[key][0] for key in keys)
+        last = max(self._tracked_ranges[key][-1] for key in keys)
         for direction, end in ((1, last), (-1, first)):
             if end != t:
-                self._walks.append(Walk(keys, self._tracker.outward(index_queries, direction), t, direction, end))
+                self._sweeps.append(Sweep(keys, self._tracker.outward(index_queries, direction), t, direction, end))
 
     def _run(self) -> None:
-        while walk := self._wait(ready=True):
-            self._advance(walk)
+        while sweep := self._wait(ready=True):
+            self._advance(sweep)
 
     def _fetch(self, frames: FrameCache) -> None:
         """Wait for frames, which takes seconds after a jump, while the other groups go on."""
-        while walk := self._wait(ready=False):
-            t = walk.next
+        while sweep := self._wait(ready=False):
+            t = sweep.next
             with contextlib.suppress(Exception):  # it is raised again when the group goes there
                 frames[t]
-            walk.fetched = t
+            sweep.fetched = t
 
-    def _wait(self, ready: bool) -> Walk | None:
-        """Block until a walk's next frame is decoded (``ready``) or needs decoding, and return it; None once closed."""
+    def _wait(self, ready: bool) -> Sweep | None:
+        """Wait until a sweep's next frame is decoded (``ready``) or needs decoding; return it, or None if closed."""
         with self._asked:
             self._asked.notify_all()  # what this thread has done may give work to the other
             while not self._closed:
-                walk = self._nearest(
-                    [of for of in self._walks if ready == (of.fetched == of.next or self._is_decoded(of.next))]
+                sweep = self._nearest(
+                    [of for of in self._sweeps if ready == (of.fetched == of.next or self._is_decoded(of.next))]
                 )
                 if ready:
-                    self._busy = walk is not None
-                if walk is not None:
-                    return walk
-                self._asked.wait(SOON if self._nearest(self._walks) else None)  # frames come and go unasked, too
+                    self._busy = sweep is not None
+                if sweep is not None:
+                    return sweep
+                self._asked.wait(SOON if self._nearest(self._sweeps) else None)  # frames come and go unasked, too
         return None
 
     def _is_decoded(self, t: int) -> bool:
         return self._frames is None or not 0 <= t < len(self._frames) or self._frames.has(t)
 
-    def _nearest(self, walks: Sequence[Walk]) -> Walk | None:
+    def _nearest(self, sweeps: Sequence[Sweep]) -> Sweep | None:
         """The group whose next frame is nearest to the one on screen."""
-        walk = min(walks, key=lambda walk: abs(walk.next - self._look), default=None)
-        return None if walk is None or abs(walk.next - self._look) > REACH else walk
+        sweep = min(sweeps, key=lambda sweep: abs(sweep.next - self._frame_on_screen), default=None)
+        return None if sweep is None or abs(sweep.next - self._frame_on_screen) > REACH else sweep
 
-    def _advance(self, walk: Walk) -> None:
+    def _advance(self, sweep: Sweep) -> None:
         """Track a group for one time slice, and write the new frames to the board."""
         until, arrived, ended = time.monotonic() + SLICE, [], True
         try:
-            for step in walk.steps:
+            for step in sweep.steps:
                 arrived.append(step)
-                if step.t == walk.end:
+                if step.t == sweep.end:
                     break
-                if time.monotonic() > until or not self._is_decoded(step.t + walk.direction):
+                if time.monotonic() > until or not self._is_decoded(step.t + sweep.direction):
                     ended = False
                     break
         except EverypointError as error:  # the rest of the video cannot be read
             logger.warning("%s", error)
         if ended:
             with self._asked:
-                self._walks.remove(walk)
+                self._sweeps.remove(sweep)
         if not arrived:
             return
-        walk.next = arrived[-1].t + walk.direction
-        arrived = arrived[:: walk.direction]
+        sweep.next = arrived[-1].t + sweep.direction
+        arrived = arrived[:: sweep.direction]
         xy = geometry.tracks_to_original(np.stack([step.xy for step in arrived]), self._size, self._original)
         seen, sure = (np.stack([getattr(step, name) for step in arrived]) for name in ("visible", "confidence"))
-        self._board.write(walk.keys, arrived[0].t, TracksWithError.of(TrackArrays(xy, seen, sure)), Rank.DRAFT)
+        self._board.write(sweep.keys, arrived[0].t, TracksWithError.of(TrackArrays(xy, seen, sure)), Rank.DRAFT)
         with self._asked:
-            touched = {point.key: point for key in walk.keys for point in self._joined[key]}
+            touched = {point.key: point for key in sweep.keys for point in self._corrected_points[key]}
         for point in touched.values():
             with self._board.changed:
                 self._join(point, range(arrived[0].t, arrived[-1].t + 1))
