@@ -9,6 +9,7 @@ cadex-fast           ours, after Song et al.           cadex        training.on_
 motion-model         ours                              lattice      training.on_tracks
 planes               ours                              planes       planes.training
 
-``model`` is the interface of all, ``fit`` trains one, ``inference`` queries it, and ``files`` stores it. A long video
-has one model per temporal window; see ``windows``.
+Begin with ``model``, the interface of all. ``fit`` trains one, ``inference`` queries it, and ``files`` stores it. A
+long video has one model per temporal window; see ``windows``. Models import the folders from ``config`` to
+``trackers``.
 """

@@ -1,1 +1,10 @@
-"""All that ``draft``, ``chain``, ``quick`` and ``best`` do. Begin with ``clip.py``, then ``quick_and_best.py``."""
+"""Trackers that need no motion model. They import the folders from ``config`` to ``evaluate``.
+
+quick/, live/, draft/, chain   one place per method; ``best`` is ``quick`` with RAFT
+trained/                       PIPs++, CoTracker, AllTracker and plug-ins
+alignment/, chaining/, confidence/, redetection/, selection/, windows/   parts that they share with the motion models
+corrections, dense, refill     what can be done with any tracker
+causal                         the interface of trackers that follow a stream
+
+Begin with ``clip``, which opens a preset's tracker for a video, and then ``quick/quick_and_best``.
+"""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import collections
 import itertools
 import shutil
 import subprocess
@@ -85,6 +86,20 @@ def test_packages_import_only_from_lower_layers():
 def test_the_order_of_a_folder_lists_exactly_its_members(folder):
     names = {layers.module_of(name) for name in modules(folder.replace(".", "/") + "/")} - {folder}
     assert {layers.place_in(folder, name)[0] for name in names} == set(" ".join(layers.ORDERS[folder]).split())
+
+
+@pytest.mark.parametrize("folder", [name.replace(".", "/") for name in layers.ORDERS if "." in name])
+def test_each_folder_begins_with_a_guide_without_imports(folder):
+    guide = tree_of(f"{folder}/__init__.py")
+    assert len(guide.body) == 1
+    assert "Begin with" in ast.get_docstring(guide)
+
+
+def test_no_folder_is_crowded():
+    names = [name for name in modules("everypoint/") if not name.endswith("__init__.py")]
+    counts = collections.Counter(name.rpartition("/")[0] for name in names)
+    assert {folder: count for folder, count in counts.items() if count > 25} == {}
+    assert len({name.split("/")[1] for name in names if name.count("/") > 1}) == 10
 
 
 def test_no_files_import_each_other_in_a_circle():

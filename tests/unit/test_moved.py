@@ -12,10 +12,23 @@ from tests.shared import ROOT
 
 @pytest.mark.parametrize(
     "old, new",
-    [("correspond.base", "flow.base"), ("depth.base", "motion.depth.base"), ("depth.run", "motion.depth.prior")],
+    [
+        ("correspond.base", "correspondences.flow.base"),
+        ("flow.base", "correspondences.flow.base"),
+        ("depth.base", "motion.inputs.depth.base"),
+        ("depth.run", "motion.inputs.depth.prior"),
+        ("video.archives.lerobot", "data.video.sources.archives.lerobot"),
+        ("tracking.draft.search", "trackers.draft.search"),
+        ("config.walk", "config.tracking.walk"),
+    ],
 )
 def test_a_former_module_is_the_new_one(old, new):
     assert importlib.import_module(f"everypoint.{old}") is importlib.import_module(f"everypoint.{new}")
+
+
+def test_a_former_package_offers_the_same_names():
+    old, new = (importlib.import_module(f"everypoint.{name}.draft") for name in ("tracking", "trackers"))
+    assert old.Draft is new.Draft
 
 
 def test_every_former_path_leads_somewhere_and_no_other():

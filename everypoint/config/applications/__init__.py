@@ -1,0 +1,1 @@
+"""Options of exports, measures, cameras and objects."""

@@ -1,0 +1,1 @@
+"""Reads YAML and text as people save them, and explains their mistakes."""

@@ -1,0 +1,1 @@
+"""Writes the default configuration, its schema and its page from the option classes."""

@@ -1,0 +1,1 @@
+"""Options of the parts of our own trackers."""

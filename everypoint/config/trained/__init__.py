@@ -1,0 +1,1 @@
+"""Options of trained trackers and plug-ins."""

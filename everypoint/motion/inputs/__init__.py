@@ -1,1 +1,1 @@
-"""What models learn from: long tracks, tables of matches, their sources, and depth priors."""
+"""What models learn from: long tracks, sources of sparse matches, and depth priors."""

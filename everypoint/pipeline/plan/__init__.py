@@ -1,1 +1,11 @@
-"""Which jobs a configuration needs, in what order, and what they cost. Plain and quick: no torch, no decoding."""
+"""Which jobs a configuration needs, in what order, and what they cost. Begin with ``snakefile``, then ``make``.
+
+Planning loads no torch and decodes nothing. Only ``in_process`` and ``alone`` run stages.
+
+lists/       lists of clips
+resources/   requests for time, memory and GPUs
+cluster/     submits, polls and cancels SLURM's jobs
+shards/      plans a run with many clips per job
+display/     shows how far a run is
+patches/     replaces parts of Snakemake, and keeps finished results
+"""

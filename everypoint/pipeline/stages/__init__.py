@@ -7,6 +7,6 @@
 * ``VERSION`` is raised when the stage would now write something else. Cheap results are then made again. Expensive
   ones and those of shards are kept until the user asks for the update.
 
-``registry`` finds the stages, and ``runner`` runs them in one process. Modules import torch and the like inside
+``framework/`` declares the stages, finds them, and runs them in one process. Modules import torch and the like inside
 ``run``, because the workflow reads every declaration before it starts.
 """

@@ -1,4 +1,4 @@
-"""Trained trackers, and the training of PIPs++. Presets name their modules ``tracker``.
+"""Trained trackers. Presets name their modules ``tracker``.
 
 Each is a function of frames and queries that ``function.py`` runs, like the trackers of other packages (``plugin.py``).
 """

@@ -1,0 +1,1 @@
+"""Finds videos and names them. Begin with ``discover``; ``archives/`` reads LeRobot, HDF5 and WebDataset."""

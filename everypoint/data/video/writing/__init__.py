@@ -1,0 +1,1 @@
+"""Writes videos with their times and sound. Begin with ``encode``."""

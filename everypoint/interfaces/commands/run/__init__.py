@@ -1,0 +1,1 @@
+"""The commands that drive the workflow: ``run``, ``demo``, ``config`` and ``clean``."""

@@ -1,0 +1,1 @@
+"""The viewer's tools for objects, paint and measurements."""

@@ -1,0 +1,1 @@
+"""How a click becomes a track: ``drafts`` answers at once, ``improving`` exactly, and ``followed`` joins them."""

@@ -1,0 +1,1 @@
+"""Sources of sparse matches: trained trackers, files and mutual nearest neighbours. Begin with ``base``."""

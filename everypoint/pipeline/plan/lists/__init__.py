@@ -1,0 +1,1 @@
+"""Turns lists and tables into named clips. Begin with ``selection``."""

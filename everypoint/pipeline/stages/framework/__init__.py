@@ -1,0 +1,1 @@
+"""How stages are declared, found and run. Begin with ``declaration``."""

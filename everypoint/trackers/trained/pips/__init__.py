@@ -1,1 +1,1 @@
-"""PIPs++: the network, tracking through long videos, training and data."""
+"""PIPs++: the network, and tracking through long videos. Its training is in ``pipeline/pips_training``."""
