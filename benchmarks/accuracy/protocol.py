@@ -4,6 +4,7 @@
     python benchmarks/accuracy/protocol.py tapvid-davis quick motion-model
     python benchmarks/accuracy/protocol.py FOLDER quick  # videos with NAME.annotations.npz
     python benchmarks/accuracy/protocol.py whole quick  # the shared data: whole or robots
+    python benchmarks/accuracy/protocol.py domains draft quick --size 0 --modes first  # other fields, sparse labels
     # Whole at 128x128; without --size, enlarged again:
     python benchmarks/accuracy/protocol.py whole-128 quick --size 128
 
@@ -32,6 +33,7 @@ from benchmarks.common.runs import (
 )
 from everypoint.base.artifacts.stored_tracks import Tracks, load_tracks
 from everypoint.base.artifacts.video import load_meta
+from everypoint.base.track_arrays import has_position
 from everypoint.data.assets.datasets import dataset_path
 from everypoint.data.video.sidecars import read_annotations
 from everypoint.data.video.sources.discover import discover
@@ -65,7 +67,7 @@ def source_of(name: str) -> tuple[Path | None, Path | None]:
     """The workflow's options ``videos`` and ``dataset`` for a name or a path. One is None. Writes the whole clips."""
     if name in WHOLE_SIZES:
         return shrunk_whole_clips(name), None
-    path = DATA / name if name == "robots" else Path(name)
+    path = DATA / name if name in ("robots", "domains") else Path(name)
     return (path.absolute(), None) if any(path.glob("*.annotations.npz")) else (None, dataset_path(path).absolute())
 
 
@@ -83,7 +85,7 @@ def scores(tracks: Tracks, points: np.ndarray, occluded: np.ndarray, mode: Query
     found += [tapvid_metrics(*(of[rows] for of in arrays), mode)["average_jaccard"] for rows in (moves, ~moves)]
     occlusions = asked.gt_occluded.cumsum(1)
     after = occlusions != np.take_along_axis(occlusions, asked.frames[:, None], 1)  # one lies between it and the query
-    scored = evaluation_mask(asked.frames, len(tracks.xy), mode) & ~asked.gt_occluded
+    scored = evaluation_mask(asked.frames, len(tracks.xy), mode) & has_position(asked.gt_tracks, asked.gt_occluded)
     near = length(xy - asked.gt_tracks) < NEAR_PX
     found += [near[labels].mean() if labels.any() else np.nan for labels in (scored & ~after, scored & after)]
     return [100 * float(value) for value in found]
@@ -100,7 +102,7 @@ def main() -> None:
     parser.add_argument("source")
     parser.add_argument("presets", nargs="+", metavar="PRESET")
     parser.add_argument("--modes", nargs="+", default=["first", "strided"], choices=["first", "strided"])
-    parser.add_argument("--size", type=int, default=256, help="side of the frames that the presets get")
+    parser.add_argument("--size", type=int, default=256, help="side of the frames that the presets get; 0: their own")
     parser.add_argument("--cores", type=int, default=2)
     add_overrides(parser)
     given = parser.parse_args()
@@ -109,7 +111,7 @@ def main() -> None:
         "videos": videos and str(videos),
         "dataset": dataset and str(dataset),
         "methods": given.presets,
-        "frames": {"resize": [given.size, given.size]},
+        "frames": {"resize": [given.size, given.size]} if given.size else {},
         "evaluate": {"query_modes": given.modes},
         "overrides": read_overrides(given.overrides, given.presets),
     }

@@ -82,6 +82,11 @@ def before_and_after(visible: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
     return before, np.minimum.accumulate(np.where(visible, times, np.inf)[::-1], axis=0)[::-1]
 
 
+def has_position(points: np.ndarray, occluded: np.ndarray) -> np.ndarray:
+    """Where labels [..., 2] show their points, bool [...]. A label with NaN that is not ``occluded`` is unknown."""
+    return np.asarray(~occluded & ~np.isnan(points).any(-1))
+
+
 def in_shots_of(queries: np.ndarray, cuts: Sequence[int] | np.ndarray, frames: int) -> np.ndarray:
     """Whether no cut lies between each of so many frames and each of the queries [N, 3], bool [T, N]."""
     return np.searchsorted(cuts, np.arange(frames), "right")[:, None] == np.searchsorted(cuts, queries[:, 0], "right")

@@ -9,6 +9,7 @@ from typing import Any
 from everypoint.config.applications.measure import MeasureOptions
 from everypoint.config.reading.checking import checked, deep_merge
 from everypoint.config.reading.yaml_file import read_yaml
+from everypoint.config.sections import refuse_ignored_queries
 from everypoint.config.trackers import ModelPreset
 from everypoint.config.user import Config
 from everypoint.errors import ConfigError, nearest
@@ -35,7 +36,10 @@ def parse_config(value: Mapping[str, Any], source: str = "the configuration") ->
         if name not in ("all", *config.methods, *config.variants):
             presets.recipe_of(name, config.overrides, source)  # checks it without warning, since it is not in use
     presets.check_overrides_for_all(config.overrides.get("all", {}), source)
+    if not any("random" in video.queries for video in config.per_video.values()):  # else some may use the grid
+        refuse_ignored_queries(dict(config.queries), f"{source}: queries")
     for name, video in config.per_video.items():
+        refuse_ignored_queries(video.queries, f"{source}: per_video.{name}.queries")
         if video.seed != config.seed and {video.seed, config.seed} <= set(config.seeds or ()):
             what = f"{source}: per_video.{name}.seed is {video.seed}"
             raise ConfigError(what, "seeds has it too, so one fit would count twice", "choose another one")

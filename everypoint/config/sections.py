@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Literal, Self
+from collections.abc import Mapping
+from typing import Annotated, Any, Literal, Self
 
 from pydantic import Field, PositiveFloat, PositiveInt, model_validator
 
 from everypoint.config.base import Added, Distinct, Options
+from everypoint.errors import ConfigError
 
 STORED_MB = 500.0  # of frames at working size, above which a video is read in windows
 Seconds = Annotated[float, Field(ge=0, le=1e9)]
@@ -70,6 +72,18 @@ class QueryOptions(Options):
         if self.refill and (self.random or self.every or self.horizon):
             raise ValueError("refill cannot be combined with random, every or horizon")
         return self
+
+
+def ignored_beside_random(queries: Mapping[str, Any]) -> list[str]:
+    """The options of the grid that some keys of the section ``queries`` change, although ``random`` replaces it."""
+    names = ("grid", "query_frame", "max_points") if queries.get("random") else ()
+    return [name for name in names if queries.get(name) not in (None, QueryOptions.model_fields[name].default)]
+
+
+def refuse_ignored_queries(queries: Mapping[str, Any], source: str) -> None:
+    """Raise :class:`ConfigError` for the first option of :func:`ignored_beside_random`."""
+    if names := ignored_beside_random(queries):
+        raise ConfigError(f"{source}: {names[0]} belongs to the grid, and random replaces it", cure="set one of them")
 
 
 class EvaluateOptions(Options):

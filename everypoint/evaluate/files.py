@@ -71,4 +71,5 @@ def _ground_truth(path: Path, name: str, entry: Any) -> GroundTruth:
         return GroundTruth(name, *load_annotations(entry))
     if not isinstance(entry, dict) or "points" not in entry or "occluded" not in entry:
         raise InputError(f"{path}: {name!r} has no points and occluded", cure="use a TAP-Vid pickle or annotations")
-    return GroundTruth(name, *check_annotations(f"{name!r} of {path}", entry["points"], entry["occluded"]))
+    labels = entry["points"], entry["occluded"], entry.get("known")
+    return GroundTruth(name, *check_annotations(f"{name!r} of {path}", *labels))

@@ -13,6 +13,7 @@ import numpy as np
 
 from everypoint import geometry
 from everypoint.base.artifacts.stored_tracks import Tracks
+from everypoint.base.track_arrays import has_position
 from everypoint.errors import InputError
 from everypoint.evaluate.sampling import SampledQueries, sample_queries
 from everypoint.evaluate.survival import pips_metrics
@@ -75,7 +76,7 @@ def evaluate_tracks(
     Args:
         tracks: the tracks. Only those that belong to a query of :func:`queries_from_annotations` are scored.
         points: [N, T, 2], raster (x, y) divided by (W, H), over the same frames as the tracks; may be nan where
-            occluded.
+            occluded or unknown.
         occluded: bool [N, T].
         modes: query modes, scored separately.
         stride: frames between queries in mode ``strided``.
@@ -148,7 +149,7 @@ def score_rows(
     scores |= pips_metrics(
         pred[from_start].transpose(1, 0, 2),
         gt[from_start].transpose(1, 0, 2),
-        ~sampled.gt_occluded[from_start].T,
+        has_position(gt, sampled.gt_occluded)[from_start].T,
         SCORED_SIZE,
     )
     scores |= {"queries": len(rows), "pips_queries": int(from_start.sum())}

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
+from everypoint.base.track_arrays import has_position
 from everypoint.errors import InputError
 from everypoint.evaluate.tapvid import QueryMode
 
@@ -51,14 +52,15 @@ def sample_queries(points: np.ndarray, occluded: np.ndarray, mode: QueryMode, st
     >>> sample_queries(points, np.array([[True, False]]), "first").query_points.tolist()  # visible from frame 1 on
     [[1.0, 4.0, 3.5]]
     """
+    visible = has_position(points, occluded)
     if mode == "first":
-        track = np.flatnonzero(~occluded.all(axis=1))
-        time = np.argmax(~occluded[track], axis=1) if len(track) else track
+        track = np.flatnonzero(visible.any(axis=1))
+        time = np.argmax(visible[track], axis=1) if len(track) else track
         ids = [f"first-{n}" for n in track]
     else:
         if stride < 1:
             raise InputError(f"the query stride must be 1 or more, not {stride}")
-        step, track = np.nonzero(~occluded[:, ::stride].T)
+        step, track = np.nonzero(visible[:, ::stride].T)
         time = step * stride
         ids = [f"strided-{n}-{t}" for n, t in zip(track, time, strict=True)]
     xy = points[track, time]  # [M, 2]

@@ -7,6 +7,7 @@ evaluation code since August 2023, and of Wang et al., "Tracking Everything Ever
 **Missing values.** A ratio is nan if its denominator is zero, for example if no frame is scored. An average over
 thresholds is nan if any of its values is. Means over videos leave nan out and report how many videos that concerns
 (:func:`everypoint.evaluate.protocol.mean_over_videos`). A predicted position that is not finite always counts as wrong.
+A label that is nan without being occluded is unknown, and no score counts it.
 """
 
 from __future__ import annotations
@@ -14,6 +15,8 @@ from __future__ import annotations
 from typing import Literal
 
 import numpy as np
+
+from everypoint.base.track_arrays import has_position
 
 QueryMode = Literal["first", "strided"]
 
@@ -55,7 +58,8 @@ def tapvid_metrics(
         their means ``average_pts_within_thresh`` and ``average_jaccard``. The module explains when they are nan.
     """
     scored = evaluation_mask(query_points[:, 0], gt_occluded.shape[1], query_mode)  # [N, T]
-    visible, claimed = ~gt_occluded, ~pred_occluded
+    visible, claimed = has_position(gt_tracks, gt_occluded), ~pred_occluded
+    scored &= visible | gt_occluded
     squared = _squared_distance(gt_tracks, pred_tracks)
 
     def count(mask: np.ndarray) -> np.ndarray:
@@ -87,7 +91,7 @@ def median_errors(
     are none. Positions that are not finite count as infinitely far.
     """
     frames = gt_occluded.shape[1]
-    shown = evaluation_mask(query_points[:, 0], frames, query_mode) & ~gt_occluded  # [N, T]
+    shown = evaluation_mask(query_points[:, 0], frames, query_mode) & has_position(gt_tracks, gt_occluded)  # [N, T]
     distance = np.sqrt(_squared_distance(gt_tracks, pred_tracks))  # [N, T]
     return np.array([np.median(distance[shown[:, t], t]) if shown[:, t].any() else np.nan for t in range(frames)])
 
@@ -117,7 +121,7 @@ def temporal_coherence(
     ``pred_occluded`` also predicted visible. Triples with a predicted position that is not finite are left out. The
     result is 0 if no triple remains. Shapes are as in :func:`tapvid_metrics`.
     """
-    shown = ~gt_occluded & np.isfinite(pred_tracks).all(axis=-1)
+    shown = has_position(gt_tracks, gt_occluded) & np.isfinite(pred_tracks).all(axis=-1)
     if pred_occluded is not None:
         shown &= ~pred_occluded
     triples = shown[:, :-2] & shown[:, 1:-1] & shown[:, 2:]  # [N, T - 2]

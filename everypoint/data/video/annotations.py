@@ -8,6 +8,7 @@ from pathlib import Path
 import numpy as np
 
 from everypoint.base.artifacts.external.tracks import read_external_tracks
+from everypoint.base.track_arrays import has_position
 from everypoint.data.video.paths import shown
 from everypoint.data.video.sources.tapvid import FARTHEST, check_annotations
 from everypoint.errors import InputError
@@ -22,6 +23,7 @@ logger = logging.getLogger(__name__)
 def load_annotations(path: Path, source_frames: int = 0) -> tuple[np.ndarray, np.ndarray]:
     """Points float32 [N, T, 2], raster (x, y) divided by (W, H), and occluded bool [N, T].
 
+    Unknown labels have NaN and are not occluded.
     The arrays may have any name that :mod:`.artifacts.external` knows. Positions may be in pixels if the file
     has a ``frame_size``. ``source_frames`` is the length of the whole video, or 0 if it is unknown.
     Raises :class:`InputError` if the file cannot be used. Another length than the video's causes a warning.
@@ -32,7 +34,8 @@ def load_annotations(path: Path, source_frames: int = 0) -> tuple[np.ndarray, np
     points, visible = found.xy, found.visible()
     if found.frame_size and np.nanmax(points[visible], initial=0) > FARTHEST:
         points = points / found.frame_size[::-1]
-    points, occluded = check_annotations(name, points, ~visible)
+    points, occluded = check_annotations(name, points, ~visible, found.known)
+    visible = has_position(points, occluded)
 
     count, frames = occluded.shape
     if source_frames and count == source_frames != frames:

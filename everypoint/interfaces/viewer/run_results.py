@@ -12,6 +12,7 @@ from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.points import load_queries
 from everypoint.base.artifacts.stored_tracks import Tracks, load_tracks
 from everypoint.base.artifacts.video import VideoMeta
+from everypoint.base.track_arrays import has_position
 from everypoint.data.video.sidecars import read_annotations
 from everypoint.errors import InputError
 from everypoint.interfaces.viewer.document.files import points_of
@@ -63,7 +64,7 @@ class RunResults:
         xy = (points.swapaxes(0, 1) * np.array([width, height])).astype(np.float32)
         return Tracks(
             xy=xy,
-            visible=~occluded.T,
+            visible=has_position(points, occluded).T,
             confidence=np.ones(xy.shape[:2], np.float32),
             queries=np.column_stack([np.zeros(len(points)), xy[0]]),
             query_ids=np.array([f"truth-{n}" for n in range(len(points))]),

@@ -13,7 +13,7 @@ from numpy.typing import ArrayLike
 from everypoint.base.artifacts.points import Corrections
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.config.load import checked
-from everypoint.config.sections import QueryOptions
+from everypoint.config.sections import QueryOptions, refuse_ignored_queries
 from everypoint.data.points.queries_csv import queries_of
 from everypoint.data.points.reading import read_labels
 from everypoint.data.video.masks import foreground
@@ -118,7 +118,9 @@ def _grid_options(grid: int | None, query_frame: int, refill: bool | int, sampli
     given = {"grid": grid, "query_frame": query_frame, "max_points": None if isinstance(refill, bool) else refill}
     given |= {"refill": True} if refill else {"max_points": None}
     given |= sampling
-    return checked(QueryOptions, {key: value for key, value in given.items() if value is not None}, "track")
+    options = checked(QueryOptions, {key: value for key, value in given.items() if value is not None}, "track")
+    refuse_ignored_queries(dict(options), "track")
+    return options
 
 
 def checked_device(device: str) -> str:

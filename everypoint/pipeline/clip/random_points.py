@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import logging
 import zlib
 from collections.abc import Callable
@@ -17,9 +18,11 @@ from everypoint.geometry import inside_mask
 
 MAX_QUERY_FRAMES = 64  # trackers have a fixed cost per frame with queries
 SIDE_PX = 128  # of the square images in which motion is detected
-GAP_FRAMES = 4  # between the frames that are compared
-MIN_FLOW_PX = 0.75
-MIN_CHANGE_LEVELS = 4  # of grey. Flow spreads from a moving thing into its background, where nothing changes
+GAP_FRAMES = 1, 4  # between the frames that are compared; a vibration may be back in its place after the longer one
+STAGES, GAP_STAGES = 16, (2, 5)  # slow motion shows between evenly spaced frames, so many of these apart
+MIN_CHANGE_LEVELS, MIN_CHANGE_SHARE = 4, 0.25  # of grey, plus a share of what the light has changed
+NOISE_FACTOR, MAX_NOISE_LEVELS = 6, 12  # times the median change that noise does not reach, and a limit for pans
+LIGHT_PX = 63  # side of the squares in which the light changes evenly
 
 logger = logging.getLogger(__name__)
 
@@ -43,7 +46,7 @@ def random_queries(
     times, on_motion = sorted(masks), round(options.random * options.moving)
     allowed = moving = np.stack([masks[t] for t in times])
     if on_motion:
-        moving = allowed & np.stack([_moving_cells(frames, t) for t in times])
+        moving = allowed & _moving_cells(frames, times)
     if not moving.any():
         logger.warning("nothing moves in %s, so its random points lie anywhere", meta.name)
         moving = allowed
@@ -76,15 +79,40 @@ def _cells_of(mask: np.ndarray | None) -> np.ndarray:
     return coverage > 0.99 * coverage.max()
 
 
-def _moving_cells(frames: np.ndarray, t: int) -> np.ndarray:
-    """What moves in frame t, both from an earlier frame and to a later one. One alone would include the background."""
-    numbers = {max(0, t - GAP_FRAMES), t, min(len(frames) - 1, t + GAP_FRAMES)}
-    greys = {number: cv2.cvtColor(_small(frames[number]), cv2.COLOR_RGB2GRAY) for number in numbers}
-    own, moving = greys.pop(t), np.ones((SIDE_PX, SIDE_PX), bool)
-    search = cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_FAST)
-    search.setFinestScale(0)
-    for other in greys.values():
-        flow = search.calc(own, other, None)  # type: ignore[call-overload]
-        change = cv2.medianBlur(cv2.absdiff(own, other), 3)
-        moving &= (np.linalg.norm(flow, axis=-1) > MIN_FLOW_PX) & (change >= MIN_CHANGE_LEVELS)
-    return moving
+def _moving_cells(frames: np.ndarray, times: list[int]) -> np.ndarray:
+    """What moves in each of some frames, bool [n, S, S].
+
+    A cell must differ from two other frames, since one alone would include the background that a thing covers there.
+    Distant frames count only where nothing fast ever passes, which might cover a cell in both.
+    """
+    grey = functools.cache(lambda t: cv2.cvtColor(_small(frames[t]), cv2.COLOR_RGB2GRAY))
+    stages = np.linspace(0, len(frames) - 1, STAGES + 1).round().astype(int)
+    fast, slow = np.zeros((2, len(times), SIDE_PX, SIDE_PX), bool)
+    for row, t in enumerate(times):
+        for gap in GAP_FRAMES:
+            before, after = (_changed(grey(t), grey(other)) for other in _two_others(t, gap, len(frames) - 1))
+            fast[row] |= before & after
+        for gap in GAP_STAGES:
+            others = stages[_two_others(int(np.abs(stages - t).argmin()), gap, STAGES)].tolist()
+            slow[row] |= _changed(grey(t), grey(others[0])) & _changed(grey(t), grey(others[1]))
+    return fast | (slow & ~fast.any(0))
+
+
+def _two_others(own: int, gap: int, last: int) -> list[int]:
+    """The numbers at a ``gap`` before and after one. Near 0 and ``last``, both lie on the other side."""
+    others = [other for other in (own - gap, own + gap, own - 2 * gap, own + 2 * gap) if 0 <= other <= last]
+    farthest = 0 if 2 * own > last else last
+    return [*others, farthest, farthest][:2]
+
+
+def _changed(own: np.ndarray, other: np.ndarray) -> np.ndarray:
+    """Where two grey images differ by more than noise and a change of the light explain, bool [S, S]."""
+    before, after = own + np.float32(1), other + np.float32(1)
+    # The light's gain is the local median of their ratio. OpenCV's wide median needs bytes, and a sample is enough.
+    log_ratio = (128 + 100 * np.log(before[::4, ::4] / after[::4, ::4])).clip(0, 255).round().astype(np.uint8)
+    gain = np.exp((cv2.medianBlur(log_ratio, LIGHT_PX // 4) - np.float32(128)) / 100)
+    relit = np.minimum(after * cv2.resize(gain, own.shape), 256)
+    change = np.abs(cv2.medianBlur(before - relit, 3))
+    noise = np.clip(NOISE_FACTOR * np.median(change[::4, ::4]), MIN_CHANGE_LEVELS, MAX_NOISE_LEVELS)
+    is_clipped = (other == 255) & (before > relit)
+    return np.asarray((change >= noise + MIN_CHANGE_SHARE * np.abs(relit - after)) & ~is_clipped)

@@ -14,6 +14,7 @@ from typing import Any
 
 import numpy as np
 
+from everypoint.base.track_arrays import has_position
 from everypoint.config.pips_training import PipsTestOptions
 from everypoint.config.sections import FramesOptions
 from everypoint.data.assets.datasets import dataset_path
@@ -63,7 +64,7 @@ def tapvid_sequences(dataset: Path, *, compat: bool = False) -> Iterator[Sequenc
             item = load_item(path, key)
             load = open_stills(Entry(key, "tapvid", path, key), FramesOptions()).__getitem__
             height, width = load(0).shape[:2]
-            seen = ~item.occluded
+            seen = has_position(item.points, item.occluded)
             chosen = seen[:, 0]
             if not chosen.any():
                 logger.warning("%s: no point is visible in frame 0, skipping this video", key)

@@ -57,24 +57,31 @@ class Templates:
         return self._patches.misfit(sample(image, self._warps(xy), RADIUS_SAMPLES))
 
     def measure(self, image: np.ndarray, *predictions: np.ndarray, margin: np.ndarray | float = -np.inf) -> Measurement:
-        """Align each in another image, from the prediction [N, 2] that fits best. Without texture, that one stays.
+        """Align each template in another image, starting from that of the ``predictions`` [N, 2] where it fits best.
 
-        Where a ``margin`` [N] is finite, the result must fit that much better than the first prediction, which replaces
-        it otherwise. A vibration of a textured point is exempt, because it is too small to change the misfit much.
+        A point falls back to the first prediction unless the alignment lowers its misfit by more than ``margin`` [N].
         """
         misfits = np.array([self.misfit(image, xy) for xy in predictions])
         start = np.array(predictions)[misfits.argmin(0), np.arange(misfits.shape[1])]
-        found = align(self._patches, image, self._warps(start), STIFFNESS)
-        step = scale_index(found.xy, self._image_size, self._size) - start
+        (xy, misfit), colours = self._aligned(image, Measurement(start, misfits.min(0)))
+        falls_back = misfits[0] - misfit <= margin
+        # A vibration is too small to lower the misfit by the margin, so it counts if the texture confirms it.
+        near = np.flatnonzero(falls_back & (length(xy - predictions[0]) < REST_PX))
+        vibrates = self._patches.of(near).correlation(colours[near]) > TEXTURE_CORRELATION
+        falls_back[near[vibrates]] = False
+        return Measurement(np.where(falls_back[:, None], predictions[0], xy), np.where(falls_back, misfits[0], misfit))
+
+    def _aligned(self, image: np.ndarray, start: Measurement) -> tuple[Measurement, np.ndarray]:
+        """Refine positions by template alignment, and return the colours under the templates too.
+
+        The less texture a template has, the less its point moves. Where the alignment fails, it stays at its start.
+        """
+        found = align(self._patches, image, self._warps(start.xy), STIFFNESS)
+        step = scale_index(found.xy, self._image_size, self._size) - start.xy
         holds = (found.relit < MAX_MISFIT) & (length(step) < MAX_STEP_PX)
         trust = 1 / (1 + (found.deviation / PREDICTION_PX) ** 4)
-        xy = np.where(holds[:, None], start + trust[:, None] * step, start)
-        misfit = np.where(holds, np.minimum(found.misfit, misfits.min(0)), misfits.min(0))
-        stays = misfits[0] - misfit <= margin
-        near = np.flatnonzero(stays & (length(xy - predictions[0]) < REST_PX))
-        vibrates = self._patches.of(near).correlation(found.colours[near]) > TEXTURE_CORRELATION
-        stays[near[vibrates]] = False
-        return Measurement(np.where(stays[:, None], predictions[0], xy), np.where(stays, misfits[0], misfit))
+        xy = np.where(holds[:, None], start.xy + trust[:, None] * step, start.xy)
+        return Measurement(xy, np.where(holds, np.minimum(found.misfit, start.misfit), start.misfit)), found.colours
 
     def _warps(self, xy: np.ndarray) -> np.ndarray:
         return warps(scale_index(xy, self._size, self._image_size), self._spacing * np.eye(2))

@@ -33,6 +33,7 @@ class ExternalTracks:
         visibility: None if the file has none.
         queries: [N, 3], (t, x, y) if the file follows the convention of the array's name; None if it has none.
         frame_size: (H, W) of the coordinates, if the file states it.
+        known: [A, B], where ground truth has been labelled; None if everywhere.
     """
 
     source: str
@@ -40,6 +41,7 @@ class ExternalTracks:
     visibility: Visibility | None = None
     queries: np.ndarray | None = None
     frame_size: tuple[int, int] | None = None
+    known: np.ndarray | None = None
 
     @property
     def probability(self) -> np.ndarray:
@@ -55,7 +57,8 @@ class ExternalTracks:
     def transposed(self) -> ExternalTracks:
         """The same tracks with the axes A and B exchanged."""
         visibility = self.visibility and self.visibility._replace(probability=self.visibility.probability.T)
-        return replace(self, xy=self.xy.swapaxes(0, 1), visibility=visibility)
+        known = None if self.known is None else self.known.T
+        return replace(self, xy=self.xy.swapaxes(0, 1), visibility=visibility, known=known)
 
 
 def read_external_tracks(path: Path, *, truth: bool = False) -> ExternalTracks:
@@ -81,6 +84,8 @@ def tracks_in(arrays: Arrays, source: str, *, truth: bool = False) -> ExternalTr
         raise InputError(f"{source} has no array {'points' if truth else 'tracks'!r}", why, "rename the positions")
     xy = _positions(f"{source}: {shown(name)}", arrays[name])
 
+    arrays = dict(arrays)
+    known = arrays.pop("known", None) if truth else None
     found = names.find(arrays, names.ANY_VISIBILITY, truth=truth)
     visibility = read_visibility(source, arrays, found, xy.shape[:2]) if found else None
     unused = _possible_visibilities(arrays, xy, used=(name, *(visibility.arrays if visibility else ())))
@@ -91,7 +96,9 @@ def tracks_in(arrays: Arrays, source: str, *, truth: bool = False) -> ExternalTr
     if unused and visibility and not is_own_file(arrays):
         used = " and ".join(visibility.arrays)
         logger.warning("%s: the visibility comes from %s; not used: %s", source, shown(used), shown(some(unused, 3)))
-    return ExternalTracks(source, xy, visibility, _queries(source, arrays), _frame_size(source, arrays) or frame_size)
+    return ExternalTracks(
+        source, xy, visibility, _queries(source, arrays), _frame_size(source, arrays) or frame_size, known
+    )
 
 
 def _with_names(source: str, arrays: Arrays) -> Arrays:

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import logging
 from pathlib import Path
+from typing import Any
 
 from everypoint.base.artifacts import atomic
 from everypoint.config.load import load_config, parse_config
+from everypoint.config.sections import ignored_beside_random
 from everypoint.config.user import Config
 from everypoint.errors import EverypointError
 
@@ -27,9 +29,22 @@ def load_run_options(results: Path) -> Config:
     """The options of the last run; the defaults if it has recorded none, or if they cannot be used here."""
     try:
         if (results / FILE).is_file():
-            return parse_config(dict(atomic.read_json(results / FILE)), str(results / FILE))
+            return parse_config(_without_ignored(dict(atomic.read_json(results / FILE))), str(results / FILE))
         if (results / FORMER).is_file():
             return load_config(results / FORMER)
-    except (EverypointError, TypeError, ValueError) as error:  # a plug-in of the cluster may be missing here
+    except (
+        EverypointError,
+        AttributeError,
+        TypeError,
+        ValueError,
+    ) as error:  # a plug-in of the cluster may be missing here
         logger.warning("the default options are used instead of those of the run: %s", error)
     return Config.model_validate({})
+
+
+def _without_ignored(options: dict[str, Any]) -> dict[str, Any]:
+    """Remove the options of the grid beside ``random``, which earlier releases have accepted."""
+    for keys in (options, *options.get("per_video", {}).values()):
+        for name in ignored_beside_random(keys.get("queries", {})):
+            del keys["queries"][name]
+    return options

@@ -15,6 +15,7 @@ import numpy as np
 
 from everypoint.base.artifacts.pickles import index_arrays_pickle
 from everypoint.base.artifacts.stored_arrays import StoredArray, StoredBytes
+from everypoint.base.track_arrays import has_position
 from everypoint.data.video.cache import of_files, stamp_of
 from everypoint.data.video.decoding.image_header import image_size
 from everypoint.data.video.paths import shown
@@ -142,28 +143,39 @@ def _checked(name: str, entry: Any) -> Item:
         if not _is_encoded(video):
             raise InputError(f"{name} cannot be used", "its video is neither uint8 [T, H, W, 3] nor encoded images")
         video = EncodedFrames(video)
-    points, occluded = check_annotations(name, entry["points"], entry["occluded"])
+    points, occluded = check_annotations(name, entry["points"], entry["occluded"], entry.get("known"))
     if points.shape[1] != len(video):
         raise InputError(f"{name} cannot be used", f"it has {len(video)} frames and points for {points.shape[1]}")
     return Item(video, points, occluded)
 
 
-def check_annotations(name: str, points: Any, occluded: Any) -> tuple[np.ndarray, np.ndarray]:
-    """Check ground truth and convert it to (float32 [N, T, 2], bool [N, T]); raises :class:`InputError`."""
+def check_annotations(name: str, points: Any, occluded: Any, known: Any = None) -> tuple[np.ndarray, np.ndarray]:
+    """Check ground truth and convert it to (float32 [N, T, 2], bool [N, T]); raises :class:`InputError`.
+
+    Where ``known`` [N, T] is false, the result has NaN and is not occluded, which means that nobody has labelled it.
+    """
     points, occluded = np.asarray(points), np.asarray(occluded)
     if points.ndim != 3 or points.shape[2] != 2 or points.dtype.kind not in "fiu":
         raise InputError(f"{name} cannot be used", f"points are {points.dtype} {points.shape}, not [N, T, 2]")
     if occluded.shape != points.shape[:2] or occluded.dtype.kind not in "biu":
         raise InputError(f"{name} cannot be used", f"occluded is {occluded.dtype} {occluded.shape}, not [N, T]")
     points, occluded = points.astype(np.float32), occluded.astype(bool)
-    if not np.isfinite(points[~occluded]).all():
+    if known is not None:
+        if np.shape(known) != occluded.shape or not np.isin(known, (0, 1)).all():
+            raise InputError(f"{name} cannot be used", f"known must be true or false, in the shape {occluded.shape}")
+        unknown = np.logical_not(known)
+        points[unknown], occluded[unknown] = np.nan, False
+    visible = points[has_position(points, occluded)]
+    if np.isinf(visible).any():
         raise InputError(f"{name} cannot be used", "a visible point is not a finite number")
-    if (largest := points[~occluded].max(initial=0.0)) > FARTHEST:
+    if not len(visible) and not occluded.all():
+        raise InputError(f"{name} cannot be used", "every visible point is unknown or not a finite number")
+    if (largest := visible.max(initial=0.0)) > FARTHEST:
         why = f"visible points go up to {largest:g}, but positions are shares of the frame, from 0 to 1"
         raise InputError(f"{name} cannot be used", why, "divide x by the frame's width and y by its height")
-    outside = (np.abs(points[~occluded] - 0.5) > 0.5 + MARGIN).any(-1)
+    outside = (np.abs(visible - 0.5) > 0.5 + MARGIN).any(-1)
     if outside.sum() > MAX_OUTSIDE_SHARE * len(outside):
-        span = f"they range from {points[~occluded].min():.2f} to {largest:.2f}"
+        span = f"they range from {visible.min():.2f} to {largest:.2f}"
         why = f"{outside.mean():.0%} of its visible points lie far outside the frame: {span}, instead of from 0 to 1"
         cure = "convert positions from -1 to 1 by (p + 1) / 2, and mark points outside the frame as occluded"
         raise InputError(f"{name} cannot be used", why, cure)

@@ -41,20 +41,37 @@ class Consensus(NamedTuple):
 def consensus(tracks: LongTracks, queries: np.ndarray, first: np.ndarray, span: int, neighbours: int) -> Consensus:
     """Follow queries [N, 3] (t, x, y index) through ``span`` frames, each from its frame ``first`` [N] on."""
     queries = np.ascontiguousarray(queries, np.float32)
-    near, weight = np.zeros((len(queries), neighbours), np.int64), np.zeros((len(queries), neighbours), np.float32)
-    for t in np.unique(queries[:, 0]):
-        asked = np.flatnonzero(queries[:, 0] == t)
-        for some, rows, xy in tracks.by_object(int(t), queries[asked, 1:]):
-            if len(rows):
-                own = asked[some]
-                distance, k = cKDTree(xy).query(queries[own, 1:], neighbours)  # infinite where there are too few
-                near[own], weight[own] = rows[np.minimum(k, len(rows) - 1)], (distance + SOFTENING) ** -2
+    near, weight = _nearest_tracks(tracks, queries, neighbours)
     weight *= surface_weights(tracks, queries, near)
     shape = len(queries), span
     out = Consensus(np.full((*shape, 2), np.nan, np.float32), *np.zeros((2, *shape), np.float32))
-    cells = np.divide(tracks.appearance.shape[1:3], tracks.size)
-    _vote(tracks.xy, tracks.visible, tracks.first, tracks.appearance, cells, queries, first, near, weight, *out)
+    cells_per_px = np.divide(tracks.appearance.shape[1:3], tracks.size)
+    _vote(
+        tracks=(tracks.xy, tracks.visible, tracks.first),
+        features=(tracks.appearance, cells_per_px),
+        queries=queries,
+        first=first,
+        voters=(near, weight),
+        out=tuple(out),
+    )
     return out
+
+
+def _nearest_tracks(tracks: LongTracks, queries: np.ndarray, count: int) -> tuple[np.ndarray, np.ndarray]:
+    """The nearest tracks int [N, count] on the object of each query, and their weights, which fall with the distance.
+
+    If an object has too few tracks, the remaining weights are 0.
+    """
+    near, weight = np.zeros((len(queries), count), np.int64), np.zeros((len(queries), count), np.float32)
+    for t in np.unique(queries[:, 0]):
+        in_frame = np.flatnonzero(queries[:, 0] == t)
+        for on_object, track_rows, track_xy in tracks.by_object(int(t), queries[in_frame, 1:]):
+            if len(track_rows):
+                query_rows = in_frame[on_object]
+                distance, nearest = cKDTree(track_xy).query(queries[query_rows, 1:], count)
+                near[query_rows] = track_rows[np.minimum(nearest, len(track_rows) - 1)]
+                weight[query_rows] = (distance + SOFTENING) ** -2
+    return near, weight
 
 
 @compiled
@@ -98,21 +115,12 @@ def _median(x: np.ndarray, y: np.ndarray, weight: np.ndarray, count: int) -> tup
 
 
 @compiled
-def _vote(
-    xy: np.ndarray,
-    visible: np.ndarray,
-    begins: np.ndarray,
-    maps: np.ndarray,
-    cells: np.ndarray,
-    queries: np.ndarray,
-    first: np.ndarray,
-    near: np.ndarray,
-    prior: np.ndarray,
-    found: np.ndarray,
-    support: np.ndarray,
-    similarity: np.ndarray,
-) -> None:
-    """Write the consensus of queries whose neighbours are the tracks ``near`` [N, K], with weights ``prior``."""
+def _vote(tracks: tuple, features: tuple, queries: np.ndarray, first: np.ndarray, voters: tuple, out: tuple) -> None:
+    """Write the arrays of a :class:`Consensus` into ``out``. :func:`consensus` shows what the tuples contain."""
+    xy, visible, begins = tracks
+    maps, cells = features
+    near, prior = voters
+    found, support, similarity = out
     own, scratch = np.empty(maps.shape[3], np.float32), np.empty(maps.shape[3], np.float32)
     span, neighbours = found.shape[1], near.shape[1]
     x, y, weight = np.empty((3, span, neighbours), np.float32)  # of each frame's proposals

@@ -6,7 +6,9 @@ import pandas
 import pytest
 
 import everypoint
+from everypoint.config.sections import QueryOptions
 from everypoint.errors import EverypointError
+from everypoint.pipeline.clip.random_points import random_queries
 from tests.unit.pipeline.dataset.made import npz_bytes, write_shard
 
 SIDE, TOP, SPEED = 32, 32, 2
@@ -86,3 +88,27 @@ def test_random_points_lie_on_a_thin_mask():
     mask = np.tile(np.arange(512) == 201, (96, 1))
     queries = everypoint.track(frames, preset="chain", random=20, mask=mask).queries
     assert set(queries[:, 1].astype(int)) == {201}
+
+
+@pytest.mark.parametrize("light", ["steady", "flicker", "fade", "offset"])
+@pytest.mark.parametrize("motion", ["slow", "vibration", "fast"])
+def test_random_points_find_any_motion_in_any_light(motion, light):
+    random, t = np.random.default_rng(0), np.arange(48)
+    x = 40 + {"slow": 0.06 * t, "vibration": 1.5 * np.sin(np.pi * t / 2), "fast": 1.5 * t}[motion]
+    gain = {"flicker": 1 + 0.2 * np.sin(t), "fade": 1.2 - t / 70}.get(light, np.ones(len(t)))
+    ground, thing = (cv2.resize(random.uniform(40, 200, (16, 20, 3)), (128, 96)) for _ in range(2))
+    rows, columns = np.indices((96, 128))
+    frames = []
+    for centre, factor, offset in zip(x, gain, (light == "offset") * 15 * np.sin(t), strict=True):
+        moved = cv2.warpAffine(thing, np.float32([[1, 0, centre - 40], [0, 1, 0]]), (128, 96))
+        image = np.where(np.hypot(columns - centre, rows - 48)[..., None] < 12, moved, ground)
+        frames.append(random.normal(factor * image + offset, 2).clip(0, 255).astype(np.uint8))
+    clip = everypoint.open_clip(np.array(frames), "draft", on_cut="ignore")
+    queries = random_queries(clip.frames, clip.meta, QueryOptions(random=200, moving=1), lambda _: None, 0)
+    assert (np.hypot(queries[:, 1] - x[queries[:, 0].astype(int)], queries[:, 2] - 48) < 16).mean() > 0.8
+
+
+@pytest.mark.parametrize("option", [{"grid": 8}, {"query_frame": 1}])
+def test_options_that_random_points_ignore_are_refused(option):
+    with pytest.raises(EverypointError, match="random replaces it"):
+        everypoint.track(np.zeros((3, 32, 32, 3), np.uint8), preset="draft", random=5, **option)
