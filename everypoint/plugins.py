@@ -32,6 +32,7 @@ class Tracker:
         size: (H, W) to which frames are resized for it. None: the working size.
         points_at_once: the largest number of queries per call. None: no limit.
         coordinates: the first pixel's centre is at 0 (``index``) or at 0.5 (``raster``).
+        gradients: it needs torch's autograd, which is switched off otherwise.
         version: raise it when the function's results change, so that they are computed again.
         seconds_per_frame: the time of a call on one core, from which the requests of jobs follow.
         megabytes, megabytes_per_frame: the memory of a call, likewise.
@@ -42,6 +43,7 @@ class Tracker:
     size: tuple[int, int] | None = None
     points_at_once: int | None = None
     coordinates: Literal["index", "raster"] = "index"
+    gradients: bool = False
     version: int = 1
     seconds_per_frame: float = 1.0
     megabytes: float = 2500.0
@@ -61,6 +63,11 @@ class Tracker:
         is_pair = isinstance(self.size, tuple | list) and len(self.size) == 2 and all(map(_is_count, self.size))
         if self.size is not None and not is_pair:
             raise TrackerError(f"a tracker's size must be (height, width) in pixels, not {self.size!r}")
+
+    @property
+    def is_causal(self) -> bool:
+        """Whether it tracks only forward in time."""
+        return self.causal or self.first_frame_only
 
     def __call__(self, function: Function) -> Function:
         """Attach this description to the function, which stays callable as it is."""

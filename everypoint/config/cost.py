@@ -39,12 +39,28 @@ class Size(NamedTuple):
 class Cost(NamedTuple):
     """What one job takes, without any reserve. Seconds are those of one core of the reference machine."""
 
-    seconds: float  # of computing that a GPU or more cores shorten
+    seconds: float  # of computing that more cores shorten; a GPU shortens those that are not ``host``
     megabytes: float  # of memory, at most
     start: float = START_TORCH
     single: float = 0.0  # seconds besides, that neither a GPU nor more cores shorten
     disk: float = NOTES  # bytes of the result
+    host: float = 0.0  # the part of ``seconds`` that stays on the processor even with a GPU
+
+    @property
+    def device_seconds(self) -> float:
+        """The part of ``seconds`` that a GPU can take over."""
+        return self.seconds - self.host
 
     def elapsed(self, cores: float) -> float:
-        """Seconds on ``cores`` cores; a GPU counts as several."""
+        """Seconds on ``cores`` cores, without a GPU."""
         return self.start + self.single + self.seconds / cores
+
+    def repeated(self, times: float) -> Cost:
+        """The cost with its work multiplied. Start, memory and disk space stay."""
+        return self._replace(seconds=times * self.seconds, single=times * self.single, host=times * self.host)
+
+    def with_work_of(self, other: Cost) -> Cost:
+        """The cost with the work of another one added. Start, memory and disk space stay."""
+        return self._replace(
+            seconds=self.seconds + other.seconds, single=self.single + other.single, host=self.host + other.host
+        )

@@ -19,7 +19,6 @@ def network(weights: Path, device: str) -> TAPIR:
 
 
 @Tracker(size=(256, 256), coordinates="raster", points_at_once=1024, seconds_per_frame=10, megabytes_per_frame=20)
-@torch.no_grad()
 def track(frames: np.ndarray, queries: np.ndarray, weights: Path, device: str) -> tuple[torch.Tensor, torch.Tensor]:
     """BootsTAPIR, a trained tracker of Google DeepMind."""
     video = torch.from_numpy(frames).to(device) / 255 * 2 - 1

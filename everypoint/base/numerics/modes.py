@@ -20,3 +20,12 @@ def default_modes() -> Iterator[None]:
             for device in filter(torch.is_autocast_enabled, ("cpu", "cuda")):
                 modes.enter_context(torch.autocast(device, enabled=False))
         yield
+
+
+def gradients(*, enabled: bool) -> contextlib.AbstractContextManager[object]:
+    """Switch torch's autograd on or off in a block, unless torch has not been imported."""
+    if "torch" not in sys.modules:
+        return contextlib.nullcontext()
+    import torch
+
+    return torch.enable_grad() if enabled else torch.no_grad()

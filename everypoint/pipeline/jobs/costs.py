@@ -3,7 +3,7 @@
 The methods of flow, features and depth state their own cost (:mod:`everypoint.config`). The rest is here. Seconds are
 those of one core of a Xeon at 2 GHz; ``benchmarks/speed/costs.py`` compares them with the records of any run. The part
 that stays on the host comes from ``benchmarks/speed/host.py``.
-On a GPU the rest is divided by the stage's ``gpu_speed``, a careful guess until it is measured.
+On a GPU only the rest is divided by the stage's ``gpu_speed``, a careful guess until it is measured.
 
 Jobs request a multiple of the estimate, since a job that is killed for its time or memory costs more than one that
 requested too much. Each new try requests more.
@@ -51,9 +51,9 @@ OVERLAY = 0.22  # bytes per pixel of a drawn frame, both videos together
 PAGE, POSTER, EMBEDDED = 30e3, 35e3, 200e6  # bytes of the report, of a clip's still, and of all clips in it at most
 
 
-def minutes(cost: Cost, cores: float, speed: float, attempt: int, slack: float = TIME_SLACK) -> int:
-    """Minutes that a job requests on machines that are ``speed`` times as fast as the reference."""
-    wanted = slack * cost.elapsed(cores) / speed / 60
+def minutes(seconds: float, speed: float, attempt: int, slack: float = TIME_SLACK) -> int:
+    """Minutes that a job of so many seconds requests on machines that are ``speed`` times as fast as the reference."""
+    wanted = slack * seconds / speed / 60
     return math.ceil(max(LEAST_MINUTES, wanted) * 2 ** (attempt - 1))
 
 
@@ -103,7 +103,8 @@ def propagate(size: Size, preset: Preset, source: Size) -> Cost:
     dense = tracks(window, preset, 1000)
     each = 2.0 if preset.fits_model else 2.0 + 2 * dense.seconds / window.frames
     memory = dense.megabytes + 1000 + 100 * source.megapixels + 0.03e-6 * pixels
-    return Cost(each * size.frames + 0.1e-6 * pixels, memory, START_TORCH, disk=0.15 * pixels)
+    host = 0.1e-6 * pixels + (0.0 if preset.fits_model else 2 * dense.host * size.frames / window.frames)
+    return Cost(each * size.frames + 0.1e-6 * pixels, memory, START_TORCH, disk=0.15 * pixels, host=host)
 
 
 def small(size: Size, disk: float = NOTES) -> Cost:
@@ -165,7 +166,8 @@ def _fitted(size: Size, preset: ModelPreset) -> Size:
 def long_tracks(size: Size, preset: ModelPreset) -> Cost:
     """Their networks and their chaining in one job."""
     first, then = networks(size, preset), chaining(size, preset)
-    return then._replace(seconds=first.seconds + then.seconds, megabytes=first.megabytes + then.megabytes - TORCH_MB)
+    memory = first.megabytes + then.megabytes - TORCH_MB
+    return then._replace(seconds=first.seconds + then.seconds, host=then.seconds, megabytes=memory)
 
 
 def networks(size: Size, preset: ModelPreset) -> Cost:
@@ -260,7 +262,7 @@ def tracks_in_windows(size: Size, preset: ModelPreset, points: int) -> Cost:
     one = _tracking(window, preset, points)
     search = preset.features.cost(window).seconds / 4 if preset.features else 0.0
     memory = one.megabytes + 400 + 2 * optimize(window, preset).disk / 1e6 + 60e-6 * size.frames * points
-    cost = Cost(count * (one.seconds + search), memory, disk=tracks(size, preset, points).disk)
+    cost = Cost(count * (one.seconds + search), memory, disk=tracks(size, preset, points).disk, host=count * one.host)
     return _with_second_tracker(cost, size, preset, points)
 
 
@@ -294,7 +296,7 @@ def _with_second_tracker(cost: Cost, size: Size, preset: Preset, points: int) ->
         return cost
     more = tracks(size, second, points)
     memory = cost.megabytes + more.megabytes - TORCH_MB
-    return cost._replace(seconds=cost.seconds + more.seconds, single=cost.single + more.single, megabytes=memory)
+    return cost.with_work_of(more)._replace(megabytes=memory)
 
 
 def _tracking(size: Size, preset: Preset, points: int) -> Cost:
@@ -305,7 +307,7 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
         one = _tracking(size._replace(frames=WINDOW_FRAMES), preset, points)
         two = 2 * one.megabytes - TORCH_MB  # the next part takes over flows of the one before
         whole = two + 60e-6 * size.frames * points  # with the tracks themselves
-        return one._replace(seconds=parts * one.seconds, single=parts * one.single, megabytes=whole)
+        return one.repeated(parts)._replace(megabytes=whole)
     if isinstance(preset, WalkPreset) and preset.alltracker is not None:
         walk = _tracking(size, preset.model_copy(update={"alltracker": None}), points)
         seconds = walk.seconds + TRAINED * size.frames * size.megapixels
@@ -316,9 +318,11 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
     carried = size.frames * points
     if isinstance(preset, ModelPreset) and preset.long_tracks:
         video = 4 * size.frames * _fitted(size, preset).megapixels
+        refinement = 4e-4 * carried if preset.refine else 0.0
         return Cost(
-            (5e-4 if preset.refine else 1e-4) * carried,
+            1e-4 * carried + refinement,
             TORCH_MB + 400 + video + 3 * _long_tracks_bytes(size, preset) / 1e6 + 1e-4 * carried,
+            host=refinement,
         )
     if isinstance(preset, ModelPreset):
         walk, held = _walk(size, preset, points) if preset.refine else (0.0, 0.0)
@@ -333,8 +337,8 @@ def _quick_and_best(size: Size, preset: WalkPreset, points: int) -> Cost:
     flows, memory = _live_flows(size, preset)
     walk, held = _walk(size, preset, points)
     if preset.features is None and preset.direct is None:
-        return Cost(flows, PLAIN_MB + video + held + memory, START, walk)
-    seconds, memory = flows, memory + TORCH_MB + video + held
+        return Cost(flows, PLAIN_MB + video + held + memory, START, walk, host=flows)
+    seconds, host, memory = 0.0, flows, memory + TORCH_MB + video + held
     if preset.features is not None:
         seconds, memory = (
             seconds + 2 * preset.features.cost(size).seconds,
@@ -344,8 +348,8 @@ def _quick_and_best(size: Size, preset: WalkPreset, points: int) -> Cost:
         seconds += preset.direct.seconds(size.frames)
         memory += preset.direct.megabytes(size.frames)
     if preset.patches:
-        seconds, memory = seconds + 3e-4 * carried, memory + (0.09 + 0.003 * size.frames) * min(points, 1600)
-    return Cost(seconds, memory, START_TORCH, walk)
+        host, memory = host + 3e-4 * carried, memory + (0.09 + 0.003 * size.frames) * min(points, 1600)
+    return Cost(seconds + host, memory, START_TORCH, walk, host=host)
 
 
 def live_pairs(size: Size, preset: Preset) -> int:

@@ -73,7 +73,7 @@ class TrainingPlan:
     def export_minutes(self, wildcards: Any, attempt: int = 1) -> int:
         """``runtime`` of rule clips. A job that reaches its limit keeps its finished clips."""
         cost = costs.Cost(60 * self.config.jobs.minutes, CLIP_MB)
-        return costs.minutes(cost, 1, self.config.jobs.speed, attempt)
+        return costs.minutes(cost.elapsed(1), self.config.jobs.speed, attempt)
 
     # ----------------------------------------------------------------------------------------- trainings
 

@@ -10,6 +10,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, cast
 
+import numpy as np
+
 from everypoint.base.artifacts.runs.result import Result
 from everypoint.config.base import Method
 from everypoint.config.cost import Size
@@ -50,6 +52,11 @@ class PlannedVideo(Video):
         from everypoint.pipeline.plan.resources.points import count_points  # imports OpenCV
 
         return count_points(self._videos, self.name)
+
+    def query_rounds(self) -> list[np.ndarray]:
+        from everypoint.pipeline.plan.resources.points import query_rounds
+
+        return query_rounds(self._videos, self.name)
 
     def content(self, *paths: Path) -> str:
         return self._videos.content(*paths)

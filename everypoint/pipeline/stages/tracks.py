@@ -11,7 +11,7 @@ from typing import Any
 from everypoint.base.artifacts.stored_tracks import save_tracks, save_tracks_csv
 from everypoint.config.cost import Cost
 from everypoint.config.presets import second_preset
-from everypoint.config.trackers import Preset, parse_preset
+from everypoint.config.trackers import PluginPreset, Preset, parse_preset
 from everypoint.data.video.sources.discover import Entry
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.objects import objects_in
@@ -89,9 +89,15 @@ def _presets_with_weights(preset: Preset) -> list[Preset]:
 
 
 def _cost(step: Step) -> Cost:
-    size, points = step.video.size, step.video.points
+    size, points, preset = step.video.size, step.video.points, step.recipe.preset
     tracking: Any = costs.tracks_in_windows if step.video.window_jobs(step.recipe) else costs.tracks
-    return step.config.geometry.with_settling(tracking(size, step.recipe.preset, points), size, points)
+    cost = tracking(size, preset, points)
+    if isinstance(preset, PluginPreset):  # its calls also depend on the frames of the queries
+        from everypoint.pipeline.clip.plugin_time import plugin_seconds
+
+        horizon = None if step.entry.queries or step.entry.is_annotated else step.config.queries.horizon
+        cost = cost._replace(seconds=plugin_seconds(preset, step.video.query_rounds(), size.frames, horizon))
+    return step.config.geometry.with_settling(cost, size, points)
 
 
 TRACKER_INPUTS = {"model": "optimize", "flow": "flow", "rival": "flow", "features": "features", "objects": "objects"}

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
 import cv2
 import numpy as np
 
-from everypoint.base.track_arrays import TrackArrays, rows_of
+from everypoint.base.track_arrays import TrackArrays
 from everypoint.geometry import index_to_raster, raster_to_index, scale_index
 from everypoint.plugins import Tracker
+from everypoint.trackers.trained.calls import calls_of
 from everypoint.trackers.trained.point_tracks import PointTracks, judged, untracked
 from everypoint.trackers.trained.validation import validated
 
@@ -45,30 +46,16 @@ class FunctionTracker:
     def track(self, queries: np.ndarray) -> PointTracks:
         """Follow queries [N, 3] (t, x, y) to both ends of the video."""
         found, times = untracked(len(self._frames), queries), queries[:, 0].astype(int)
-        for columns in self._batches(times):
-            for span, wanted in self._passes(times[columns]):
-                if not wanted.any():
-                    continue
-                starts = np.abs(times[columns] - span.start)
-                xy, visibility = self._call(self._input[span], starts, queries[columns, 1:])
-                found.xy[span, columns] = np.where(wanted[span, :, None], xy, found.xy[span, columns])
-                found.visibility[span, columns] = np.where(wanted[span], visibility, found.visibility[span, columns])
+        for columns, span in calls_of(self._traits, times, len(self._frames)):
+            starts = np.abs(times[columns] - span.start)
+            xy, visibility = self._call(self._input[span], starts, queries[columns, 1:])
+            steps = np.arange(len(xy))[:, None]
+            wanted = steps > starts if self._traits.is_causal else steps != starts
+            found.xy[span, columns] = np.where(wanted[..., None], xy, found.xy[span, columns])
+            found.visibility[span, columns] = np.where(wanted, visibility, found.visibility[span, columns])
         found.confidence[:] = 1  # `judged` multiplies it by the visibility
         _hold_lost_points(found.xy, times)
         return found
-
-    def _batches(self, times: np.ndarray) -> Iterator[np.ndarray]:
-        """The indices of the queries that share a call."""
-        groups = times if self._traits.first_frame_only else np.zeros_like(times)
-        for group in np.unique(groups):
-            yield from rows_of(groups == group, self._traits.points_at_once or len(times))
-
-    def _passes(self, times: np.ndarray) -> list[tuple[slice, np.ndarray]]:
-        """The frames of each call for queries at these times, and which positions it provides, bool [T, N]."""
-        numbers = np.arange(len(self._frames))[:, None]
-        if self._traits.causal or self._traits.first_frame_only:
-            return [(slice(times.min(), None), numbers > times), (slice(times.max(), None, -1), numbers < times)]
-        return [(slice(0, None), numbers != times)]
 
     def _call(self, frames: np.ndarray, times: np.ndarray, points: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
         """Call the function once, converting to its coordinates and back."""

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from everypoint.base.numerics.modes import gradients
 from everypoint.base.track_arrays import Follow, TrackArrays
 from everypoint.config.trained.plugin import PluginOptions
 from everypoint.correspondences.flow.agreement import MIN_STEPS, FlowReference
@@ -54,6 +55,7 @@ def plugin_tracker(options: PluginOptions, frames: np.ndarray, device: torch.dev
 
     def call(clip: np.ndarray, queries: np.ndarray) -> Any:
         # It gets a copy: it may write into the frames, and torch refuses the negative strides of a reversed video.
-        return plugin.function(np.array(clip, order="C"), queries, **arguments)
+        with gradients(enabled=plugin.traits.gradients):
+            return plugin.function(np.array(clip, order="C"), queries, **arguments)
 
     return FunctionTracker(options.name, call, frames, options.visibility, options.traits)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import logging
 import os
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Collection, Container, Iterable, Mapping
 from typing import NamedTuple
 
@@ -19,6 +19,7 @@ from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.shards import shard_of
 from everypoint.pipeline.plan.advice import advice, refusals
 from everypoint.pipeline.plan.plan import Plan
+from everypoint.pipeline.plan.resources.gpu_use import Timing, gpu_lines, in_hours
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.videos import UNKNOWN
 from everypoint.pipeline.stages.framework.declaration import stage_named
@@ -39,7 +40,8 @@ class Work(NamedTuple):
     pairs: float = 0.0  # whose flows they compute; a shard has its part
     bytes: float = 0.0
     core_seconds: float = 0.0
-    gpu_seconds: float = 0.0
+    gpu_seconds: float = 0.0  # for which they hold a GPU
+    device_seconds: float = 0.0  # in which it works
 
 
 class Job(NamedTuple):
@@ -49,6 +51,7 @@ class Job(NamedTuple):
     work: Work
     done: bool
     scratch: float = 0.0  # bytes that it needs only while it runs
+    key: str = ""
 
 
 def total(jobs: Iterable[Job]) -> Work:
@@ -101,8 +104,10 @@ def _job(needs: Needs, result: Result, *, done: bool) -> Job:
         pairs = count_pairs(costs.windows(size, preset)[0].frames, preset.flow.gaps)
     temporary = stage == "networks" or (stage in ("features", "window") and result.shard)
     disk = LOGS + (0.0 if temporary else cost.disk)
-    work = Work(pairs, disk, gpu_seconds=seconds) if on_gpu else Work(pairs, disk, core_seconds=seconds)
-    return Job(stage, work, done, cost.disk if stage == "window" else 0.0)
+    work = Work(pairs, disk, core_seconds=seconds)
+    if on_gpu:
+        work = Work(pairs, disk, gpu_seconds=seconds, device_seconds=seconds * needs.timing(stage, result).gpu_use)
+    return Job(stage, work, done, cost.disk if stage == "window" else 0.0, result.key)
 
 
 # ------------------------------------------------------------------------------------------------------- in words
@@ -136,8 +141,7 @@ def estimate(plan: Plan, outdated: Container[str] = (), *, cluster: bool = False
             f"UNREADABLE: the header cannot be read or tells no length in {len(unreadable)} of {len(jobs)} videos: "
             f"{some(unreadable, UNREADABLE_SHOWN)}. {effect}."
         )
-    if whole.gpu_seconds:
-        lines.append("GPU hours are a guess that has not been measured on any GPU: time one video first")
+    lines += gpu_lines(_gpu_timings(every), "video")
     if any(preset.uses_key_frames for preset in plan.presets.values()):
         lines.append(KEY_FRAMES_NOTE)
     lines.append(f"on disk: {_by_stage(every)}; report {amount(page)}")
@@ -184,6 +188,16 @@ def _table(plan: Plan, jobs: Mapping[str, list[Job]], counted: Collection[str], 
     return [*lines, f"{name:<{width}} {numbers}"]
 
 
+def _gpu_timings(jobs: Iterable[Job]) -> dict[str, Timing]:
+    """The time of the jobs that hold a GPU, by their stage and preset or key."""
+    timings = defaultdict(list)
+    for job in jobs:
+        if held := job.work.gpu_seconds:
+            name = f"{job.stage} {job.key}".strip()
+            timings[name].append(Timing(held - job.work.device_seconds, job.work.device_seconds))
+    return {name: Timing.total(parts) for name, parts in timings.items()}
+
+
 def _by_stage(jobs: Iterable[Job]) -> str:
     stages = Counter[str]()
     for job in jobs:
@@ -202,5 +216,5 @@ def amount(number: float) -> str:
 
 def hours(one: Work) -> str:
     """``0.42 core hours and 12 GPU hours``."""
-    kinds = {"core": one.core_seconds / 3600} | ({"GPU": one.gpu_seconds / 3600} if one.gpu_seconds else {})
-    return " and ".join(f"{time:{'.0f' if time >= 10 else '.2g'}} {kind} hours" for kind, time in kinds.items())
+    kinds = {"core": one.core_seconds} | ({"GPU": one.gpu_seconds} if one.gpu_seconds else {})
+    return " and ".join(f"{in_hours(seconds)} {kind} hours" for kind, seconds in kinds.items())

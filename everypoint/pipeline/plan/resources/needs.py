@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import sys
 from collections.abc import Callable
 from typing import Any
@@ -16,6 +17,7 @@ from everypoint.pipeline.jobs import costs, devices
 from everypoint.pipeline.jobs.gpu_requests import NEEDED_GPUS
 from everypoint.pipeline.jobs.shards import shard_of
 from everypoint.pipeline.plan.plan import Plan
+from everypoint.pipeline.plan.resources.gpu_use import MIN_GPU_USE, Timing, has_small_model, suits_a_cpu
 from everypoint.pipeline.stages.framework.declaration import Role, Step, stage_named
 from everypoint.pipeline.stages.framework.job import Job
 from everypoint.pipeline.stages.framework.video import Video
@@ -43,7 +45,7 @@ class Needs:
             return False
         if plan.config.device == "auto" and self._here() and not devices.likely():
             return False
-        if plan.config.device == "auto" and not self._pays(stage, wildcards):
+        if plan.config.device == "auto" and (not self._pays(stage, wildcards) or self._would_idle(stage, wildcards)):
             return False
         if stage == "features" and not getattr(wildcards, "shard", "") and plan.feature_parts(wildcards):
             return False  # it only joins them
@@ -58,7 +60,7 @@ class Needs:
         return {"networks": self.plan.videos.path(wildcards.video, "networks", wildcards.key)}
 
     def _pays(self, stage: str, wildcards: Any) -> bool:
-        """Whether a GPU is worth its queue. For the short jobs of the fast presets it is not, except for a training."""
+        """Whether a GPU is worth its queue. For the short jobs of the fast presets it is not."""
         if stage == "features":
             fast = isinstance(self.plan.methods[stage][wildcards.key], ResNet)
         elif stage == "networks":
@@ -73,12 +75,31 @@ class Needs:
                 return second is not None and second.needs_device
         else:
             return True
-        return not fast or self.cost(stage, wildcards).seconds > costs.GPU_PAYS
+        return not fast or self.cost(stage, wildcards).device_seconds > costs.GPU_PAYS
 
-    def cores(self, stage: str, wildcards: Any, threads: int) -> float:
-        """The cores that work on a job, or that its GPU replaces."""
-        if not self.on_gpu(stage, wildcards):
-            return max(1, threads)
+    def _would_idle(self, stage: str, wildcards: Any) -> bool:
+        """Whether a job that suits a CPU would reserve a cluster's GPU, and then hardly use it."""
+        if self._here() or not (stage == "networks" or stage_named(stage).per == "preset"):
+            return False
+        preset = self.plan.step(stage, wildcards).job.of
+        is_small = has_small_model(preset) if stage == "optimize" else suits_a_cpu(preset)
+        return is_small and self._with_gpu(stage, wildcards, threads=1).gpu_use < MIN_GPU_USE
+
+    def timing(self, stage: str, wildcards: Any, threads: int = 1) -> Timing:
+        """How long a job works on the reference machine's host, and on its GPU if it gets one."""
+        if self.on_gpu(stage, wildcards):
+            return self._with_gpu(stage, wildcards, max(1, threads))
+        return Timing(host=self.cost(stage, wildcards).elapsed(max(1, threads)))
+
+    def _with_gpu(self, stage: str, wildcards: Any, threads: int) -> Timing:
+        cost = self.cost(stage, wildcards)
+        device = cost.device_seconds / self._gpu_speed(stage, wildcards)
+        return Timing(cost.start + cost.single + cost.host / threads, device)
+
+    def _gpu_speed(self, stage: str, wildcards: Any) -> float:
+        """The cores that a job's GPU replaces."""
+        if stage == "optimize" and has_small_model(self.plan.job(stage, wildcards).of):
+            return costs.PUBLISHED_SPEED["cadex"]  # even smaller steps cannot fill a GPU any better
         return self._published_speed(stage, wildcards) or stage_named(stage).gpu_speed or 1.0
 
     def _published_speed(self, stage: str, wildcards: Any) -> float | None:
@@ -90,10 +111,12 @@ class Needs:
 
     def seconds(self, stage: str, wildcards: Any, threads: int = 1) -> float:
         """How long a job probably takes, without any reserve."""
+        if self.on_gpu(stage, wildcards):
+            return self.timing(stage, wildcards, threads).seconds / self.plan.config.jobs.speed
         cost = self.cost(stage, wildcards)
-        if self._here() and sys.platform == "linux" and not self.on_gpu(stage, wildcards):
+        if self._here() and sys.platform == "linux":
             cost = cost._replace(start=FORKED_SHARE * cost.start)
-        return cost.elapsed(self.cores(stage, wildcards, threads)) / self.plan.config.jobs.speed
+        return cost.elapsed(max(1, threads)) / self.plan.config.jobs.speed
 
     def of(self, stage: str) -> dict[str, Ask]:
         """The resources of a rule."""
@@ -110,9 +133,9 @@ class Needs:
 
     def minutes(self, stage: str, wildcards: Any, attempt: int = 1, threads: int = 1) -> int:
         """A job's ``runtime``."""
-        cores = self.cores(stage, wildcards, threads)
+        seconds = self.timing(stage, wildcards, threads).seconds
         slack = costs.PUBLISHED_SLACK if self._published_speed(stage, wildcards) else costs.TIME_SLACK
-        return costs.minutes(self.cost(stage, wildcards), cores, self.plan.config.jobs.speed, attempt, slack)
+        return costs.minutes(seconds, self.plan.config.jobs.speed, attempt, slack)
 
     def megabytes(self, stage: str, wildcards: Any, attempt: int = 1) -> int:
         """A job's ``mem_mb``."""
@@ -159,20 +182,16 @@ class Needs:
         """Of windows that are fitted one after another, each with all its stages."""
         jobs = {(of.stage, of.key): of for of in job.with_inputs()}.values()
         source = self.plan.videos.source_size(video)
-        parts = [part for size in sizes for one in jobs for part in _parts_of(self.plan.config, one, size)]
-        parts += [(costs.frames(size, source._replace(frames=size.frames)), False) for size in sizes]
-        return Cost(
-            seconds=sum(cost.seconds for cost, gains in parts if gains),
-            single=sum(cost.single + (0.0 if gains else cost.seconds) for cost, gains in parts),
-            megabytes=max(cost.megabytes for cost, _ in parts),
-            disk=sum(cost.disk for cost, _ in parts) / len(sizes),
-        )
+        parts = [_cost_of(self.plan.config, one, size) for size in sizes for one in jobs]
+        parts += [_on_host(costs.frames(size, source._replace(frames=size.frames))) for size in sizes]
+        space = Cost(0.0, max(cost.megabytes for cost in parts), disk=sum(cost.disk for cost in parts) / len(sizes))
+        return functools.reduce(Cost.with_work_of, parts, space)
 
     def _of_method(self, stage: str, wildcards: Any, cost: Cost) -> Cost:
         """The part of a shard, or of the job that joins feature maps."""
         if getattr(wildcards, "shard", ""):
             count = shard_of(wildcards.shard)[1]
-            return cost._replace(seconds=cost.seconds / count, single=cost.single / count, disk=cost.disk / count)
+            return cost.repeated(1 / count)._replace(disk=cost.disk / count)
         if stage == "features" and self.plan.feature_parts(wildcards):
             return cost._replace(seconds=0.0, start=START)
         return cost
@@ -180,13 +199,9 @@ class Needs:
 
 def _cost_of(config: Config, job: Job, size: Size) -> Cost:
     """What a job up to the model costs, with all its shards."""
-    return Step(stage_named(job.stage), Video(config, "", None, size=size), job).cost()
+    step = Step(stage_named(job.stage), Video(config, "", None, size=size), job)
+    return step.cost() if job.of.needs_device else _on_host(step.cost())
 
 
-def _parts_of(config: Config, job: Job, size: Size) -> list[tuple[Cost, bool]]:
-    """The costs of a job up to the model, each with whether a GPU shortens it."""
-    cost = _cost_of(config, job, size)
-    if job.stage != "long_tracks":
-        return [(cost, job.of.needs_device)]
-    networks = costs.networks(size, job.of).seconds
-    return [(cost._replace(seconds=cost.seconds - networks), False), (Cost(networks, 0, disk=0), True)]
+def _on_host(cost: Cost) -> Cost:
+    return cost._replace(host=cost.seconds)

@@ -1,4 +1,4 @@
-"""How many points the jobs of a video track, by which their time and memory are estimated."""
+"""How many points the jobs of a video track and from which frames, by which their time and memory are estimated."""
 
 from __future__ import annotations
 
@@ -7,8 +7,10 @@ import math
 import os
 from pathlib import Path
 
+import numpy as np
+
 from everypoint.base.artifacts import atomic
-from everypoint.errors import ArtifactError
+from everypoint.errors import ArtifactError, InputError
 from everypoint.pipeline.clip.queries import expected_points
 from everypoint.pipeline.plan.videos import Videos
 from everypoint.trackers.corrections import FEW
@@ -27,13 +29,58 @@ def count_points(videos: Videos, video: str) -> int:
         if options.horizon:  # as many whole tracks as have the same number of positions
             return math.ceil(grid * min(1, options.horizon / size.frames))
         return max(grid, min(options.max_points, grid * (2 + size.frames // 16))) if options.refill else grid
-    made = videos.path(video, "queries", file="queries.npz")
     with contextlib.suppress(OSError, ArtifactError, KeyError):
-        if labels is None or os.path.getmtime(made) >= os.path.getmtime(labels):
+        if made := _current_queries(videos, video):
             shapes = atomic.npz_shapes(made)
             points, corrections = shapes["queries"][0], shapes.get("corrections", (0,))[0]
             return points + min(corrections, FEW * points)  # further ones are tracked only to their neighbours
     return _rows(labels) or grid
+
+
+def query_rounds(videos: Videos, video: str) -> list[np.ndarray]:
+    """The frames, int [N], of each set of queries that is tracked at once. Unknown ones are spread over the video."""
+    size, entry, options = videos.size(video), videos.entry(video), videos.queries_of(video)
+    frames, points = range(max(1, size.frames)), count_points(videos, video)
+    if entry.queries or entry.is_annotated:
+        with contextlib.suppress(OSError, ArtifactError):
+            if made := _current_queries(videos, video):
+                places = atomic.load_npz(made, only=("queries", "corrections")).values()
+                return [rows[:points, 0].astype(int).clip(max=frames[-1]) for rows in places]
+        if entry.is_annotated:
+            return [_spread(points, frames[:: videos.config.evaluate.query_stride])]
+        if (listed := _listed_frames(entry.queries)) is None:
+            return [_spread(points, frames)]
+        used = videos.frames_of(video)
+        return [((listed - used.start) // used.stride).clip(0, frames[-1])]
+    grid = expected_points(options, size.frames, (size.height, size.width))
+    first = min(options.query_frame, frames[-1])
+    times = _spread(grid, frames if options.random else frames[first :: options.every or len(frames)])
+    if not options.refill:
+        return [times]
+    rounds = 2 + len(frames).bit_length()  # see everypoint.trackers.refill
+    return [times, *np.array_split(_spread(max(0, points - grid), frames), rounds)]
+
+
+def _spread(points: int, frames: range) -> np.ndarray:
+    """The frames of so many points that are divided evenly among ``frames``."""
+    return np.array(frames)[np.linspace(0, len(frames), points, endpoint=False).astype(int)]
+
+
+def _current_queries(videos: Videos, video: str) -> str | None:
+    """The path of ``queries.npz``, unless the user's labels are newer. It may be missing."""
+    made, labels = videos.path(video, "queries", file="queries.npz"), videos.entry(video).queries
+    return made if labels is None or os.path.getmtime(made) >= os.path.getmtime(labels) else None
+
+
+def _listed_frames(labels: Path | None) -> np.ndarray | None:
+    """The column t of a table of ours; None for other files."""
+    from everypoint.data.points.query_rows import read_rows
+    from everypoint.data.points.table import Sheet
+
+    if labels is not None and labels.suffix.lower() == ".csv":
+        with contextlib.suppress(OSError, InputError):
+            return read_rows(Sheet(labels).points()).t
+    return None
 
 
 def _rows(labels: Path | None) -> int:

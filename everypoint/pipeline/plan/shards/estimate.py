@@ -18,10 +18,12 @@ from everypoint.config.cost import START_TORCH, Cost
 from everypoint.config.user import VideoOptions
 from everypoint.config.variants import runs_of
 from everypoint.errors import some
+from everypoint.pipeline.jobs import devices
 from everypoint.pipeline.plan.display.view import count
 from everypoint.pipeline.plan.make import CACHE
 from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.resources.estimate import KEY_FRAMES_NOTE, Work, amount, hours, with_inputs
+from everypoint.pipeline.plan.resources.gpu_use import MIN_GPU_USE, Timing, gpu_lines, suits_a_cpu
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.resources.points import count_points
 from everypoint.pipeline.plan.shards.orders import Request
@@ -40,10 +42,13 @@ BYTES_PER_POSITION, BYTES_PER_CLIP = 11.5, 1500
 class ClipCost(NamedTuple):
     """What one clip takes with one preset, in a process that has started."""
 
-    seconds: float  # on one core, or with a GPU where a stage uses it
+    timing: Timing  # on one core, with a GPU where a stage uses it
     megabytes: float
     bytes: float
     on_gpu: bool
+
+
+NO_COST = ClipCost(Timing(), 0.0, 0.0, on_gpu=False)
 
 
 class Estimator:
@@ -83,28 +88,46 @@ class Estimator:
         return [name for name in names if self._needs.plan.videos.source_size(name) is not UNKNOWN] or names
 
     def _clip_cost(self, preset: str) -> ClipCost:
+        """What a clip takes on the device that its shard gets.
+
+        A shard holds its GPU through all stages, and all of them may use it. So the choice is made for their sum.
+        """
+        by_stage = self._mean_cost(self._needs, preset)
+        if not by_stage.on_gpu or self.plan.config.device == "cuda":
+            return by_stage
+        with_gpu = self._mean_cost(self._needs_on("cuda"), preset)
+        if suits_a_cpu(self._needs.plan.presets[preset]) and with_gpu.timing.gpu_use < MIN_GPU_USE:
+            return self._mean_cost(self._needs_on("cpu"), preset)
+        return with_gpu
+
+    def _needs_on(self, device: str) -> Needs:
+        plan = self._needs.plan
+        return Needs(Plan(plan.config.model_copy(update={"device": device}), plan.videos, plan.runs), self._here)
+
+    def _mean_cost(self, needs: Needs, preset: str) -> ClipCost:
         """The mean time and disk space of a clip, and the largest memory."""
-        sample = {name: self._cost_of(name, preset) for name in self._readable(list(self._needs.plan.videos.entries))}
+        sample = {name: self._cost_of(needs, name, preset) for name in self._readable(list(needs.plan.videos.entries))}
         if not sample:
-            return ClipCost(0.0, 0.0, 0.0, False)
+            return NO_COST
         even = [sample[task.entry.name] for task in self._even if task.entry.name in sample] or [*sample.values()]
         return ClipCost(
-            seconds=statistics.fmean(cost.seconds for cost in even),
+            timing=Timing.total(cost.timing for cost in even).times(1 / len(even)),
             megabytes=max(cost.megabytes for cost in sample.values()),
             bytes=statistics.fmean(cost.bytes for cost in even),
             on_gpu=any(cost.on_gpu for cost in sample.values()),
         )
 
-    def _cost_of(self, name: str, preset: str) -> ClipCost:
-        needs, videos = self._needs, self._needs.plan.videos
+    def _cost_of(self, needs: Needs, name: str, preset: str) -> ClipCost:
+        videos = needs.plan.videos
         wanted = shard_steps(needs.plan.video(name), needs.plan.recipes[preset])
         targets = [videos.path(name, "frames"), *(videos.path(name, step.stage.name, step.key) for step in wanted)]
         jobs = [(needs.cost(job.stage, job), job, needs.on_gpu(job.stage, job)) for job in with_inputs(needs, targets)]
-        seconds = sum(cost._replace(start=0).elapsed(needs.cores(job.stage, job, 1)) for cost, job, _ in jobs)
+        separate = Timing.total(needs.timing(job.stage, job) for _, job, _ in jobs)
+        starts = sum(cost.start for cost, _, _ in jobs)
         size = videos.size(name)
         frames_mb = min(3e-6 * size.frames * size.pixels, videos.config.jobs.frames_mb)
         return ClipCost(  # the next clip is decoded meanwhile
-            seconds=DECODER_SECONDS + seconds,
+            timing=Timing(DECODER_SECONDS + separate.host - starts, separate.device),
             megabytes=2 * frames_mb + max(WORKER_MB, *(cost.megabytes for cost, _, _ in jobs)),
             bytes=BYTES_PER_CLIP + BYTES_PER_POSITION * size.frames * count_points(videos, name),
             on_gpu=any(gpu for _, _, gpu in jobs),
@@ -113,20 +136,29 @@ class Estimator:
     def request(self, preset: str, shard: int) -> Request:
         """What the job of a shard needs. Jobs on CPUs get one thread each, unless cores would be idle."""
         clips = len(self.plan.pending[preset, shard].outdated)
-        clip = self.clip_cost(preset) if clips else ClipCost(0.0, 0.0, 0.0, False)
+        clip = self.clip_cost(preset) if clips else NO_COST
         spare = max(1, processors() // len(self.plan.pending)) if self._here() else 1
-        seconds, disk = clips * clip.seconds, clips * clip.bytes
+        seconds, disk = clips * clip.timing.seconds, clips * clip.bytes
         cost = Cost(0.0, SUPERVISOR_MB + clip.megabytes, START_TORCH, single=seconds, disk=disk)
-        return Request(cost, clip.on_gpu, GPU_THREADS if clip.on_gpu else spare)
+        return Request(cost, clip.on_gpu, self._gpu_threads if clip.on_gpu else spare)
+
+    @functools.cached_property
+    def _gpu_threads(self) -> int:
+        """The threads of a job with a GPU. On this machine, they leave cores for a job on each of the other GPUs."""
+        if not self._here():
+            return GPU_THREADS
+        return max(1, min(GPU_THREADS, processors() // devices.jobs_at_once(self.plan.config.jobs.per_gpu)))
 
     def lines(self) -> list[str]:
         """What the run will take, in a few lines whatever its size."""
-        plan, lines = self.plan, []
+        plan, lines, with_gpu = self.plan, [], {}
         shards = len({shard for shard, _ in plan.assignment.clips.values()})
         lines.append(f"{count(len(plan.assignment.clips), 'clip')} in {count(shards, 'shard')}")
         for preset, total in plan.totals.items():
             counts = [len(shard.outdated) for (name, _), shard in plan.pending.items() if name == preset]
             lines.append(f"{preset}: {total - sum(counts):,} clips are up to date" + self._work(preset, counts))
+            if sum(counts) and (clip := self.clip_cost(preset)).on_gpu:
+                with_gpu[f"the shards of {preset}"] = clip.timing.times(sum(counts) / plan.config.jobs.speed)
         if self._outdated:
             videos = self._needs.plan.videos
             lines.append(f"estimated from the headers of {len(videos.entries)} clips")
@@ -135,15 +167,14 @@ class Estimator:
             lines.append(f"free in {plan.results}: {amount(free_bytes(plan.results))}")
             if unreadable := [name for name in videos.entries if videos.source_size(name) is UNKNOWN]:
                 lines.append(f"The headers of {some(unreadable, 3)} among them cannot be read, or tell no length.")
-            if any(self.clip_cost(preset).on_gpu for preset in plan.totals):
-                lines.append("GPU hours are a guess that has not been measured on any GPU: time one shard first")
+            lines += gpu_lines(with_gpu, "shard")
         return lines + [f"WARNING: {sentence}" for sentence in self.disk_warnings()]
 
     def _work(self, preset: str, counts: list[int]) -> str:
         if not sum(counts):
             return f"; {count(len(counts), 'shard')} will be written again" if counts else ""
         clip = self.clip_cost(preset)
-        each = clip.seconds / self.plan.config.jobs.speed
+        each = clip.timing.seconds / self.plan.config.jobs.speed
         work = Work(gpu_seconds=each * sum(counts)) if clip.on_gpu else Work(core_seconds=each * sum(counts))
         jobs = f"{count(len(counts), 'job')} of up to {duration(each * max(counts))}"
         time = hours(work).removeprefix("0 core hours and ")

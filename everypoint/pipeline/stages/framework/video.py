@@ -6,6 +6,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import numpy as np
+
 from everypoint.config.cost import Size
 from everypoint.config.user import Config
 from everypoint.data.video.sources.content import content_of
@@ -62,6 +64,10 @@ class Video:
     def points(self) -> int:
         """The number of queries, for estimates."""
         return self.config.queries.grid**2
+
+    def query_rounds(self) -> list[np.ndarray]:
+        """The frames, int [N], of each set of queries that is tracked at once; for estimates."""
+        return [np.zeros(self.points, int)]
 
     def content(self, *paths: Path) -> str:
         """A digest of the user's files and folders."""

@@ -87,7 +87,7 @@ def test_more_frames_cost_more_in_every_stage(name, tmp_path, monkeypatch):
     for stage in stages:
         for more in (Size(240, 256, 256), Size(24, 1080, 1920)):
             few, many = stage(SCENE), stage(more)
-            assert 0 <= few.seconds <= many.seconds
+            assert 0 <= few.host <= few.seconds <= many.seconds
             assert 0 < few.megabytes <= many.megabytes < 100_000
             assert 0 < few.disk <= many.disk
 
@@ -101,11 +101,11 @@ def test_long_videos_take_time_in_proportion_and_hardly_more_memory():
 
 def test_every_try_asks_for_more():
     cost = Cost(3600.0, 8000.0)
-    tries = [costs.minutes(cost, 1, 1.0, attempt) for attempt in (1, 2, 3)]
+    tries = [costs.minutes(cost.elapsed(1), 1.0, attempt) for attempt in (1, 2, 3)]
     assert tries == [181, 361, 722]  # 3 x (an hour and the start), doubled
     assert [costs.megabytes(cost, 1.0, attempt) for attempt in (1, 2, 3)] == [12000, 18000, 27000]
-    assert costs.minutes(cost, 60, 1.0, 1) == costs.LEAST_MINUTES
-    assert costs.minutes(cost, 1, 2.0, 1) == 91
+    assert costs.minutes(cost.elapsed(60), 1.0, 1) == costs.LEAST_MINUTES
+    assert costs.minutes(cost.elapsed(1), 2.0, 1) == 91
     assert costs.megabytes(cost, 2.0, 1) == 24000
 
 

@@ -135,7 +135,7 @@ def test_what_will_be_refused_is_told_first_and_the_users_tracks_get_windows(len
     assert "window" not in stages(needs_of("cadex", cadex={"sparse": {"tracks": {}}}), "b")  # it may be a table
 
 
-@pytest.mark.parametrize("name", ["motion-model", "cadex-fast", "omnimotion-fast"])
+@pytest.mark.parametrize("name", ["cadex-fast", "omnimotion-fast"])
 def test_a_fast_preset_reserves_a_gpu_only_for_its_training(lengths, name):
     lengths["a"] = 96
     assert [job.stage for job in jobs_of(needs_of(name, device="auto"), "a") if job.work.gpu_seconds] == ["optimize"]

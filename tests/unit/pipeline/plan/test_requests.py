@@ -116,7 +116,7 @@ def test_every_request_holds(device, dataset, partitions, tmp_path):
     assert not any(preset in WITHOUT_GPU and all_stages()[rule].per != "video" for preset, rule in with_gpu)
     if device == "cuda":
         assert {rule for _, rule in with_gpu} == {name for name, stage in all_stages().items() if stage.gpu_speed}
-    wanted = {("omnimotion", "flow"), ("omnimotion", "optimize"), ("motion-model", "optimize"), ("best", "tracks")}
+    wanted = {("omnimotion", "flow"), ("omnimotion", "optimize"), ("cadex-fast", "optimize"), ("best", "tracks")}
     assert not with_gpu if device == "cpu" else wanted <= with_gpu
 
 

@@ -8,6 +8,7 @@ from types import ModuleType
 import cv2
 import numpy as np
 import pytest
+import torch
 
 from everypoint.config.cost import Size
 from everypoint.config.load import parse_config
@@ -149,6 +150,19 @@ def test_options_weights_and_the_device_reach_the_function(installed, tmp_path):
         with pytest.raises(ConfigError, match="needs weights"):
             parse_config(keys)
     assert not installed(with_blob).needs_device
+
+
+@pytest.mark.parametrize("traits", [{}, {"gradients": True}])
+@pytest.mark.parametrize("outside", [True, False])
+def test_gradients_are_off_unless_the_function_asks_for_them(installed, traits, outside):
+    @Tracker(**traits)
+    def network(frames, queries):
+        assert torch.is_grad_enabled() == bool(traits)
+        return with_blob(frames, queries)
+
+    with torch.set_grad_enabled(outside):
+        track(installed(network), QUERIES, TrackInputs(FRAMES))
+        assert torch.is_grad_enabled() == outside
 
 
 def test_variants_inherit_options_but_not_those_of_another_tracker(installed):

@@ -1,0 +1,83 @@
+"""How much of its time a job keeps its GPU busy, and what a dry run says about that."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import NamedTuple
+
+from everypoint.config.cost import Size
+from everypoint.config.presets import second_preset
+from everypoint.config.trackers import ModelPreset, Preset
+
+MIN_GPU_USE = 1 / 3  # of the time for which a job holds it
+NOTABLE_SHARE = 0.1  # of a run's GPU hours; less idle time deserves no warning
+SMALL_STEP_SECONDS = 0.2  # of one core; a step of the published CaDeX++ takes a little more
+
+
+class Timing(NamedTuple):
+    """The elapsed seconds of jobs, by where they are spent."""
+
+    host: float = 0.0
+    device: float = 0.0
+
+    @classmethod
+    def total(cls, timings: Iterable[Timing]) -> Timing:
+        """The sum of several timings."""
+        return cls(*map(sum, zip(*timings, strict=True)))
+
+    @property
+    def seconds(self) -> float:
+        """Both together."""
+        return self.host + self.device
+
+    @property
+    def gpu_use(self) -> float:
+        """The share of the time in which a GPU works."""
+        return self.device / self.seconds if self.device else 0.0
+
+    def times(self, factor: float) -> Timing:
+        """The timing of so many such jobs."""
+        return Timing(factor * self.host, factor * self.device)
+
+
+def has_small_model(preset: Preset) -> bool:
+    """Whether a preset fits a small model to long tracks."""
+    if not (isinstance(preset, ModelPreset) and preset.long_tracks):
+        return False
+    return preset.model.step_cost(Size(2, 1, 1)).seconds < SMALL_STEP_SECONDS  # only its memory depends on the video
+
+
+def suits_a_cpu(preset: Preset) -> bool:
+    """Whether it fits a small model without any large network, as ``motion-model`` does.
+
+    With ``device: auto``, such a preset does not queue for a GPU that would mostly idle.
+    """
+    if not isinstance(preset, ModelPreset) or preset.long_tracks_need_device:
+        return False
+    methods = preset.flow, preset.depth_prior, second_preset(preset)
+    return has_small_model(preset) and not any(method and method.needs_device for method in methods)
+
+
+def in_hours(seconds: float) -> str:
+    """The number of hours, rounded for people."""
+    return f"{seconds / 3600:{'.0f' if seconds >= 36_000 else '.2g'}}"
+
+
+def gpu_lines(timings: Mapping[str, Timing], unit: str) -> list[str]:
+    """The lines of a dry run about the jobs that hold a GPU, by their kind. ``unit`` is a video or a shard."""
+    if not timings:
+        return []
+    whole = Timing.total(timings.values())
+    lines = [
+        f"jobs with a GPU work {in_hours(whole.device)} hours on it, and {in_hours(whole.host)} hours on the host",
+        f"GPU hours are a guess that has not been measured on any GPU: time one {unit} first",
+    ]
+    idle = [
+        f"{name} ({1 - timing.gpu_use:.0%} of the time)"
+        for name, timing in timings.items()
+        if timing.gpu_use < MIN_GPU_USE and timing.host > NOTABLE_SHARE * whole.seconds
+    ]
+    if idle:
+        cure = "If GPUs are scarce, let jobs share them (docs/slurm.md), or set device to cpu."
+        lines.append(f"WARNING: the GPU would mostly idle in {', '.join(idle)}. {cure}")
+    return lines
