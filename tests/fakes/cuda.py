@@ -156,7 +156,8 @@ class _FakeCuda(TorchFunctionMode):
 def _waits(func: Any, args: Any, kwargs: dict[str, Any], places: list[str], target: str) -> bool:
     """Whether a call, whose tensors are on ``places`` and whose result is on ``target``, makes the host wait."""
     if func in MOVES or func is Tensor.copy_:
-        return len({target, *places}) > 1 and not kwargs.get("non_blocking")
+        flags = (value for value in args if isinstance(value, bool))  # Module.to passes it by position
+        return len({target, *places}) > 1 and not kwargs.get("non_blocking", next(flags, False))
     if target != CUDA:
         return False
     if func in (Tensor.new_tensor, torch.tensor, torch.as_tensor):

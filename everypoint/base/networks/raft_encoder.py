@@ -20,6 +20,7 @@ from torch.nn.utils.fusion import fuse_conv_bn_eval
 from everypoint.base.artifacts.weights import check_fit
 from everypoint.base.networks.instance_norm import InstanceNorm
 from everypoint.base.numerics.reproducible import replace_linear, replace_pointwise
+from everypoint.base.numerics.transfers import upload
 
 Norm = Callable[[int], nn.Module]
 Network = TypeVar("Network", bound=nn.Module)
@@ -121,7 +122,7 @@ def feature_encoder(*, small: bool) -> ResidualEncoder:
 
 def to_network_range(frame: np.ndarray, device: torch.device | str = "cpu") -> Tensor:
     """Convert a frame uint8 [H, W, 3] RGB to float32 [3, H, W] in [-1, 1]."""
-    image = torch.from_numpy(np.array(frame)).to(device)  # a copy: memory-mapped frames are read-only
+    image = upload(np.array(frame), device)  # a copy: memory-mapped frames are read-only
     return image.permute(2, 0, 1).float() / 127.5 - 1
 
 

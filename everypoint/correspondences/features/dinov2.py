@@ -14,6 +14,7 @@ from torch import Tensor
 
 from everypoint.base.artifacts.weights import check_fit, load_tensors
 from everypoint.base.numerics.reproducible import dtype_for, linear, linear_gelu
+from everypoint.base.numerics.transfers import upload
 from everypoint.correspondences.features.vit_weights import (
     ARCHITECTURES,
     IMAGENET_MEAN,
@@ -54,7 +55,9 @@ class Dinov2:
         check_fit(state, weight_shapes(), str(weights), MODEL)
         self._dtype = dtype_for(precision, device)
         self._state = {
-            key: tensor.to(device, self._dtype if ".attn." in key or ".mlp." in key else torch.float32)
+            key: tensor.to(
+                device, self._dtype if ".attn." in key or ".mlp." in key else torch.float32, non_blocking=True
+            )
             for key, tensor in state.items()
         }
         self._colours = torch.tensor([IMAGENET_MEAN, NETWORK.std], dtype=torch.float32, device=device)
@@ -63,7 +66,7 @@ class Dinov2:
     def __call__(self, image: np.ndarray) -> np.ndarray:
         """The last tokens float32 [h, w, C] of an image uint8 [14 h, 14 w, 3] RGB."""
         mean, deviation = self._colours
-        pixels = (torch.tensor(image, device=self._device) / 255 - mean) / deviation
+        pixels = (upload(np.array(image), self._device) / 255 - mean) / deviation
         h, w = (side // NETWORK.patch for side in image.shape[:2])
         patches = pixels.view(h, NETWORK.patch, w, NETWORK.patch, 3)
         weight, bias = self._layer("patch_embed.proj")

@@ -27,6 +27,7 @@ from everypoint.base.numerics.reproducible import (
     replace_pointwise,
     side_by_side,
 )
+from everypoint.base.numerics.transfers import upload
 from everypoint.config.cost import Size
 from everypoint.correspondences.features.base import FeatureBackend
 
@@ -113,7 +114,8 @@ class ResNetFeatures(FeatureBackend):
 
     def _loaded(self) -> nn.Module:
         trunk = Trunk(load_tensors(self.weights), str(self.weights), deep=self.deep)
-        trunk.to(self._device, self._dtype).to(memory_format=torch.channels_last)  # type: ignore[call-overload]
+        trunk.to(self._device, self._dtype, non_blocking=True)
+        trunk.to(memory_format=torch.channels_last)  # type: ignore[call-overload]
         if self._device.type == "cpu" and self._dtype == torch.float32:
             replace_layers(trunk, Winograd.suits, Winograd)
         return trunk
@@ -126,7 +128,7 @@ class ResNetFeatures(FeatureBackend):
         self, frames: np.ndarray, h: int, w: int, convert: Callable[[Tensor], Tensor]
     ) -> Iterator[np.ndarray]:
         def encode(t: int) -> np.ndarray:
-            image = torch.from_numpy(_image(frames[t], h, w)).to(self._device, self._dtype).permute(2, 0, 1)
+            image = upload(_image(frames[t], h, w), self._device).to(self._dtype).permute(2, 0, 1)
             stages = [stage.float() for stage in trunk(image[None])]
             return convert(self._cells(*stages).half()).cpu().numpy()
 

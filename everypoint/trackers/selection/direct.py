@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import functools
 from collections.abc import Callable, Sequence
 
 import numpy as np
@@ -23,8 +22,11 @@ CUES = "known", "cosine", "misfit", "correction", "from the anchor", "misses the
 class DirectMatches:
     """Matches points in frames of ``size`` (H, W). An anchor's flows are computed when a point first needs them."""
 
-    def __init__(self, anchors: Sequence[int], flows_from: Callable[[int], AnchorFlows], size: tuple[int, int]) -> None:
-        self._anchors, self._flows_from = np.array(anchors), functools.cache(flows_from)
+    def __init__(
+        self, anchors: Sequence[int], flows_from: Callable[[list[int]], list[AnchorFlows]], size: tuple[int, int]
+    ) -> None:
+        self._anchors, self._flows_from = np.array(anchors), flows_from
+        self._flows: dict[int, AnchorFlows] = {}
         self._size, self._unit = size, unit_px(size)
 
     @classmethod
@@ -44,7 +46,10 @@ class DirectMatches:
         nearest, known = self._anchors[gaps.argmin(0)], np.isfinite(gaps.min(0))
         xy, shape = track.astype(np.float32), np.tile(np.eye(2, dtype=np.float32), (*visible.shape, 1, 1))
         cues = {name: np.zeros(visible.shape, np.float32) for name in CUES}
-        for anchor in np.unique(nearest[known]).tolist():
+        needed = np.unique(nearest[known]).tolist()
+        if missing := [anchor for anchor in needed if anchor not in self._flows]:
+            self._flows.update(zip(missing, self._flows_from(missing), strict=True))
+        for anchor in needed:
             rows = np.flatnonzero(known & (nearest == anchor))
             found = self._from_anchor(anchor, queries[rows], track[anchor, rows])
             xy[:, rows], shape[:, rows] = found.xy, found.shape
@@ -54,7 +59,7 @@ class DirectMatches:
 
     def _from_anchor(self, anchor: int, queries: np.ndarray, guess: np.ndarray) -> Candidate:
         """The matches of queries [N, 3] that lie near ``guess`` [N, 2] in an anchor. Its cues broadcast to [T, N]."""
-        flows, asked = self._flows_from(anchor), (queries[:, 0].astype(int), np.arange(len(queries)))
+        flows, asked = self._flows[anchor], (queries[:, 0].astype(int), np.arange(len(queries)))
         origin = self._origin(flows.flow, queries, guess)
         xy = origin + self._sample(flows.flow, origin)
         missed = queries[:, 1:] - xy[asked]

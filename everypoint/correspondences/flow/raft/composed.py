@@ -12,6 +12,7 @@ import torch
 import torch.nn.functional as F
 
 from everypoint.base.numerics.reproducible import full_precision
+from everypoint.base.numerics.transfers import upload
 from everypoint.correspondences.flow.coarse import CoarseFlow, added, pack
 from everypoint.correspondences.flow.raft.frames import CELL, EncodedFrames
 
@@ -35,7 +36,7 @@ class ComposedRaft:
         """The flow from i to j for ``pair`` (i, j), from the flows (i, k) and (k, j), at half the frame size."""
         i, j = pair
         encoded = self._encoded
-        summed = torch.from_numpy(added(first, second, encoded.cells, encoded.size)).to(encoded.device)
+        summed = upload(added(first, second, encoded.cells, encoded.size), encoded.device)
         start = summed.permute(2, 0, 1)[None]  # [1, 2, h, w], in cells
         codes = [encoded.code(i, source=True)], [encoded.code(j, source=False)]
         with full_precision():

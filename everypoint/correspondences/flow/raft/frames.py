@@ -15,7 +15,6 @@ from everypoint.base.networks.reuse import reused
 from everypoint.base.numerics.reproducible import full_precision
 from everypoint.config.cost import CONTEXTS_HELD
 from everypoint.correspondences.flow.raft.backend import recent
-from everypoint.correspondences.flow.raft.maps import FeatureMaps
 from everypoint.correspondences.flow.raft.network import VOLUME, Context, FrameCode, LookupPlan, RaftNetwork
 from everypoint.correspondences.flow.raft.weights import load_weights
 from everypoint.data.assets.fetch import locate
@@ -26,7 +25,7 @@ COARSE = LookupPlan("auto", 2**26)  # for few updates on a CPU it is quicker not
 
 
 class EncodedFrames:
-    """Feature maps and contexts of the frames of one video, in half precision.
+    """Feature maps and contexts of the frames of one video, in half precision on the device.
 
     Args:
         frames: uint8 [T, H, W, 3] RGB, may be memory-mapped.
@@ -48,6 +47,7 @@ class EncodedFrames:
         self.device = torch.device(device)
         self._frames, self._weights = frames, weights
         self._contexts: OrderedDict[int, Tensor] = OrderedDict()
+        self._features: dict[int, tuple[Tensor, Tensor]] = {}  # unit vectors [h, w, C] and their lengths
 
     @functools.cached_property
     def network(self) -> RaftNetwork:
@@ -57,13 +57,7 @@ class EncodedFrames:
     def _loaded(self) -> RaftNetwork:
         state, small = load_weights(locate(self._weights))
         lookup = COARSE if self.device.type == "cpu" else VOLUME
-        return RaftNetwork(state, small=small, lookup=lookup).to(self.device)
-
-    @functools.cached_property
-    def maps(self) -> FeatureMaps:
-        """The features, which are encoded where they are read."""
-        shape, encoder = (len(self._frames), *self.cells), self.network.feature_encoder
-        return FeatureMaps(shape, encoder, self._image)
+        return RaftNetwork(state, small=small, lookup=lookup).to(self.device, non_blocking=True)
 
     def context(self, t: int) -> Tensor:
         """What the context encoder returns for frame t, [h, w, .]."""
@@ -84,9 +78,13 @@ class EncodedFrames:
 
     def _whole(self, t: int) -> Tensor:
         """The features float32 [h, w, C] of frame t, as long as the network made them."""
-        self.maps.need_frames([t])
-        unit = torch.from_numpy(self.maps.values[t]).to(self.device).float()
-        return unit * torch.from_numpy(self.maps.lengths[t]).to(self.device)
+        if t not in self._features:
+            with torch.inference_mode(), full_precision():
+                maps = self.network.feature_encoder(self._image(t)[None])[0].permute(1, 2, 0)
+                lengths = maps.norm(dim=-1, keepdim=True)
+                self._features[t] = maps.div_(lengths).half().contiguous(), lengths
+        unit, lengths = self._features[t]
+        return unit.float() * lengths
 
     def _image(self, t: int) -> Tensor:
         """Frame t as the network takes it, [3, 8h, 8w], channels last in memory."""

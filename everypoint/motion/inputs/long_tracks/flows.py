@@ -47,9 +47,9 @@ class WindowFlows:
             atomic.save_npz(_file(folder, window), compressed=False, **flows.held.arrays())
             if direct := self.options.direct:
                 raft = DirectRaft(images, flows.sample, direct, self.device)
-                for anchor in direct.anchor_frames(len(window)):
-                    arrays = raft.flows_from(anchor)._asdict()
-                    atomic.save_npz(_direct_file(folder, window, anchor), compressed=False, **arrays)
+                anchors = direct.anchor_frames(len(window))
+                for anchor, found in zip(anchors, raft.flows_from(anchors), strict=True):
+                    atomic.save_npz(_direct_file(folder, window, anchor), compressed=False, **found._asdict())
 
     def _direct_matches(
         self, window: range, flows: LiveFlows, images: np.ndarray, stored: Path | None
@@ -59,7 +59,9 @@ class WindowFlows:
         if stored is None:
             return DirectMatches.by_raft(images, flows, options, self.device)
         files = {anchor: _direct_file(stored, window, anchor) for anchor in options.anchor_frames(len(window))}
-        return DirectMatches(list(files), lambda anchor: AnchorFlows(**atomic.load_npz(files[anchor])), flows.size)
+        return DirectMatches(
+            list(files), lambda anchors: [AnchorFlows(**atomic.load_npz(files[t])) for t in anchors], flows.size
+        )
 
     def _read_short(self, images: np.ndarray, path: Path) -> LiveFlows:
         flows = self._open(images, self._short_gaps)

@@ -41,7 +41,7 @@ def test_a_call_waits_only_for_its_result(weights, lookup):
         session = Raft(weights=weights, iterations=2, lookup=lookup).open("cuda").open(FRAMES)
         waits.clear()
         dict(session.group_flows({0: [1]}))
-        assert waits.total() == 4, waits  # two frames for their features, one for its context, and the result
+        assert waits.total() == 1, waits
 
 
 def test_sampling_a_map_never_waits():

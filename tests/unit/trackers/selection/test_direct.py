@@ -39,7 +39,7 @@ def exact():
         flow = np.float32([moved(nodes, anchor, t) - nodes for t in range(FRAMES)]).transpose(0, 3, 1, 2)
         return AnchorFlows(flow, *np.ones((3, FRAMES, 1, 4, 6), np.float32))
 
-    return DirectMatches([0, 8], flows_from, SIZE), computed
+    return DirectMatches([0, 8], lambda anchors: list(map(flows_from, anchors)), SIZE), computed
 
 
 def test_queries_of_any_frame_are_matched_although_their_tracks_have_drifted(exact):
@@ -79,20 +79,24 @@ def test_raft_removes_the_drift_of_adjacent_flows_in_both_directions():
     def drifting(i, j, xy):
         return np.float32((j - i) * (shift + 2) + 0 * xy)
 
-    flows = DirectRaft(frames, drifting, options, "cpu").flows_from(2)
+    (flows,) = DirectRaft(frames, drifting, options, "cpu").flows_from([2])
     np.testing.assert_allclose(np.median(flows.flow, (2, 3)), np.outer(np.arange(6) - 2, shift), atol=0.5)
     assert np.median(flows.misfit[5]) < 0.3 * np.median(flows.misfit[5, ..., -1])  # that column has left the frame
 
 
 @pytest.mark.slow
-def test_the_flows_are_the_same_on_a_gpu(tmp_path):
+def test_a_gpu_gets_the_same_flows_in_batches_with_one_wait_each(tmp_path):
     torch.save(formula_weights(small=True), tmp_path / "raft.pth")
     options = DirectOptions(weights=str(tmp_path / "raft.pth"), iterations=1)
-    given = shifted_texture(3, (64, 96)), lambda _, __, xy: np.ones_like(xy), options
-    with fake_cuda():
-        found = DirectRaft(*given, "cuda").flows_from(1)
-    for values, expected in zip(found, DirectRaft(*given, "cpu").flows_from(1)):
-        np.testing.assert_allclose(values, expected, atol=0.05)
+    given = shifted_texture(4, (64, 96)), lambda i, j, xy: (j - i) * np.ones_like(xy), options
+    with fake_cuda() as waits:
+        together = DirectRaft(*given, "cuda").flows_from([1, 2])
+    assert waits.total() == 2  # four pairs of neighbours, then two more
+    for anchor, found in zip((1, 2), together, strict=True):
+        (alone,) = DirectRaft(*given, "cpu").flows_from([anchor])
+        for values, expected in zip(found, alone):
+            np.testing.assert_allclose(values, expected, atol=0.05)
+        np.testing.assert_allclose(found.cosine, alone.cosine, atol=1e-4)  # torch blurs as OpenCV does
 
 
 @pytest.mark.slow

@@ -37,7 +37,7 @@ def lengths(request, installed, tmp_path, monkeypatch):
 
 
 def planned_seconds(**queries):
-    plan = make_plan({"methods": ["mine"], "queries": queries}, "c.yaml")
+    plan = make_plan({"methods": ["mine"], "queries": queries, "shards": {"size": 1}}, "c.yaml")
     return Needs(plan).cost("tracks", plan.videos.path("a", "tracks", "mine")).seconds
 
 
