@@ -8,6 +8,7 @@ import pytest
 
 from tests.slurm.cluster import NODES
 from tests.slurm.conftest import overrides
+from tests.unit.motion.inputs.long_tracks.made import small
 from tests.workflow.conftest import add_scene
 
 pytestmark = pytest.mark.slurm
@@ -42,3 +43,14 @@ def test_a_fit_gets_its_gpu_by_gres_within_the_time_limit_and_names_each_node_wh
         folder.cluster.shown(number).split()
     )
     assert run.output.splitlines()[-1].startswith("alpha: optimize motion-model failed: torch cannot use the GPU")
+
+
+def test_a_shard_of_motion_model_holds_no_gpu(workspace):
+    options = {"motion-model": small("motion-model", 20)}
+    folder = workspace(methods=["motion-model"], overrides=options, shards={"size": 1})
+    add_scene(folder.videos, "alpha", frames=4, truth=False)
+    folder.on_slurm(modules=None)
+    (number,) = folder.submissions("tracks motion-model 00000")
+    shown = folder.cluster.shown(number)
+    assert "Partition=cpu" in shown
+    assert "gpu:" not in shown

@@ -13,6 +13,7 @@ from tests.workflow.conftest import add_scene
 pytestmark = pytest.mark.slurm
 PARTITIONS = {"strict": 0, "slices": 2}
 SETTINGS = {"slurm_account": 4711, "qos": "'normal'", "mem_mb_per_cpu": 2000, "gres": "'shard:2'"}  # see job_submit.lua
+FIT_ON_GPU = {"set-resources": {"optimize": {"gpu": 1}}}  # the plan gives none to so short a fit
 
 
 @pytest.fixture
@@ -24,7 +25,7 @@ def folder(workspace, monkeypatch):
     options = {"motion-model": small("motion-model", 20)}
     found = workspace(methods=["motion-model"], overrides=options, overlay={"enabled": True})
     add_scene(found.videos, "clip", frames=4, truth=False)
-    found.edit_profile(PARTITIONS, SETTINGS)
+    found.edit_profile(PARTITIONS, SETTINGS, **FIT_ON_GPU)
     yield found
     found.cluster.wait(lambda: not found.cluster.jobs(), 10, "the queue to be empty")
 
@@ -71,12 +72,12 @@ def test_with_all_settings_the_check_is_ready_and_a_fast_model_runs_despite_a_ba
     ],
 )
 def test_a_wrong_setting(folder, changes, cause):
-    folder.edit_profile(PARTITIONS, SETTINGS | changes)
+    folder.edit_profile(PARTITIONS, SETTINGS | changes, **FIT_ON_GPU)
     assert_both_fail(folder, cause)
 
 
 def test_one_rule_requests_a_whole_gpu_where_there_are_only_shares(folder):
-    folder.edit_profile(PARTITIONS, SETTINGS, **{"set-resources": {"optimize": {"gres": "'gpu:1'"}}})
+    folder.edit_profile(PARTITIONS, SETTINGS, **{"set-resources": {"optimize": {"gpu": 1, "gres": "'gpu:1'"}}})
     assert_both_fail(folder, "GPUs are shared.*; set gres")
 
 
