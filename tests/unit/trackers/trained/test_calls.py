@@ -14,7 +14,7 @@ from everypoint.plugins import Tracker
 from tests.unit.trackers.trained import test_plugin
 
 installed = test_plugin.installed
-FRAMES = np.random.default_rng(0).integers(0, 256, (40, 32, 32, 3), np.uint8)
+FRAMES = np.random.default_rng(0).integers(0, 256, (1, 32, 32, 3), np.uint8).repeat(40, axis=0)
 QUERIES = np.float32([(t, 9, 9) for t in (0, 0, 0, 7, 7, 20, 39, 3)])
 
 
