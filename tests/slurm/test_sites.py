@@ -13,7 +13,8 @@ from tests.workflow.conftest import add_scene
 pytestmark = pytest.mark.slurm
 PARTITIONS = {"strict": 0, "slices": 2}
 SETTINGS = {"slurm_account": 4711, "qos": "'normal'", "mem_mb_per_cpu": 2000, "gres": "'shard:2'"}  # see job_submit.lua
-FIT_ON_GPU = {"set-resources": {"optimize": {"gpu": 1}}}  # the plan gives none to so short a fit
+LONG_FIT = {"gpu": 1, "needed_gpus": 1, "mem_mb": 7000}  # what the plan requests for a fit that keeps a GPU busy
+FIT_ON_GPU = {"set-resources": {"optimize": LONG_FIT}}
 
 
 @pytest.fixture
@@ -77,7 +78,7 @@ def test_a_wrong_setting(folder, changes, cause):
 
 
 def test_one_rule_requests_a_whole_gpu_where_there_are_only_shares(folder):
-    folder.edit_profile(PARTITIONS, SETTINGS, **{"set-resources": {"optimize": {"gpu": 1, "gres": "'gpu:1'"}}})
+    folder.edit_profile(PARTITIONS, SETTINGS, **{"set-resources": {"optimize": LONG_FIT | {"gres": "'gpu:1'"}}})
     assert_both_fail(folder, "GPUs are shared.*; set gres")
 
 
