@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from everypoint.base.artifacts.points import Corrections
     from everypoint.data.video.sources.listed_clip import ListedClip
     from everypoint.fitted import Model, fit, load_model
+    from everypoint.motion.training.plugins import TrainingBatch
     from everypoint.pipeline.dataset.dataset import Dataset, open_dataset
     from everypoint.pipeline.plan.lists.selection import list_clips
 
@@ -45,6 +46,7 @@ __all__ = [
     "Objects",
     "Propagated",
     "Tracks",
+    "TrainingBatch",
     "fit",
     "list_clips",
     "load_dense",
@@ -64,6 +66,7 @@ _MODULES = {  # of the names that api.py does not load
     "Model": "fitted",
     "Objects": "applications.segmentation.objects",
     "Propagated": "applications.propagate.result",
+    "TrainingBatch": "motion.training.plugins",
     "fit": "fitted",
     "list_clips": "pipeline.plan.lists.selection",
     "load_model": "fitted",

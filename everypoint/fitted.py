@@ -10,18 +10,21 @@ from typing import Any
 
 import numpy as np
 from numpy.typing import ArrayLike
+from torch import Tensor
 
 from everypoint.applications.propagate.result import Propagated
 from everypoint.applications.segmentation.objects import Objects
 from everypoint.base.artifacts.points import Corrections
 from everypoint.base.host import system
 from everypoint.base.numerics.modes import default_modes
+from everypoint.config.extensions.functions import Functions, passing
 from everypoint.config.legacy import successor
 from everypoint.config.trackers import ModelPreset
 from everypoint.data.video.decoding.decode import STILL_FPS
 from everypoint.data.video.masks import Picture
 from everypoint.errors import ConfigError, InputError
 from everypoint.motion import files
+from everypoint.motion.fitted_map import FittedMap
 from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel
 from everypoint.pipeline.clip.arguments import checked_device
@@ -47,6 +50,7 @@ class Model:
     def __init__(self, clip: Clip, *, has_frames: bool = True) -> None:
         self._clip, self._has_frames, self.meta = clip, has_frames, clip.meta
         self.network: VideoModel | WindowedModel = clip.model
+        self._map = FittedMap(self.network, self.meta.original_size)
 
     def __repr__(self) -> str:
         height, width = self.meta.original_size
@@ -76,6 +80,30 @@ class Model:
         where: dict[str, Any] = {"grid": grid, "mask": mask, "query_frame": query_frame, "refill": refill}
         found = clip.track(points, ids, corrections, objects=objects, geometry=self._has_frames and geometry, **where)
         return found if self._has_frames else replace(found, frames=None)
+
+    def map(
+        self, xy: ArrayLike, i: ArrayLike, j: ArrayLike, *, window: int | None = None, choose_depth: bool = True
+    ) -> Tensor:
+        """Map points [..., 2] of frames ``i`` into frames ``j``, as a tensor. Frames broadcast against the points.
+
+        Gradients reach the points and ``model.network.parameters()``. All frames must lie in one of :attr:`windows`.
+        As in :meth:`track`, a point at an edge takes the depth nearby that agrees best with the long tracks.
+        ``choose_depth=False`` reads the depth map alone, which is much faster.
+        """
+        return self._map.map(xy, i, j, window, choose_depth=choose_depth)
+
+    def canonical(self, xy: ArrayLike, t: ArrayLike, *, window: int | None = None, choose_depth: bool = True) -> Tensor:
+        """The canonical points [..., 3] of points of frames ``t``; see :meth:`map`. A long video needs ``window``."""
+        return self._map.canonical(xy, t, window, choose_depth=choose_depth)
+
+    def from_canonical(self, points: ArrayLike, t: ArrayLike, *, window: int | None = None) -> Tensor:
+        """The positions [..., 2] in frames ``t`` of :meth:`canonical` points."""
+        return self._map.from_canonical(points, t, window)
+
+    @property
+    def windows(self) -> list[range]:
+        """The frames of each temporal window, which has its own canonical space. A short video has one."""
+        return list(self._map.windows)
 
     def propagate(
         self,
@@ -115,6 +143,7 @@ def fit(
     device: str = "auto",
     *,
     options: Mapping[str, Any] | None = None,
+    plugins: Functions | None = None,
     folder: str | os.PathLike[str] | None = None,
     seed: int | None = None,
     objects: Objects | None = None,
@@ -128,6 +157,7 @@ def fit(
         preset: ``motion-model``, ``cadex-fast``, ``omnimotion-fast``, or any other with a model.
         device: ``auto``, ``cpu`` or ``cuda``.
         options: changes to the preset, such as ``{"optimize": {"steps": 1000}}``; see docs/config.md.
+        plugins: functions under the names that ``options`` uses; see docs/change-omnimotion.md.
         folder: keeps what the stages make, so that an interrupted fit continues. None: a temporary one.
         seed: of all random draws. Default: 0.
         objects: of :func:`everypoint.segment`. The fast models start with each as a layer of their depth.
@@ -143,18 +173,23 @@ def fit(
         raise ConfigError(f"the preset {preset} has no model", cure="use everypoint.track, or fit motion-model")
     footage = open_footage(video, fps, frames, "fit", chosen).on(device)
     footage = footage if seed is None else footage.with_options(seed=seed)
-    return Model(in_process.fit(footage, preset, chosen, objects, None if folder is None else Path(folder)))
+    with passing(plugins):
+        return Model(in_process.fit(footage, preset, chosen, objects, None if folder is None else Path(folder)))
 
 
 @default_modes()
-def load_model(path: str | os.PathLike[str], video: Video | None = None, device: str = "auto") -> Model:
+def load_model(
+    path: str | os.PathLike[str], video: Video | None = None, device: str = "auto", *, plugins: Functions | None = None
+) -> Model:
     """Read what :meth:`Model.save` has written, or a ``model.pt`` of the workflow.
 
     The file is all that the model needs. With its ``video``, tracks are also refined if they were before it was saved.
     A second tracker, as that of ``best-model``, then needs the weights of its networks.
+    An encoding or a network that was passed to :func:`fit` must be in ``plugins`` again.
     Raises :class:`everypoint.errors.EverypointError` for another file, or for another video than the model's.
     """
-    saved = open_model(Path(path), checked_device(device))
+    with passing(plugins):
+        saved = open_model(Path(path), checked_device(device))
     if video is not None:
         return Model(Clip.of_model(footage_for(saved, video, STILL_FPS, {}).on(device), saved))
     return Model(Clip.of_model(blank_footage(saved).on(device), saved).unrefined, has_frames=False)

@@ -51,8 +51,16 @@ def scale_raster(xy: np.ndarray, from_size: tuple[int, int], to_size: tuple[int,
     return (xy * scale).astype(xy.dtype if np.issubdtype(xy.dtype, np.floating) else np.float64)
 
 
+def scale_tensor(xy: Tensor, from_size: tuple[int, int], to_size: tuple[int, int]) -> Tensor:
+    """:func:`scale_raster` for torch, with gradients."""
+    import torch
+
+    x, y = xy.unbind(-1)  # scalars, so that nothing is copied to the device
+    return torch.stack([x * (to_size[1] / from_size[1]), y * (to_size[0] / from_size[0])], -1)
+
+
 def scale_index(xy: np.ndarray, from_size: tuple[int, int], to_size: tuple[int, int]) -> np.ndarray:
-    """The same for index points."""
+    """:func:`scale_raster` for index points."""
     return raster_to_index(scale_raster(index_to_raster(xy), from_size, to_size))
 
 

@@ -9,19 +9,19 @@ import tomllib
 from tests.shared import ROOT
 
 
-def install(folder, module, entries=None):
+def install(folder, module, entries=None, group="everypoint"):
     """Register a module of this folder as a plug-in; returns the environment that finds it."""
     metadata = folder / f"{module}-1.0.dist-info"
     metadata.mkdir()
     (metadata / "METADATA").write_text(f"Metadata-Version: 2.1\nName: {module}\nVersion: 1.0\n")
     lines = [f"{name} = {value}\n" for name, value in (entries or {module: module}).items()]
-    (metadata / "entry_points.txt").write_text("[everypoint]\n" + "".join(lines))
+    (metadata / "entry_points.txt").write_text(f"[{group}]\n" + "".join(lines))
     return {"PYTHONPATH": os.pathsep.join([str(folder), os.environ.get("PYTHONPATH", "")])}
 
 
-def page_blocks(language):
-    """The code blocks of the page about plug-ins."""
-    return re.findall(rf"```{language}\n(.*?)```", (ROOT / "docs/plugins.md").read_text(encoding="utf-8"), re.DOTALL)
+def page_blocks(language, page="plugins.md"):
+    """The code blocks of a page of the manual."""
+    return re.findall(rf"```{language}\n(.*?)```", (ROOT / "docs" / page).read_text(encoding="utf-8"), re.DOTALL)
 
 
 def install_page(folder):

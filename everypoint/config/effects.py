@@ -56,7 +56,7 @@ def changed_options(base: Options, options: Options) -> dict[str, Any]:
         if not isinstance(new, Options):
             if new != old and name not in runtime:
                 changed[name] = plain[name]
-        elif old is not None and type(old) is type(new):
+        elif isinstance(old, Options) and isinstance(new, type(old)):
             changed |= {f"{name}.{path}": value for path, value in changed_options(old, new).items()}
         else:
             changed |= {f"{name}.kind": plain[name]["kind"]} if "kind" in plain[name] else {name: {}}
@@ -80,8 +80,13 @@ def flat_options(values: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
 
 def _of_inputs(preset: ModelPreset) -> Rules:
     if preset.long_tracks:
-        yield ["matches", "sparse.mutual", "sparse.xfeat", "sparse.per_pair", "sparse.tracks.gap"], ON_TRACKS
+        yield ["sparse.mutual", "sparse.xfeat", "sparse.per_pair", "sparse.tracks.gap"], ON_TRACKS
         yield from _of_chaining(preset, "long_tracks.chaining", preset.long_tracks.chaining)
+        if preset.long_tracks.from_matches:
+            yield ["matches.chain", "matches.depth_mask", "matches.per_pair", "matches.budget_mb"], ON_TRACKS
+            yield ["long_tracks.chaining", "long_tracks.selected"], "long_tracks.from_matches is true"
+        else:
+            yield ["matches"], ON_TRACKS
     if preset.track_sources or not preset.has_cheap_flow:
         yield ["long_tracks.every_frame"], "only the tracks of a cheap flow alone use key frames"
     if not (preset.track_sources if preset.long_tracks else preset.sparse.sources):
@@ -89,10 +94,10 @@ def _of_inputs(preset: ModelPreset) -> Rules:
     if not preset.flow:
         filters = [f"matches.{name}" for name in type(preset.matches).model_fields if name != "depth_mask"]
         chaining = [f"long_tracks.{name}" for name in ("chaining", "per_frame", "moving_share", "selected")]
-        yield [*filters, *chaining], "flow is null"
+        yield [*filters, *chaining, "long_tracks.from_matches"], "flow is null"
     if not preset.chains_with_features:
         yield ["semantic", "second_tracker"], "it needs long_tracks, features and a flow"
-    if not preset.matches.chain:
+    if not (preset.matches.chain or preset.long_tracks):
         yield ["matches.chain_appearance", "matches.chain_colour"], "matches.chain is false"
     if not preset.matches.rescue_gap:
         yield ["matches.rescue_factor"], "matches.rescue_gap is 0"
@@ -142,8 +147,15 @@ def _of_training(preset: ModelPreset) -> Rules:
     yield from _on_tracks(preset) if preset.long_tracks else _on_matches(preset)
     if not isinstance(model, RayField):
         yield ["optimize.field_learning_rate"], "its model has no canonical field"
-    elif model.field.encoding == "none":
-        yield ["model.field.damp_waves"], "model.field.encoding is none"
+    elif model.field.encoding != "periodic-63":
+        yield ["model.field.damp_waves"], f"model.field.encoding is {model.field.encoding}"
+    if isinstance(model, (RayField, Pixels)) and model.nvp.network:
+        yield ["model.nvp.hidden", "model.nvp.layers"], "model.nvp.network builds the networks"
+    if isinstance(model, (RayField, Pixels)) and model.nvp.encoding and model.nvp.affine == "none":
+        yield ["model.nvp.frequencies"], "model.nvp.encoding replaces them"
+    if preset.optimize.match_weights and not preset.long_tracks:
+        mining = ["model.sampler.hard_share", "model.sampler.mining", "model.sampler.refresh"]
+        yield mining, "optimize.match_weights replaces hard mining"
     if not isinstance(model, (RayField, Pixels)):
         yield ["optimize.code_learning_rate"], "its model has no codes of frames"
     elif not model.sampler.hard_share:
@@ -158,6 +170,8 @@ def _on_tracks(preset: ModelPreset) -> Rules:
     yield [*starts, "model.sampler.long_points", "model.losses.ramp_steps", "optimize.decay"], ON_TRACKS
     if not isinstance(model, Lattice):
         yield ["long_tracks.losses.smoothness"], "only the kind lattice has this loss"
+    else:
+        yield ["optimize.compensate_camera"], "its lattices learn the camera's motion"
     mining = ["model.sampler.hard_share", "model.sampler.refresh"]
     if not isinstance(model, RayField):
         yield ["model.losses"], f"{ON_TRACKS}, with the weights in long_tracks.losses"
@@ -171,7 +185,8 @@ def _on_tracks(preset: ModelPreset) -> Rules:
 
 def _on_matches(preset: ModelPreset) -> Rules:
     model = preset.model
-    yield ["optimize.per_frames"], "it does not learn from long tracks"
+    of_tracks = ["optimize.per_frames", "optimize.compensate_camera", "optimize.depth_from_tracks"]
+    yield of_tracks, "it does not learn from long tracks"
     if isinstance(model, RayField):
         yield ["optimize.depth_learning_rate"], "its model has no depth maps"
     if isinstance(model, (Planes, Cadex)):

@@ -132,6 +132,8 @@ class NvpOptions(Options):
     hidden: PositiveInt = Field(256, description="Width of a coupling's network.")
     layers: PositiveInt = Field(3, description="Hidden layers of a coupling's network.")
     frequencies: PositiveInt = Field(4, description="Frequencies of the encoding of the two kept coordinates.")
+    encoding: Added[str | None] = Field(None, description="A plug-in that replaces this encoding. Null: none.")
+    network: Added[str | None] = Field(None, description="A plug-in that builds each coupling's network. Null: none.")
     affine: Literal["none", "small", "large"] = Field(
         "small",
         description="2-D affine map before the couplings. small: 2 layers, as in the paper; large: 8, as in its code.",
@@ -153,8 +155,9 @@ class FieldOptions(Options):
 
     hidden: PositiveInt = Field(512, description="Width of its network.")
     layers: PositiveInt = Field(3, description="Number of layers.")
-    encoding: Literal["none", "periodic-63"] = Field(
-        "none", description="Encoding of canonical points: none, or the point and 10 frequencies (63 numbers)."
+    encoding: Literal["none", "periodic-63"] | str = Field(
+        "none",
+        description="Encoding of canonical points: none, the point and 10 frequencies (63 numbers), or a plug-in.",
     )
     damp_waves: Added[bool] = Field(
         False, description="Divide each wave of the encoding by its frequency. Steep waves make training unstable."
@@ -164,6 +167,11 @@ class FieldOptions(Options):
     occlusion_th: Added[Annotated[float, Field(gt=0, lt=1)]] = Field(
         0.99, description="More opacity than this in front of a point occludes it."
     )
+
+    @property
+    def plugin_encoding(self) -> str | None:
+        """The option ``encoding``, if it names a plug-in."""
+        return None if self.encoding in ("none", "periodic-63") else self.encoding
 
 
 class RayDraws(Options):

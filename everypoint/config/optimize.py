@@ -36,6 +36,18 @@ class OptimizeOptions(Options):
         description="field, pixels, and all with long tracks: largest norm of each group's gradient; "
         "0 (published): unlimited.",
     )
+    extra_losses: Added[dict[str, Annotated[float, Field(ge=0, allow_inf_nan=False)]]] = Field(
+        {}, description="Plug-ins that add a loss, with their weights: {rigid: 0.5}. 0 disables one."
+    )
+    match_weights: Added[str | None] = Field(
+        None, description="A plug-in in proportion to whose weights matches are drawn. Null: the model's own sampler."
+    )
+    compensate_camera: Added[bool] = Field(
+        True, description="With long tracks: remove the motion of the camera and of each depth before training."
+    )
+    depth_from_tracks: Added[bool] = Field(
+        True, description="With long tracks and no prior: their motion gives the first depth. False: it is constant."
+    )
     early_stop: PositiveInt | None = Field(
         None, description="Stop after this many rows of the log without a lower held-out error; null: never."
     )
@@ -62,5 +74,7 @@ class OptimizeOptions(Options):
     )
     tensorboard: Runtime[bool] = Field(True, description="Write TensorBoard scalars.")
     pictures: Runtime[Annotated[float, Field(ge=0, le=1)]] = Field(
-        0.02, description="Share of the training time for pictures in TensorBoard; 0: none."
+        0.02,
+        description="Share of the training time for pictures in TensorBoard, besides those at snapshots and at "
+        "the end; 0: none at all.",
     )

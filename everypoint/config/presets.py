@@ -8,11 +8,12 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from everypoint.config.base import Method, Options
+from everypoint.config.base import Method, Options, method_named
 from everypoint.config.effects import warn_of_ignored
 from everypoint.config.features import Vit
 from everypoint.config.legacy import FORMER, FORMER_SECTIONS, RETIRED, successor, warn_of_retired, with_successors
-from everypoint.config.reading.checking import TOP_LEVEL, checked
+from everypoint.config.optimize import OptimizeOptions
+from everypoint.config.reading.checking import TOP_LEVEL, checked, deep_merge
 from everypoint.config.reading.yaml_file import read_yaml
 from everypoint.config.trackers import TRACKERS, ModelPreset, Preset
 from everypoint.config.trained.plugin import PluginOptions
@@ -144,7 +145,7 @@ def laid_over(options: Options, changes: Mapping[str, Any], *, only_known: bool 
 
     A section that becomes another ``kind`` starts from the defaults of that method, and keeps only the keys that all
     methods of the stage share, such as the gaps of a flow. Another plug-in also starts from its own defaults.
-    ``only_known`` skips keys and sections that are not there.
+    A kind that extends the present one keeps its values. ``only_known`` skips keys and sections that are not there.
     """
     values = {name: getattr(options, name) for name in type(options).model_fields}
     if isinstance(options, PluginOptions) and changes.get("name", options.name) != options.name:
@@ -154,20 +155,42 @@ def laid_over(options: Options, changes: Mapping[str, Any], *, only_known: bool 
         if not isinstance(change, Mapping):
             values |= {} if only_known and key not in values else {key: change}
         elif isinstance(old, Method) and change.get("kind", old.kind) != old.kind:
-            values[key] = _shared(old) | change
+            values[key] = _of_another_kind(old, change)
         elif isinstance(old, Options):
             values[key] = laid_over(old, change, only_known=only_known)
-        elif isinstance(options, PluginOptions) and isinstance(old, dict):
+        elif isinstance(options, (PluginOptions, OptimizeOptions)) and isinstance(old, dict):
             values[key] = {**old, **change}
         elif not only_known or (key in values and "kind" in change):
             values[key] = change
     return values
 
 
-def _shared(method: Method) -> dict[str, Any]:
-    """The values that every method of the same stage has."""
-    stage = next(base for base in type(method).__mro__ if Method in base.__bases__)
-    return {name: getattr(method, name) for name in stage.model_fields if name != "kind"}
+def _of_another_kind(old: Method, changes: Mapping[str, Any]) -> dict[str, Any]:
+    """The values of the kind that ``changes`` names, with those that it takes over from the method ``old``."""
+    ancestors = [base for base in type(old).__mro__ if issubclass(base, Method)]
+    stage = next(base for base in ancestors if Method in base.__bases__)
+    new = method_named(stage, changes["kind"]) if isinstance(changes["kind"], str) else None
+    for base in ancestors:
+        if new and issubclass(new, base) and not base.model_fields["kind"].is_required():
+            return deep_merge(_inherited(dict(old), _defaults(base), _defaults(new)), changes)
+    return {**{name: getattr(old, name) for name in stage.model_fields}, **changes}
+
+
+def _defaults(method: type[Method]) -> dict[str, Any]:
+    fields = {name: field for name, field in method.model_fields.items() if not field.is_required()}
+    return {name: field.get_default(call_default_factory=True) for name, field in fields.items()}
+
+
+def _inherited(values: Mapping[str, Any], defaults: Mapping[str, Any], extended: Mapping[str, Any]) -> dict[str, Any]:
+    """A preset's ``values``, except where a subclass has ``extended`` or changed the ``defaults`` of their class."""
+    found = dict(extended)
+    for name in values.keys() & defaults.keys() & extended.keys():
+        versions = values[name], defaults[name], extended[name]
+        if all(isinstance(one, Options) and not isinstance(one, Method) for one in versions):
+            found[name] = _inherited(*map(dict, versions))
+        elif extended[name] == defaults[name]:
+            found[name] = values[name]
+    return found
 
 
 def _parsed(value: Mapping[str, Any], source: str) -> Preset:
@@ -191,6 +214,6 @@ def _built_in(name: str) -> Preset:
 def _paths(value: Mapping[str, Any], prefix: str = "", *, methods: bool = True) -> Iterator[str]:
     """``flow.iterations`` and so on, of all keys; without ``methods`` none below a section that has a ``kind``."""
     for key, item in value.items():
-        if isinstance(item, Mapping) and (methods or "kind" not in item):
+        if isinstance(item, Mapping) and key != "extra_losses" and (methods or "kind" not in item):
             yield from _paths(item, f"{prefix}{key}.", methods=methods)
         yield f"{prefix}{key}"

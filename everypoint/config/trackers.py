@@ -259,7 +259,7 @@ class ModelPreset(Preset):
     long_tracks: Added[LongTrackOptions | None] = Field(
         None,
         description="Learn from long tracks, starting from their camera and depth. Null: from `matches`, as published. "
-        "With them, `rival`, `matches`, `walk`, `readout`, `sparse.mutual` and `sparse.xfeat` have no effect.",
+        "With them, `rival`, `walk`, `readout`, `sparse.mutual` and `sparse.xfeat` have no effect.",
     )
     # On by default, so that finished models keep their keys. The version of the stage long_tracks tells them apart.
     semantic: Added[SemanticOptions | None] = Field(
@@ -294,7 +294,7 @@ class ModelPreset(Preset):
     @property
     def stored_flows(self) -> dict[str, FlowMethod]:
         if self.long_tracks:
-            return {} if self.flow is None or self.flow.is_cheap else {"flow": self.flow}
+            return {} if self.flow is None or self.has_cheap_flow else {"flow": self.flow}
         named = {"flow": self.flow, "rival": self.rival if self.refine else None}
         return {name: flow for name, flow in named.items() if flow is not None}
 
@@ -305,8 +305,8 @@ class ModelPreset(Preset):
 
     @property
     def has_cheap_flow(self) -> bool:
-        """Whether its flows can be computed while long tracks are chained."""
-        return self.flow is not None and self.flow.is_cheap
+        """Whether its flows can be computed while long tracks are chained. OmniMotion's filter needs stored ones."""
+        return self.flow is not None and self.flow.is_cheap and not (self.long_tracks and self.long_tracks.from_matches)
 
     @property
     def chains_with_features(self) -> bool:
@@ -395,6 +395,8 @@ class ModelPreset(Preset):
                 raise ValueError(f"a model of long tracks covers {MOST_FRAMES} frames: lower windows.frames")
             if self.flow is None and not self.track_sources:
                 raise ValueError("it has neither a flow nor a source of tracks in sparse, so there is nothing to learn")
+            if self.long_tracks.raft and self.long_tracks.from_matches:
+                raise ValueError("long_tracks.from_matches filters the flows of flow: set long_tracks.raft to null")
             if self.long_tracks.raft and not (self.has_cheap_flow and self.flow.is_composed(2)):
                 raise ValueError("long_tracks.raft refines composed flows: set flow to {kind: dis, composed: 4}")
             if self.model.has_rays and (self.optimize.early_stop or self.optimize.max_seconds):
@@ -500,4 +502,4 @@ TRACKERS: dict[str, type[Preset]] = {
 
 def parse_preset(value: Mapping[str, Any]) -> Preset:
     """The options of a preset from plain values that are known to be right, such as a job's parameters."""
-    return TRACKERS[value["tracker"]].model_validate(dict(value))
+    return TRACKERS[value["tracker"]].model_validate({key: item for key, item in value.items() if key != "plugin_code"})

@@ -65,6 +65,11 @@ class Config(Options):
         False,
         description="Recompute frames, flows and models if an update has corrected their stage. false: keep them.",
     )
+    plugin_code: dict[str, str] = Field(
+        {},
+        description="The versions of plug-ins, which a run derives from their code. To keep results after a harmless "
+        "edit, copy this key from their run-options.json.",
+    )
     lists: ListOptions = Field(ListOptions(), description="How lists of clips are read (docs/clips.md).")
     containers: ContainerOptions = Field(ContainerOptions(), description="How containers are read (docs/clips.md).")
     frames: FramesOptions = Field(FramesOptions(), description="Which frames are used, and at which size.")

@@ -31,6 +31,7 @@ class Run(NamedTuple):
     preset: Preset
     seed: int | None = None  # None: that of the video
     start: str | None = None  # the run whose finished model it trains further
+    plugin_code: Mapping[str, str] | None = None  # the versions of plug-ins
 
 
 def runs_of(config: Config, source: str = "the configuration") -> dict[str, Run]:
@@ -46,7 +47,9 @@ def runs_of(config: Config, source: str = "the configuration") -> dict[str, Run]
         seeds = config.seeds if config.seeds and preset.fits_model else [config.seed]
         for seed in seeds:
             suffix = "" if seed == config.seed else f"-seed{seed}"
-            runs[method + suffix] = Run(method, preset, seed if suffix else None, start and start + suffix)
+            runs[method + suffix] = Run(
+                method, preset, seed if suffix else None, start and start + suffix, config.plugin_code
+            )
     return runs
 
 

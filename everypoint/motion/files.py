@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import json
+import logging
 import os
 import zipfile
 from typing import Any, BinaryIO
@@ -15,15 +16,19 @@ from everypoint.base.artifacts.long_tracks import LongTracks, checked
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.base.artifacts.weights import first_sentence
 from everypoint.base.artifacts.window_models import copy_windows, has_windows
-from everypoint.config.base import method_from
+from everypoint.config.base import method_from, method_named
+from everypoint.config.extensions.functions import passed_functions, passing
+from everypoint.config.extensions.used import installed_code, plugins_in
 from everypoint.config.models import ModelMethod
-from everypoint.errors import ArtifactError
+from everypoint.errors import ArtifactError, MissingPackageError
 from everypoint.motion.model import VideoModel
 from everypoint.motion.windows import WindowedModel
 
 SCHEMA_VERSION = 1  # of the file
 # The arrays of long tracks that a model keeps.
 ARRAYS = ("xy", "visible", "first", "appearance", "taught", "key_times", "key_edges", "key_cells", "luma")
+
+logger = logging.getLogger(__name__)
 
 
 def save_model(path: str | os.PathLike[str], model: VideoModel | WindowedModel) -> None:
@@ -42,6 +47,8 @@ def save_model(path: str | os.PathLike[str], model: VideoModel | WindowedModel) 
         content |= {"video": dataclasses.asdict(model.video) | {"source": "", "warnings": []}, "preset": model.preset}
     if model.inference is not None:
         content["inference"] = json.dumps(model.inference, sort_keys=True)
+    if model.plugin_code:
+        content["plugin_code"] = model.plugin_code
     if model.long_tracks is not None:
         arrays = {name: getattr(model.long_tracks, name) for name in ARRAYS}
         content["long_tracks"] = {name: torch.from_numpy(of) for name, of in arrays.items() if of is not None}
@@ -51,9 +58,13 @@ def save_model(path: str | os.PathLike[str], model: VideoModel | WindowedModel) 
 
 def load_model(path: str | os.PathLike[str], device: torch.device | str = "cpu") -> Any:
     """Read a model; raises :class:`ArtifactError` if the file is missing, damaged, or not a model."""
-    if has_windows(path):
-        return WindowedModel(path, lambda window: _load(window, path, device))
-    return _load(path, path, device)
+    functions = passed_functions()
+
+    def load_window(window: BinaryIO) -> Any:
+        with passing(functions):  # windows are read later, on demand
+            return _load(window, path, device)
+
+    return WindowedModel(path, load_window) if has_windows(path) else _load(path, path, device)
 
 
 def _load(file: str | os.PathLike[str] | BinaryIO, path: str | os.PathLike[str], device: torch.device | str) -> Any:
@@ -68,9 +79,7 @@ def _load(file: str | os.PathLike[str] | BinaryIO, path: str | os.PathLike[str],
         content = torch.load(file, map_location="cpu", weights_only=True)
         if content["schema_version"] != SCHEMA_VERSION:
             raise ValueError(f"its schema version is {content['schema_version']}, not {SCHEMA_VERSION}")
-        options = method_from(ModelMethod, content["options"])
-        model = options.build(content["frames"], tuple(content["frame_size"]), seed=0)
-        model.load_state_dict(content["state"])
+        model = _rebuilt(content, path)
         if "video" in content:
             model.video, model.preset = VideoMeta(**content["video"]), str(content["preset"])
         if "inference" in content:
@@ -79,9 +88,40 @@ def _load(file: str | os.PathLike[str] | BinaryIO, path: str | os.PathLike[str],
             arrays = {name: of.numpy() for name, of in content["long_tracks"].items() if name in ARRAYS}
             model.calibrated = bool(content.get("calibrated"))
             model.keep(checked(LongTracks(**arrays, size=model.frame_size), model.frames))
+    except MissingPackageError:
+        raise
     except FileNotFoundError as error:
         raise ArtifactError(f"{path} is missing", cure="run the workflow again") from error
     except Exception as error:  # torch raises many types of errors for damaged files
         why = f"{type(error).__name__} {first_sentence(error)}"
         raise ArtifactError(f"{path} is not a motion model", why, "delete it and run again") from error
     return model.to(device).requires_grad_(False).eval()
+
+
+def _rebuilt(content: dict[str, Any], path: str | os.PathLike[str]) -> Any:
+    """The networks of an intact file. Raises :class:`MissingPackageError` if a plug-in is missing or does not fit."""
+    kind, plugins = content["options"]["kind"], list(content.get("plugin_code", ()))
+    needs = f"{path} needs the plug-in that defines models of kind {kind!r}"
+    try:
+        method = method_named(ModelMethod, kind)
+    except Exception as error:  # any installed plug-in may fail on import
+        raise MissingPackageError(needs, f"an import has failed with {error!r}", "repair that package") from error
+    if method is None:
+        raise MissingPackageError(needs, cure="install its package")
+    try:
+        options = method_from(ModelMethod, content["options"])
+        plugins = list(plugins_in(options))
+        model = options.build(content["frames"], tuple(content["frame_size"]), seed=0)
+        model.load_state_dict(content["state"])
+    except MissingPackageError as error:
+        raise MissingPackageError(f"{path} cannot be loaded", error.what, error.cure) from error
+    except Exception as error:
+        if not plugins and method.__module__.startswith("everypoint."):
+            raise
+        what = f"{path} does not fit the present code of the plug-in {' and '.join(plugins) or kind}"
+        raise MissingPackageError(what, first_sentence(error), "restore the version that it was fitted with") from error
+    model.plugin_code = dict(content.get("plugin_code", {}))
+    for name, digest in installed_code(options).items():
+        if model.plugin_code.get(name, digest) != digest:
+            logger.warning("the plug-in %s has changed since %s was fitted, so its tracks may differ", name, path)
+    return model

@@ -15,6 +15,7 @@ from everypoint.base.artifacts.long_tracks import LongTracks, load_long_tracks
 from everypoint.base.artifacts.matches import Matches, load_matches
 from everypoint.base.artifacts.video import VideoMeta, load_frames, load_meta
 from everypoint.base.numerics.reproducible import products_in
+from everypoint.config.extensions.used import installed_code
 from everypoint.config.inference import inference_options
 from everypoint.config.trackers import ModelPreset
 from everypoint.data.video.views import enlarged
@@ -46,12 +47,14 @@ def optimize(
     labels: np.ndarray | None = None,
     start: Path | None = None,
     annotations: Annotations | None = None,
+    plugin_code: dict[str, str] | None = None,
 ) -> None:
     """Write ``model.pt``, ``train.jsonl`` and ``events/`` into ``out_folder``, resuming a killed run if there is one.
 
     ``data_path`` is the file of the preset's long tracks or matches, and ``name`` is the preset's. ``labels``
     [T, h, w] of objects order the first depth of long tracks. ``start`` is a finished model to train further.
-    The snapshots of ``optimize.score_every`` are scored against ``annotations``.
+    The snapshots of ``optimize.score_every`` are scored against ``annotations``. A checkpoint is resumed only with the
+    same versions of plug-ins, ``plugin_code``.
 
     Raises :class:`InputError` if the video has too few matches, :class:`TrainingError` if the loss diverges.
     """
@@ -73,18 +76,20 @@ def optimize(
         | ({} if labels is None else {"objects": zlib.crc32(labels.data)})
         | ({"rays": "guided"} if preset.long_tracks and preset.model.has_rays else {})
         | ({"start_from": sha256_of(start)} if start else {})
+        | ({"plugin_code": plugin_code} if plugin_code else {})
     )
     images = enlarged(load_frames(frames_folder), data.size)
     checkpoints = Checkpoints(out_folder / "checkpoints", fingerprint)
     with products_in(preset.optimize.matmul, device):
         trainer = prepare(data, preset, device, seed, images, load_depth(depth_path) if depth_path else None)
+        trainer.model.video, trainer.model.preset = meta, name
+        trainer.model.plugin_code = installed_code(preset.model)
         if start:
             _start_from(start, trainer, meta)
         every = preset.optimize.score_every
         snapshots = Snapshots(out_folder, every, annotations) if every else None
         Fitting(trainer, checkpoints, Pictures(images, preset.optimize.pictures), snapshots).train()
     trainer.write_depth_maps()
-    trainer.model.video, trainer.model.preset = meta, name
     trainer.model.inference = inference_options(preset)
     save_model(out_folder / "model.pt", trainer.model)
     checkpoints.clear()

@@ -28,6 +28,11 @@ class Anchor(NamedTuple):
     points: Tensor  # [N, S, 3] canonical, in the bijection's precision
     weights: Tensor  # [N, S] of their images in a frame
 
+    @property
+    def centre(self) -> Tensor:
+        """The weighted mean [N, 3] of the points."""
+        return (self.points * nn.functional.normalize(self.weights, p=1, dim=1)[..., None]).sum(1)
+
 
 class Transported(NamedTuple):
     """Positions in frame j of points from frame i."""
@@ -53,6 +58,7 @@ class VideoModel(nn.Module):
     video: VideoMeta | None = None  # that it was fitted to; unknown in older files
     preset = ""  # the name that it was fitted under; unknown in older files
     inference: dict[str, Any] | None = None  # the options by which it tracks; unknown in older files
+    plugin_code: dict[str, str] | None = None  # digests of the plug-ins in its options, when it was fitted
     point_bytes: int  # of one hidden layer for one point, which determines how many a read-out handles at once
 
     def __init__(self, frames: int, frame_size: tuple[int, int], options: Any) -> None:
@@ -107,6 +113,14 @@ class VideoModel(nn.Module):
     def carry(self, xy: Tensor, depth: Tensor, i: Tensor, j: Tensor, parts: Any) -> Transported:
         """Carry points with given depths [N] from frames i to frames j."""
         raise NotImplementedError
+
+    def to_canonical(self, xy: Tensor, depth: Tensor, frame: Tensor, parts: Any) -> Tensor:
+        """The canonical points [N, 3] of points with given depths [N]. By default, the model's own depths count."""
+        return self.anchor(xy, frame, parts).centre
+
+    def from_canonical(self, points: Tensor, frame: Tensor, parts: Any) -> Transported:
+        """Where canonical points float32 [N, 3] are in frames."""
+        return self.place(Anchor(points[:, None], torch.ones_like(points[:, :1])), frame, parts)
 
     def transport(self, xy: Tensor, i: Tensor, j: Tensor, parts: Any = None) -> Transported:
         """Carry points from frames i to frames j."""

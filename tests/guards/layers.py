@@ -31,13 +31,13 @@ ORDERS = {
         "__main__",
     ),
     "everypoint.config": (
-        "cost file_names precision",
+        "cost extensions file_names precision",
         "base",
         "depth experiment features flow models optimize published reading sections shards sources trained windows",
         "applications legacy matches tracking",
         "cotracker_cost user",
         "trackers",
-        "effects inference",
+        "effects extensions.used inference",
         "presets",
         "variants",
         "load",
@@ -68,7 +68,7 @@ ORDERS = {
         "inputs layers model",
         "inference",
         "windows",
-        "files training",
+        "files fitted_map training",
         "fit inference.tracker lattice omnimotion",  # the tracker opens stored models
         "cadex",
         "imported planes",
@@ -78,7 +78,7 @@ ORDERS = {
     "everypoint.interfaces": ("commands napari_plugin viewer",),
 }
 # The packages from which everypoint/__init__.py offers names.
-OFFERED = ("api", "applications", "base", "data", "fitted", "legacy", "pipeline")
+OFFERED = ("api", "applications", "base", "data", "fitted", "legacy", "motion", "pipeline")
 
 
 def module_of(path: str) -> str:

@@ -254,6 +254,7 @@ def test_networks(method, variant, tmp_path, monkeypatch, small):
 
 
 MODELS = [name for name in preset_names() if load_preset(name).tracker == "model"]
+MODELS.remove("omnimotion-raft")  # it differs from omnimotion-fast in its long tracks
 MODELS.remove("best-model")  # it differs from motion-model in its long tracks and its second tracker
 
 
@@ -321,7 +322,7 @@ def test_motion_models(name, tmp_path, caplog, quick_camera):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", sorted(set(preset_names()) - {*MODELS, "best-model", "imported"}))
+@pytest.mark.parametrize("name", sorted(set(preset_names()) - {*MODELS, "best-model", "omnimotion-raft", "imported"}))
 def test_trackers(name, tmp_path, monkeypatch):
     install_cotracker(monkeypatch)
     changes = {

@@ -12,6 +12,7 @@ from markupsafe import Markup
 
 from everypoint.applications.report.charts import Series, bar_chart, line_chart
 from everypoint.applications.report.data import VideoReport
+from everypoint.base.artifacts.runs.fit_log import EXTRA_LOSS
 from everypoint.evaluate.tapvid import THRESHOLDS
 
 Slots = Mapping[str, int]  # preset -> colour
@@ -73,11 +74,15 @@ def loss_curve(training: Mapping[str, Sequence[Mapping[str, Any]]], slots: Slots
             losses = [{**row, "loss": 100 * row["loss"] / (firsts[row.get("phase_start")] or 1)} for row in losses]
         axes = "step; each phase has its own loss" if starts else "step", label
         figures += _by_step(f"Training loss of {preset}", losses, {preset: "loss"}, slot, axes, starts)
+        for key in sorted({key for row in rows for key in row if key.startswith(EXTRA_LOSS)}):
+            name = key.removeprefix(EXTRA_LOSS)
+            figures += _by_step(f"Loss {name} of {preset}", losses, {name: key}, slot, ("step", "weighted"), starts)
+        measured = [row for row in rows if "error" in row]  # the row of a snapshot may have none
         errors = {"all points": "error"}
         if any("error_moving" in row for row in rows):
             errors = {"moving points": "error_moving", "still points": "error_still"}
             slot = APART
-        figures += _by_step(f"Held-out error of {preset}", rows, errors, slot, ("step", "median, px"), starts)
+        figures += _by_step(f"Held-out error of {preset}", measured, errors, slot, ("step", "median, px"), starts)
     return figures
 
 
@@ -107,7 +112,7 @@ def depth_by_step(preset: str, pictures: Mapping[int, Path]) -> Markup:
 def held_out_by_method(video: VideoReport, runs: Mapping[str, Sequence[str]], slots: Slots) -> Markup:
     """The held-out errors of an experiment on one video: one line per method, the mean over its runs."""
     logs = {run: result.train_rows for run, result in video.results.items()}
-    moving = all("error_moving" in row for rows in logs.values() for row in rows)
+    moving = all("error_moving" in row for rows in logs.values() for row in rows if "error" in row)
     key, points = ("error_moving", "moving") if moving else ("error", "all")
     series = []
     for method, own in runs.items():

@@ -36,6 +36,11 @@ class LongTrackOptions(Options):
     per_frame: PositiveInt = Field(250, description="Tracks that start per frame.")
     moving_share: float = Field(0.6, ge=0, le=1, description="Share of them on things that move against the camera.")
     span: int = Field(96, ge=4, description="Frames of one track, at most.")
+    from_matches: Added[bool] = Field(
+        False,
+        description="Each track is one pixel's matches after OmniMotion's filter, with the thresholds in `matches`. "
+        "False: multi-interval flow chaining.",
+    )
     raft: Added[ComposedRaftOptions | None] = Field(None, description="Better flows, for a GPU. Null: DIS alone.")
     every_frame: Added[bool] = Field(
         False,

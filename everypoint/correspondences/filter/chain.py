@@ -32,53 +32,61 @@ class ChainedPair(NamedTuple):
     direct: Tensor  # bool [H * W], the flow is the direct one
 
 
-def chained_pairs(video: MatchVideo, i: int, targets: Sequence[int]) -> Iterator[tuple[int, ChainedPair]]:
-    """Yield (j, pair) for all ``targets`` j: first forward in time from frame i, then backward."""
+def chained_pairs(
+    video: MatchVideo, i: int, targets: Sequence[int], chosen: Tensor | None = None
+) -> Iterator[tuple[int, ChainedPair]]:
+    """Yield (j, pair) for all ``targets`` j: first forward in time from frame i, then backward.
+
+    With the flat indices ``chosen`` [N], a pair has only those pixels.
+    """
     for direction in (1, -1):
         wanted = {j for j in targets if (j - i) * direction > 0}
         if wanted:
-            yield from _walk(video, i, direction, wanted)
+            yield from _walk(video, i, direction, wanted, chosen)
 
 
-def _walk(video: MatchVideo, i: int, direction: int, wanted: set[int]) -> Iterator[tuple[int, ChainedPair]]:
+def _walk(
+    video: MatchVideo, i: int, direction: int, wanted: set[int], chosen: Tensor | None
+) -> Iterator[tuple[int, ChainedPair]]:
     image, last = video.image(i).reshape(3, -1).T, max(wanted, key=lambda j: (j - i) * direction)
-    flow = torch.zeros_like(video.pixels)
+    pixels, image = (video.pixels, image) if chosen is None else (video.pixels[chosen], image[chosen])
+    flow = torch.zeros_like(pixels)
     ok = torch.ones(len(flow), dtype=torch.bool, device=flow.device)
     for j in range(i + direction, last + direction, direction):
-        flow, ok = _step(video, j - direction, j, flow, ok)
+        flow, ok = _step(video, j - direction, j, pixels, flow, ok)
         none = torch.zeros_like(ok)
         cycle = occluded = vetoed = none
         if video.store.has(i, j) and video.store.has(j, i):
-            classes = video.classes(i, j)
+            classes = video.classes(i, j, chosen)
             cycle, occluded, vetoed = classes.cycle, classes.occluded, classes.vetoed
-            flow = torch.where((cycle | occluded)[:, None], classes.target - video.pixels, flow)
-        target = video.pixels + flow
+            flow = torch.where((cycle | occluded)[:, None], classes.target - pixels, flow)
+        target = pixels + flow
         ok = ok & ~cycle & ~occluded & inside_index(target, *video.store.size)
         rows = ok.nonzero()[:, 0]
-        ok[rows] = _looks_alike(video, i, j, rows, target[rows], image[rows])
+        ok[rows] = _looks_alike(video, i, j, pixels[rows], target[rows], image[rows])
         ok = ok | cycle
         if j in wanted:
             yield j, ChainedPair(flow, ok, occluded, vetoed, cycle | occluded)
 
 
-def _step(video: MatchVideo, i: int, j: int, flow: Tensor, ok: Tensor) -> tuple[Tensor, Tensor]:
+def _step(video: MatchVideo, i: int, j: int, pixels: Tensor, flow: Tensor, ok: Tensor) -> tuple[Tensor, Tensor]:
     """Add the flow between the adjacent frames i and j at the points reached so far."""
     if not (video.store.has(i, j) and video.store.has(j, i)):
         # The chain is broken, but direct flows can start a new one
         return torch.full_like(flow, torch.nan), torch.zeros_like(ok)
-    points = video.pixels + flow
+    points = pixels + flow
     moved = flow + sample_index(video.flow(i, j), points)
     return moved, ok & (sample_index(video.adjacent_cycle(i, j), points)[:, 0] > WHOLE)
 
 
-def _looks_alike(video: MatchVideo, i: int, j: int, rows: Tensor, points: Tensor, colours: Tensor) -> Tensor:
-    """Whether points [N, 2] of frame j have the colours and features of the pixels ``rows`` [N] of frame i."""
+def _looks_alike(video: MatchVideo, i: int, j: int, pixels: Tensor, points: Tensor, colours: Tensor) -> Tensor:
+    """Whether points [N, 2] of frame j have the colours and features of the ``pixels`` [N, 2] of frame i."""
     difference = sample_index(video.image(j), points) - colours  # [N, 3]
     alike = difference.square().sum(-1).sqrt() < video.options.chain_colour
     first, second = video.map(i), video.map(j)
     if first is None:
         return alike
     check = alike.nonzero()[:, 0]
-    cosine = similarity(first, video.pixels[rows[check]], second, points[check])
+    cosine = similarity(first, pixels[check], second, points[check])
     alike[check] = cosine > video.options.chain_appearance
     return alike

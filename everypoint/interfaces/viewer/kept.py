@@ -141,10 +141,12 @@ class Kept:
 
     @functools.cached_property
     def _options(self) -> dict[str, Any]:
+        from everypoint.config.extensions.used import installed_code
         from everypoint.config.user import Config
         from everypoint.config.variants import preset_of
 
-        return preset_of(self._config() if self._config else Config(), self._preset).depends()
+        preset = preset_of(self._config() if self._config else Config(), self._preset)
+        return preset.depends() | ({} if preset.fits_model else installed_code(preset))  # a model's file is an input
 
     def write(self, write: Any) -> None:
         """Call ``write`` unless caching is off. A failure logs a warning and turns caching off."""

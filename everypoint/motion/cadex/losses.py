@@ -1,4 +1,4 @@
-"""Loss terms that CaDeX++ does not share with OmniMotion: pure functions that return a scalar.
+"""Loss terms of CaDeX++ on matches: pure functions that return a scalar.
 
 Values that do not count are multiplied by zero instead of being removed. Shapes are therefore fixed, and the host never
 waits for the device. Where the paper leaves a choice:
@@ -13,7 +13,20 @@ from __future__ import annotations
 import torch
 from torch import Tensor
 
+from everypoint.motion.layers.reductions import trimmed_differences, trimmed_mean
+
+SLACK = 1e-7  # px, as published; float32 rounds it away above 2 px, and only then is the largest residual dropped
 OUTSIDE = 0.1  # weight of the depth slopes of points that leave the frame
+
+
+def flow(predicted: Tensor, target: Tensor, omega: Tensor, counts: Tensor) -> Tensor:
+    """Distance in px of predictions [N, 2] to their matches, times omega [N], over the points that count."""
+    return trimmed_mean((predicted - target).abs().mean(-1), counts, omega, SLACK)
+
+
+def flow_difference(predicted: Tensor, target: Tensor, omega: Tensor, counts: Tensor) -> Tensor:
+    """Consecutive differences of predictions against those of their matches [B, P, 2], px."""
+    return trimmed_differences(predicted - target, omega, counts, SLACK)
 
 
 def depth_agreement(mapped: Tensor, stored: Tensor, seen: Tensor) -> Tensor:

@@ -90,9 +90,14 @@ class CadexModel(VideoModel):
         xy, z = self.project(points, like)
         return Transported(self.steady(xy, frame, back=True, z=z), z)
 
+    def to_canonical(self, xy: Tensor, depth: Tensor, frame: Tensor, parts: Parts) -> Tensor:
+        return self.bijection.canonical(self.lift(self.steady(xy, frame, z=depth), depth), frame, parts)
+
+    def from_canonical(self, points: Tensor, frame: Tensor, parts: Parts) -> Transported:
+        return self._in_frames(self.bijection.local(points.double(), frame, parts), frame, points)
+
     def anchor(self, xy: Tensor, frame: Tensor, parts: Parts) -> Anchor:
-        depth = self.depth(xy, frame)
-        points = self.bijection.canonical(self.lift(self.steady(xy, frame, z=depth), depth), frame, parts)
+        points = self.to_canonical(xy, self.depth(xy, frame), frame, parts)
         return Anchor(points[:, None], torch.ones_like(xy[:, :1]))
 
     def place(self, anchor: Anchor, frame: Tensor, parts: Parts) -> Transported:

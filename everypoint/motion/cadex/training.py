@@ -17,7 +17,6 @@ from everypoint.motion.cadex import losses
 from everypoint.motion.cadex.model import CadexModel, Parts
 from everypoint.motion.cadex.sampler import CadexSampler
 from everypoint.motion.model import Transported
-from everypoint.motion.omnimotion import losses as omnimotion_losses
 from everypoint.motion.omnimotion.schedules import (
     flow_difference,
 )
@@ -32,7 +31,6 @@ from everypoint.motion.training.warm_start import nearer_by_motion
 DEPTH_CLIP = 10.0  # largest norm of the depth maps' gradient
 SPIKE = 3.0  # largest norm of the bijection's gradient, over its usual norm
 LONG_CUT = 2.0  # from step 2,000 on, long-range matches off by more than this many medians do not count
-SLACK = 1e-7  # px, as published; float32 rounds it away above 2 px, and only then is the largest residual dropped
 CADEX_STEPS = 22_000
 LONG_DEPTH, LONG_DEPTH_PRIOR, LONG_DEPTH_SLOPE = 100, 10, 100  # relative to the weight of all long-range terms
 
@@ -94,11 +92,11 @@ class CadexTrainer(Trainer):
         ends, size = self._ends(batch, parts), self.model.frame_size
         matched = ends.moved.xy, batch.xy_j, batch.omega
         inside = inside_index(ends.moved.xy, *size) & (ends.moved.z.abs() >= self.model.options.losses.least_depth)
-        terms = {"flow": omnimotion_losses.flow(*matched, size, inside, SLACK)}
+        terms = {"flow": losses.flow(*matched, inside)}
         if "flow_difference" in weights:
             shape = self.sampler.options.pairs, self.sampler.options.points
             xy, target, omega, counts = (values.unflatten(0, shape) for values in (*matched, inside))
-            terms["flow_difference"] = omnimotion_losses.flow_difference(xy, target, omega, counts, SLACK)
+            terms["flow_difference"] = losses.flow_difference(xy, target, omega, counts)
         return terms | self._depth_terms(ends, weights, "", ~batch.occluded, ~batch.occluded, inside)
 
     def _long_terms(

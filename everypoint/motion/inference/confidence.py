@@ -7,12 +7,13 @@ features, and the long tracks nearby. ``benchmarks/training/model_calibration.py
 from __future__ import annotations
 
 import numpy as np
+import torch
 
 from everypoint.base.artifacts.long_tracks import LongTracks
 from everypoint.base.track_arrays import TracksWithError, batches, concatenate_tracks, in_shots_of
 from everypoint.correspondences.features.compact import as_features
 from everypoint.geometry import inside_index, length
-from everypoint.motion.inference.readout import depths_around, depths_at, map_points
+from everypoint.motion.inference.readout import DEPTH_QUANTILES, depths_around, depths_at, map_points
 from everypoint.motion.inputs.long_tracks.consensus import Consensus, consensus
 from everypoint.motion.model import VideoModel
 from everypoint.trackers.alignment.appearance import Appearance, FeatureVolume
@@ -63,16 +64,34 @@ class ConfidenceEstimator:
         Depth maps are blurred at edges. So a query also tries the depths around it, and takes the one whose track
         agrees best with its neighbours. It enters the model in another frame if that agrees better still.
         """
+        places, z, _ = self._at_best_depth(queries, votes)
+        if self._tracks.luma is not None:  # else the consensus is as blurred at edges as the model
+            self._anchor_elsewhere(queries, votes, places, z)
+        return places, z
+
+    def entry_depths(self, xy: torch.Tensor, frame: torch.Tensor) -> torch.Tensor:
+        """The depths [N] that :meth:`follow` chooses for index points [N, 2] of frames [N], with gradients."""
+        queries = torch.column_stack([frame, xy.detach()]).cpu().numpy()
+        pieces = (queries[rows] for rows in batches(len(queries), max(1, POSITIONS_AT_ONCE // self._tracks.frames)))
+        best = np.concatenate([self._at_best_depth(some, self.votes(some))[2] for some in pieces])
+        depth = self._model.depth(xy, frame)
+        if not best.any():
+            return depth
+        rows, quantile = frame.new_tensor(np.flatnonzero(best)), frame.new_tensor(best[best > 0] - 1)
+        ring = xy[rows] + xy.new_tensor(self._px * AROUND_PX)[:, None]
+        around = self._model.depth(ring.flatten(0, 1), frame[rows].repeat(len(ring))).view(len(ring), -1)
+        candidates = around.quantile(xy.new_tensor(DEPTH_QUANTILES), dim=0)
+        return depth.index_copy(0, rows, candidates.gather(0, quantile[None])[0])
+
+    def _at_best_depth(self, queries: np.ndarray, votes: Consensus) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
+        """Positions and depths as in :meth:`follow`, and which [N] of :func:`depths_around` each query takes."""
         own, xy, columns = queries[:, 0].astype(int), queries[:, 1:], np.arange(len(queries))
         depths = depths_around(self._model, xy, own, self._px * AROUND_PX)
         frames = np.arange(self._tracks.frames)[:, None, None]
         places, z = map_points(self._model, xy, depths, own, frames)  # [T, K, N, ...]
         score = self._agreement(places.swapaxes(0, 1), votes)
         best = (score + MIN_AGREEMENT_GAIN * (np.arange(len(depths)) == 0)[:, None]).argmax(0)
-        places, z = places[:, best, columns], z[:, best, columns]
-        if self._tracks.luma is not None:  # else the consensus is as blurred at edges as the model
-            self._anchor_elsewhere(queries, votes, places, z)
-        return places, z
+        return places[:, best, columns], z[:, best, columns], best
 
     def _anchor_elsewhere(self, queries: np.ndarray, votes: Consensus, xy: np.ndarray, z: np.ndarray) -> None:
         """Restart each track from its consensus position in other frames, and keep the best one in ``xy`` and ``z``.

@@ -18,6 +18,7 @@ LEAST_MEMORY = 2**24
 LAYERS_ALIVE = 8  # hidden layers and what they are made from that exist at the same time
 SIDE, RAY_SIDE = 256, 96  # longer side of a picture; rays cost far more than a look-up
 SAMPLED = 3  # frames that set the range of the pictures
+DEPTH_QUANTILES = (0.0, 0.25, 0.75, 1.0)  # of the depths around a query, which it tries besides its own
 Given = ParamSpec("Given")
 Value = TypeVar("Value")
 
@@ -108,7 +109,7 @@ def depths_at(model: VideoModel, xy: np.ndarray, frame: np.ndarray) -> np.ndarra
 
 def depths_around(model: VideoModel, xy: np.ndarray, frame: np.ndarray, offsets: np.ndarray) -> np.ndarray:
     """Depths [5, N] that points [N, 2] may have: their own, and quantiles of those at ``offsets`` [K, 2] from them."""
-    around = np.quantile(depths_at(model, xy + offsets[:, None], frame), (0.0, 0.25, 0.75, 1.0), axis=0)
+    around = np.quantile(depths_at(model, xy + offsets[:, None], frame), DEPTH_QUANTILES, axis=0)
     return np.concatenate([depths_at(model, xy, frame)[None], around])
 
 

@@ -105,6 +105,11 @@ class Origin(NamedTuple):
     frame: Tensor  # [N]
     feature: Tensor  # [N, C]
 
+    @property
+    def centre(self) -> Tensor:
+        """The canonical points."""
+        return self.points
+
 
 class LatticeModel(VideoModel):
     """Maps pixels between any two frames. A frame's space is [-1, 1]^3."""
@@ -130,25 +135,27 @@ class LatticeModel(VideoModel):
         super().keep(tracks)
         self.appearance = torch.from_numpy(tracks.appearance).to(self.appearance.device)
 
-    def _canonical(self, xy: Tensor, depth: Tensor, frame: Tensor, parts: Tensor) -> Tensor:
+    def to_canonical(self, xy: Tensor, depth: Tensor, frame: Tensor, parts: Tensor) -> Tensor:
+        """See :meth:`VideoModel.to_canonical`."""
         plane = normalise(xy.double(), self.frame_size)
         return self.bijection.canonical(torch.cat([plane, depth[:, None]], 1), frame, parts)
 
-    def _placed(self, points: Tensor, frame: Tensor, parts: Tensor) -> Transported:
+    def from_canonical(self, points: Tensor, frame: Tensor, parts: Tensor) -> Transported:
+        """See :meth:`VideoModel.from_canonical`."""
         local = self.bijection.local(points, frame, parts)
         return Transported(denormalise(local[:, :2], self.frame_size).float(), local[:, 2].float())
 
     def carry(self, xy: Tensor, depth: Tensor, i: Tensor, j: Tensor, parts: Tensor) -> Transported:
         """See :meth:`VideoModel.carry`."""
-        return self._placed(self._canonical(xy, depth, i, parts), j, parts)
+        return self.from_canonical(self.to_canonical(xy, depth, i, parts), j, parts)
 
     def anchor(self, xy: Tensor, frame: Tensor, parts: Tensor) -> Origin:  # type: ignore[override]
         """See :meth:`VideoModel.anchor`."""
-        return Origin(self._canonical(xy, self.depth(xy, frame), frame, parts), xy, frame, self._feature(xy, frame))
+        return Origin(self.to_canonical(xy, self.depth(xy, frame), frame, parts), xy, frame, self._feature(xy, frame))
 
     def place(self, anchor: Origin, frame: Tensor, parts: Tensor) -> Transported:  # type: ignore[override]
         """See :meth:`VideoModel.place`."""
-        return self._placed(anchor.points, frame, parts)
+        return self.from_canonical(anchor.points, frame, parts)
 
     def seen(self, anchor: Origin, there: Transported, frame: Tensor, parts: Tensor) -> Tensor:  # type: ignore[override]
         """Visibility [N] from the cycle error of mapping the point back, and from the similarity of its features.

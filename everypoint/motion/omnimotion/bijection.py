@@ -22,6 +22,7 @@ from torch import Tensor, nn
 from everypoint.config.models import NvpOptions
 from everypoint.motion.layers.couplings import Chain, has_compiled_loops
 from everypoint.motion.layers.linear import DrawnLinear, by_rays, dense
+from everypoint.motion.layers.replaced import PluginEncoding, plugin_network
 from everypoint.motion.omnimotion.hashgrid import HashNet
 from everypoint.motion.omnimotion.networks import GaborNet, Periodic
 
@@ -31,6 +32,7 @@ SHIFT_LIMIT = 8.0  # the box of a frame is 2 wide
 ZOOM_LIMIT = 2.0  # the 2-D affine's log scales: up to e^2 as published, at most e^4
 AFFINE_LAYERS = {"small": 2, "large": 8}  # number of linear layers, including the last one
 AFFINE_HIDDEN = 256
+NEAR_IDENTITY = 0.1  # factor of the first outputs of a network, so that its coupling starts near the identity
 
 
 def bounded(value: Tensor, limit: float) -> Tensor:
@@ -47,6 +49,13 @@ class FrameParts(NamedTuple):
     compiled: bool = False  # whether a CPU may use compiled loops, which round in another way
 
 
+def _encoding(options: NvpOptions, generator: torch.Generator) -> Periodic | PluginEncoding:
+    """The encoding of the two coordinates that a coupling keeps."""
+    if options.encoding:
+        return PluginEncoding(options.encoding, 2, generator)
+    return Periodic(options.frequencies, scale_pi=True)
+
+
 class Conditioner(nn.Module):
     """(s, t) of one coupling from the two kept coordinates and the frame's code.
 
@@ -58,7 +67,7 @@ class Conditioner(nn.Module):
         super().__init__()
         code, hidden = options.code_features, options.hidden
         self.code_features = code
-        self.encode = Periodic(options.frequencies, scale_pi=True)
+        self.encode = _encoding(options, generator)
         self.point = DrawnLinear(self.encode.width(2), hidden, generator)
         self.project = nn.Sequential(
             DrawnLinear(code, code, generator), nn.LeakyReLU(SLOPE), DrawnLinear(code, code, generator)
@@ -87,6 +96,24 @@ class Conditioner(nn.Module):
         for layer in self.middle:
             hidden = dense(hidden, layer.weight, layer.bias, slope=SLOPE)
         return dense(hidden, self.last.weight, self.last.bias)
+
+
+class PluginConditioner(nn.Module):
+    """A :class:`Conditioner` whose network a plug-in builds. It gets the encoded coordinates, then the frame's code."""
+
+    def __init__(self, options: NvpOptions, generator: torch.Generator) -> None:
+        super().__init__()
+        self.encode = _encoding(options, generator)
+        self.network = plugin_network(options.network, self.encode.width(2) + options.code_features, 2, generator)
+
+    def frame_part(self, codes: Tensor) -> Tensor:
+        """The codes [T, C] themselves."""
+        return codes
+
+    def forward(self, kept: Tensor, code: Tensor) -> Tensor:
+        """(s, t) [R, K, 2] from kept coordinates [R, K, 2] and each ray's code [R, C]."""
+        inputs = torch.cat([self.encode(kept), code[:, None].expand(-1, kept.shape[1], -1)], -1)
+        return NEAR_IDENTITY * self.network(inputs.flatten(0, 1)).unflatten(0, kept.shape[:2])
 
 
 class PlanarAffine(nn.Module):
@@ -153,7 +180,9 @@ class NvpBijection(Chain):
             self.code_net = HashNet(2, options.code_features, generator, options.hash_grid)
         else:
             self.code_net = GaborNet(1, 256, 2, options.code_features, 4.5, generator)
-        self.conditioners = nn.ModuleList(Conditioner(options, generator) for _ in range(options.blocks))
+        self._has_plugins = bool(options.network or options.encoding)  # which the compiled loops cannot run
+        conditioner = PluginConditioner if options.network else Conditioner
+        self.conditioners = nn.ModuleList(conditioner(options, generator) for _ in range(options.blocks))
         self.affine = None
         if options.affine != "none":
             self.affine = PlanarAffine(AFFINE_LAYERS[options.affine], options.frequencies, generator)
@@ -165,7 +194,9 @@ class NvpBijection(Chain):
     def start_near_identity(self) -> None:
         """Shrink what the networks answer before training, which would otherwise undo a good first depth."""
         for network in (*self.conditioners, *filter(None, [self.affine])):
-            network.last.weight.mul_(0.1)
+            if isinstance(network, PluginConditioner):  # its outputs are always scaled down
+                continue
+            network.last.weight.mul_(NEAR_IDENTITY)
             network.last.bias.zero_()
 
     def codes(self) -> Tensor:
@@ -215,7 +246,7 @@ class NvpBijection(Chain):
 
     def _coupled(self, coordinates: list[Tensor], frame: Tensor, parts: FrameParts, inverse: bool) -> list[Tensor]:
         compiled = parts.compiled and has_compiled_loops(frame.device) and parts.blocks[0].dtype == torch.float32
-        if not (compiled and len(frame)):
+        if self._has_plugins or not (compiled and len(frame)):
             return super()._coupled(coordinates, frame, parts, inverse)
         from everypoint.motion.omnimotion.loops import Couplings  # slow import
 

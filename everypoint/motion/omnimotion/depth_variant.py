@@ -16,11 +16,11 @@ from everypoint.config.models import Pixels
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.motion.layers.grids import OCCLUSION_DEPTH, DepthGrid, normalise_depth
 from everypoint.motion.model import Anchor, Transported
-from everypoint.motion.omnimotion import losses
+from everypoint.motion.omnimotion import objectives
 from everypoint.motion.omnimotion.bijection import FrameParts, NvpBijection
 from everypoint.motion.omnimotion.model import BoxModel
 from everypoint.motion.omnimotion.sampler import RaySampler
-from everypoint.motion.omnimotion.training import RayTrainer, acceleration_of
+from everypoint.motion.omnimotion.training import RayTrainer
 from everypoint.motion.training.batches import Batch
 from everypoint.motion.training.schedules import PUBLISHED_STEPS
 from everypoint.motion.training.setup import Setup
@@ -95,20 +95,9 @@ class PixelsTrainer(RayTrainer):
 
     def losses(self, given: Batch, plan: StepSettings) -> tuple[dict[str, Tensor], Tensor]:
         """Weighted loss terms (scalars) and the error [R] in px."""
-        batch, weights, parts, sampler = given, plan.weights, self.model.frame_parameters(), self.sampler.options
-        shape = (sampler.pairs, sampler.points)
+        batch, weights, parts = given, plan.weights, self.model.frame_parameters()
         traced = self.model.trace(batch.xy_i, batch.i, batch.j, parts)
-        by_pair = (values.unflatten(0, shape) for values in (traced.xy, batch.xy_j, (batch.omega > 0).float()))
-        terms = {"flow": losses.point_distance(*by_pair)}
-        if "depth" in weights:
-            stored = self.model.depth(batch.xy_j, batch.j)
-            terms["depth"] = losses.depth_agreement(traced.z, stored, ~batch.occluded, sampler.points)
-        if "depth_prior" in weights:
-            frames = batch.j.reshape(shape)[:, 0]
-            terms["depth_prior"] = losses.depth_prior(self.model.depth.maps()[frames], self.prior[frames])
-        terms["depth_range"] = losses.depth_range(traced.mapped[..., 2], self.model.near, self.model.far)
-        if "acceleration" in weights:
-            terms["acceleration"] = acceleration_of(self.model, batch.i, traced, parts, shape[0])
+        terms = objectives.with_depth_maps(self.model, batch, traced, self.prior, parts, weights)
         return self.weighted(terms, weights), (traced.xy - batch.xy_j).detach().norm(dim=-1)
 
 

@@ -1,5 +1,7 @@
 """Loss terms of OmniMotion and of its variant with one depth per pixel: pure functions that return a scalar.
 
+:mod:`objectives` lists the terms of each preset. No other method uses this file.
+
 A batch consists of B pairs of frames with P points each. Values that do not count are multiplied by zero instead of
 being removed. Shapes are therefore fixed, and the host never waits for the device.
 
@@ -19,6 +21,7 @@ import torch
 from torch import Tensor
 
 from everypoint.geometry import inside_index
+from everypoint.motion.layers.reductions import smooth_length, trimmed_differences, trimmed_mean
 
 ACCELERATION_SHARE = 0.25  # of the points of each pair, the first ones
 
@@ -29,7 +32,6 @@ def flow(
     omega: Tensor,
     size: tuple[int, int],
     counts: Tensor | None = None,
-    slack: float = 0.0,
 ) -> Tensor:
     """Distance of predictions to their matches in px, times omega, over the predictions that lie in the image.
 
@@ -39,11 +41,20 @@ def flow(
         omega: [...], weights; the mean is over points and is not divided by their sum.
         size: (H, W).
         counts: bool [...], which points count; None: all.
-        slack: is added to the largest residual before the comparison that drops it.
     """
     residual = (predicted - target).abs().mean(-1)
     inside = inside_index(predicted, *size)
-    return _trimmed_mean(residual, inside if counts is None else inside & counts, omega, slack)
+    return trimmed_mean(residual, inside if counts is None else inside & counts, omega)
+
+
+def robust_flow(predicted: Tensor, target: Tensor, omega: Tensor, scale: float) -> Tensor:
+    """The flow loss on long tracks: scale log(1 + distance / scale) of points [N, 2] in px, times omega [N]."""
+    return scale * (omega * (smooth_length(predicted - target) / scale).log1p()).mean()
+
+
+def photometric(rendered: Tensor, truth: Tensor, inside: Tensor) -> Tensor:
+    """The sum of :func:`colour` and :func:`colour_difference`."""
+    return colour(rendered, truth, inside) + colour_difference(rendered, truth, inside)
 
 
 def colour(rendered: Tensor, truth: Tensor, inside: Tensor) -> Tensor:
@@ -55,24 +66,16 @@ def colour(rendered: Tensor, truth: Tensor, inside: Tensor) -> Tensor:
 def colour_difference(rendered: Tensor, truth: Tensor, inside: Tensor) -> Tensor:
     """Consecutive differences of rendered against those of true colours [B, P, 3], where both ends are ``inside``."""
     residual = (rendered.diff(dim=1) - truth.diff(dim=1)).abs().mean(-1)
-    return _trimmed_mean(residual, inside[:, 1:] & inside[:, :-1])
+    return trimmed_mean(residual, inside[:, 1:] & inside[:, :-1])
 
 
-def flow_difference(
-    predicted: Tensor, target: Tensor, omega: Tensor, counts: Tensor | None = None, slack: float = 0.0
-) -> Tensor:
+def flow_difference(predicted: Tensor, target: Tensor, omega: Tensor, counts: Tensor | None = None) -> Tensor:
     """Consecutive differences of predictions against those of their matches [B, P, 2], px.
 
-    Only the points that ``counts`` bool [B, P] selects take part, so the two around a gap are consecutive; None: all.
-    Weighted by the product of both omegas [B, P] and divided by the sum of these products. The largest residual is
-    dropped; see :func:`flow` for ``slack``.
+    ``omega`` and ``counts`` are those of :func:`trimmed_differences`; None: all points count.
     """
     counts = torch.ones_like(omega, dtype=torch.bool) if counts is None else counts
-    order = (~counts).int().argsort(dim=1, stable=True)  # moves the others to the end, so that shapes stay fixed
-    off, omega = (predicted - target).gather(1, order[..., None].expand_as(predicted)), omega.gather(1, order)
-    residual = off.diff(dim=1).abs().mean(-1)
-    weight = omega[:, 1:] * omega[:, :-1] * _below_largest(residual, counts.gather(1, order)[:, 1:], slack)
-    return (weight * residual).sum() / weight.sum().clamp(min=torch.finfo(weight.dtype).tiny)
+    return trimmed_differences(predicted - target, omega, counts)
 
 
 def depth_range(z: Tensor, near: float = 0.0, far: float = 2.0) -> Tensor:
@@ -107,7 +110,14 @@ def acceleration(before: Tensor, here: Tensor, after: Tensor, neighbours: Tensor
     ``neighbours`` bool [R]: whether the ray's frame has a frame before and after it; other rays do not count.
     """
     residual = ((here - before) - (after - here)).abs().mean(-1)
-    return _trimmed_mean(residual, neighbours[:, None].expand_as(residual))
+    return trimmed_mean(residual, neighbours[:, None].expand_as(residual))
+
+
+def on_surface(weights: Tensor, depths: Tensor, surface: Tensor, spacing: float) -> Tensor:
+    """Cross-entropy that pulls the weights [R, K] of samples at ``depths`` to within a spacing of the surface [R]."""
+    target = (1 - (depths - surface[:, None]).abs() / spacing).relu()
+    target = target / target.sum(1, keepdim=True).clamp(min=1e-6)
+    return -(target * (weights + 1e-6).log()).sum(1).mean()
 
 
 def first_points(values: Tensor, pairs: int) -> Tensor:
@@ -141,18 +151,3 @@ def depth_prior(depth: Tensor, prior: Tensor) -> Tensor:
     off = depth - prior
     slopes = [slope.square().mean() for slope in (off.diff(dim=-1), off.diff(dim=-2)) if slope.numel()]
     return sum(slopes, start=off.abs().mean())
-
-
-# ------------------------------------------------------------------------------------------------ parts
-
-
-def _below_largest(residual: Tensor, counts: Tensor, slack: float) -> Tensor:
-    """Which residuals count and are strictly below the largest of these plus ``slack``."""
-    return counts & (residual < torch.where(counts, residual, 0).max() + slack)
-
-
-def _trimmed_mean(residual: Tensor, counts: Tensor, weight: Tensor | None = None, slack: float = 0.0) -> Tensor:
-    """Mean of (weighted) residuals that count and are strictly below the largest of these; 0 where none is left."""
-    kept = _below_largest(residual, counts, slack)
-    total = residual * kept if weight is None else weight * residual * kept
-    return total.sum() / kept.sum().clamp(min=1)

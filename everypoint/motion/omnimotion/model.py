@@ -16,6 +16,7 @@ from everypoint.config.models import FieldOptions, RayField
 from everypoint.geometry import denormalise, normalise
 from everypoint.motion.layers.grids import DepthGrid
 from everypoint.motion.layers.linear import by_rays
+from everypoint.motion.layers.replaced import PluginEncoding
 from everypoint.motion.model import Anchor, Transported, VideoModel
 from everypoint.motion.omnimotion import rays
 from everypoint.motion.omnimotion.bijection import FrameParts, NvpBijection
@@ -78,6 +79,9 @@ class BoxModel(VideoModel):
         xy, z = denormalise(local[:, :2], self.frame_size), local[:, 2]
         return Transported(self.steady(xy, frame, back=True, z=z), z)
 
+    def to_canonical(self, xy: Tensor, depth: Tensor, frame: Tensor, parts: FrameParts) -> Tensor:
+        return self.bijection.canonical(self.along_rays(xy, depth[:, None], frame), frame, parts)[:, 0]
+
     def carry(self, xy: Tensor, depth: Tensor, i: Tensor, j: Tensor, parts: FrameParts) -> Transported:
         canonical = self.bijection.canonical(self.along_rays(xy, depth[:, None], i), i, parts)
         return self.project(self.bijection.local(canonical, j, parts)[:, 0].to(xy.dtype), j)
@@ -102,7 +106,7 @@ class RayModel(BoxModel):
             depths = rays.sample_depths(self.samples, self.near, self.far, u, xy)
         else:
             reach = (GUIDED - 1) / 2 * (self.far - self.near) / (self.samples - 1)
-            depths = self.guide(xy, frame).detach()[:, None] + rays.sample_depths(GUIDED, -reach, reach, u, xy)
+            depths = self.guide(xy, frame)[:, None] + rays.sample_depths(GUIDED, -reach, reach, u, xy)
         local = self.along_rays(xy, depths, frame)
         return depths, local, self.bijection.canonical(local, frame, parts)
 
@@ -265,8 +269,10 @@ class CanonicalField(nn.Module):
 
     def __init__(self, options: FieldOptions, generator: torch.Generator) -> None:
         super().__init__()
-        encoded = options.encoding == "periodic-63"
+        encoded = options.encoding != "none"
         self.encode = Periodic(10, scale_pi=False, damped=options.damp_waves) if encoded else None
+        if options.plugin_encoding:
+            self.encode = PluginEncoding(options.plugin_encoding, 3, generator)
         width = self.encode.width(3) if encoded else 3
         self.net = GaborNet(width, options.hidden, options.layers, 4, GABOR_ALPHA, generator, encoded=encoded)
         self.opacity: OpacityGrid | None = None  # replaces the network's in a model that learns from long tracks

@@ -18,12 +18,10 @@ from torch import Tensor
 from everypoint.base.artifacts.long_tracks import LongTracks
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.config.tracking.long_tracks import TrackLosses
-from everypoint.geometry import inside_index
-from everypoint.motion.omnimotion import losses as omnimotion_losses
-from everypoint.motion.omnimotion import rays
-from everypoint.motion.omnimotion.model import GUIDED, OmniMotionModel
+from everypoint.motion.omnimotion import objectives, rays
+from everypoint.motion.omnimotion.model import GUIDED, OmniMotionModel, Ray, Traced
 from everypoint.motion.omnimotion.track_mining import MiningTrackSampler
-from everypoint.motion.omnimotion.training import acceleration_of, frame_colours, freeze_codes
+from everypoint.motion.omnimotion.training import frame_colours, freeze_codes
 from everypoint.motion.training import schedules
 from everypoint.motion.training.batches import Batch, mix, random_numbers
 from everypoint.motion.training.on_tracks import TrackTrainer, started
@@ -35,7 +33,6 @@ from everypoint.motion.training.trainer import StepSettings, Trainer
 SHARES = 0.6, 0.35  # of the steps in the first two phases
 POINTS_PER_RAY = 8  # points on the surface that a step draws per ray of the model's sampler
 THICKNESS = 1.0  # spacings of the samples before and behind the surface that learn to move with it
-ON_SURFACE = 10.0  # weight of the cross-entropy between a ray's weights and the surface
 SCATTER = 0.015  # of the longer side, by which rays of the second phase lie beside the tracks
 LAST_RATE = 0.03  # of the learning rates, in the last phase
 
@@ -129,9 +126,14 @@ class FieldTrackTrainer(TrackTrainer):
         if field_alone:
             return self._field_terms(given.rays, given.places), None
         parts = self._parts()
-        terms, xy = self.surface_terms(given.points, parts, given.off)
-        error = (xy - given.points.xy_j).norm(dim=-1) if self._mines else None
+        points = self.surface_points(given.points, parts, given.off)
+        terms = objectives.fast_surface(points, given.points, self.weights)
+        error = (points.xy.detach() - given.points.xy_j).norm(dim=-1) if self._mines else None
         return (terms | self._ray_terms(given.rays, given.places, parts) if together else terms), error
+
+    def learns_motion(self, plan: StepSettings) -> bool:
+        """False in the second phase, in which the bijection rests."""
+        return not plan.flags[0]
 
     def _parts(self) -> Any:
         return self.model.frame_parameters()._replace(compiled=True)
@@ -140,44 +142,19 @@ class FieldTrackTrainer(TrackTrainer):
         beside = (2 * places[:, :2] - 1) * (SCATTER * max(self.model.frame_size))  # tracks alone leave gaps
         batch = batch._replace(xy_i=batch.xy_i + beside)
         with torch.no_grad():
-            depths, _, canonical = self.model.samples_of(batch.xy_i, batch.i, self._parts(), places)
+            depths, local, canonical = self.model.samples_of(batch.xy_i, batch.i, self._parts(), places)
         colours, alpha = self.model.field(canonical.float())
         weights = self.model.weights_of(alpha)
-        return self._rendering_terms(batch, weights, depths, rays.composite(weights, colours))
+        return self._rendering_terms(batch, Ray(depths, local, canonical, weights, rays.composite(weights, colours)))
 
-    def _rendering_terms(self, batch: Batch, weights: Tensor, depths: Tensor, colour: Tensor) -> dict[str, Tensor]:
-        """The colour loss, and a cross-entropy that pulls the rays' weights [R, K] to the surface."""
-        surface = self._surface_of(batch)
-        target = (1 - (depths - surface[:, None]).abs() / (2 * self.unit / (self.model.samples - 1))).relu()
-        target = target / target.sum(1, keepdim=True).clamp(min=1e-6)
-        shown = (
-            colour[None],
-            frame_colours(self._images, batch.xy_i, batch.i)[None],
-            torch.ones_like(batch.occluded)[None],
-        )
-        colours = omnimotion_losses.colour(*shown) + omnimotion_losses.colour_difference(*shown)
-        return {
-            "surface": -ON_SURFACE * (target * (weights + 1e-6).log()).sum(1).mean(),
-            "colour": self.model.options.losses.colour * colours,
-        }
+    def _rendering_terms(self, batch: Batch, ray: Ray | Traced) -> dict[str, Tensor]:
+        colours = frame_colours(self._images, batch.xy_i, batch.i)
+        return objectives.fast_field(self.model, ray, colours, self._surface_of(batch))
 
     def _ray_terms(self, batch: Batch, places: Tensor, parts: Any) -> dict[str, Tensor]:
-        model, weights = self.model, self.model.options.losses
-        traced = model.trace(batch.xy_i, batch.i, batch.j, parts, places)
-        terms = {
-            "ray_flow": weights.flow * self.robust(traced.xy, batch),
-            "flow_difference": weights.flow_difference
-            * omnimotion_losses.flow_difference(
-                traced.xy[None], batch.xy_j[None], batch.omega[None], inside_index(traced.xy, *model.frame_size)[None]
-            ),
-            "depth_range": weights.depth_range
-            * omnimotion_losses.depth_range(traced.mapped[..., 2], model.near, model.far),
-            "distortion": weights.distortion * omnimotion_losses.distortion(traced.masked, traced.depths),
-        }
-        if weights.acceleration:
-            found = acceleration_of(model, batch.i, traced, parts, pairs=1)
-            terms["acceleration"] = weights.acceleration * found
-        return terms | self._rendering_terms(batch, traced.weights, traced.depths, traced.colour)
+        traced = self.model.trace(batch.xy_i, batch.i, batch.j, parts, places)
+        terms = objectives.fast_rays(self.model, batch, traced, parts, self.weights.scale)
+        return terms | self._rendering_terms(batch, traced)
 
     def predicted(self, batch: Batch, parts: Any) -> Tensor:
         """Predicted points [R, 2]: from the surface in the first phase, and from the model's rays later."""

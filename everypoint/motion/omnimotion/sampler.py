@@ -101,11 +101,16 @@ class RaySampler(Sampler):
 
     def draw(self, step: int) -> Batch:
         """The batch of a step."""
-        pairs, points = self.options.pairs, self.options.points
+        return self._draw(step, self.options.points, mines=self.mines(step))
+
+    def candidates(self, step: int, factor: int) -> tuple[Batch, int]:
+        return self._draw(step, factor * self.options.points, mines=False), self.options.pairs
+
+    def _draw(self, step: int, points: int, *, mines: bool) -> Batch:
+        pairs = self.options.pairs
         uniform = random_numbers(self.seed, step, pairs * (3 + points), self.device)
         u_first, u_second, u_swap, u_point = uniform.split([pairs, pairs, pairs, pairs * points])
         gap = self.largest_gap(step)
-        mines = self.mines(step)
         first = self._errors.frames(self._nearest <= gap, u_first) if mines else self._in_turn(step, gap)
         pair = self._pair_of[first, self._second(first, gap, u_second)]
         u_point = u_point.reshape(pairs, points)

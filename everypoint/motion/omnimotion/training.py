@@ -11,12 +11,12 @@ from torch import Tensor, nn
 from everypoint.base.artifacts.matches import Matches
 from everypoint.base.numerics import bilinear
 from everypoint.config.optimize import OptimizeOptions
-from everypoint.geometry import inside_index
+from everypoint.motion.inference.pixel_map import PixelMap
 from everypoint.motion.model import Anchor
-from everypoint.motion.omnimotion import losses
+from everypoint.motion.omnimotion import objectives
 from everypoint.motion.omnimotion import schedules as omnimotion_schedules
 from everypoint.motion.omnimotion.bijection import FrameParts
-from everypoint.motion.omnimotion.model import OmniMotionModel, Traced
+from everypoint.motion.omnimotion.model import OmniMotionModel
 from everypoint.motion.omnimotion.sampler import RaySampler
 from everypoint.motion.training import schedules
 from everypoint.motion.training.batches import Batch, mix
@@ -92,16 +92,6 @@ def freeze_codes(model: Any, step: int, steps: int) -> None:
         model.bijection.unfreeze()
 
 
-def acceleration_of(model: Any, i: Tensor, traced: Any, parts: FrameParts, pairs: int) -> Tensor:
-    """Acceleration of the samples ``traced`` from frames i [R], for a quarter of the rays of each of the pairs."""
-    frame, here, points = (losses.first_points(values, pairs) for values in (i, traced.local, traced.canonical))
-    last = model.frames - 1
-    before, after = (
-        model.bijection.local(points, (frame + shift).clamp(0, last), parts).to(here.dtype) for shift in (-1, 1)
-    )
-    return losses.acceleration(before, here, after, (frame > 0) & (frame < last))
-
-
 class Given(NamedTuple):
     """Everything random in a step."""
 
@@ -141,39 +131,29 @@ class FieldTrainer(RayTrainer):
         masks them. A ray's nearest sample lies on the near plane, so that mask would drop it at the slightest motion
         and pull the prediction towards the centre of the frame.
         """
-        ray = self.model.ray(batch.xy_i, batch.i, parts)
-        return self.model.place(Anchor(ray.canonical, ray.weights), batch.j, parts).xy
+        return self.model.place(self._whole_ray(batch.xy_i, batch.i, parts), batch.j, parts).xy
+
+    def pixel_map(self) -> PixelMap:
+        """The map of composited rays, whose gradients also reach the field."""
+        return PixelMap(self.model, self.original_size, anchor=self._whole_ray)
+
+    def _whole_ray(self, xy: Tensor, frame: Tensor, parts: FrameParts) -> Anchor:
+        ray = self.model.ray(xy, frame, parts)
+        return Anchor(ray.canonical, ray.weights)
 
     def losses(self, given: Given, plan: StepSettings) -> tuple[dict[str, Tensor], Tensor]:
         """Weighted loss terms (scalars) and the error [R] in px."""
         batch, weights, (_, near) = given.batch, plan.weights, plan.flags
-        parts, shape = self.model.frame_parameters(), (self.sampler.options.pairs, self.sampler.options.points)
+        parts = self.model.frame_parameters()
         traced = self.model.trace(batch.xy_i, batch.i, batch.j, parts, given.places, near)
-        terms = {"flow": losses.flow(traced.xy, batch.xy_j, batch.omega, self.model.frame_size)}
-        if "flow_difference" in weights:
-            inside = inside_index(traced.xy, *self.model.frame_size)
-            by_pair = (values.unflatten(0, shape) for values in (traced.xy, batch.xy_j, batch.omega, inside))
-            terms["flow_difference"] = losses.flow_difference(*by_pair)
-        if "colour" in weights:
-            terms["colour"] = self._colour(batch, traced, shape)
-        terms["depth_range"] = losses.depth_range(traced.mapped[..., 2], self.model.near, self.model.far)
-        if "distortion" in weights:
-            terms["distortion"] = losses.distortion(traced.masked, traced.depths)
-        if "acceleration" in weights:
-            terms["acceleration"] = acceleration_of(self.model, batch.i, traced, parts, shape[0])
+        colours = frame_colours(self.images, batch.xy_i, batch.i)
+        terms = objectives.published(self.model, batch, traced, colours, parts, weights)
         return self.weighted(terms, weights), (traced.xy - batch.xy_j).detach().norm(dim=-1)
 
     def _places(self, rays: int, step: int) -> Tensor:
         """Position [R, K] of each sample in its interval; depends only on (seed, step)."""
         generator = torch.Generator(self.device).manual_seed(mix(self._jitter, step))
         return torch.rand(rays, self.model.samples, generator=generator, device=self.device)
-
-    def _colour(self, batch: Batch, traced: Traced, shape: tuple[int, int]) -> Tensor:
-        """Loss of the rendered colours and of their consecutive differences."""
-        truth = frame_colours(self.images, batch.xy_i, batch.i).reshape(*shape, 3)
-        rendered = traced.colour.reshape(*shape, 3)
-        inside = inside_index(batch.xy_i, *self.model.frame_size).reshape(shape)
-        return losses.colour(rendered, truth, inside) + losses.colour_difference(rendered, truth, inside)
 
 
 def frame_colours(frames: Tensor, xy: Tensor, frame: Tensor) -> Tensor:

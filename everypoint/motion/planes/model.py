@@ -66,8 +66,11 @@ class PlanesModel(VideoModel):
         plane = (camera[:, :, :2] * unit[:, None]).sum(-1) + camera[:, :, 2]  # [N, 3], homogeneous
         return torch.cat([plane[:, :2] / plane[:, 2:], depth[:, None]], -1)
 
+    def to_canonical(self, xy: Tensor, depth: Tensor, frame: Tensor, parts: list[Tensor]) -> Tensor:
+        return self.bijection.canonical(self.lift(xy, frame, depth), frame, parts)
+
     def carry(self, xy: Tensor, depth: Tensor, i: Tensor, j: Tensor, parts: list[Tensor]) -> Transported:
-        return self.place(Anchor(self.bijection.canonical(self.lift(xy, i, depth), i, parts)[:, None], xy), j, parts)
+        return self.place(Anchor(self.to_canonical(xy, depth, i, parts)[:, None], xy), j, parts)
 
     def anchor(self, xy: Tensor, frame: Tensor, parts: list[Tensor]) -> Anchor:
         return Anchor(self.bijection.canonical(self.lift(xy, frame), frame, parts)[:, None], torch.ones_like(xy[:, :1]))

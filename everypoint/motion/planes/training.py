@@ -90,6 +90,10 @@ class MatchSampler(Sampler):
         moving = min(round(options.batch * self.motion_share), options.batch - adjacent)
         self._parts = [adjacent, moving, options.batch - adjacent - moving]
 
+    def candidates(self, step: int, factor: int) -> tuple[Batch, int]:
+        uniform = random_numbers(self.seed, step, factor * self.options.batch, self.device)
+        return self.gather(self.all_rows[between(0, len(self.all_rows), uniform)]), 1
+
     def draw(self, step: int) -> Batch:
         """The batch of a step."""
         adjacent, motion, even = random_numbers(self.seed, step, self.options.batch, self.device).split(self._parts)

@@ -51,6 +51,10 @@ class BaseSampler:
     def _tensor(self, array: np.ndarray) -> Tensor:
         return torch.from_numpy(np.ascontiguousarray(array)).to(self.device)
 
+    def candidates(self, step: int, factor: int) -> tuple[Batch, int]:
+        """``factor`` times a step's matches without hard mining, and the number of equal groups that a batch has."""
+        raise NotImplementedError
+
     def state(self) -> dict[str, Tensor]:
         """What draws depend on besides (seed, step); a checkpoint needs it to resume exactly."""
         return {}

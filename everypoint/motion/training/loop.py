@@ -30,6 +30,7 @@ class Fitting(Loop):
     ) -> None:
         super().__init__(trainer, checkpoints)
         self._pictures, self._snapshots = pictures, snapshots
+        self._pictured_step = 0
 
     def train(self) -> None:
         """Train, restore the last good state after a collapse, and warn of a failed fit."""
@@ -63,6 +64,7 @@ class Fitting(Loop):
 
     def step(self, step: int) -> bool:
         if self.rows and (self._is_up(self.rows[-1]["seconds"]) or self._is_stuck()):  # rows survive a resume
+            self._show_pictures(step - 1, self.rows[-1]["seconds"], forced=True)
             return False
         terms, phase = self.trainer.step(step - 1), repr(self.trainer.last_phase)
         if self._phase not in ("", phase):  # the loss is another one now, and a row does not average two
@@ -71,8 +73,13 @@ class Fitting(Loop):
         for name, value in terms.items():  # added on the device, without waiting for it
             self._sums[name] = self._sums.get(name, 0) + value
         seconds = time.monotonic() - self._started
-        if step == self.options.steps or step % self.options.log_every == 0 or self._is_up(seconds):
+        is_last, snapshot = step == self.options.steps, self._snapshots and self._snapshots.is_due(step)
+        if is_last or step % self.options.log_every == 0 or self._is_up(seconds):
             self._row(step, seconds)
+            self._show_pictures(step, seconds, forced=bool(is_last or snapshot))
+        elif snapshot:
+            self._snapshot_row(step, seconds)
+            self._show_pictures(step, seconds, forced=True)
         self._progress.advance()
         return True
 
@@ -84,7 +91,7 @@ class Fitting(Loop):
         patience = self.options.early_stop
         if patience is None:
             return False
-        errors = [row["error"] for row in self.rows if not math.isnan(row["error"])]  # NaN: nothing is held out
+        errors = [row["error"] for row in self.rows if not math.isnan(row.get("error", math.nan))]  # NaN: not measured
         return len(errors) > patience and min(errors[-patience:]) >= min(errors[:-patience])
 
     def _watch(self, row: dict[str, Any]) -> None:
@@ -98,8 +105,7 @@ class Fitting(Loop):
 
     def _snapshot(self, step: int) -> dict[str, float]:
         """The values of a snapshot if one is due, or after ``optimize.steps``. Its time is no training time."""
-        previous_step = self.rows[-1]["step"] if self.rows else 0
-        if not self._snapshots or not (self._snapshots.is_due(previous_step, step) or step == self.options.steps):
+        if not self._snapshots or not (self._snapshots.is_due(step) or step == self.options.steps):
             return {}
         started = time.monotonic()
         self.trainer.write_depth_maps()
@@ -119,10 +125,27 @@ class Fitting(Loop):
         score = "; AJ {average_jaccard:.1%}" if "average_jaccard" in row else ""
         logger.info("step %d: median error %.2f px%s", step, row["error"], (apart + score).format(**row))
         self._watch(self.rows[-1])
+        self._show_scalars(step, row)
+
+    def _snapshot_row(self, step: int, seconds: float) -> None:
+        """Append the row of a snapshot between two regular ones. A held-out error here would change the fit's end."""
+        self.require_finite(self.trainer.is_finite(), step)
+        values = self._snapshot(step)
+        self.rows.append({"step": step, "phase_start": self._phase_start, "seconds": seconds, **values})
+        if "average_jaccard" in values:
+            logger.info("step %d: AJ %.1f%%", step, 100 * values["average_jaccard"])
+        self._show_scalars(step, values)
+
+    def _show_scalars(self, step: int, values: dict[str, float]) -> None:
         if self._board is not None:
-            for name, number in row.items():
+            for name, number in values.items():
                 self._board.add_scalar(name, number, step)
-            if self._pictures is not None and self._pictures.due(seconds):
-                trainer.write_depth_maps()
-                for name, picture in self._pictures.make(trainer.model).items():
-                    self._board.add_image(name, picture, step, dataformats="HWC")
+
+    def _show_pictures(self, step: int, seconds: float, *, forced: bool) -> None:
+        """Give TensorBoard the pictures if they are due. Their time is no training time."""
+        if self._board and self._pictures and step > self._pictured_step and self._pictures.due(seconds, forced=forced):
+            started, self._pictured_step = time.monotonic(), step
+            self.trainer.write_depth_maps()
+            for name, picture in self._pictures.make(self.trainer.model).items():
+                self._board.add_image(name, picture, step, dataformats="HWC")
+            self._started += time.monotonic() - started

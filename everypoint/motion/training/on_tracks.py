@@ -6,8 +6,9 @@ it: otherwise its lattices lose the subject in long pans.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterable, Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 import torch
@@ -18,10 +19,12 @@ from everypoint.base.numerics.reproducible import small_products_by_torch
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.config.tracking.long_tracks import TrackLosses
 from everypoint.geometry import inside_index
+from everypoint.motion.inference.pixel_map import PixelMap
 from everypoint.motion.inputs.long_tracks.camera import camera_of, depth_paths
 from everypoint.motion.inputs.long_tracks.first_depth import depth_maps, track_depths
 from everypoint.motion.inputs.long_tracks.layers import layered
 from everypoint.motion.layers.grids import normalise_depth
+from everypoint.motion.layers.reductions import smooth_length
 from everypoint.motion.model import VideoModel
 from everypoint.motion.training.batches import Batch
 from everypoint.motion.training.setup import Setup
@@ -30,8 +33,31 @@ from everypoint.motion.training.track_sampler import TrackSampler
 from everypoint.motion.training.trainer import StepSettings, Trainer
 
 BEHIND = 0.2  # depth by which an occluded point should lie behind the surface
-SMOOTH = 0.5  # px below which an error counts as its square
 PRIOR_RANGE = 0.8  # a prior is spread over -this..this
+
+logger = logging.getLogger(__name__)
+
+
+class SurfacePoints(NamedTuple):
+    """B points of the surface in frames i, carried into frames j. Depths are -1 (near) to 1 (far)."""
+
+    xy: Tensor  # [B, 2] predicted index points
+    z: Tensor  # [B] their depths
+    at_match: Tensor  # [B] depths of frame j's surface at the matches
+    at_prediction: Tensor  # [B] and at the predicted points, without gradients
+    hidden: Tensor  # bool [B], occluded and inside frame j
+    from_prior: Tensor | None  # [B] how far the depths in frames i are from the prior, if that counts
+
+
+def depth_terms(points: SurfacePoints, batch: Batch, weights: TrackLosses) -> dict[str, Tensor]:
+    """The weighted depth losses of all models: a visible point lies on the surface, and an occluded one behind it."""
+    terms = {
+        "depth": weights.depth * (batch.omega * (points.z - points.at_match).abs()).mean(),
+        "occlusion": weights.occlusion * (points.hidden * (BEHIND + points.at_prediction - points.z).relu()).mean(),
+    }
+    if points.from_prior is not None:
+        terms["depth_prior"] = weights.prior * points.from_prior.abs().mean()
+    return terms
 
 
 class TrackTrainer(Trainer):
@@ -64,6 +90,10 @@ class TrackTrainer(Trainer):
         groups = [(options.learning_rate, named.values()), (options.code_learning_rate, codes), *more]
         super().__init__(model, sampler, options, [*groups, (options.depth_learning_rate, [])], betas=(0.9, 0.99))
         self.surface, self.weights = surface, losses
+        if model.has_rays and not more:
+            logger.warning(
+                "%s does not train OmniMotion's field; to add a loss, use optimize.extra_losses", type(self).__name__
+            )
         near, far = model.depth_range
         self.middle, self.unit = (near + far) / 2, (far - near) / 2
 
@@ -73,30 +103,26 @@ class TrackTrainer(Trainer):
 
     def surface_terms(self, batch: Batch, parts: Any, off: Tensor | float = 0.0) -> tuple[dict[str, Tensor], Tensor]:
         """Weighted loss terms and predicted points [B, 2] of matches on the surface, or ``off`` [B] behind it."""
-        surface, weights = self.surface, self.weights
+        points = self.surface_points(batch, parts, off)
+        terms = {"flow": self.robust(points.xy, batch)} | depth_terms(points, batch, self.weights)
+        if self.weights.smoothness and (roughness := self.model.roughness()) is not None:
+            terms["smoothness"] = self.weights.smoothness * roughness
+        return terms, points.xy.detach()
+
+    def surface_points(self, batch: Batch, parts: Any, off: Tensor | float) -> SurfacePoints:
+        """Carry the points of a batch from the surface, or from ``off`` [B] behind it, into the frames j."""
+        surface = self.surface
         corners = surface.corners(torch.cat([batch.xy_i, batch.xy_j]), torch.cat([batch.i, batch.j]))
         depth_i, depth_j = surface.learning(corners).chunk(2)
         there = self.model.carry(batch.xy_i, self.middle + self.unit * (depth_i + off), batch.i, batch.j, parts)
         z, xy = (there.z - self.middle) / self.unit - off, there.xy.detach()
         hidden = batch.occluded & inside_index(xy, *self.model.frame_size)
-        terms = {
-            "flow": self.robust(there.xy, batch),
-            "depth": weights.depth * (batch.omega * (z - depth_j).abs()).mean(),
-            "occlusion": weights.occlusion
-            * (hidden * (BEHIND + surface.at(surface.corners(xy, batch.j)) - z).relu()).mean(),
-        }
-        if weights.smoothness and (roughness := self.model.roughness()) is not None:
-            terms["smoothness"] = weights.smoothness * roughness
-        if weights.prior:
-            terms["depth_prior"] = (
-                weights.prior * (depth_i - surface.at(corners, surface.first).chunk(2)[0]).abs().mean()
-            )
-        return terms, xy
+        from_prior = depth_i - surface.at(corners, surface.first).chunk(2)[0] if self.weights.prior else None
+        return SurfacePoints(there.xy, z, depth_j, surface.at(surface.corners(xy, batch.j)), hidden, from_prior)
 
     def robust(self, xy: Tensor, batch: Batch) -> Tensor:
         """A robust (logarithmic) mean distance in px of points [B, 2] from their visible matches."""
-        x, y = (xy - batch.xy_j).unbind(1)
-        error = (x * x + y * y + SMOOTH**2).sqrt()
+        error = smooth_length(xy - batch.xy_j)
         return self.weights.scale * (batch.omega * (error / self.weights.scale).log1p()).mean()
 
     def update(self, given: Any, plan: StepSettings) -> dict[str, Tensor]:
@@ -111,9 +137,17 @@ class TrackTrainer(Trainer):
         depth = self.surface.at(self.surface.corners(batch.xy_i, batch.i))
         return self.model.carry(batch.xy_i, self.middle + self.unit * depth, batch.i, batch.j, parts).xy
 
+    def pixel_map(self) -> PixelMap:
+        """The map of points on the surface, whose gradients also reach the surface."""
+
+        def depth(xy: Tensor, frame: Tensor) -> Tensor:
+            return self.middle + self.unit * self.surface.learning(self.surface.corners(xy, frame))
+
+        return PixelMap(self.model, self.original_size, depth)
+
     def write_depth_maps(self) -> None:
         """Write the surface into the model's depth maps."""
-        self.write_surface(self.model.depth)
+        self.write_surface(self.model.guide or self.model.depth)
 
     @torch.no_grad()
     def write_surface(self, depth: Any) -> None:
@@ -162,8 +196,10 @@ def started(tracks: LongTracks, setup: Setup) -> tuple[Any, Surface, TrackLosses
         first = normalise_depth(disparity, prior[1], size, -PRIOR_RANGE, PRIOR_RANGE)
     else:
         first = torch.from_numpy(depth_maps(tracks, layered(tracks, track_depths(tracks, camera))))
+        first = first if preset.optimize.depth_from_tracks else torch.zeros_like(first)
         losses = losses.model_copy(update={"prior": 0.0})
-    model.set_camera(camera)
+    if preset.optimize.compensate_camera:
+        model.set_camera(camera)
     model.keep(tracks)
     model.calibrated = True
     model.start_without_prior()

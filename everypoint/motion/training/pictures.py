@@ -1,6 +1,6 @@
 """Pictures of a model in training for TensorBoard: correspondences, depth, and rendered next to true colours.
 
-Pictures take time. The next ones are made only when their total cost stays within a given share of the training time.
+They are made at snapshots and at the end, and otherwise while their cost stays within a share of the training time.
 """
 
 from __future__ import annotations
@@ -33,8 +33,10 @@ class Pictures:
         self._images, self._share = images, share
         self._spent = self._last = 0.0
 
-    def due(self, seconds: float) -> bool:
-        """Whether new pictures fit into their share of ``seconds`` of training."""
+    def due(self, seconds: float, *, forced: bool = False) -> bool:
+        """Whether new pictures fit into their share of ``seconds`` of training; any share allows ``forced`` ones."""
+        if forced:
+            return bool(self._share)
         if not self._share or seconds < FIRST_SECONDS:
             return False
         return self._spent + self._last <= self._share * seconds
@@ -60,7 +62,7 @@ class Pictures:
     def _panel(self, model: VideoModel, i: int, j: int) -> np.ndarray:
         """Frames i and j side by side, with a grid of points and their positions in j; hidden points are crosses."""
         height, width = model.frame_size
-        ys, xs = np.mgrid[GRID // 2 : height : GRID, GRID // 2 : width : GRID]
+        ys, xs = np.mgrid[min(GRID, height) // 2 : height : GRID, min(GRID, width) // 2 : width : GRID]
         points = np.stack([xs.ravel(), ys.ravel()], -1).astype(np.float32)
         found = model_tracks(model, np.insert(points, 0, i, axis=1), range(j, j + 1))
         left, right = (np.array(self._images[frame]) for frame in (i, j))  # copies to draw on

@@ -36,9 +36,9 @@ class Snapshots:
     def __init__(self, folder: Path, every: int, annotations: Annotations | None = None) -> None:
         self._folder, self._every, self._annotations = folder, every, annotations
 
-    def is_due(self, previous_step: int, step: int) -> bool:
-        """Whether a multiple of the interval lies after the previous row of the log, and up to this one."""
-        return step // self._every > previous_step // self._every
+    def is_due(self, step: int) -> bool:
+        """Whether a snapshot follows this step, which counts from 1."""
+        return step % self._every == 0
 
     def take(self, model: VideoModel, step: int) -> dict[str, float]:
         """Write the picture of the middle frame's pseudo-depth, and return the values for the row of the log."""

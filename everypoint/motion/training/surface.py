@@ -34,7 +34,7 @@ class Surface:
         )
         self.first = self.values.clone()
         self._square, self._reads, self._sum = (torch.zeros_like(self.values) for _ in range(3))
-        self._read: tuple[Tensor, Tensor] | None = None
+        self._read: list[tuple[Tensor, Tensor]] = []  # cells and their values, since the last step
 
     def corners(self, xy: Tensor, frame: Tensor) -> tuple[Tensor, Tensor]:
         """The cells [8 N] that index points [N, 2] of frames [N] read, and their weights [8, N]."""
@@ -55,17 +55,19 @@ class Surface:
     def learning(self, corners: tuple[Tensor, Tensor]) -> Tensor:
         """Depths [N] at :meth:`corners`, with gradients that the next :meth:`step` follows."""
         cells, weights = corners
-        self._read = cells, self.values.index_select(0, cells).requires_grad_()
-        return (self._read[1].view_as(weights) * weights).sum(0)
+        values = self.values.index_select(0, cells).requires_grad_()
+        self._read.append((cells, values))
+        return (values.view_as(weights) * weights).sum(0)
 
     @torch.no_grad()
     def step(self, rate: float | Tensor) -> None:
         """Take an RMSProp step on the cells that :meth:`learning` has read. Gradients of repeated cells are summed."""
-        read, self._read = self._read, None
-        if read is None or read[1].grad is None:
+        read = [(cells, values, values.grad) for cells, values in self._read if values.grad is not None]
+        self._read = []
+        if not read:
             return
-        cells, values = read
-        grad = self._sum.index_add_(0, cells, read[1].grad).index_select(0, cells)
+        cells, values, grad = read[0] if len(read) == 1 else map(torch.cat, zip(*read, strict=True))
+        grad = self._sum.index_add_(0, cells, grad).index_select(0, cells)
         self._sum.index_fill_(0, cells, 0)
         square = self._square.index_select(0, cells).lerp_(grad * grad, MEMORY)
         reads = self._reads.index_select(0, cells).mul_(1 - MEMORY).add_(MEMORY)  # corrects the mean's bias towards 0

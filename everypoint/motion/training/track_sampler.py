@@ -45,6 +45,9 @@ class TrackSampler(BaseSampler):
         which, where = self._numbers(step, count)
         return self._matches(step, self._even_rows(which), where)
 
+    def candidates(self, step: int, factor: int) -> tuple[Batch, int]:
+        return self.draw(step, factor * self.count), 1
+
     def _numbers(self, step: int, count: int | None) -> Tensor:
         return random_numbers(self.seed, step, 2 * (count or self.count), self.device).view(2, -1)
 

@@ -10,10 +10,13 @@ from torch import Tensor, nn
 
 from everypoint.base.numerics.reproducible import subnormals_flushed
 from everypoint.config.optimize import OptimizeOptions
+from everypoint.motion.inference.pixel_map import PixelMap
 from everypoint.motion.training import schedules
 from everypoint.motion.training.adam import Adam
+from everypoint.motion.training.batches import Batch
 from everypoint.motion.training.cuda_graph import captured_step
 from everypoint.motion.training.moving import errors_by_motion
+from everypoint.motion.training.plugins import TrainingPlugins
 
 
 class StepSettings(NamedTuple):
@@ -62,6 +65,7 @@ class Trainer:
         self._base_rates, parameters = zip(*groups, strict=True)
         self.optimizer = Adam(parameters, betas)
         self.rates: Sequence[float] = self._base_rates  # of the last step
+        self.plugins = TrainingPlugins(options, sampler)
         self.last_phase: Any = None
         self.captured = captured_step(self._from_tensors, options.capture, self.device)  # None: steps run directly
 
@@ -74,16 +78,27 @@ class Trainer:
         plan, given = self.plan(step), self.draw(step)
         self.rates, self.last_phase = plan.rates, plan.phase
         found = None
-        if self.captured is not None:
-            found = self.captured(plan.phase, given, [*plan.rates, *plan.weights.values()])
-        if found is None:
-            found = self.update(given, plan)
+        with self.plugins.during(step):
+            if self.plugins.rule and self.learns_motion(plan):
+                given = self._resampled(given, step)
+            if self.captured is not None:
+                found = self.captured(plan.phase, given, [*plan.rates, *plan.weights.values()])
+            if found is None:
+                found = self.update(given, plan)
         self.after(step)
         return found
+
+    @torch.no_grad()
+    def _resampled(self, given: Any, step: int) -> Any:
+        """The result of :meth:`draw`, with matches that follow the weights of a plug-in."""
+        matches = self.plugins.resampled(step, self.pixel_map())
+        return matches if isinstance(given, Batch) else type(given)(matches, *given[1:])
 
     def update(self, given: Any, plan: StepSettings) -> dict[str, Tensor]:
         """Compute the losses of a batch and their gradients, and move the parameters."""
         terms, error = self.losses(given, plan)
+        if self.plugins.losses and self.learns_motion(plan):
+            terms |= self.plugins.terms(given if isinstance(given, Batch) else given[0], self.pixel_map())
         loss = torch.stack(list(terms.values())).sum()
         self.optimizer.zero_grad()
         loss.backward()
@@ -115,12 +130,25 @@ class Trainer:
         return StepSettings(self._scaled(schedules.cosine(step, self.options.steps)), {})
 
     def draw(self, step: int) -> Any:
-        """Everything random in a step: a tuple of tensors that depends on (seed, step) and the state."""
+        """Everything random in a step: a :class:`Batch`, or a named tuple of tensors that begins with one."""
         return self.sampler.draw(step)
 
     def predicted(self, batch: Any, parts: Any) -> Tensor:
         """Predicted points [B, 2] in the batch's frames j; ``parts`` comes from the model."""
         return self.model.transport(batch.xy_i, batch.i, batch.j, parts).xy
+
+    def learns_motion(self, plan: StepSettings) -> bool:
+        """Whether a step trains the bijection. Plug-ins act only in such steps."""
+        return True
+
+    def pixel_map(self) -> PixelMap:
+        """The present model, as plug-ins see it."""
+        return PixelMap(self.model, self.original_size)
+
+    @property
+    def original_size(self) -> tuple[int, int]:
+        """(H, W) of the video's own frames."""
+        return self.model.video.original_size if self.model.video else self.model.frame_size
 
     def before(self, step: int) -> None:
         """Occasional work before a step."""

@@ -9,10 +9,21 @@ from pathlib import Path
 
 from everypoint.base.artifacts.runs import run_options
 from everypoint.config.effects import flat_options
+from everypoint.config.extensions.used import plugins_in
 from everypoint.config.user import Config
+from everypoint.config.variants import runs_of
 from everypoint.errors import shown, some
 
-OF_NO_RESULT = {"methods", "device", "overlay", "report", "table", "exports", *run_options.OF_THE_MACHINE}
+OF_NO_RESULT = {
+    "methods",
+    "device",
+    "overlay",
+    "report",
+    "table",
+    "exports",
+    "plugin_code",
+    *run_options.OF_THE_MACHINE,
+}
 OPTIONS_SHOWN = 3
 OPTIONS = "options have changed"
 FILES, FORCED, UPDATED = "their files have changed", "that was requested", "everypoint has been updated"
@@ -31,7 +42,19 @@ def changed_options(results: Path, config: Config) -> str:
         for path in then | now
         if then.get(path, {}) != now.get(path, {}) and (then.get(path), now.get(path)) != (None, None)
     ]
-    return OPTIONS + (f" ({shown(some(changes, OPTIONS_SHOWN))})" if changes else "")
+    named = f"{OPTIONS} ({shown(some(changes, OPTIONS_SHOWN))})" if changes else ""
+    return " and ".join(filter(None, [named, edited_plugins(results, config)])) or OPTIONS
+
+
+def edited_plugins(results: Path, config: Config) -> str:
+    """Name the plug-ins whose code differs from that of the last run; empty if there are none."""
+    if not config.plugin_code:
+        return ""
+    last = run_options.load_run_options(results)
+    # Earlier releases recorded no versions, which is the same as empty ones.
+    then = dict.fromkeys(plugins_in(*(run.preset for run in runs_of(last).values())), "") | last.plugin_code
+    edited = [name for name, version in config.plugin_code.items() if then.get(name, version) != version]
+    return f"the code of the plug-in {shown(some(edited, OPTIONS_SHOWN))} has changed" if edited else ""
 
 
 def dropped_generation(what: str) -> str:

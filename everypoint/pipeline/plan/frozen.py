@@ -38,6 +38,8 @@ def pass_on_to_jobs(workflow: Any) -> None:
 
 def freeze(plan: Plan, keys: dict[str, Any], source: str) -> None:
     """Write the file for the jobs of this run, and remove those of runs with other options."""
+    if plan.config.plugin_code:
+        keys = keys | {"plugin_code": plan.config.plugin_code}
     entries = [entry.to_json() for entry in plan.videos.entries.values()]
     path = Path(CACHE, f"run-{fingerprint_of(ascii([keys, entries]))[:16]}.json")
     for earlier in set(path.parent.glob("run-*.json")) - {path}:

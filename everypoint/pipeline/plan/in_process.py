@@ -18,10 +18,12 @@ import torch
 
 from everypoint.applications.segmentation.objects import Objects
 from everypoint.base.artifacts.long_tracks import Labels, labels_key
+from everypoint.base.artifacts.runs.plugin_code import plugin_versions, record_first_code, versioned_runs
 from everypoint.base.numerics.modes import default_modes
+from everypoint.config.extensions.functions import passed_functions
+from everypoint.config.extensions.used import plugins_in
 from everypoint.config.load import parse_config
 from everypoint.config.trackers import ModelPreset
-from everypoint.config.variants import runs_of
 from everypoint.data.video.decoding.decode import STILL_FPS
 from everypoint.data.video.decoding.ffmpeg import processors
 from everypoint.data.video.frame_cache import FrameCache
@@ -67,11 +69,15 @@ def fit(
     objects = checked_objects(objects, footage)
     labels = objects.coarse if objects else None
     warn_of_fit(footage, name, preset)
-    tracks = Step(stage_named("tracks"), Video.of(footage), Recipe(jobs_of(name, preset)))
+    for unused in sorted(passed_functions().keys() - plugins_in(preset).keys() - preset.optimize.extra_losses.keys()):
+        logger.warning("the plug-in %s has no effect: no option, such as optimize.extra_losses, names it.", unused)
     work = Path(tempfile.mkdtemp(prefix="everypoint-")) if folder is None else folder
     with contextlib.ExitStack() as cleaning:
         if folder is None:
             cleaning.callback(shutil.rmtree, work, ignore_errors=True)
+        record_first_code(work, [preset])
+        recipe = Recipe(jobs_of(name, preset, plugin_versions(work, [preset])))
+        tracks = Step(stage_named("tracks"), Video.of(footage), recipe)
         with _in_callers_process():
             make = _in_windows if preset.in_windows(len(frames)) else _whole
             inputs = make(tracks, replace(footage, frames=frames), work, labels)
@@ -88,8 +94,8 @@ def run_stage(stage: str, video: str | os.PathLike[str], folder: str | os.PathLi
 
     ``keys`` are those of a configuration, whose last method is used. Results that ``folder`` has are reused.
     """
-    config = parse_config(keys, "run_stage")
-    runs = runs_of(config)
+    config, runs = versioned_runs(parse_config(keys, "run_stage"), "run_stage", Path(folder))
+    record_first_code(Path(folder), [run.preset for run in runs.values()])
     recipe = recipe_of(list(runs)[-1], runs)
     opened = open_footage(video, STILL_FPS, config.frames.model_dump(), "run_stage", recipe.preset)
     footage = replace(opened, config=config)

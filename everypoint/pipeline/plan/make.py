@@ -7,10 +7,11 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from everypoint.base.artifacts.runs.plugin_code import versioned_runs
 from everypoint.config.load import parse_config
 from everypoint.config.presets import former_preset
 from everypoint.config.user import Config
-from everypoint.config.variants import depth_folders, runs_of
+from everypoint.config.variants import depth_folders
 from everypoint.data.video.paths import VIDEO_SUFFIXES, is_image_name
 from everypoint.data.video.sources import badja
 from everypoint.data.video.sources.discover import Entry, discover, without_priors
@@ -40,8 +41,7 @@ def make_plan(
         cache: folder that remembers data sets' entries, sizes and names of videos, and what folders of images held.
         entries: the videos, if they have been found already.
     """
-    config = parse_config(value, source)
-    runs = runs_of(config, source)
+    config, runs = versioned_runs(parse_config(value, source), source)
     check_combinations(config, runs, source)
     cache = None if cache is None else Path(cache)
     if entries is None:

@@ -6,31 +6,65 @@ The key of an intermediate result is a name and a hash of all that it depends on
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any
 
 from everypoint.base.artifacts.folder import fingerprint_of
-from everypoint.config.base import Method
+from everypoint.config.base import Method, Options
 from everypoint.config.depth import DepthFiles
+from everypoint.config.extensions.used import plugins_in
 from everypoint.config.features import ResNet
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.variants import Run
 from everypoint.pipeline.stages.framework.job import Job, Recipe
 
 
-def jobs_of(name: str, preset: Preset) -> list[Job]:
+def jobs_of(name: str, preset: Preset, plugin_code: Mapping[str, str] | None = None) -> list[Job]:
     """The jobs of a preset, each once and after its inputs. The last one is that of the stage tracks."""
     inputs: dict[str, Any] = {of: _method("flow", flow) for of, flow in preset.stored_flows.items()}
     inputs["features"] = _method("features", preset.feature_maps)
     if isinstance(preset, ModelPreset):
         inputs = {"model": optimize_job(name, preset)} | ({} if preset.long_tracks or not preset.refine else inputs)
     tracks = Job("tracks", name, preset, preset.depends(), preset.runtime(), _given(**inputs))
+    if versions := {plugin: version for plugin, version in (plugin_code or {}).items() if version}:
+        tracks = _with_versions(tracks, versions)
     return list({(job.stage, job.key): job for job in tracks.with_inputs()}.values())
+
+
+def _with_versions(job: Job, versions: Mapping[str, str]) -> Job:
+    """Make a job and its inputs depend on the versions of the plug-ins that contribute to their results."""
+    used = plugins_in(*(section for one in job.with_inputs() for section in _sections_run_by(one)))
+    if not (own := {name: versions[name] for name in sorted(used.keys() & versions.keys())}):
+        return job
+    inputs: dict[str, Job | list[Job]] = {
+        name: [_with_versions(one, own) for one in given] if isinstance(given, list) else _with_versions(given, own)
+        for name, given in job.inputs.items()
+    }
+    if job.stage in ("optimize", "tracks"):  # whose key is the preset's name
+        return replace(job, inputs=inputs, options=job.options | {"plugin_code": own})
+    return replace(job, inputs=inputs, key=key_of(job.key.rpartition("-")[0], job.key, own))
+
+
+def _sections_run_by(job: Job) -> list[Options]:
+    """The options whose code a job runs itself."""
+    if job.stage == "optimize":
+        return [job.of.model, job.of.optimize]
+    if job.stage == "long_tracks":
+        return [*job.of.track_sources.values(), *filter(None, [job.of.flow, job.of.features])]
+    if job.stage == "sparse":
+        return [job.of.sparse.sources[job.source]]
+    return [] if job.stage == "matches" else [job.of]
 
 
 def recipe_of(name: str, runs: Mapping[str, Run]) -> Recipe:
     """The jobs of a run, with those of the runs whose models it trains further."""
     run = runs[name]
-    return Recipe(jobs_of(name, run.preset), run.method, run.seed, recipe_of(run.start, runs) if run.start else None)
+    return Recipe(
+        jobs_of(name, run.preset, run.plugin_code),
+        run.method,
+        run.seed,
+        recipe_of(run.start, runs) if run.start else None,
+    )
 
 
 def key_of(name: str, *values: Any) -> str:
@@ -90,9 +124,12 @@ def _long_tracks(preset: ModelPreset) -> Job:
         "sparse": sources and sources | {"appearance_threshold": preset.sparse.appearance_threshold},
     }
     options |= {name: of for name, of in preset.depends().items() if name == "semantic"}  # absent at its default
+    if filtered := preset.long_tracks and preset.long_tracks.from_matches:
+        options["matches"] = preset.matches.depends()
     key = key_of(preset.flow.kind if preset.flow else next(iter(sources)), method_key(preset.features), options)
     flow, features = _method("flow", preset.stored_flows.get("flow")), _method("features", preset.feature_maps)
-    if isinstance(preset.features, ResNet):  # the job needs its deeper stages too, so stored features save nothing
+    # The job needs ResNet's deeper stages too, so stored features save nothing. Only the filter reads them.
+    if isinstance(preset.features, ResNet) and not filtered:
         return Job("long_tracks", key, preset, options, {}, _given(flow=flow), _track_file(preset), features)
     return Job("long_tracks", key, preset, options, {}, _given(flow=flow, features=features), _track_file(preset))
 

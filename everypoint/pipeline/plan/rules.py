@@ -145,7 +145,8 @@ class Rules:
     @functools.cached_property
     def _former_recipes(self) -> dict[str, Recipe]:
         return {
-            name: dataclasses.replace(self.recipes[name], jobs=jobs_of(name, of)) for name, of in self.former.items()
+            name: dataclasses.replace(self.recipes[name], jobs=jobs_of(name, of, self.config.plugin_code))
+            for name, of in self.former.items()
         }
 
     def recipe(self, video: str, name: str) -> Recipe:

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 
 from everypoint.pipeline.plan.patches.records import keep_records_in  # isort: skip - first: it checks Snakemake's version
+from everypoint.base.artifacts.runs.plugin_code import record_first_code
 from everypoint.config.shards import has_shards
 from everypoint.data.assets.datasets import downloads_allowed
 from everypoint.pipeline.plan import changes, driver, frozen, settings
@@ -58,6 +60,8 @@ def load_plan(workflow: Any) -> tuple[Plan, Needs]:
         keep_records_in(plan)
         announce.announce_jobs(workflow, needs)
     if workflow.is_main_process:
+        if not is_dry_run() and Path(plan.results).is_dir():  # also if there is nothing to do
+            record_first_code(Path(plan.results), plan.presets.values())
         frozen.pass_on_to_jobs(workflow)
         before_the_first_job(workflow, lambda: _start_and_freeze(workflow, needs, keys, source))
     runtime = plan.runtime() | {"rules": rules, "submitted": workflow.remote_exec}
@@ -67,6 +71,7 @@ def load_plan(workflow: Any) -> tuple[Plan, Needs]:
 
 def _start_and_freeze(workflow: Any, needs: Needs, keys: dict[str, Any], source: str) -> None:
     start_run(workflow, needs)
+    record_first_code(Path(needs.plan.results), needs.plan.presets.values())
     frozen.freeze(needs.plan, keys, source)
 
 

@@ -75,8 +75,8 @@ def run(
     folder = Path(output).parent
     finished = Path(start) if start else None
     truth = read_annotations(annotated, video) if annotated and chosen.optimize.score_every else None
-    data = Path(long_tracks or matches)
-    optimize(data, Path(frames).parent, chosen, folder, place, seed, prior, preset, known, finished, truth)
+    data, versions = Path(long_tracks or matches), job.options.get("plugin_code")
+    optimize(data, Path(frames).parent, chosen, folder, place, seed, prior, preset, known, finished, truth, versions)
 
 
 def labels_in(listing: str | None, video: VideoMeta) -> Labels | None:

@@ -58,7 +58,7 @@ def run(
         footage, frames or meta, frames, entry or original, resized=original is None, device=device, seed=seed
     )
     video = footage.meta
-    unfinished = Path(output).with_name(f"unfinished-{VERSION}")
+    unfinished = Path(output).with_name("-".join([f"unfinished-{VERSION}", *options.get("plugin_code", {}).values()]))
     stored: dict[str, Any] = {"model": model, "flow": flow, "rival": rival, "features": features}
     clip = Clip.of(footage, preset, chosen, **stored, reuse=False, threads=threads, unfinished=unfinished)
     if video.cuts and not clip.ends_at_cuts:

@@ -12,6 +12,7 @@ import torch
 from everypoint.base.artifacts.matches import OCCLUDED
 from everypoint.config import effects
 from everypoint.config.base import Options
+from everypoint.config.extensions.functions import passing
 from everypoint.config.inference import inference_options
 from everypoint.config.presets import changed_preset, load_preset, preset_names
 from everypoint.errors import ConfigError
@@ -43,6 +44,13 @@ SMALL = {
 TRAINING = re.compile(r"model\.|optimize\.|long_tracks\.losses\.")
 OF_THE_LOOP = re.compile(r"optimize\.(max_seconds|early_stop|on_collapse|log_every|matmul)")  # see training/test_*.py
 LIMITS = {"gradient_clip": 1e-6, "least_depth": 100.0, "per_frames": 3, "steps": 5, "refresh": 9}  # these bind
+LIMITS |= {"extra_losses": {"loss": 1.0}, "match_weights": "rule", "encoding": "encoding", "network": "network"}
+PLUGINS = {
+    "loss": lambda batch: batch.predicted.square(),
+    "rule": lambda batch: batch.xy_i[:, 0],
+    "encoding": torch.sin,
+    "network": torch.nn.Linear,
+}
 
 
 def paths_of(options, prefix=""):
@@ -102,7 +110,8 @@ def data_of(*, tracks, long_range):
 def outcomes(preset):
     """The weights after each step of a tiny fit, and then its tracks. Most options show at once, which saves time."""
     data, frames, prior = data_of(tracks=bool(preset.long_tracks), long_range=bool(preset.sparse.sources))
-    trainer = prepare(data, preset, "cpu", 0, frames, prior if preset.depth_prior else None)
+    with passing(PLUGINS):
+        trainer = prepare(data, preset, "cpu", 0, frames, prior if preset.depth_prior else None)
     if hasattr(trainer, "_begins"):  # so few steps would leave none for the last phase
         trainer._begins[1:3] = 1, 2
         trainer.surface.values[::2] += 2  # some rays leave the box, so that its loss counts
@@ -142,8 +151,9 @@ def one_start(monkeypatch):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", [name for name in MODELS if name != "best-model"])  # it trains as motion-model
+@pytest.mark.parametrize("name", [name for name in MODELS if name not in ("best-model", "omnimotion-raft")])
 def test_an_option_of_the_training_changes_the_fit_exactly_if_no_warning_names_it(name, one_start):
+    """The two presets that are left out train as motion-model and omnimotion-fast do."""
     preset = all_ignored = changed_preset(load_preset(name), name, SMALL, "test", only_known=True)
     before = list(outcomes(preset))
     silent = []

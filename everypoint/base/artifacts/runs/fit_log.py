@@ -17,6 +17,7 @@ COLLAPSE_FACTOR = 3.0  # it has collapsed beyond this factor ...
 COLLAPSE_PX = 2.0  # ... if the error has also risen by this much
 DECLINE_PX = 1.0  # a fit has declined if it ends in a state that is not good, and this much above its lowest error
 SNAPSHOTS = "snapshots"  # the folder beside train.jsonl with pictures of the pseudo-depth
+EXTRA_LOSS = "loss/"  # precedes the name of a plug-in's loss in a row
 SCORES = {"average_jaccard": "AJ", "average_pts_within_thresh": "δ avg", "occlusion_accuracy": "OA"}  # of a snapshot
 
 

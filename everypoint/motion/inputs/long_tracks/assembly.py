@@ -14,11 +14,13 @@ from everypoint.base.host.progress import within
 from everypoint.correspondences.features.compact import compact
 from everypoint.correspondences.features.resnet import LAYER2
 from everypoint.correspondences.features.taught import taught_features
+from everypoint.correspondences.filter.video import MatchVideo
 from everypoint.correspondences.flow.key_motion import half_size_luma
 from everypoint.errors import InputError
 from everypoint.geometry import scale_index
 from everypoint.motion.inputs.long_tracks.chained import chained_tracks
 from everypoint.motion.inputs.long_tracks.filled import filled
+from everypoint.motion.inputs.long_tracks.from_matches import tracks_from_matches
 from everypoint.motion.inputs.long_tracks.given import given_tracks
 from everypoint.motion.inputs.long_tracks.mended import mended
 from everypoint.motion.inputs.long_tracks.networks import Networks
@@ -38,7 +40,7 @@ def long_tracks_of(
     times, luma = networks.times, _luma(networks.images)
     key_luma = None if luma is None else luma[times]
     cuts = np.searchsorted(times, networks.video.meta.cuts).tolist()
-    tracks, chained = _from_sources(networks, store, appearance[times], key_luma, seed, threads)
+    tracks, chained = _from_sources(networks, store, features, appearance[times], key_luma, seed, threads)
     taught = None if maps is None else taught_features(tracks, maps.__getitem__, times=times)
     del maps  # the largest array of this stage
     tracks = rejoined(replace(tracks, taught=None if taught is None else taught[times]), chained, cuts)
@@ -69,6 +71,7 @@ def _features(networks: Networks, maps: np.ndarray | None) -> tuple[np.ndarray |
 def _from_sources(
     networks: Networks,
     store: FlowStore | None,
+    features: np.ndarray | None,
     appearance: np.ndarray,
     luma: np.ndarray | None,
     seed: int,
@@ -79,7 +82,12 @@ def _from_sources(
     size = images.shape[1], images.shape[2]
     xy = np.zeros((0, min(options.span, len(images)), 2), np.float32)
     chained = LongTracks(xy, np.zeros(xy.shape[:2], bool), np.zeros(0, int), appearance, size)
-    if preset.flow is not None:
+    if options.from_matches and store is not None:
+        store.check_all(threads)
+        with within(FEATURES, CHAINED):
+            matches = MatchVideo(store, features, preset.matches, images=images)
+            chained = tracks_from_matches(matches, appearance, options, seed)
+    elif preset.flow is not None:
         flow: Any = store or preset.flow
         with within(FEATURES, CHAINED):
             chained = chained_tracks(

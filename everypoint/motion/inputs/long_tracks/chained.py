@@ -65,11 +65,9 @@ def chained_tracks(
         for number, followed in enumerate(windows):
             with progress.item():
                 store, images, direct = next(sources)
-                starting = windows.own(number)
                 features = as_features(appearance[followed.start : followed.stop])
                 evidence = Evidence(store, options.chaining, features, images)
-                times = [t - followed.start for t in starting if t % EVERY == 1] or [starting.start - followed.start]
-                queries = np.concatenate([_starts(evidence, t, len(followed), options, random) for t in times])
+                queries = start_queries(evidence, followed, windows.own(number), options, random)
                 found = _followed(evidence, queries, len(followed), threads)
                 xy = found.tracks.swapaxes(0, 1)
                 visible, first = found.visible.T & inside_index(xy, *size), np.full(len(xy), followed.start)
@@ -89,6 +87,14 @@ def _followed(evidence: Evidence, queries: np.ndarray, frames: int, threads: int
     with ThreadPoolExecutor(threads) as pool:
         found = pool.map(lambda some: walk_tracks(evidence, some, frames, at_once=ROWS_AT_ONCE), parts)
         return TrackArrays(*(np.concatenate(of, 1) for of in zip(*found, strict=True)))
+
+
+def start_queries(
+    evidence: Evidence, window: range, starting: range, options: LongTrackOptions, random: np.random.Generator
+) -> np.ndarray:
+    """Queries float32 [n, 3] in the frames ``starting``, whose times count from the start of the window."""
+    times = [t - window.start for t in starting if t % EVERY == 1] or [starting.start - window.start]
+    return np.concatenate([_starts(evidence, t, len(window), options, random) for t in times])
 
 
 def _starts(

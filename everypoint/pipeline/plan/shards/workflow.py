@@ -19,10 +19,10 @@ from typing import TYPE_CHECKING, Any
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.base.artifacts.runs import events
+from everypoint.base.artifacts.runs.plugin_code import versioned_runs
 from everypoint.base.artifacts.runs.result import record_path
 from everypoint.config.cost import PLAIN_MB, Cost
 from everypoint.config.load import parse_config
-from everypoint.config.variants import runs_of
 from everypoint.data.video.cache import recall, stamp_of
 from everypoint.errors import ArtifactError, ends_with_a_sentence
 from everypoint.pipeline.dataset.layout import Layout, work_folder
@@ -56,7 +56,8 @@ def plan_without_videos(keys: Mapping[str, Any], source: str) -> Plan:
     """The plan that knows the presets, weights and environments of a configuration, but none of its clips."""
     config = parse_config(keys, source)
     check_folder("results", config.results, source)
-    return Plan(config, Videos(config, {}), runs_of(config, source))
+    config, runs = versioned_runs(config, source)
+    return Plan(config, Videos(config, {}), runs)
 
 
 checked_plan_of_shards = ends_with_a_sentence()(plan_without_videos)

@@ -20,7 +20,6 @@ from everypoint.motion.cadex import losses as cadex_losses
 from everypoint.motion.cadex import training
 from everypoint.motion.cadex.training import CadexTrainer, cadex_weights
 from everypoint.motion.fit import prepare
-from everypoint.motion.omnimotion import losses as ray_losses
 from everypoint.motion.training.loop import Fitting
 from tests.unit.motion.training.made import (
     SIZE,
@@ -110,11 +109,11 @@ def test_terms_are_the_losses_at_their_weights(step):
             counts = cadex_losses.within_medians(there.xy, drawn.xy_j, 2.0)
             assert 0 < counts.sum() < len(counts)
         if not prefix:
-            expected["flow"] = ray_losses.flow(there.xy, drawn.xy_j, drawn.omega, SIZE, slack=1e-7)
+            expected["flow"] = cadex_losses.flow(there.xy, drawn.xy_j, drawn.omega, inside_index(there.xy, *SIZE))
             pairs = [values.reshape(PAIRS, POINTS, -1) for values in (there.xy, drawn.xy_j, drawn.omega)]
             if step:
                 masks = pairs[2][..., 0], inside_index(pairs[0], *SIZE)
-                expected["flow_difference"] = ray_losses.flow_difference(*pairs[:2], *masks, slack=1e-7)
+                expected["flow_difference"] = cadex_losses.flow_difference(*pairs[:2], *masks)
         else:
             expected["long_range"] = cadex_losses.match_distance(there.xy, drawn.xy_j, counts)
         expected[f"{prefix}depth"] = (there.z - now[:, 0]).abs()[counts].mean()

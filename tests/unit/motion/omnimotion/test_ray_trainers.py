@@ -15,7 +15,8 @@ from everypoint.errors import TrainingError
 from everypoint.motion import fit as run
 from everypoint.motion.omnimotion import losses as ray_losses
 from everypoint.motion.omnimotion import schedules as omnimotion_schedules
-from everypoint.motion.omnimotion.training import acceleration_of, frame_colours
+from everypoint.motion.omnimotion.objectives import acceleration_of
+from everypoint.motion.omnimotion.training import frame_colours
 from everypoint.motion.training.loop import Fitting
 from tests.unit.motion.training.made import SIZE, camera_matches, jsonl, same_state, square_matches, terms_of
 

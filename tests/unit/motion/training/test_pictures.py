@@ -106,14 +106,13 @@ def fitted(folder, kind, **options):
 
 
 @pytest.mark.slow
-def test_they_reach_tensorboard(tmp_path, monkeypatch):
+def test_they_reach_tensorboard_at_the_end_of_a_short_fit(tmp_path):
     from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
 
-    monkeypatch.setattr(pictures, "FIRST_SECONDS", 0)
     fitted(tmp_path, Pictures, tensorboard=True)
     events = EventAccumulator(str(tmp_path / "events"), size_guidance={"images": 0})
     events.Reload()
-    assert "depth/0" in events.Tags()["images"]
+    assert {"depth/0", "correspondences/0_to_1"} <= set(events.Tags()["images"])
     assert events.Images("depth/0")[0].step == 5
 
 

@@ -58,9 +58,9 @@ def test_snapshots_survive_a_restart_and_change_nothing(name, tmp_path):
         fit(name, watched, every=6, stop_at=10)
     assert same_state(fit(name, watched, every=6), fit(name, plain))
     rows = jsonl(watched)
-    assert [row["error"] for row in rows] == [row["error"] for row in jsonl(plain)]
+    assert [row["error"] for row in rows if "error" in row] == [row["error"] for row in jsonl(plain)]
     scored = [row["step"] for row in rows if "average_jaccard" in row]
-    assert scored == [8, 12, 20, 22]  # the first rows at or after 6, 12 and 18, and the last one
+    assert scored == [6, 12, 18, 22]
     assert sorted((watched / "snapshots").iterdir()) == [snapshot_path(watched, step) for step in scored]
 
 

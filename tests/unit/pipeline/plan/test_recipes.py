@@ -17,6 +17,7 @@ RELEASED = {
     "omnimotion-depth": "394be1f6ad0c",
     "omnimotion-fast": "67df7c39f747",
     "omnimotion-lite": "4ab837fbbff9",
+    "omnimotion-raft": "7649cb5250f2",
     "planes": "f825664a58bd",
 }
 

@@ -11,13 +11,17 @@ from scipy.ndimage import map_coordinates
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.long_tracks import load_long_tracks, save_long_tracks
 from everypoint.config.flow import Dis
+from everypoint.config.matches import MatchOptions
 from everypoint.config.tracking.long_tracks import LongTrackOptions
 from everypoint.correspondences.features.compact import compact
+from everypoint.correspondences.filter.video import MatchVideo
 from everypoint.errors import ArtifactError
+from everypoint.geometry import inside_index
 from everypoint.motion.inputs.long_tracks import consensus as votes
 from everypoint.motion.inputs.long_tracks.camera import camera_of
 from everypoint.motion.inputs.long_tracks.chained import chained_tracks, corrected
 from everypoint.motion.inputs.long_tracks.first_depth import depth_maps, track_depths
+from everypoint.motion.inputs.long_tracks.from_matches import tracks_from_matches
 from everypoint.motion.inputs.long_tracks.given import given_tracks
 from tests.unit.motion.inputs.long_tracks import made
 from tests.unit.motion.inputs.long_tracks.made import BACKGROUND, FRAMES, SIZE, SQUARE, exact_tracks
@@ -43,6 +47,20 @@ def test_flows_give_the_true_tracks_mostly_of_what_moves(span):
         assert layer.mean() > 0.3  # the square covers 11 % of the frame
     again = chained_tracks(made.images(), FLOW, exact_tracks().appearance, options, 0, 3)
     assert np.array_equal(again.xy, found.xy)
+
+
+@pytest.mark.slow
+def test_tracks_from_matches_are_visible_where_the_published_filter_accepts_them(tmp_path):
+    features = np.ones((FRAMES, 4, 6, 2), np.float16)
+    features[-1, ..., 0] = -1  # nothing resembles the last frame
+    store, black = constant_store(tmp_path, FRAMES, SIZE, (2, 1)), np.zeros((FRAMES, *SIZE, 3), np.uint8)
+    video = MatchVideo(store, features, MatchOptions(appearance_gap=1), images=black)
+    found = tracks_from_matches(video, no_features(FRAMES), LongTrackOptions(per_frame=20, span=6), 0)
+    times, inside = found.first[:, None] + np.arange(6), inside_index(found.xy, *SIZE)
+    rows = inside.all(1) & (found.visible.sum(1) > 1)
+    assert set(times[rows].ravel()) == set(range(FRAMES))
+    assert np.allclose(np.diff(found.xy[rows], axis=1), (2, 1), atol=1e-3)
+    assert np.array_equal(found.visible[rows], times[rows] < FRAMES - 1)
 
 
 def test_stored_flows_are_chained_window_by_window(tmp_path):

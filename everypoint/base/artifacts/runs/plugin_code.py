@@ -1,0 +1,55 @@
+"""The versions of plug-ins in a folder of results. Jobs depend on them as on options, so an edit repeats them.
+
+A version is a digest of the code. Results of trackers and kinds may be older than these records, so the first code of
+those that a folder sees has the empty version, which changes no job.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+
+from everypoint.base.artifacts import atomic
+from everypoint.config.extensions.used import KIND, TRACKER, plugins_in
+from everypoint.config.trackers import Preset
+from everypoint.config.user import Config
+from everypoint.config.variants import Run, runs_of
+from everypoint.errors import ArtifactError, ResourceError
+
+FILE = "plugins.json"  # the first digests
+
+
+def plugin_versions(results: Path, presets: Iterable[Preset]) -> dict[str, str]:
+    """The present version of each plug-in that these presets use."""
+    digests = {name: digest() for name, digest in plugins_in(*presets).items()}
+    first = {name: digests[name] for name in digests if name.startswith((KIND, TRACKER))} | _first_code(results)
+    return {name: "" if first.get(name) == digest else digest for name, digest in digests.items()}
+
+
+def versioned_runs(config: Config, source: str, results: Path | None = None) -> tuple[Config, dict[str, Run]]:
+    """A configuration whose ``plugin_code`` is complete, and its runs."""
+    runs = runs_of(config, source)
+    presets = [run.preset for run in runs.values()]
+    if plugins_in(*presets).keys() <= config.plugin_code.keys():
+        return config, runs
+    versions = plugin_versions(results or Path(config.results).expanduser(), presets)
+    config = config.model_copy(update={"plugin_code": versions | config.plugin_code})
+    return config, runs_of(config, source)
+
+
+def record_first_code(results: Path, presets: Iterable[Preset]) -> None:
+    """Record the digests of the trackers and kinds that a folder has not seen before, unless it is read-only."""
+    first = _first_code(results)
+    used = plugins_in(*presets)
+    if new := {name: used[name]() for name in used.keys() - first.keys() if name.startswith((KIND, TRACKER))}:
+        with contextlib.suppress(OSError, ResourceError):
+            atomic.write_json(results / FILE, first | new)
+
+
+def _first_code(results: Path) -> dict[str, str]:
+    try:
+        stored = atomic.read_json(results / FILE) if (results / FILE).is_file() else {}
+    except ArtifactError:
+        return {}
+    return dict(stored) if isinstance(stored, Mapping) else {}

@@ -1,0 +1,113 @@
+"""A digest of a plug-in's source code, without comments, docstrings, layout and definitions that it never uses."""
+
+from __future__ import annotations
+
+import ast
+import hashlib
+import importlib.util
+import sys
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+
+WHOLE = "*"  # stands for all names of a module
+INSTALLED = ("site-packages", "dist-packages")
+DEFINITIONS = (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)
+Reference = tuple[str, str]  # a module, and a name at its top level
+
+
+def source_digest(module: str, name: str = WHOLE, more_modules: Iterable[str] = ()) -> str:
+    """The digest of a name in an imported module, with all that it uses of its own package. Nothing is executed.
+
+    ``more_modules`` count as a whole. A module without a source file has a constant digest.
+    """
+    package, statements = _Package(module), set()
+    pending, seen = {(module, name), *((other, WHOLE) for other in more_modules)}, set()
+    while pending:
+        seen.add(reference := pending.pop())
+        owner, wanted = reference
+        for statement in package.statements(owner):
+            defined = _defined_names(statement)
+            if isinstance(statement, (ast.Import, ast.ImportFrom)) and defined and wanted != WHOLE:
+                pending.update(package.imports(owner, statement, wanted))
+            elif wanted == WHOLE or wanted in defined or not defined:
+                statements.add(statement)
+                pending.update(package.references(owner, statement))
+        pending -= seen
+    modules = sorted({owner for owner, _ in seen})
+    code = [ast.unparse(one) for owner in modules for one in package.statements(owner) if one in statements]
+    return hashlib.sha256(ascii([name, sorted(seen), code]).encode()).hexdigest()[:12]
+
+
+def _defined_names(statement: ast.stmt) -> set[str]:
+    """The names that a statement defines. Empty if it may have other effects, so that it always counts."""
+    if isinstance(statement, DEFINITIONS):
+        return set() if statement.decorator_list else {statement.name}  # a decorator may register it
+    if isinstance(statement, (ast.Import, ast.ImportFrom)):
+        return set(map(_bound_name, statement.names)) - {WHOLE}
+    if isinstance(statement, ast.Assign) and all(isinstance(target, ast.Name) for target in statement.targets):
+        return set(map(ast.unparse, statement.targets))
+    return set()
+
+
+def _bound_name(alias: ast.alias) -> str:
+    return alias.asname or alias.name.partition(".")[0]
+
+
+class _Package:
+    """The source files of a module's package. Outside of site-packages, single modules beside it belong to it too."""
+
+    def __init__(self, module: str) -> None:
+        self._top = module.partition(".")[0]
+        self._root: Path | None = None
+        self._parsed: dict[str, list[ast.stmt]] = {}
+        if file := getattr(sys.modules.get(module), "__file__", None):
+            self._root = Path(file).absolute().parents[module.count(".") + (Path(file).stem == "__init__")]
+
+    def statements(self, module: str) -> list[ast.stmt]:
+        """The top level of a module, without docstrings; empty for the modules of other packages."""
+        if module not in self._parsed:
+            self._parsed[module] = _parse(file.read_bytes()) if (file := self._file(module)) else []
+        return self._parsed[module]
+
+    def references(self, module: str, statement: ast.stmt) -> Iterator[Reference]:
+        """All names that a statement may read or import."""
+        for node in ast.walk(statement):
+            if isinstance(node, ast.Name):
+                yield module, node.id
+            elif isinstance(node, (ast.Import, ast.ImportFrom)):
+                yield from self.imports(module, node, WHOLE)
+
+    def imports(self, module: str, statement: ast.Import | ast.ImportFrom, name: str) -> Iterator[Reference]:
+        """What an import binds to a name."""
+        for alias in (alias for alias in statement.names if name in (WHOLE, _bound_name(alias))):
+            if isinstance(statement, ast.Import):
+                yield alias.name, WHOLE
+                continue
+            source = statement.module or ""
+            is_package = (file := self._file(module)) is not None and file.stem == "__init__"
+            if 0 < statement.level <= module.count(".") + is_package:
+                parent = module if is_package else module.rpartition(".")[0]
+                source = importlib.util.resolve_name("." * statement.level + source, parent)
+            yield source, alias.name
+            yield f"{source}.{alias.name}", WHOLE  # it may be a module
+
+    def _file(self, module: str) -> Path | None:
+        if self._root is None:
+            return None
+        path = self._root.joinpath(*module.split("."))
+        if module.partition(".")[0] == self._top:
+            candidates = [path / "__init__.py", Path(f"{path}.py")]
+        else:
+            candidates = [] if "." in module or self._root.name in INSTALLED else [Path(f"{path}.py")]
+        return next(filter(Path.is_file, candidates), None)
+
+
+def _parse(source: bytes) -> list[ast.stmt]:
+    try:
+        tree = ast.parse(source)
+    except (SyntaxError, ValueError):  # the job that imports this module reports it
+        return [ast.Expr(ast.Constant(source))]
+    for node in ast.walk(tree):
+        if isinstance(node, (ast.Module, *DEFINITIONS)) and ast.get_docstring(node) is not None:
+            node.body = node.body[1:]
+    return tree.body

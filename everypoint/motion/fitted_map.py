@@ -1,0 +1,119 @@
+"""The differentiable map of a finished model: it validates arguments, and chooses temporal windows and depths."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable
+from typing import Any
+
+import torch
+from torch import Tensor
+
+from everypoint.errors import InputError
+from everypoint.motion.inference.confidence import ConfidenceEstimator
+from everypoint.motion.inference.pixel_map import PixelMap
+from everypoint.motion.model import VideoModel
+from everypoint.motion.windows import WindowedModel
+from everypoint.trackers.windows.ranges import Windows
+
+
+class FittedMap:
+    """Implements the methods of the same names of :class:`everypoint.Model`. ``size`` is the original (H, W)."""
+
+    def __init__(self, network: VideoModel | WindowedModel, size: tuple[int, int]) -> None:
+        self._network, self._size = network, size
+        self._estimator = functools.lru_cache(1)(_estimator_of)
+        if isinstance(network, WindowedModel):
+            self.windows = network.windows
+        else:
+            self.windows = Windows([range(network.frames)])
+            network.requires_grad_()
+
+    def map(self, xy: Any, i: Any, j: Any, window: int | None, *, choose_depth: bool) -> Tensor:
+        """Positions in frames j."""
+        return self._call(PixelMap.map, _points(xy, 2), [i, j], window, choose_depth, outputs=2)
+
+    def canonical(self, xy: Any, t: Any, window: int | None, *, choose_depth: bool) -> Tensor:
+        """Canonical points."""
+        self._require_window(window)
+        return self._call(PixelMap.canonical, _points(xy, 2), [t], window, choose_depth, outputs=3)
+
+    def from_canonical(self, points: Any, t: Any, window: int | None) -> Tensor:
+        """Positions in frames t."""
+        self._require_window(window)
+        return self._call(PixelMap.from_canonical, _points(points, 3), [t], window, choose_depth=False, outputs=2)
+
+    def _require_window(self, window: int | None) -> None:
+        if window is None and len(self.windows) > 1:
+            what = f"each of this model's {len(self.windows)} temporal windows has its own canonical space"
+            raise InputError(what, cure="pass window, an index into model.windows")
+
+    def _call(
+        self,
+        method: Callable[..., Tensor],
+        points: Tensor,
+        frames: list[Any],
+        window: int | None,
+        choose_depth: bool,
+        outputs: int,
+    ) -> Tensor:
+        """Run a method of :class:`PixelMap` on the model's device. The result has the type and device of the points."""
+        frames = [_frame_numbers(given, self._network.frames) for given in frames]
+        try:
+            shape = torch.broadcast_tensors(torch.empty(points.shape[:-1]), *frames)[0].shape
+        except RuntimeError:
+            shapes = " and ".join(str(list(given.shape)) for given in frames)
+            what = f"points {list(points.shape)} do not broadcast against frames {shapes}"
+            raise InputError(what, cure="give one frame, one per point, or [T, 1] for all points in T frames") from None
+        if not shape.numel():
+            return points[..., :1].expand(*shape, outputs)
+        number = self._window_with(frames, window)
+        model = (
+            self._network.window(number).requires_grad_() if isinstance(self._network, WindowedModel) else self._network
+        )
+        device, first = next(model.parameters()).device, self.windows[number].start
+        depth = None
+        if model.calibrated:
+            depth = self._estimator(model).entry_depths if choose_depth else model.depth
+        with torch.autocast(device.type, enabled=False):
+            frames = [(given - first).to(device) for given in frames]
+            return method(PixelMap(model, self._size, depth), points.to(device), *frames).to(points)
+
+    def _window_with(self, frames: list[Tensor], chosen: int | None) -> int:
+        """The window that contains all frames. By default, that which tracks the first ones is preferred."""
+        first, last = min(int(given.min()) for given in frames), max(int(given.max()) for given in frames)
+        able = [number for number, window in enumerate(self.windows) if first in window and last in window]
+        if not able or chosen not in (None, *able):
+            which = "one temporal window" if chosen is None else f"the temporal window {chosen}"
+            cure = "model.windows lists their frames, and model.track follows points across them"
+            raise InputError(f"frames {first} to {last} are not in {which}", cure=cure)
+        preferred = int(self.windows.at(int(frames[0].min()))) if chosen is None else chosen
+        return preferred if preferred in able else able[0]
+
+
+def _estimator_of(model: Any) -> ConfidenceEstimator:
+    return ConfidenceEstimator(model, model.long_tracks, median=1.0)  # which only confidences depend on
+
+
+def _tensor(values: Any, name: str) -> Tensor:
+    try:
+        return torch.as_tensor(values)
+    except (TypeError, ValueError, RuntimeError) as error:
+        raise InputError(f"the {name} cannot be read as a tensor", str(error)) from error
+
+
+def _points(values: Any, coordinates: int) -> Tensor:
+    points = _tensor(values, "points")
+    if points.shape[-1:] != (coordinates,):
+        raise InputError(f"points must have the shape [..., {coordinates}], not {list(points.shape)}")
+    if not points.isfinite().all():
+        raise InputError("some points are NaN or infinite")
+    return points if points.dtype == torch.float64 else points.float()
+
+
+def _frame_numbers(values: Any, count: int) -> Tensor:
+    frames = _tensor(values, "frames").detach().cpu()
+    wrong = (frames != frames.long()) | (frames.long() < 0) | (frames.long() >= count)
+    if wrong.any():
+        raise InputError(f"the model has no frame {frames[wrong][0].item():g}", f"it has frames 0 to {count - 1}")
+    return frames.long()

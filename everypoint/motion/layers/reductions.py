@@ -1,0 +1,41 @@
+"""The lengths and means with which the losses of all methods reduce residuals. Shapes never depend on values.
+
+A trimmed mean drops the largest residual: only those count that are strictly below the largest one plus ``slack``.
+"""
+
+from __future__ import annotations
+
+import torch
+from torch import Tensor
+
+SMOOTH_PX = 0.5  # below which a length grows like its square
+
+
+def smooth_length(offset: Tensor) -> Tensor:
+    """The lengths [N] of offsets [N, 2] in px, with a gradient that is continuous at zero."""
+    x, y = offset.unbind(1)
+    return (x * x + y * y + SMOOTH_PX**2).sqrt()
+
+
+def trimmed_mean(residual: Tensor, counts: Tensor, weight: Tensor | None = None, slack: float = 0.0) -> Tensor:
+    """Mean of the (weighted) residuals that ``counts`` selects, without the largest; 0 where none is left."""
+    kept = _below_largest(residual, counts, slack)
+    total = residual * kept if weight is None else weight * residual * kept
+    return total.sum() / kept.sum().clamp(min=1)
+
+
+def trimmed_differences(offset: Tensor, omega: Tensor, counts: Tensor, slack: float = 0.0) -> Tensor:
+    """Mean difference between consecutive offsets [B, P, 2], without the largest.
+
+    Only the points that ``counts`` bool [B, P] selects take part, so the two around a gap are consecutive. Each
+    difference is weighted by the product of both omegas [B, P].
+    """
+    order = (~counts).int().argsort(dim=1, stable=True)  # moves the others to the end, so that shapes stay fixed
+    offset, omega = offset.gather(1, order[..., None].expand_as(offset)), omega.gather(1, order)
+    residual = offset.diff(dim=1).abs().mean(-1)
+    weight = omega[:, 1:] * omega[:, :-1] * _below_largest(residual, counts.gather(1, order)[:, 1:], slack)
+    return (weight * residual).sum() / weight.sum().clamp(min=torch.finfo(weight.dtype).tiny)
+
+
+def _below_largest(residual: Tensor, counts: Tensor, slack: float) -> Tensor:
+    return counts & (residual < torch.where(counts, residual, 0).max() + slack)

@@ -1,0 +1,25 @@
+description: A small OmniMotion that learns from RAFT's matches after DINO's filter, with the training of omnimotion-fast.
+tracker: model
+flow: {kind: raft, iterations: 20, warm_start: true, batch: 4, gaps: all}
+features: {kind: vit, model: dino-vits16}
+long_tracks: {from_matches: true}
+semantic: null
+model:
+  kind: field
+  near: -1.0
+  far: 1.0
+  nvp: {hidden: 64, layers: 2, code_features: 64, affine: none}
+  field: {hidden: 64, samples: 32}
+  sampler: {pairs: 8, points: 16}
+  losses: {colour: 1.0}
+optimize:
+  steps: 1300
+  per_frames: 32
+  learning_rate: 3.0e-3
+  code_learning_rate: 3.0e-3
+  field_learning_rate: 1.0e-2
+  depth_learning_rate: 3.0e-3
+  gradient_clip: 10.0
+  log_every: 100
+  tensorboard: false
+refine: false

@@ -1,0 +1,31 @@
+# From OmniMotion as published to omnimotion-fast, one change per rung. The videos need annotations.
+# Fits are far shorter than the paper's, so that a CPU suffices. benchmarks/RESULTS.md has the table.
+#   everypoint run videos --config experiments/omnimotion-ladder.yaml
+results: results-ladder
+frames: {max_frames: 12, resize: [256, 256]}
+overlay: {enabled: false}
+overrides:
+  all: {optimize: {steps: 250}}
+variants:
+  raft-chained: {preset: chain, flow: {kind: raft, iterations: 8, warm_start: true, batch: 4, gaps: all}}
+  paper:
+    preset: omnimotion
+    flow: {kind: raft, iterations: 8, warm_start: true, batch: 4}
+    model: {near: -1.0, far: 1.0, field: {samples: 8}, sampler: {points: 16}}
+  small-networks:
+    preset: paper
+    model: {nvp: {hidden: 64, layers: 2, code_features: 64, affine: none}, field: {hidden: 64}}
+  learning-rates:
+    preset: small-networks
+    optimize: {learning_rate: 3.0e-3, code_learning_rate: 3.0e-3, field_learning_rate: 1.0e-2, gradient_clip: 10, decay: cosine}
+  surface-losses: # on the same matches, grouped into tracks; this also brings their sampler and their visibility
+    preset: learning-rates
+    long_tracks: {from_matches: true}
+    semantic: null
+    model: {field: {samples: 32}, losses: {colour: 1}}
+    optimize: {depth_learning_rate: 3.0e-3, compensate_camera: false, depth_from_tracks: false}
+  camera: {preset: surface-losses, optimize: {compensate_camera: true}}
+  first-depth: {preset: camera, optimize: {depth_from_tracks: true}}
+  long-tracks: {preset: first-depth, long_tracks: {from_matches: false}} # from the same flows and features
+  dis-resnet: {preset: omnimotion-fast} # DIS, ResNet and DINOv2 on enlarged frames
+  recipe: {preset: omnimotion-raft, flow: {kind: raft, iterations: 8, warm_start: true, batch: 4}, optimize: {steps: 500}}

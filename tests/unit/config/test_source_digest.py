@@ -1,0 +1,42 @@
+"""Which edits of a plug-in change the digest of its code."""
+
+import sys
+from types import SimpleNamespace
+
+import pytest
+
+from everypoint.config.extensions.digest import source_digest
+
+FILES = {
+    "mine/__init__.py": "from .terms import loss, other\n",
+    "mine/terms.py": """import beside
+from . import tools
+SCALE = 2
+UNUSED = 3
+TABLE = {}
+TABLE["key"] = 4
+def loss(batch):
+    "A docstring."
+    from mine.late import offset
+    return SCALE * tools.norm(batch) + beside.BIAS + offset  # a comment
+def other(batch):
+    return UNUSED - 5
+""",
+    "mine/tools.py": "def norm(x):\n    return x**6\n",
+    "mine/late.py": "offset = 7\n",
+    "beside.py": "BIAS = 8\n",
+}
+RELEVANT = [("SCALE *", "SCALE /"), *((digit, "9") for digit in "24678"), ("= 7", "= = 7")]
+HARMLESS = [("docstring", "text"), ("comment", "note"), (" + ", "+"), ("3", "9"), ("5", "9"), ("other", "renamed")]
+
+
+@pytest.mark.parametrize("edit", RELEVANT + HARMLESS)
+def test_only_code_that_a_function_uses_counts(edit, tmp_path, monkeypatch):
+    def digest(folder, old, new):
+        (folder / "mine").mkdir(parents=True)
+        for name, code in FILES.items():
+            (folder / name).write_text(code.replace(old, new))
+        monkeypatch.setitem(sys.modules, "mine", SimpleNamespace(__file__=str(folder / "mine/__init__.py")))
+        return source_digest("mine", "loss")
+
+    assert (digest(tmp_path / "a", "", "") != digest(tmp_path / "b", *edit)) == (edit in RELEVANT)

@@ -1,0 +1,77 @@
+"""The examples of docs/change-omnimotion.md, as a reader would copy them, but with small networks and few steps."""
+
+import csv
+import functools
+import importlib
+import re
+import runpy
+import sys
+import tomllib
+
+import pytest
+import torch
+import yaml
+
+import everypoint
+from everypoint.config.reading.checking import deep_merge
+from tests.plugins import install, page_blocks
+from tests.shared import ROOT
+from tests.unit.motion.inputs.long_tracks.made import images, small
+from tests.workflow.conftest import sha256
+from tests.workflow.test_plugin_page import add_pan
+
+PAGE = "change-omnimotion.md"
+FUNCTIONS, SCRIPT = page_blocks("python", PAGE)
+SMALL = small("omnimotion-fast", 6, long_tracks={"from_matches": True}, optimize={"log_every": 2})
+
+
+def test_the_code_of_every_equation_exists():
+    rows = re.findall(r"(?m)^\| \d\.\d .*", (ROOT / "docs" / PAGE).read_text(encoding="utf-8"))
+    names = re.findall(r"`(\w+)\.(\w+)`", "".join(rows))
+    assert len(names) >= 8
+    for module, name in names:
+        assert hasattr(importlib.import_module(f"everypoint.motion.omnimotion.{module}"), name)
+
+
+@pytest.mark.slow
+def test_the_functions_are_scored_beside_the_preset_and_fitted_again_after_an_edit(workspace, tmp_path):
+    (code := tmp_path / "my_omni.py").write_text(FUNCTIONS)
+    ((group, entries),) = tomllib.loads(page_blocks("toml", PAGE)[0])["project"]["entry-points"].items()
+    environment = install(tmp_path, "my_omni", entries, group)
+    keys = yaml.safe_load(page_blocks("yaml", PAGE)[0])
+    base, *variants = keys["variants"].values()
+    keys["variants"] = {"base": base, "mine": functools.reduce(deep_merge, variants)}  # one fit for all, to save time
+    work = workspace(**keys, methods=list(keys["variants"]), overrides={"omnimotion-fast": SMALL})
+    add_pan(work.videos / "pan")
+    work.finished(environment=environment)
+    rows = csv.DictReader((work.results / "report/table.csv").read_text("utf-8").splitlines())
+    assert len({row["temporal_coherence_mean"] for row in rows if row["mode"] == "strided"}) == len(keys["variants"])
+
+    folder = work.results / "pan/optimize/mine"
+    assert "loss/steady" in (folder / "train.jsonl").read_text()
+    assert "Loss steady of mine" in (work.results / "report.html").read_text("utf-8")
+    before = sha256(folder / "model.pt")
+    code.write_text(FUNCTIONS.replace(".abs()", ".square()"))
+    again = work.finished(environment=environment)
+    assert [job for job in again.jobs if job.startswith(("optimize", "long_tracks"))] == ["optimize pan mine"]
+    assert "the code of the plug-in steady has changed" in again.output
+    assert sha256(folder / "model.pt") != before
+    assert [sha256(path) for path in folder.glob("*/*/model.pt")] == [before]
+    functions = runpy.run_path(str(code))
+    model = everypoint.load_model(folder / "model.pt", plugins={name: functions[name] for name in ("waves", "gelu")})
+    assert model.map([40, 30], 0, 1).isfinite().all()  # without its loss and its rule
+
+
+@pytest.mark.slow
+def test_the_script_runs(tmp_path, monkeypatch):
+    def small_fit(video, preset, options, fit=everypoint.fit, **others):
+        return fit(images(frames=6), preset, options=deep_merge(SMALL, options), **others)
+
+    (tmp_path / "my_omni.py").write_text(FUNCTIONS)
+    (tmp_path / "script.py").write_text(SCRIPT)
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setattr(everypoint, "fit", small_fit)
+    found = runpy.run_path(str(tmp_path / "script.py"))
+    del sys.modules["my_omni"]
+    assert torch.allclose(found["same"], found["there"], atol=0.01)
+    assert found["xy"].grad.any()
