@@ -22,6 +22,9 @@ seeds: null
 assets: null
 # Recompute frames, flows and models if an update has corrected their stage. false: keep them.
 recompute_outdated: false
+# The versions of plug-ins, which a run derives from their code. To keep results after a harmless
+# edit, copy this key from their run-options.json.
+plugin_code: {}
 
 # How lists of clips are read (docs/clips.md).
 lists:

@@ -82,7 +82,6 @@ def test_a_ready_experiment_runs(name, benchmark):
     on_tracks = {key: TINY[key] for key in ("flow", "features", "long_tracks", "optimize")}
     own |= {"omnimotion-long-tracks": on_tracks, "cadex-long-tracks": on_tracks | {"depth": benchmark.cadex["depth"]}}
     own |= {"paper": {"flow": DIS}, "surface-losses": {"long_tracks": TINY["long_tracks"]}}
-    own |= {"recipe": {"flow": DIS, "optimize": {"steps": 6}}}
     overrides = {"all": TINY, "cadex": benchmark.cadex} | {key: own[key] for key in own.keys() & variants}
     keys = {"dataset": "tapvid_davis.pkl", "videos": None, "results": "results", "frames": {"resize": list(SIZE)}}
     papers = [of | {"videos": 1, "size": list(SIZE)} for of in READY[name].get("table", {}).get("published", ())]
