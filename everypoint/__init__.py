@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from everypoint.motion.training.plugins import TrainingBatch
     from everypoint.pipeline.dataset.dataset import Dataset, open_dataset
     from everypoint.pipeline.plan.lists.selection import list_clips
+    from everypoint.stream import Positions, Stream
 
 __version__ = "0.2.0"
 __all__ = [
@@ -44,7 +45,9 @@ __all__ = [
     "ListedClip",
     "Model",
     "Objects",
+    "Positions",
     "Propagated",
+    "Stream",
     "Tracks",
     "TrainingBatch",
     "fit",
@@ -67,6 +70,8 @@ _MODULES = {  # of the names that api.py does not load
     "Objects": "applications.segmentation.objects",
     "Propagated": "applications.propagate.result",
     "TrainingBatch": "motion.training.plugins",
+    "Positions": "stream",
+    "Stream": "stream",
     "fit": "fitted",
     "list_clips": "pipeline.plan.lists.selection",
     "load_model": "fitted",

@@ -64,7 +64,11 @@ def draft(folder: Path, queries: np.ndarray) -> Found:
 
 def lucas_kanade(folder: Path, queries: np.ndarray) -> Found:
     """OpenCV's, from frame to frame. Points that the way back misses are lost for good."""
-    frames = read(folder)
+    return lucas_kanade_in(read(folder), queries)
+
+
+def lucas_kanade_in(frames: np.ndarray, queries: np.ndarray) -> Found:
+    """The same in frames uint8 [T, H, W, 3]."""
     began = time.process_time()
     grey = [cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY) for frame in frames]
     step = functools.partial(cv2.calcOpticalFlowPyrLK, nextPts=None, winSize=(21, 21), maxLevel=4)

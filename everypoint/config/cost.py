@@ -14,6 +14,7 @@ NOTES = 1500  # bytes of the description of one result
 WINDOW_FRAMES = 96  # of a tracker's temporal window; videos of up to so many are tracked whole
 OVERLAP_FRAMES = 32  # of two neighbouring windows, as many as the longest flow spans
 POINTS_AT_ONCE = 16384  # 800 MB in a window
+LIVE_POINTS_PER_PASS = 4096  # of `live` through a video; each takes 32 kB
 HELD_MB = 3300.0  # of flows in memory: all pairs of the default plan for 256 frames at 854x854
 CONTEXTS_HELD = 100  # frames with queries: RAFT's context takes half a second to make, and 3 MB at 854x480
 

@@ -9,7 +9,7 @@ from typing import Any, ClassVar, Literal
 from pydantic import Field, PositiveFloat, ValidationInfo, field_validator, model_validator
 
 from everypoint.config.base import Added, Options, Runtime
-from everypoint.config.cost import PLAIN_MB, START, TORCH_MB, Cost, Size
+from everypoint.config.cost import LIVE_POINTS_PER_PASS, PLAIN_MB, START, TORCH_MB, Cost, Size
 from everypoint.config.cotracker_cost import tracking_cost
 from everypoint.config.depth import Depth, DepthFiles, DepthMethod
 from everypoint.config.features import FeatureMethod, Features, RaftEncoder, ResNet
@@ -73,6 +73,11 @@ class Preset(Options):
     def uses_torch(self) -> bool:
         """Whether it can use a GPU, even if it would not keep one busy."""
         return self.needs_device
+
+    @property
+    def is_causal(self) -> bool:
+        """Whether it can answer each frame as it arrives; see :mod:`everypoint.trackers.causal`."""
+        return False
 
     @property
     def propagates(self) -> bool:
@@ -438,6 +443,38 @@ class DraftPreset(Preset, DraftOptions):
         return False
 
 
+class LivePreset(Preset):
+    """A causal tracker: a small network chooses among positions from flows, descriptors and templates."""
+
+    tracker: Literal["live"] = "live"
+    implementation: ClassVar[str] = "everypoint.trackers.live.tracker"
+    reads_on_demand: ClassVar[bool] = True
+
+    features: ResNet | None = Field(
+        None,
+        description="`{}` adds ResNet's features to the tracker's own descriptors. They need torch and a download.",
+    )
+
+    @property
+    def is_causal(self) -> bool:
+        return True
+
+    @property
+    def needs_device(self) -> bool:
+        return False
+
+    @property
+    def uses_torch(self) -> bool:
+        return self.features is not None
+
+    def tracking_cost(self, size: Size, points: int) -> Cost:
+        passes = 2 * math.ceil(points / LIVE_POINTS_PER_PASS)
+        per_frame = passes * (0.12 if self.features else 0.04) + 6e-4 * points
+        held = 0.1 * min(points, LIVE_POINTS_PER_PASS) + size.frames * (60e-6 * points + 4 * size.megapixels)
+        process = TORCH_MB + 200 if self.features else PLAIN_MB + 250
+        return Cost(0.0, process + held, single=size.frames * per_frame)
+
+
 class CotrackerPreset(TrainedPreset, CotrackerOptions):
     """CoTracker alone, a baseline. You install it yourself (CC-BY-NC 4.0: not for commercial use)."""
 
@@ -489,6 +526,7 @@ TRACKERS: dict[str, type[Preset]] = {
     for tracker in (
         ChainPreset,
         DraftPreset,
+        LivePreset,
         WalkPreset,
         ModelPreset,
         ImportedPreset,

@@ -42,8 +42,12 @@ def refilled(found: Found, refill: Refill, track: Callable[[np.ndarray, Sequence
 
 def _empty(found: Tracks, refill: Refill, t: int) -> np.ndarray:
     """The numbers of the nodes that need a point in a frame."""
-    distance, _ = cKDTree(found.xy[t, found.visible[t]]).query(refill.nodes)
-    return np.flatnonzero(refill.allowed[t] & (distance > EMPTY * refill.spacing))
+    return np.flatnonzero(refill.allowed[t] & uncovered(refill.nodes, refill.spacing, found.xy[t, found.visible[t]]))
+
+
+def uncovered(nodes: np.ndarray, spacing: float, xy: np.ndarray) -> np.ndarray:
+    """Whether each node [N, 2] of a grid is far from all points [M, 2]."""
+    return cKDTree(xy).query(nodes)[0] > EMPTY * spacing
 
 
 def _joined(one: Found, other: Tracks) -> Found:

@@ -25,7 +25,7 @@ ORDERS = {
         "applications",
         "results",
         "pipeline",
-        "api",
+        "api stream",
         "fitted",
         "interfaces",
         "__main__",
@@ -56,9 +56,9 @@ ORDERS = {
         "cli",
     ),
     "everypoint.trackers": (
-        "alignment track_inputs",
+        "alignment causal track_inputs",
         "base chaining confidence resized trained",
-        "chain corrections draft redetection selection",
+        "chain corrections draft live redetection selection",
         "averaged preview refill windows",
         "growing quick",
         "dense model_with_flows",
@@ -78,7 +78,7 @@ ORDERS = {
     "everypoint.interfaces": ("commands napari_plugin viewer",),
 }
 # The packages from which everypoint/__init__.py offers names.
-OFFERED = ("api", "applications", "base", "data", "fitted", "legacy", "motion", "pipeline")
+OFFERED = ("api", "applications", "base", "data", "fitted", "legacy", "motion", "pipeline", "stream")
 
 
 def module_of(path: str) -> str:

@@ -134,8 +134,9 @@ def test_no_large_or_weight_like_file_is_tracked():
     """Clips and the weights of others are downloaded, never committed."""
     assert [name for name in tracked() if (ROOT / name).stat().st_size > 2_000_000] == []
     weights = [name for name in tracked() if name.endswith((".pt", ".pth", ".ckpt", ".safetensors", ".pkl", ".whl"))]
-    # These are our own, from benchmarks/training/train_selection.py.
-    assert weights == ["everypoint/trackers/selection/weights.safetensors"]
+    # These are our own, from train_live.py and train_selection.py in benchmarks/training.
+    ours = {"live/choice", "live/choice-features", "live/descriptors", "selection/weights"}
+    assert set(weights) <= {f"everypoint/trackers/{name}.safetensors" for name in ours}
 
 
 # ------------------------------------------------------------------------------- every check can find a violation

@@ -27,15 +27,16 @@ class Video(NamedTuple):
     visible: np.ndarray  # bool [T, N]
 
 
-def simulate(kind: str, seed: int, photos: Sequence[np.ndarray] = ()) -> Video:
+def simulate(kind: str, seed: int, photos: Sequence[np.ndarray] = (), rate: int = 1) -> Video:
     """The video of a seed, with a ``kind`` of :mod:`simulation.scenes`. Crops of ``photos`` are among its textures.
 
     Things move as far per frame as they do between two key frames, or farther, since the selection sees only those.
+    A higher ``rate`` shows the same action in that many times the frames.
     """
     random = np.random.default_rng(seed)
-    size, frames = SIZES[random.choice(len(SIZES), p=SIZE_SHARES)], round(log_uniform(random, 11, 34))
+    size, frames = SIZES[random.choice(len(SIZES), p=SIZE_SHARES)], rate * round(log_uniform(random, 11, 34))
     shutter = np.linspace(0, random.uniform(0.1, 0.4), EXPOSURES) if random.random() < 0.25 else np.zeros(1)
-    times = (np.arange(frames)[:, None] + shutter).ravel()
+    times = (np.arange(frames)[:, None] + shutter).ravel() / rate
     scene = getattr(scenes, kind)(random, times, photos)
     world, numbers = World(scene, len(times), size, random), np.arange(len(times)).reshape(frames, -1)
     with mujoco.Renderer(world.model, *size) as renderer:

@@ -33,14 +33,21 @@ def sample(image: np.ndarray, warp: np.ndarray, radius: int) -> np.ndarray:
     return found
 
 
-def align(patches: Patches, image: np.ndarray, warp: np.ndarray, stiffness: float = STIFFNESS) -> Aligned:
-    """See :func:`everypoint.trackers.alignment.patches.align`."""
-    own = tuple(np.ascontiguousarray(of, np.float32) for of in patches)
-    misfit, relit, deviation = np.empty((3, len(warp)), np.float32)
-    found = Aligned(
-        warp.astype(np.float32, "C"), np.empty_like(own[0]), misfit, relit, np.empty_like(own[3]), deviation
-    )
-    _align(own, packed(image), grid(patches.radius), damping(stiffness), tuple(found))
+def align(
+    patches: Patches,
+    image: np.ndarray,
+    warp: np.ndarray,
+    stiffness: float = STIFFNESS,
+    rows: np.ndarray | None = None,
+    steps: int = STEPS,
+) -> Aligned:
+    """See :func:`everypoint.trackers.alignment.patches.align`. ``rows`` [N] choose each warp's patch without a copy."""
+    own, count = tuple(np.ascontiguousarray(of, np.float32) for of in patches), len(warp)
+    misfit, relit, deviation = np.empty((3, count), np.float32)
+    colours, fits = (np.empty((count, *of.shape[1:]), np.float32) for of in (patches.colours, patches.core))
+    found = Aligned(warp.astype(np.float32, "C"), colours, misfit, relit, fits, deviation)
+    chosen = np.arange(count) if rows is None else np.ascontiguousarray(rows, np.int64)
+    _align(own, chosen, packed(image), grid(patches.radius), damping(stiffness), steps, tuple(found))
     return found
 
 
@@ -144,21 +151,23 @@ def _solve(
 
 
 @compiled
-def _align(patches: tuple, image: tuple, offsets: np.ndarray, damped: np.ndarray, out: tuple) -> None:
+def _align(
+    patches: tuple, chosen: np.ndarray, image: tuple, offsets: np.ndarray, damped: np.ndarray, steps: int, out: tuple
+) -> None:
     templates, all_changes, weights, cores, contrast = patches
     all_warps, all_colours, misfit, relit, all_fits, deviation = out
     count, radius, (height, width) = offsets.shape[1], offsets[0, -1], image[1:]
     scratch, rows, normal = np.empty((8, count), np.uint32), np.empty((4, count), np.float32), np.empty((8, 8))
     luma, inside, weight, weighted = rows[0], rows[1], rows[2], rows[3]
     target, change, light = np.empty(8), np.empty(8), np.empty(2, np.float32)
-    for n in range(len(all_warps)):
-        warp, colours, fits, changes = all_warps[n], all_colours[n], all_fits[n], all_changes[n]
-        own, light[:], spread = (templates[n], changes, cores[n]), 0, 0.0
+    for n, k in enumerate(chosen):
+        warp, colours, fits, changes = all_warps[n], all_colours[n], all_fits[n], all_changes[k]
+        own, light[:], spread = (templates[k], changes, cores[k]), 0, 0.0
         for p in range(count):
             x = warp[0, 0] * offsets[0, p] + warp[0, 1] * offsets[1, p] + warp[0, 2]
             y = warp[1, 0] * offsets[0, p] + warp[1, 1] * offsets[1, p] + warp[1, 2]
-            inside[p] = weights[n, p] * (((x >= 0) & (y >= 0) & (x <= width - 1) & (y <= height - 1)) + 1e-4)
-        for step in range(1, STEPS + 1):
+            inside[p] = weights[k, p] * (((x >= 0) & (y >= 0) & (x <= width - 1) & (y <= height - 1)) + 1e-4)
+        for step in range(1, steps + 1):
             colours_at(image, warp, offsets, COLOURS, scratch, colours)
             typical = _compared(own, colours, light, luma, fits)
             share = np.float32(1) / _dot(inside, fits)
@@ -171,9 +180,9 @@ def _align(patches: tuple, image: tuple, offsets: np.ndarray, damped: np.ndarray
                 for j in range(3):
                     warp[i, j] -= (a * change[j] + b * change[3 + j]) / (radius if j < 2 else 1)
             spread = np.sqrt(abs(normal[2, 2] + normal[5, 5]) * _dot(weight, weight))
-            if not (largest > SETTLED and step * typical < HOPE * (contrast[n] + PLAIN)):
+            if not (largest > SETTLED and step * typical < HOPE * (contrast[k] + PLAIN)):
                 break
         colours_at(image, warp, offsets, COLOURS, scratch, colours)
         typical = _compared(own, colours, light, luma, fits)
-        relit[n], deviation[n], light[:] = typical / (contrast[n] + PLAIN), max(typical, 0.5) * spread, 0
-        misfit[n] = _compared(own, colours, light, luma, weight) / (contrast[n] + PLAIN)
+        relit[n], deviation[n], light[:] = typical / (contrast[k] + PLAIN), max(typical, 0.5) * spread, 0
+        misfit[n] = _compared(own, colours, light, luma, weight) / (contrast[k] + PLAIN)

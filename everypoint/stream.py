@@ -1,0 +1,222 @@
+"""Live tracking from Python: one frame in, its positions out."""
+
+from __future__ import annotations
+
+import importlib
+import logging
+from collections import deque
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+import cv2
+import numpy as np
+from numpy.typing import ArrayLike
+
+from everypoint.base.host.system import processors
+from everypoint.config.load import checked
+from everypoint.config.presets import load_preset
+from everypoint.config.tracking.stream import HISTORY_FRAMES, MAX_POINTS, StreamOptions
+from everypoint.data.video.decoding.pixels import check_pixels, size_text
+from everypoint.data.video.masks import Picture, foreground
+from everypoint.errors import ConfigError, InputError
+from everypoint.geometry import index_to_raster, inside_mask, raster_to_index, scale_raster
+from everypoint.pipeline.clip.arguments import checked_device
+from everypoint.pipeline.clip.queries import grid_points
+from everypoint.pipeline.jobs.device import torch_device
+from everypoint.trackers.causal import CausalTracker
+from everypoint.trackers.refill import uncovered
+
+MIN_SIDE_PX = 8
+
+logger = logging.getLogger(__name__)
+
+
+class Positions(NamedTuple):
+    """Where the N points of a `Stream` are in one frame.
+
+    Attributes:
+        ids: int64 [N], rising. A point keeps its id, and no other point ever gets it.
+        xy: float32 [N, 2], in the frame's own pixels. Positions of occluded points are estimates.
+        visible: bool [N].
+        confidence: float32 [N], the probability that a point is visible and in its place.
+    """
+
+    ids: np.ndarray
+    xy: np.ndarray
+    visible: np.ndarray
+    confidence: np.ndarray
+
+
+class Stream:
+    """Tracks points through frames as they arrive, from the past alone; see docs/live.md. Use it from one thread.
+
+    >>> stream = everypoint.Stream(grid=4)
+    >>> for frame in everypoint.open_clip("clip.mp4", "draft").frames:
+    ...     found = stream.step(frame)
+    >>> stream.add([(30, 20)], frame=5).tolist(), stream.positions.xy.shape  # a late click
+    ([12], (13, 2))
+
+    Args:
+        preset: ``live``, or a causal plug-in.
+        grid: start a grid in the first frame, with this many points along the longer side.
+        mask: an image or its file. The grid lies only inside it.
+        refill: start new points wherever the grid has no visible one. A number is the most points at a time.
+        forget: end points that have been occluded for this many frames. With ``refill``, the default is 30.
+        options: changes of the preset, such as ``{"features": {}}``.
+        device: where the preset's networks run, if it has any in torch.
+        threads: cores to use; by default, two.
+    """
+
+    def __init__(
+        self,
+        preset: str = "live",
+        *,
+        grid: int | None = None,
+        mask: Picture | ArrayLike | None = None,
+        refill: bool | int = False,
+        forget: int | None = None,
+        options: Mapping[str, Any] | None = None,
+        device: str = "auto",
+        threads: int | None = None,
+    ) -> None:
+        given = {"grid": grid, "refill": refill, "forget": forget, "threads": threads}
+        self._options = checked(StreamOptions, {key: of for key, of in given.items() if of is not None}, "Stream")
+        self._has_grid = grid is not None or mask is not None or bool(refill)
+        self._mask = np.ones((1, 1), bool) if mask is None else foreground(mask)
+        self._tracker = _open_tracker(preset, options, checked_device(device), min(self._options.threads, processors()))
+        self._sizes: deque[tuple[int, int]] = deque(maxlen=HISTORY_FRAMES + 1)  # of the last frames
+        self._frame, self._next_id, self._was_full = -1, 0, False
+        self._ids, self._last_visible = np.zeros((2, 0), np.int64)
+
+    @property
+    def frame(self) -> int:
+        """The number of the newest frame, counted from 0; -1 before the first one."""
+        return self._frame
+
+    @property
+    def positions(self) -> Positions:
+        """The points in the newest frame, including those that were added since it came."""
+        found = self._tracker.estimates()
+        return Positions(self._ids.copy(), index_to_raster(found.xy), found.visible, found.confidence)
+
+    def step(self, frame: ArrayLike) -> Positions:
+        """Track all points into the next frame, uint8 [H, W, 3] RGB or [H, W] grey.
+
+        A frame of another size counts as the same view, rescaled. A wrong one raises an error and changes nothing.
+        """
+        image = _checked_frame(frame)
+        size = image.shape[0], image.shape[1]
+        fills = self._has_grid and (self._frame < 0 or self._options.refill)
+        nodes = self._nodes(size) if fills else None
+        self._tracker.step(image)
+        self._frame += 1
+        self._sizes.append(size)
+        self._last_visible[self._tracker.estimates().visible] = self._frame
+        if patience := self._options.patience:
+            self._keep(self._frame - self._last_visible < patience)
+        if nodes is not None:
+            self._fill(nodes, max(size) / self._options.grid)
+        return self.positions
+
+    def add(self, xy: ArrayLike, frame: int | None = None) -> np.ndarray:
+        """Start points (x, y) in the newest frame, and return their ids.
+
+        ``frame`` names one of the 60 frames before it instead, in whose pixels ``xy`` then is. Such points catch up at
+        once, and get the tracks that they would have had from that frame on.
+        """
+        ago = self._frames_since(frame)
+        size = self._sizes[-1 - ago]
+        points = _checked_points(xy, size)
+        if (count := len(self._ids) + len(points)) > MAX_POINTS:
+            raise InputError(f"a stream follows at most {MAX_POINTS} points, not {count}", cure="remove some")
+        if len(points):
+            self._tracker.add(raster_to_index(scale_raster(points, size, self._sizes[-1])), ago)
+        ids = np.arange(self._next_id, self._next_id + len(points), dtype=np.int64)
+        self._next_id += len(ids)
+        self._ids = np.append(self._ids, ids)
+        self._last_visible = np.append(self._last_visible, np.full(len(ids), self._frame))
+        return ids
+
+    def remove(self, ids: ArrayLike) -> None:
+        """End the points with these ids. Those that have ended already are skipped."""
+        given = np.ravel(list(ids) if isinstance(ids, (set, frozenset)) else ids)
+        if given.size and given.dtype.kind not in "iu":
+            raise InputError(f"ids are whole numbers, not {given.dtype}", cure="pass those that add or step returned")
+        if len(unknown := given[(given < 0) | (given >= self._next_id)]):
+            raise InputError(f"this stream never had a point with the id {unknown[0]}")
+        self._keep(~np.isin(self._ids, given))
+
+    def _keep(self, kept: np.ndarray) -> None:
+        if not kept.all():
+            self._tracker.keep(kept)
+            self._ids, self._last_visible = self._ids[kept], self._last_visible[kept]
+
+    def _frames_since(self, frame: int | None) -> int:
+        """How many frames have come after the one in which points shall start."""
+        if self._frame < 0:
+            raise InputError("points cannot be added before the first frame", cure="call step first")
+        kept = range(self._frame + 1 - len(self._sizes), self._frame + 1)
+        if frame is not None and frame not in kept:
+            raise InputError(
+                f"points cannot start in frame {frame!r}", f"the stream has frames {kept[0]} to {kept[-1]}"
+            )
+        return 0 if frame is None else self._frame - int(frame)
+
+    def _nodes(self, size: tuple[int, int]) -> np.ndarray:
+        """The points of the grid that lie inside the mask."""
+        nodes = grid_points(size, self._options.grid)
+        if not (inside := inside_mask(nodes, self._mask, size)).any():
+            raise InputError("no point of the grid lies in the mask", cure="use a finer grid or another mask")
+        return nodes[inside]
+
+    def _fill(self, nodes: np.ndarray, spacing: float) -> None:
+        """Start points at the nodes that have no visible one nearby, spread evenly if the limit allows only some."""
+        found, room = self.positions, max(0, self._options.limit - len(self._ids))
+        empty = nodes[uncovered(nodes, spacing, found.xy[found.visible])]
+        if len(empty) > room and not self._was_full:
+            logger.warning(
+                "the grid has reached its limit of %d points, so parts of frames have none", self._options.limit
+            )
+            self._was_full = True
+        self.add(empty[np.linspace(0, len(empty) - 1, min(room, len(empty))).astype(int)])
+
+
+def _open_tracker(name: str, options: Mapping[str, Any] | None, device: str, threads: int) -> CausalTracker:
+    preset = load_preset(name, {name: options} if options else None, "Stream")
+    if not preset.is_causal:
+        raise ConfigError(f"the preset {name} cannot track a stream", cure="use live, or a causal plug-in")
+    where = torch_device(device) if preset.uses_torch else "cpu"
+    return importlib.import_module(preset.implementation).open_causal(preset, where, HISTORY_FRAMES, threads)
+
+
+def _checked_frame(frame: Any) -> np.ndarray:
+    """A contiguous frame uint8 [H, W, 3]; raises :class:`InputError` for anything that is no RGB or grey image."""
+    if frame is None:
+        raise InputError("the frame is None", "a reader returns that at the end of its video, or if it has failed")
+    cure = "pass uint8 [H, W, 3] in the order RGB"
+    try:
+        image = np.asarray(frame.detach().cpu() if hasattr(frame, "detach") else frame)
+    except (TypeError, ValueError) as error:
+        raise InputError(f"a {type(frame).__name__} is no frame", cure=cure) from error
+    is_image = image.ndim >= 2 and image.shape[2:] in ((), (1,), (3,))
+    if image.dtype != np.uint8 or not is_image:
+        raise InputError(f"the frame is {image.dtype} {list(image.shape)}", cure=cure)
+    if min(image.shape[:2]) < MIN_SIDE_PX:
+        raise InputError(f"the frame has only {size_text(image.shape)} pixels", f"each side needs {MIN_SIDE_PX}")
+    check_pixels("the stream", *image.shape[:2])
+    return np.ascontiguousarray(image) if image.shape[2:] == (3,) else cv2.cvtColor(image, cv2.COLOR_GRAY2RGB)
+
+
+def _checked_points(xy: Any, size: tuple[int, int]) -> np.ndarray:
+    """Points float32 [N, 2]; raises :class:`InputError` for the first that is not in a frame of ``size``."""
+    try:
+        points = np.array(xy, np.float32, ndmin=2)
+    except (TypeError, ValueError) as error:
+        raise InputError("points are not rows of numbers", "each must be (x, y)") from error
+    if points.size and points.shape[-1] != 2:
+        raise InputError(f"points have the shape {list(points.shape)}", "each must be (x, y)")
+    points = points.reshape(-1, 2)  # OpenCV's corners are [N, 1, 2]
+    if not (inside := ((points >= 0) & (points <= size[::-1])).all(1)).all():
+        x, y = points[inside.argmin()]
+        raise InputError(f"point ({x:g}, {y:g}) is not in the frame", f"it has {size_text(size)} pixels")
+    return points

@@ -1,0 +1,128 @@
+"""Dense descriptors from a network of six convolutions, and the search for a descriptor in a frame."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Mapping
+
+import cv2
+import numpy as np
+
+from everypoint.base.numerics.compiled import compiled
+from everypoint.base.numerics.convolution import Convolution
+from everypoint.base.numerics.lookups import between, blend
+from everypoint.geometry import scale_index
+
+# Inputs, outputs and stride of each convolution. The branch "fine" sees 18 px around a point, and "context" 54 px.
+LAYERS = {
+    "half": (3, 16, 2),
+    "quarter": (16, 32, 2),
+    "fine": (32, 16, 1),
+    "eighth": (32, 48, 2),
+    "deep": (48, 48, 1),
+    "context": (48, 32, 1),
+}
+OUTPUTS = ("fine", "context")
+FINE = slice(LAYERS["fine"][1])  # among the channels of a descriptor
+CELL_PX = 4
+GREY, CONTRAST = 115.0, 58.0  # levels by which the input is normalised
+SHARPNESS = 20.0  # of the softmax over cosines, in training too
+NEAR_PX = 24.0  # from the expected position, at which a match pays half of the penalty
+RIVAL_CELLS = 3  # from the best match, beyond which another one is its rival
+
+
+class Encoder:
+    """The network of the descriptors, with the weights that the training stores."""
+
+    def __init__(self, weights: Mapping[str, np.ndarray]) -> None:
+        self._layers = {
+            name: Convolution(weights[f"{name}.weight"], weights[f"{name}.bias"], relu=name not in OUTPUTS)
+            for name in LAYERS
+        }
+
+    def __call__(self, frame: np.ndarray) -> np.ndarray:
+        """Descriptors [H / 4, W / 4, 48] of a frame uint8 [H, W, 3], not yet of unit length."""
+        shared = self._through((frame - np.float32(GREY)) / CONTRAST, "half", "quarter")
+        context = self._through(shared, "eighth", "deep", "context")
+        return np.concatenate([self._through(shared, "fine"), cv2.resize(context, None, fx=2, fy=2)], -1)
+
+    def _through(self, image: np.ndarray, *names: str) -> np.ndarray:
+        for name in names:
+            image = self._layers[name].of_image(image, stride=LAYERS[name][2])
+        return image
+
+
+def unit(vectors: np.ndarray) -> np.ndarray:
+    """Vectors [..., C] scaled to length 1."""
+    return vectors / np.sqrt(np.vecdot(vectors, vectors) + 1e-12)[..., None]
+
+
+class DescriptorMap:
+    """Descriptors [h, w, C] whose cells tile a frame of ``size`` (H, W). Positions are its index points."""
+
+    def __init__(self, cells: np.ndarray, size: tuple[int, int]) -> None:
+        self._cells, self._size, self._grid = unit(cells), size, (cells.shape[0], cells.shape[1])
+
+    def at(self, xy: np.ndarray) -> np.ndarray:
+        """The unit descriptors [..., C] at points [..., 2]."""
+        found = np.empty((xy.size // 2, self._cells.shape[2]), np.float32)
+        _interpolate(self._cells, scale_index(xy, self._size, self._grid).reshape(-1, 2), found)
+        return unit(found).reshape(*xy.shape[:-1], -1)
+
+    def search(self, descriptors: np.ndarray, expected: np.ndarray, penalty: float) -> tuple[np.ndarray, np.ndarray]:
+        """The best matches [N, 2] of descriptors [N, C], and the highest cosine [N] elsewhere in the frame.
+
+        The cosine of a match that is far from the ``expected`` position counts less, by up to ``penalty``.
+        """
+        cosines = self._correlation(descriptors).reshape(-1, *self._grid)
+        xy, rival = scale_index(expected, self._size, self._grid), np.empty(len(expected), np.float32)
+        _best_matches(cosines, np.float32(NEAR_PX * self._grid[0] / self._size[0]), np.float32(penalty), xy, rival)
+        return scale_index(xy, self._grid, self._size), rival
+
+    @functools.cached_property
+    def _correlation(self) -> Convolution:
+        cells = self._cells.reshape(-1, self._cells.shape[2])
+        return Convolution(cells, np.zeros(len(cells)))
+
+
+@compiled
+def _interpolate(cells: np.ndarray, xy: np.ndarray, out: np.ndarray) -> None:
+    for n in range(len(xy)):
+        left, right, across = between(xy[n, 0], cells.shape[1])
+        top, low, down = between(xy[n, 1], cells.shape[0])
+        a, b, c, d = cells[top, left], cells[top, right], cells[low, left], cells[low, right]
+        for k in range(len(a)):
+            out[n, k] = blend(a[k], b[k], c[k], d[k], across, down)
+
+
+@compiled
+def _best_matches(cosines: np.ndarray, near: float, penalty: float, xy: np.ndarray, rival: np.ndarray) -> None:
+    """Replace the expected positions ``xy`` by the best matches in maps [N, h, w], and write their rivals' cosines."""
+    for n in range(len(cosines)):
+        best = -np.inf
+        column = row = 0
+        for y in range(cosines.shape[1]):
+            for x in range(cosines.shape[2]):
+                if cosines[n, y, x] > best:
+                    distance = np.sqrt((x - xy[n, 0]) ** 2 + (y - xy[n, 1]) ** 2)
+                    score = cosines[n, y, x] - penalty * distance / (distance + near)
+                    if score > best:
+                        best = max(best, score)
+                        column, row = x, y
+        xy[n, 0], xy[n, 1], rival[n] = _around_peak(cosines[n], column, row)
+
+
+@compiled
+def _around_peak(cosines: np.ndarray, column: int, row: int) -> tuple[float, float, float]:
+    """The soft argmax (x, y) over a cell and its neighbours, and the highest cosine that is not near it."""
+    (height, width), rival = cosines.shape, np.float32(-1)
+    total = sum_x = sum_y = 0.0
+    for y in range(max(row - 1, 0), min(row + 2, height)):
+        for x in range(max(column - 1, 0), min(column + 2, width)):
+            weight = np.exp(SHARPNESS * cosines[y, x])
+            total, sum_x, sum_y = total + weight, sum_x + weight * x, sum_y + weight * y
+    for y in range(height):
+        for x in range(width):
+            if cosines[y, x] > rival and max(abs(x - column), abs(y - row)) > RIVAL_CELLS:
+                rival = cosines[y, x]
+    return sum_x / total, sum_y / total, rival

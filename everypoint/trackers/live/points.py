@@ -1,0 +1,94 @@
+"""What the live tracker remembers of each point. Positions are index points of the working frame."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from everypoint.trackers.alignment.patches import Patches
+from everypoint.trackers.live import templates
+from everypoint.trackers.live.scene import GAPS, Observation
+from everypoint.trackers.live.support import Support
+
+PAST_FRAMES = max(GAPS)
+# Running means of these cues tell what is usual for a point. They start with these values.
+USUAL = {"query correlation": 0.9, "query misfit": -1.2, "query cosine": -2.0, "recent cosine": -2.3, "at rest": 0.3}
+
+
+class Points(NamedTuple):
+    """The state of N points. All arrays have N rows, and are updated in place."""
+
+    first: np.ndarray  # the frame of the query
+    query: np.ndarray  # its position
+    xy: np.ndarray
+    visible: np.ndarray
+    confidence: np.ndarray
+    error: np.ndarray
+    score: np.ndarray  # the expected share of TAP-Vid's thresholds that the position meets while it is visible
+    past_xy: np.ndarray  # [N, PAST_FRAMES, 2], a ring buffer
+    past_score: np.ndarray  # likewise; 0 before the query
+    velocity: np.ndarray
+    rest: np.ndarray  # where it has last come to rest
+    unsure_frames: np.ndarray  # since it was last sure
+    is_absent: np.ndarray  # whether it has left the frame or the shot, and has not been found again
+    was_absent: np.ndarray  # whether that has ever happened
+    usual: np.ndarray  # [N, len(USUAL)]
+    shape: np.ndarray  # [N, 2, 2], the turn and zoom of its templates
+    template: Patches  # of the query
+    recent_template: Patches
+    renewed: np.ndarray  # the frame of the recent template
+    descriptors: list[np.ndarray]  # of the query, [N, C] per map
+    recent_descriptors: list[np.ndarray]  # their running means
+    support: Support
+
+    @classmethod
+    def start(cls, seen: Observation, xy: np.ndarray) -> Points:
+        """Points with the queries float32 [N, 2] in a frame."""
+
+        def each(value: Any, dtype: type = np.float32) -> np.ndarray:
+            return np.full((len(xy), *np.shape(value)), value, dtype)
+
+        template, descriptors = templates.cut(seen, xy, each(np.eye(2))), [of.at(xy) for of in seen.maps]
+        points = cls(
+            first=each(seen.t, int),
+            query=xy,
+            xy=xy,
+            visible=each(True, bool),
+            confidence=each(1),
+            error=each(0),
+            score=each(1),
+            past_xy=xy[:, None].repeat(PAST_FRAMES, 1),
+            past_score=each(np.arange(PAST_FRAMES) == seen.t % PAST_FRAMES),
+            velocity=each([0, 0]),
+            rest=xy,
+            unsure_frames=each(0),
+            is_absent=each(False, bool),
+            was_absent=each(False, bool),
+            usual=each(list(USUAL.values())),
+            shape=each(np.eye(2)),
+            template=template,
+            recent_template=template,
+            renewed=each(seen.t, int),
+            descriptors=descriptors,
+            recent_descriptors=descriptors,
+            support=Support.around(xy),
+        )
+        return _map_arrays(np.ndarray.copy, points)  # so that no two fields share an array
+
+    def of(self, rows: np.ndarray | slice) -> Points:
+        """Some points. A slice gives views, through which they can be updated."""
+        return _map_arrays(lambda array: array[rows], self)
+
+    def joined(self, other: Points) -> Points:
+        """These points, followed by the others."""
+        return _map_arrays(lambda *arrays: np.concatenate(arrays), self, other)
+
+
+def _map_arrays(function: Callable[..., np.ndarray], *trees: Any) -> Any:
+    """Apply a function to the corresponding arrays of nested lists and named tuples."""
+    if isinstance(trees[0], np.ndarray):
+        return function(*trees)
+    members = [_map_arrays(function, *parts) for parts in zip(*trees, strict=True)]
+    return members if isinstance(trees[0], list) else trees[0]._make(members)

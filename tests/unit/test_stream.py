@@ -1,0 +1,180 @@
+"""``everypoint.Stream`` and the preset ``live``, on videos with exact tracks."""
+
+import gc
+import subprocess
+import sys
+import tracemalloc
+
+import cv2
+import numpy as np
+import pytest
+
+import everypoint
+from everypoint.errors import ConfigError, InputError
+from tests.unit.trackers.live.scenes import PAN, SIZE, panning, texture, with_ball
+
+FRAMES = panning(7)
+POINTS = np.float32([[100, 80], [180.25, 120.5], [60, 150]])
+
+
+def started(frame=FRAMES[0], points=POINTS, **options):
+    stream = everypoint.Stream(**options)
+    stream.step(frame)
+    stream.add(points)
+    return stream
+
+
+def followed(stream, frames):
+    """Positions, visibility and confidence, each [T, N, ...]."""
+    return [np.array(of) for of in zip(*[stream.step(frame)[1:] for frame in frames])]
+
+
+@pytest.fixture(scope="module")
+def reference():
+    return followed(started(), FRAMES[1:])
+
+
+def test_points_follow_a_pan(reference):
+    xy, visible, confidence = reference
+    assert np.abs(xy - POINTS - np.arange(1, 7)[:, None, None] * PAN).max() < 0.3
+    assert visible.all()
+    assert confidence.min() > 0.8
+
+
+def test_a_track_depends_neither_on_other_points_nor_on_the_threads(reference):
+    alone = followed(started(points=POINTS[1], threads=1), FRAMES[1:4])
+    np.testing.assert_equal(alone, [of[:3, 1:2] for of in reference])
+    crowded = started(grid=14)  # more points than one batch has
+    crowded.step(FRAMES[1])
+    crowded.remove(range(0, 140, 7))
+    np.testing.assert_equal([of[:, -3:] for of in followed(crowded, FRAMES[2:3])], [of[1:2] for of in reference])
+
+
+def test_a_late_click_gives_the_track_of_one_made_in_time(reference):
+    stream = everypoint.Stream()
+    followed(stream, FRAMES[:5])
+    stream.add(POINTS, frame=0)
+    np.testing.assert_equal(stream.positions[1:], [of[3] for of in reference])
+    np.testing.assert_equal(followed(stream, FRAMES[5:]), [of[4:] for of in reference])
+
+
+def test_the_preset_is_the_stream_and_later_frames_change_no_answer(reference):
+    frames = np.concatenate([FRAMES[:4], FRAMES[:2, ::-1]])
+    tracks = everypoint.track(frames, np.c_[[0, 0, 0], POINTS], preset="live", on_cut="ignore")
+    np.testing.assert_equal([tracks.xy[1:4], tracks.visible[1:4], tracks.confidence[1:4]], [of[:3] for of in reference])
+
+
+@pytest.mark.slow
+def test_the_preset_tracks_both_ways_whenever_the_other_points_start():
+    alone = everypoint.track(FRAMES, [(3, 100, 80)], preset="live")
+    among = everypoint.track(FRAMES, [(0, 50, 50), (3, 100, 80), (6, 90, 90)], preset="live")
+    assert np.abs(alone.xy[:, 0] - (100, 80) - np.arange(-3, 4)[:, None] * PAN).max() < 0.3
+    np.testing.assert_equal([alone.xy[:, 0], alone.confidence[:, 0]], [among.xy[:, 1], among.confidence[:, 1]])
+
+
+def test_a_mistake_is_explained_and_changes_nothing(reference):
+    stream = started()
+    frames = {"None": None, "float64": FRAMES[1] / 255, "3, 192, 256": FRAMES[1].transpose(2, 0, 1), "RGB": "a.png"}
+    frames |= {"256x0": FRAMES[1, :0], "7, 192, 256, 3": FRAMES, "tuple is no frame": (True, FRAMES[1])}
+    points = {
+        "256x192": [(5, 5), (5, 200)],
+        "nan": [(np.nan, 1)],
+        r"\(x, y\)": [(0, 5, 5)],
+        "at most": np.full((40_000, 2), 5),
+    }
+    ids = {"the id 3": [0, 3], "whole numbers": [True, False, True]}
+    for call, mistakes in ((stream.step, frames), (stream.add, points), (stream.remove, ids)):
+        for message, argument in mistakes.items():
+            with pytest.raises(InputError, match=message):
+                call(argument)
+    with pytest.raises(InputError, match="frames 0 to 0"):
+        stream.add(POINTS, frame=1)
+    assert stream.frame == 0
+    np.testing.assert_equal(followed(stream, FRAMES[1:2]), [of[:1] for of in reference])
+
+
+def test_wrong_options_are_refused():
+    for message, options in {"cannot track a stream": {"preset": "quick"}, "forget": {"forget": 0}}.items():
+        with pytest.raises(ConfigError, match=message):
+            everypoint.Stream(**options)
+    with pytest.raises(InputError, match="call step first"):
+        everypoint.Stream().add(POINTS)
+
+
+def test_ids_are_never_used_again():
+    stream = started()
+    stream.remove([0, 1, 2])
+    stream.remove(2)
+    assert stream.step(FRAMES[1]).xy.shape == (0, 2)
+    assert stream.add([]).tolist() == []
+    assert stream.add((5, 5)).tolist() == stream.step(FRAMES[2, ..., 0]).ids.tolist() == [3]
+
+
+def test_positions_are_in_each_frames_own_pixels_even_if_its_buffer_is_reused():
+    stream, buffer = started(), np.empty((3 * SIZE[0], 3 * SIZE[1], 3), np.uint8)
+    for frame in FRAMES[1:3]:
+        stream.step(cv2.resize(frame, buffer.shape[1::-1], buffer, interpolation=cv2.INTER_CUBIC))
+    stream.add(POINTS, frame=0)
+    stream.add(3 * (POINTS + PAN), frame=1)
+    assert np.abs(stream.positions.xy / 3 - np.tile(POINTS + 2 * PAN, (3, 1))).max() < 0.3
+
+
+def test_points_are_occluded_in_another_shot_and_return_with_their_own():
+    other = texture(SIZE, 9) // np.uint8([1, 2, 3])
+    xy, visible, confidence = followed(started(), [FRAMES[1], other, other, *FRAMES[2:5]])
+    assert not visible[1:3].any()
+    assert not confidence[1:3].any()
+    assert visible[-1].all()
+    assert np.abs(xy[-1] - POINTS - 4 * PAN).max() < 0.5
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("radius", "speed"), [(12, 5), (7, 5), (12, 14)])
+def test_a_ball_is_followed_out_of_the_frame_and_its_twin_gets_no_high_confidence(radius, speed):
+    floor, path = texture(SIZE, 1), range(150, 280, speed)
+    frames = [with_ball(floor, x, 90, radius) for x in (*path, *range(250, 210, -speed))]
+    xy, visible, confidence = (of[:, 0] for of in followed(started(frames[0], (150, 90)), frames[1:]))
+    inside = [(x, 90) for x in path[1:] if x < 250]
+    assert np.abs(xy[: len(inside)] - inside).max() < 2
+    assert visible[: len(inside)].all()
+    assert not visible[len(path) - 2]
+    assert confidence[len(path) - 2 :].max() < 0.9
+
+
+@pytest.mark.slow
+def test_a_grid_refills_its_mask_and_forgets_what_has_left(caplog):
+    stream = everypoint.Stream(grid=8, mask=np.indices(SIZE)[1] < 64, refill=True, forget=3)
+    first, *_, last = map(stream.step, panning(27))
+    assert len(first.ids) == 12
+    assert last.ids.min() >= 12
+    assert last.visible.sum() >= 6
+    assert last.xy[last.visible, 0].max() < 64
+    assert len(everypoint.Stream(grid=8, refill=5).step(FRAMES[0]).ids) == 5
+    assert "limit of 5 points" in caplog.text
+
+
+@pytest.mark.slow
+def test_memory_is_level_while_points_come_and_go():
+    stream, held = started(), []
+    tracemalloc.start()
+    for t in range(90):
+        stream.remove(stream.step(FRAMES[t % 2]).ids[0])
+        stream.add(POINTS[0])
+        if t in (65, 89):
+            gc.collect()
+            held.append(tracemalloc.get_traced_memory()[0])
+    tracemalloc.stop()
+    assert held[1] - held[0] < 200_000  # the 24 points that ended would take 770 kB, and one frame 3 MB
+    stream.add(POINTS, frame=30)
+    with pytest.raises(InputError, match="frames 30 to 90"):
+        stream.add(POINTS, frame=29)
+
+
+@pytest.mark.slow
+def test_it_needs_no_torch():
+    code = """import sys, numpy, everypoint
+stream = everypoint.Stream(grid=2)
+for frame in numpy.zeros((3, 8, 500), "u1"):
+    assert numpy.isfinite(stream.step(frame).xy).all()
+assert "torch" not in sys.modules"""
+    subprocess.run([sys.executable, "-W", "error::RuntimeWarning", "-c", code], check=True)

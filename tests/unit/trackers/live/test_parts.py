@@ -1,0 +1,106 @@
+"""The parts of the live tracker against plain numpy, and against the networks that are trained in torch."""
+
+import numpy as np
+import pytest
+import torch
+from scipy.ndimage import map_coordinates
+
+from benchmarks.training.live import augment, rollout
+from benchmarks.training.live.choice import Examples, TrainedChooser, train_chooser
+from benchmarks.training.live.descriptors import TrainedEncoder
+from everypoint.trackers.live import templates
+from everypoint.trackers.live.choice import Chooser
+from everypoint.trackers.live.descriptors import DescriptorMap, Encoder, unit
+from everypoint.trackers.live.networks import load_networks
+from everypoint.trackers.live.scene import FlowPair, Scene
+from everypoint.trackers.live.support import Support
+from tests.unit.trackers.live.scenes import PAN, SIZE, panning, texture
+
+
+@pytest.fixture
+def random():
+    return np.random.default_rng(0)
+
+
+@pytest.fixture(scope="module")
+def seen():
+    return Scene(SIZE, []).observe(texture(SIZE, 0))
+
+
+@torch.no_grad()
+def test_the_encoder_is_the_trained_network():
+    trained, frame = TrainedEncoder(), texture((32, 48), 1)
+    trained(torch.tensor(frame[None]))  # changes the statistics of the normalisation
+    found = Encoder(trained.weights())(frame)
+    np.testing.assert_allclose(found, trained(torch.tensor(frame[None]))[0].permute(1, 2, 0), atol=1e-5)
+
+
+@torch.no_grad()
+def test_the_chooser_is_the_trained_network(random):
+    inputs = [random.random(shape, np.float32) for shape in ((9, 6, 11), (9, 4), (9, 6, 6))]
+    trained = TrainedChooser(Examples(*inputs, None, None)).eval()
+    np.testing.assert_allclose(Chooser(trained.weights()).rate(*inputs), trained(*map(torch.tensor, inputs)), atol=1e-5)
+
+
+def test_descriptors_are_interpolated_between_the_cells_centres(random):
+    cells, xy = unit(random.standard_normal((8, 12, 5), np.float32)), 60 * random.random((30, 2), np.float32) - 5
+    expected = [map_coordinates(of, (xy.T - 1.5) / 4, order=1, mode="nearest") for of in cells.T]
+    np.testing.assert_allclose(DescriptorMap(cells, (32, 48)).at(xy), unit(np.transpose(expected)), atol=1e-5)
+
+
+def test_a_search_takes_the_nearer_of_two_equal_matches_and_reports_the_other(random):
+    cells = unit(random.standard_normal((8, 12, 48), np.float32))
+    cells[6, 10] = cells[1, 2]
+    expected = np.float32([[0, 0], [47, 31], [47, 31]])
+    xy, rival = DescriptorMap(cells, (32, 48)).search(cells[[1, 1, 0], [2, 2, 0]], expected, 0.2)
+    np.testing.assert_allclose(xy, [[9.5, 5.5], [41.5, 25.5], [1.5, 1.5]], atol=1e-3)
+    others = cells @ cells[0, 0]
+    np.testing.assert_allclose(rival, [1, 1, max(others[4:].max(), others[:, 4:].max())], atol=1e-5)
+
+
+def test_templates_are_compared_as_patches_are(seen, random):
+    xy, shape = 20 + 150 * random.random((9, 2), np.float32), np.tile(np.eye(2, dtype=np.float32), (9, 1, 1))
+    own, other = templates.cut(seen, xy, shape), templates.cut(seen, xy + 1, shape).colours
+    found = templates.compare([own], seen, xy[:, None] + 1, shape[:, None])[0][:, 0]
+    # OpenCV may round the positions of its samples to 1/32 px.
+    np.testing.assert_allclose(found[:, :2].T, [own.correlation(other), own.misfit(other)], atol=0.02)
+    np.testing.assert_allclose(found[:, 2], np.abs(own.colours - other)[..., 144].sum(1), atol=3)
+
+
+def test_starts_that_coincide_share_one_alignment(seen):
+    xy, shape = np.float32([[60, 70], [150, 90]]), np.tile(np.eye(2, dtype=np.float32), (2, 1, 1))
+    starts = xy[:, None] + np.float32([[0.7, 0], [-0.5, 0.5], [0.8, 0.2]])
+    found = templates.align(templates.cut(seen, xy, shape), seen, starts, shape).xy
+    assert np.abs(found - xy[:, None]).max() < 0.1
+    np.testing.assert_array_equal(found[:, 0], found[:, 2])
+
+
+def test_support_points_carry_a_point_whose_own_flow_is_wrong(seen):
+    forward = np.tile(np.float32([2, -1]), (*SIZE, 1))
+    backward, xy = -forward, np.float32([[100, 100]])
+    forward[85:115, 85:115] = 9  # an occluder, whose flow does not lead back
+    found = Support.around(xy).advance(seen._replace(near=FlowPair(forward, backward, SIZE[1])), xy)
+    np.testing.assert_allclose(found.xy, [[102, 99]], atol=0.01)
+    assert 0 < found.surviving < 0.5
+
+
+def test_augmented_tracks_stay_on_their_pixels(random):
+    rows, columns = np.indices((128, 128))
+    frames = np.tile(np.dstack([rows + columns] * 3).astype(np.uint8), (6, 1, 1, 1))  # a ramp tells where a point is
+    xy = np.tile(random.uniform(30, 100, (40, 2)), (6, 1, 1))
+    for _ in range(6):
+        video = augment.mirrored(augment.zoomed(augment.Video(frames, xy, np.ones((6, 40), bool)), random), random)
+        t, n = np.nonzero(video.visible)
+        x, y = video.xy[t, n].T - 0.5
+        levels = map_coordinates(video.frames[..., 0].astype(float), [t, y, x], order=1)
+        np.testing.assert_allclose(levels, xy[t, n].sum(1) - 1, atol=0.6)  # frames have whole levels
+
+
+@pytest.mark.slow
+def test_a_short_training_on_the_trackers_own_run_learns_a_pan(random):
+    xy = random.uniform(40, 170, (30, 2)) + np.arange(6)[:, None, None] * PAN
+    video, networks = augment.Video(panning(6), xy, np.ones((6, 30), bool)), load_networks()
+    examples = rollout.examples_of(video, False, networks._replace(choose=rollout.by_descriptors), random)
+    trained = networks._replace(choose=Chooser(train_chooser(Examples.joined(examples), 60)))
+    by_flow = rollout.examples_of(video, False, trained, random)[-1].offsets[:, 0]  # from the last chosen positions
+    assert np.abs(by_flow).mean() < 0.5
