@@ -29,6 +29,7 @@ class Tracker:
     Args:
         causal: it tracks only forward in time, so it is called again with the reversed video.
         first_frame_only: it is causal, and all queries of a call must lie in the call's first frame.
+        stateful: it is causal, and is called per frame: ``(frame, queries, state) -> (positions, visibility, state)``.
         size: (H, W) to which frames are resized for it. None: the working size.
         points_at_once: the largest number of queries per call. None: no limit.
         coordinates: the first pixel's centre is at 0 (``index``) or at 0.5 (``raster``).
@@ -40,6 +41,7 @@ class Tracker:
 
     causal: bool = False
     first_frame_only: bool = False
+    stateful: bool = False
     size: tuple[int, int] | None = None
     points_at_once: int | None = None
     coordinates: Literal["index", "raster"] = "index"
@@ -67,7 +69,7 @@ class Tracker:
     @property
     def is_causal(self) -> bool:
         """Whether it tracks only forward in time."""
-        return self.causal or self.first_frame_only
+        return self.causal or self.first_frame_only or self.stateful
 
     def __call__(self, function: Function) -> Function:
         """Attach this description to the function, which stays callable as it is."""
@@ -84,7 +86,7 @@ class Plugin(NamedTuple):
 
     function: Callable[..., Any]
     traits: Tracker
-    parameters: dict[str, inspect.Parameter]  # the named ones after frames and queries
+    parameters: dict[str, inspect.Parameter]  # the named ones after frames, queries and the state
 
     @property
     def description(self) -> str:
@@ -123,7 +125,12 @@ def load_plugin(name: str) -> Plugin:
         for key, parameter in signature.parameters.items()
         if key not in positional and parameter.kind in (parameter.POSITIONAL_OR_KEYWORD, parameter.KEYWORD_ONLY)
     }
-    return Plugin(function, getattr(function, "everypoint_tracker", Tracker()), named)
+    traits = getattr(function, "everypoint_tracker", Tracker())
+    if traits.stateful and named.pop("state", None) is None:
+        raise TrackerError(
+            f"the stateful tracker {name} ({entry.value}) must be a function of frame, queries and state"
+        )
+    return Plugin(function, traits, named)
 
 
 @functools.cache

@@ -53,6 +53,7 @@ from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.correspondences.features.test_vit import authors_file
 from tests.unit.correspondences.flow.scenes import shifted_texture
 from tests.unit.correspondences.flow.weights import formula_weights
+from tests.unit.gpu_waits import limited_waits
 from tests.unit.motion import checkpoints
 from tests.unit.motion.inputs.depth import test_networks as depth_networks
 from tests.unit.motion.inputs.depth.videos import depth_of, frames_and_meta
@@ -263,7 +264,8 @@ def _tracked(name: str, changes: dict[str, Any], device: Any, frames: np.ndarray
     clip = ClipTracker(
         TrackInputs(frames, **inputs), _meta(len(frames), frames.shape[1:3]), preset, name, device=device
     )
-    return clip.track(QUERIES, ["a", "b", "c"]).xy
+    with limited_waits(name, len(frames)):
+        return clip.track(QUERIES, ["a", "b", "c"]).xy
 
 
 @pytest.mark.slow

@@ -60,6 +60,16 @@ class PluginOptions(Options):
         """Whether the function takes a device."""
         return "device" in load_plugin(self.name).parameters
 
+    @property
+    def is_causal(self) -> bool:
+        """Whether the function answers each frame from the past alone."""
+        return self.traits.is_causal
+
+    @property
+    def reads_on_demand(self) -> bool:
+        """Whether the function takes one frame at a time."""
+        return self.traits.stateful
+
     def check_weights(self) -> None:
         """Raise :class:`ConfigError` if the function needs weights, and none are named."""
         parameter = load_plugin(self.name).parameters.get("weights")
@@ -71,11 +81,15 @@ class PluginOptions(Options):
         return (used for used in super().weights_used() if used[1])
 
     def calls_cost(self, size: Size, points: int) -> Cost:
-        """The cost of tracking the points of one query frame. The video and the function's copy are in memory."""
+        """The cost of tracking the points of one query frame.
+
+        The video and the function's copy of it are in memory, unless the function takes one frame at a time.
+        """
         traits = self.traits
         calls = math.ceil(points / self.points_at_once) if self.points_at_once else 1
         copies = 2 * math.prod(self.size) if self.size else size.pixels
-        per_frame = traits.megabytes_per_frame + 3e-6 * (size.pixels + copies) + 60e-6 * points
+        pixels = 0 if traits.stateful else size.pixels + copies
+        per_frame = traits.megabytes_per_frame + 3e-6 * pixels + 60e-6 * points
         return Cost(calls * size.frames * traits.seconds_per_frame, traits.megabytes + size.frames * per_frame)
 
 

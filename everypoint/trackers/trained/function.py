@@ -17,7 +17,7 @@ from everypoint.trackers.trained.point_tracks import PointTracks, judged, untrac
 from everypoint.trackers.trained.validation import validated
 
 # Frames uint8 [T, H, W, 3] and queries [N, 3] (t, x, y) -> positions [T, N, 2] and visibility [T, N]
-TrackFunction = Callable[[np.ndarray, np.ndarray], Any]
+TrackFunction = Callable[[Any, np.ndarray], Any]
 
 
 class FunctionTracker:
@@ -25,7 +25,7 @@ class FunctionTracker:
 
     Args:
         name: of the tracker, for messages.
-        function: does the tracking.
+        function: does the tracking. If it is stateful, it gets an iterator that reads the frames on demand.
         frames: uint8 [T, H, W, 3] RGB.
         threshold: the least visibility that counts as visible.
         traits: what the function needs. None: it gets all frames and queries as they are, in one call.
@@ -48,7 +48,7 @@ class FunctionTracker:
         found, times = untracked(len(self._frames), queries), queries[:, 0].astype(int)
         for columns, span in calls_of(self._traits, times, len(self._frames)):
             starts = np.abs(times[columns] - span.start)
-            xy, visibility = self._call(self._input[span], starts, queries[columns, 1:])
+            xy, visibility = self._call(span, starts, queries[columns, 1:])
             steps = np.arange(len(xy))[:, None]
             wanted = steps > starts if self._traits.is_causal else steps != starts
             found.xy[span, columns] = np.where(wanted[..., None], xy, found.xy[span, columns])
@@ -57,28 +57,38 @@ class FunctionTracker:
         _hold_lost_points(found.xy, times)
         return found
 
-    def _call(self, frames: np.ndarray, times: np.ndarray, points: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+    def _call(self, span: slice, times: np.ndarray, points: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
         """Call the function once, converting to its coordinates and back."""
-        resized, raster = self._input_size != self._size, self._traits.coordinates == "raster"
-        points = scale_index(points, self._size, self._input_size) if resized else points
+        numbers = range(len(self._frames))[span]
+        frames = map(self._input_frame, numbers) if self._traits.stateful else self._input[span]
+        is_resized, raster = self._input_size != self._size, self._traits.coordinates == "raster"
+        points = scale_index(points, self._size, self._input_size) if is_resized else points
         queries = np.column_stack([times, index_to_raster(points) if raster else points]).astype(np.float32)
-        xy, visibility = validated(self._name, self._function(frames, queries.copy()), frames.shape, queries)
+        result = self._function(frames, queries.copy())
+        xy, visibility = validated(self._name, result, (len(numbers), *self._input_size), queries)
         xy = raster_to_index(xy) if raster else xy
-        return scale_index(xy, self._input_size, self._size) if resized else xy, visibility
+        return scale_index(xy, self._input_size, self._size) if is_resized else xy, visibility
 
     @functools.cached_property
     def _input(self) -> np.ndarray:
         """The frames at the function's size."""
         if self._input_size == self._size:
             return self._frames
-        height, width = self._input_size
-        smaller = min(width, self._size[1]), min(height, self._size[0])
-        resized = np.empty((len(self._frames), height, width, 3), np.uint8)
-        for t, frame in enumerate(self._frames):
-            # Only INTER_AREA shrinks without aliasing, but it cannot also enlarge the other axis.
-            shrunk = cv2.resize(frame, smaller, interpolation=cv2.INTER_AREA)
-            resized[t] = cv2.resize(shrunk, (width, height), interpolation=cv2.INTER_LINEAR)
-        return resized
+        frames = np.empty((len(self._frames), *self._input_size, 3), np.uint8)
+        for t in range(len(frames)):
+            frames[t] = self._input_frame(t)
+        return frames
+
+    def _input_frame(self, t: int) -> np.ndarray:
+        return resized(self._frames[t], self._input_size)
+
+
+def resized(frame: np.ndarray, size: tuple[int, int]) -> np.ndarray:
+    """A copy of a frame at ``size`` (H, W)."""
+    height, width = size
+    # Only INTER_AREA shrinks without aliasing, but it cannot also enlarge the other axis.
+    shrunk = cv2.resize(frame, (min(width, frame.shape[1]), min(height, frame.shape[0])), interpolation=cv2.INTER_AREA)
+    return cv2.resize(shrunk, (width, height), interpolation=cv2.INTER_LINEAR)
 
 
 def _hold_lost_points(xy: np.ndarray, times: np.ndarray) -> None:

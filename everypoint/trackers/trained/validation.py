@@ -23,16 +23,11 @@ def validated(name: str, result: Any, shape: tuple[int, ...], queries: np.ndarra
     Raises :class:`TrackerError` if the result has another form.
     """
     what = f"the tracker {name} returned"
-    if not isinstance(result, (tuple, list)) or len(result) != 2:
-        got = f"{len(result)} values" if isinstance(result, (tuple, list)) else f"one {type(result).__name__}"
-        raise TrackerError(f"{what} {got}", cure="return positions [T, N, 2] and visibility [T, N]")
-    xy = _array(result[0], (shape[0], len(queries), 2), f"{what} positions")
-    visibility = _array(result[1], (shape[0], len(queries)), f"{what} visibility")
-    if (~np.isfinite(xy).all(-1) & (visibility != 0)).any():
-        raise TrackerError(f"{what} positions that are not numbers", "only a point with visibility 0 may have none")
-    if not ((visibility >= 0) & (visibility <= 1 + 1e-5)).all():  # interpolated probabilities have rounding errors
-        span = f"from {visibility.min():.3g} to {visibility.max():.3g}"
-        raise TrackerError(f"{what} visibility {span}", cure="return booleans or probabilities, not logits")
+    _check_count(what, result, 2, "return positions [T, N, 2] and visibility [T, N]")
+    given = f"{shape[0]} frames and {len(queries)} queries"
+    xy = _array(result[0], (shape[0], len(queries), 2), f"{what} positions", given)
+    visibility = _array(result[1], (shape[0], len(queries)), f"{what} visibility", given)
+    _check_values(what, xy, visibility)
     at_queries = queries[:, 0].astype(int), np.arange(len(queries))
     _check_axes(what, xy, at_queries, queries[:, 1:], shape[1:3])
     if len(queries) >= MIN_QUERIES and (visibility[at_queries] < 0.5).all():
@@ -40,7 +35,35 @@ def validated(name: str, result: Any, shape: tuple[int, ...], queries: np.ndarra
     return xy, visibility
 
 
-def _array(values: Any, shape: tuple[int, ...], what: str) -> np.ndarray:
+def validated_step(name: str, result: Any, points: int) -> tuple[np.ndarray, np.ndarray, Any]:
+    """Positions [N, 2], visibility [N] and the state, from one call of a stateful function.
+
+    The arrays are copies, since the function may change its own in the next call.
+    """
+    what, given = f"the tracker {name} returned", f"one frame and {points} queries"
+    _check_count(what, result, 3, "return positions [N, 2], visibility [N] and the state")
+    xy = _array(result[0], (points, 2), f"{what} positions", given)
+    visibility = _array(result[1], (points,), f"{what} visibility", given)
+    _check_values(what, xy, visibility)
+    return xy.copy(), visibility.copy(), result[2]
+
+
+def _check_count(what: str, result: Any, count: int, cure: str) -> None:
+    if not isinstance(result, (tuple, list)):
+        raise TrackerError(f"{what} one {type(result).__name__}", cure=cure)
+    if len(result) != count:
+        raise TrackerError(f"{what} {len(result)} values", cure=cure)
+
+
+def _check_values(what: str, xy: np.ndarray, visibility: np.ndarray) -> None:
+    if (~np.isfinite(xy).all(-1) & (visibility != 0)).any():
+        raise TrackerError(f"{what} positions that are not numbers", "only a point with visibility 0 may have none")
+    if not ((visibility >= 0) & (visibility <= 1 + 1e-5)).all():  # interpolated probabilities have rounding errors
+        span = f"from {visibility.min():.3g} to {visibility.max():.3g}"
+        raise TrackerError(f"{what} visibility {span}", cure="return booleans or probabilities, not logits")
+
+
+def _array(values: Any, shape: tuple[int, ...], what: str, given: str) -> np.ndarray:
     """An array, a tensor on any device or a list as float32, which must have this shape."""
     try:
         array = np.asarray(values.detach().float().cpu() if hasattr(values, "detach") else values, np.float32)
@@ -49,11 +72,11 @@ def _array(values: Any, shape: tuple[int, ...], what: str) -> np.ndarray:
     if array.shape == shape:
         return array
     cure = ""
-    if array.shape == (shape[1], shape[0], *shape[2:]):
+    if array.shape == (*reversed(shape[:2]), *shape[2:]):
         cure = "swap the first two axes"
     elif array.ndim > len(shape) and 1 in array.shape:
         cure = "remove the axis of length 1"
-    why = f"{shape[0]} frames and {shape[1]} queries need {list(shape)}"
+    why = f"{given} need {list(shape)}"
     raise TrackerError(f"{what} of shape {list(array.shape)}", why, cure)
 
 
