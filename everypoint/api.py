@@ -35,6 +35,8 @@ from everypoint.pipeline.clip.runs import finished_model, is_results
 from everypoint.results import Dense, Geometry, Tracks, load_dense, load_tracks
 
 if TYPE_CHECKING:
+    import torch
+
     from everypoint.applications.segmentation.objects import Objects
     from everypoint.data.video.masks import Picture
 
@@ -73,7 +75,7 @@ def track(
     geometry: Geometry | bool | None = None,
     preset: str = "quick",
     options: Mapping[str, Any] | None = None,
-    device: str = "auto",
+    device: str | torch.device = "auto",
     fps: float = STILL_FPS,
     checkpoint: str | os.PathLike[str] | None = None,
     published: Mapping[str, Any] | None = None,
@@ -116,7 +118,7 @@ def segment(
     marks: Marks = None,
     masks: Picture | Mapping[int, Picture] | None = None,
     *,
-    device: str = "auto",
+    device: str | torch.device = "auto",
     **options: Any,
 ) -> Objects:
     """The masks of objects in all frames: :func:`open_clip`, then :meth:`Clip.segment`, which explain the arguments."""
@@ -129,7 +131,7 @@ def reconstruct(
     *,
     objects: Objects | None = None,
     lens: Mapping[str, Any] | None = None,
-    device: str = "auto",
+    device: str | torch.device = "auto",
     **options: Any,
 ) -> Geometry:
     """The cameras and the depth: :func:`open_clip`, then :meth:`Clip.reconstruct`, which explain the arguments."""
@@ -151,7 +153,7 @@ def load_geometry(path: str | os.PathLike[str]) -> Geometry:
 def open_clip(
     video: Video,
     preset: str = "quick",
-    device: str = "auto",
+    device: str | torch.device = "auto",
     *,
     fps: float = STILL_FPS,
     checkpoint: str | os.PathLike[str] | None = None,
@@ -166,9 +168,10 @@ def open_clip(
     Args:
         video: a video file, a folder of images, or frames uint8 [T, H, W, 3] RGB. Or a video's folder in the results
             of a run, whose frames and options then replace the defaults, and whose masks and models are reused.
-            Or one of the clips of :func:`list_clips`.
+            Or one of the clips of :func:`list_clips`. Frames may be any iterable, have their channels first, or be
+            floats from 0 to 1 or to 255.
         preset: ``quick``, ``best`` or any other. One with a motion model is fitted first; see :func:`everypoint.fit`.
-        device: ``auto``, ``cpu`` or ``cuda``.
+        device: ``auto``, ``cpu``, ``cuda``, ``cuda:1`` or a ``torch.device``.
         fps: frames per second of an array. Files have their own.
         checkpoint: a model of everypoint, OmniMotion or OmniTrackFast, which tracks instead of the preset.
         published: options of the latter two, such as ``{"near": -0.5, "far": 0.5}``; see docs/published.md.
@@ -186,7 +189,7 @@ def open_clip(
     """
     if published and checkpoint is None:
         raise ConfigError("published options belong to a checkpoint", cure="pass checkpoint as well")
-    checked_device(device)
+    device = checked_device(device)
     if checkpoint is not None and is_model_file(checkpoint):
         if published:
             raise ConfigError(f"{checkpoint} is a model of everypoint", "it has no published options", "leave them out")

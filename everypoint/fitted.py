@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
+import torch
 from numpy.typing import ArrayLike
 from torch import Tensor
 
@@ -140,7 +141,7 @@ class Model:
 def fit(
     video: Video,
     preset: str = "motion-model",
-    device: str = "auto",
+    device: str | torch.device = "auto",
     *,
     options: Mapping[str, Any] | None = None,
     plugins: Functions | None = None,
@@ -155,7 +156,7 @@ def fit(
     Args:
         video: a video file, a folder of images, a video's results, or frames uint8 [T, H, W, 3] RGB.
         preset: ``motion-model``, ``cadex-fast``, ``omnimotion-fast``, or any other with a model.
-        device: ``auto``, ``cpu`` or ``cuda``.
+        device: as in :func:`everypoint.open_clip`.
         options: changes to the preset, such as ``{"optimize": {"steps": 1000}}``; see docs/config.md.
         plugins: functions under the names that ``options`` uses; see docs/change-omnimotion.md.
         folder: keeps what the stages make, so that an interrupted fit continues. None: a temporary one.
@@ -179,7 +180,11 @@ def fit(
 
 @default_modes()
 def load_model(
-    path: str | os.PathLike[str], video: Video | None = None, device: str = "auto", *, plugins: Functions | None = None
+    path: str | os.PathLike[str],
+    video: Video | None = None,
+    device: str | torch.device = "auto",
+    *,
+    plugins: Functions | None = None,
 ) -> Model:
     """Read what :meth:`Model.save` has written, or a ``model.pt`` of the workflow.
 
@@ -188,8 +193,9 @@ def load_model(
     An encoding or a network that was passed to :func:`fit` must be in ``plugins`` again.
     Raises :class:`everypoint.errors.EverypointError` for another file, or for another video than the model's.
     """
+    device = checked_device(device)
     with passing(plugins):
-        saved = open_model(Path(path), checked_device(device))
+        saved = open_model(Path(path), device)
     if video is not None:
         return Model(Clip.of_model(footage_for(saved, video, STILL_FPS, {}).on(device), saved))
     return Model(Clip.of_model(blank_footage(saved).on(device), saved).unrefined, has_frames=False)

@@ -186,8 +186,8 @@ def test_corrections_lie_in_the_video(images, column, place, visible, sentence):
 def test_videos_that_cannot_be_read(images, video, tmp_path):
     with pytest.raises(EverypointError, match="there is no video"):
         everypoint.track(tmp_path / "none.mp4")
-    with pytest.raises(EverypointError, match=r"float64 \[6, 48, 64, 3\]; pass uint8"):
-        everypoint.track(images / 255)
+    with pytest.raises(EverypointError, match=r"int64 \[48, 64, 3\]; pass uint8"):
+        everypoint.track(images.astype(np.int64))
     for name in ("a", "b"):
         shutil.copytree(video, tmp_path / name)
     with pytest.raises(EverypointError, match=" 2 videos; name one, such as"):

@@ -35,12 +35,15 @@ class MarkFile(NamedTuple):
     table: MarkTable | None = None
 
 
-def read_marks(path: Path, meta: VideoMeta = NO_VIDEO, entry: Entry | None = None) -> list[Mark]:
+def read_marks(
+    path: Path, meta: VideoMeta = NO_VIDEO, entry: Entry | None = None, text: str | None = None
+) -> list[Mark]:
     """The marks in a table, or in files of MOT, YOLO, COCO or labelme. Only a table in pixels needs no video.
 
+    ``text`` takes the place of the file's content.
     Raises :class:`InputError` for a file that is malformed, ambiguous or too large, or does not fit the video.
     """
-    return [one.mark for one in read_file(MarkSource(path, meta, entry)).detections]
+    return [one.mark for one in read_file(MarkSource(path, meta, entry, text)).detections]
 
 
 def read_file(source: MarkSource) -> MarkFile:

@@ -45,6 +45,7 @@ class Source:
     path: Path
     meta: VideoMeta
     entry: Entry | None = None
+    text: str | None = None  # of a table in memory, which ``path`` only names
 
     @property
     def name(self) -> str:
@@ -54,7 +55,7 @@ class Source:
     @functools.cached_property
     def sheet(self) -> Sheet:
         """The file as text."""
-        return Sheet(self.path)
+        return Sheet(self.path, self.text)
 
     @property
     def video(self) -> Path:

@@ -39,14 +39,14 @@ READERS: list[Callable[[Source], Labels | None]] = [
 log = logging.getLogger(__name__)
 
 
-def read_labels(path: Path, meta: VideoMeta, entry: Entry | None = None) -> Labels:
-    """The points that a file has for a video, in all frames.
+def read_labels(path: Path, meta: VideoMeta, entry: Entry | None = None, text: str | None = None) -> Labels:
+    """The points that a file has for a video, in all frames. ``text`` takes the place of its content.
 
     Raises:
         InputError: the file is of no known format or too large, or it does not fit the video.
         MissingPackageError: its reader needs a package of the extra ``all``.
     """
-    source, last = Source(path, meta, entry), _last_frame(entry, meta) if entry else None
+    source, last = Source(path, meta, entry, text), _last_frame(entry, meta) if entry else None
     for read in READERS:
         if (labels := read(source)) is not None:
             if last is not None and (latest := labels.rows.t.max()) > last:

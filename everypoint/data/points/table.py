@@ -129,13 +129,16 @@ class Table:
 
 
 class Sheet:
-    """The text of a table whose header has not been found yet.
+    """The text of a table whose header has not been found yet. If ``text`` is given, ``path`` only names it.
 
     Raises :class:`InputError` for a file that is empty, too large or no text.
     """
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, text: str | None = None) -> None:
         self.path, self.name = path, shown(path.name)
+        if text is not None:
+            self._text, self._encoding = text, "utf-8"
+            return
         if path.suffix.lower() in set(WORKBOOKS) - {".xls"}:  # ImageJ gives this ending to text
             cure = f"save it as 'CSV UTF-8' under the name {shown(path.stem)}.csv"
             raise InputError(f"{self.name} cannot be read", "it is a workbook", cure)

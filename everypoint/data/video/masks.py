@@ -19,6 +19,7 @@ import numpy as np
 from numpy.typing import ArrayLike
 from PIL import Image
 
+from everypoint.base.numerics.conversion import to_numpy
 from everypoint.data.video.decoding import tiff
 from everypoint.data.video.decoding.image_header import DAMAGED, image_size, orientation
 from everypoint.data.video.decoding.images import decode_raw, turned
@@ -33,6 +34,7 @@ BLACK_AND_WHITE = np.array([[0, 0, 0], [255, 255, 255]], np.uint8)  # as a palet
 VOID = 255  # in DAVIS and Pascal VOC, the label of pixels that nobody has decided
 DARK = 32  # grey levels below this cannot be seen, so they are numbers
 FAINT = 25  # of 255; lower opacities are noise
+MAX_CHANNELS = 4
 LARGEST_ID = 2**31 - 1
 SAME_SHAPE = 0.01  # relative difference of two aspect ratios that rounding explains
 _BITS = 258  # the tag of TIFF for the bits of each channel
@@ -122,7 +124,9 @@ def read_stored(picture: Picture | ArrayLike) -> Stored:
     if isinstance(picture, (str, os.PathLike)):
         image = _read_file(Path(picture))
     else:
-        image = Stored("the array", np.asarray(picture))
+        array = to_numpy(picture)
+        has_channel_first = array.ndim == 3 and len(array) == 1 and array.shape[2] > MAX_CHANNELS
+        image = Stored("the array", array[0] if has_channel_first else array)
     pixels = image.pixels[..., 0] if image.pixels.shape[2:] == (1,) else image.pixels
     if (
         pixels.dtype.kind not in "buif"
@@ -254,7 +258,7 @@ def _numbers(numbers: np.ndarray, image: Stored) -> np.ndarray:
     """The :func:`_keys` of a label image or of probabilities. Negative labels mark what is to be ignored."""
     if numbers.dtype.kind == "f":
         numbers = np.nan_to_num(numbers, posinf=0)
-        numbers = numbers if (numbers == numbers.round()).all() else numbers > max(0, numbers.max() / 2)
+        numbers = numbers if (numbers == numbers.round()).all() else numbers > _threshold(numbers)
     if int(numbers.max()) > LARGEST_ID:
         raise InputError(f"{image.name} has the id {int(numbers.max())}", f"ids can go up to {LARGEST_ID}")
     keys = np.maximum(numbers, 0).astype(np.int32)
@@ -262,6 +266,16 @@ def _numbers(numbers: np.ndarray, image: Stored) -> np.ndarray:
         of_voc = image.palette is not None and (image.palette[VOID] == PALETTE[VOID]).all()
         keys[last] = 0 if of_voc or ((keys > 0) & (keys < DARK)).any() else -WHITE
     return keys
+
+
+def _threshold(scores: np.ndarray) -> float:
+    """The value above which a pixel of a soft mask belongs to the subject."""
+    lowest, highest = float(scores.min()), float(scores.max())
+    if lowest < -max(1, highest / 4):  # logits; interpolation overshoots by less
+        return 0.0
+    if lowest > 0 and highest < 0.5:  # probabilities of a frame without the subject
+        return 0.5
+    return (max(0, lowest) + max(0, highest)) / 2 if lowest < 0.5 else highest / 2
 
 
 def _scaled(keys: np.ndarray, size: tuple[int, int]) -> np.ndarray:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import logging
 import os
-from collections.abc import Mapping, Sequence
+import re
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -12,24 +14,30 @@ from numpy.typing import ArrayLike
 
 from everypoint.base.artifacts.points import Corrections
 from everypoint.base.artifacts.video import VideoMeta
+from everypoint.base.numerics.conversion import to_numpy
 from everypoint.config.load import checked
 from everypoint.config.sections import QueryOptions, refuse_ignored_queries
-from everypoint.data.points.queries_csv import queries_of
-from everypoint.data.points.reading import read_labels
-from everypoint.data.video.masks import foreground
+from everypoint.data.points.python_tables import TABLE_NAME, csv_of
+from everypoint.data.points.query_rows import check_scale
 from everypoint.data.video.sources.discover import Entry
 from everypoint.errors import ConfigError, InputError, nearest
 from everypoint.pipeline.clip.footage import Footage
+from everypoint.pipeline.clip.label_arguments import read_points
+from everypoint.pipeline.clip.mask_arguments import asked_masks
 from everypoint.pipeline.clip.objects import marked_objects
-from everypoint.pipeline.clip.queries import Masks, Request, masks_of, place_points
+from everypoint.pipeline.clip.queries import Request, place_points
 
 if TYPE_CHECKING:
+    import torch
+
     from everypoint.applications.segmentation.objects import Objects
     from everypoint.applications.segmentation.prompts import Marked
 
 DEVICES = ("auto", "cpu", "cuda")
-Points = ArrayLike | str | os.PathLike[str] | None
+Points = ArrayLike | Mapping[str, Any] | Sequence[Mapping[str, Any]] | str | os.PathLike[str] | None
 Marks = Mapping[Any, Sequence[Sequence[float]]] | Sequence[Sequence[float]] | str | os.PathLike[str] | None
+
+logger = logging.getLogger(__name__)
 
 
 def asked_points(
@@ -55,38 +63,38 @@ def asked_points(
     if points is None:
         options = _grid_options(grid, query_frame, refill, sampling)
         objects = objects if mask is None else None
-        request = place_points(footage.frames, meta, options, _masks(footage, mask), objects, footage.config.seed)
+        request = place_points(footage.frames, meta, options, asked_masks(footage, mask), objects, footage.config.seed)
     elif refill:
         raise InputError("only a grid can refill", cure="leave out the points, or refill")
     elif grid is not None or mask is not None:
         raise InputError("points cannot be combined with a grid or a mask", cure="track them in two calls")
-    elif isinstance(points, (str, os.PathLike)):
-        if ids is not None or corrections is not None:
-            raise InputError("a file of labels has its own ids and corrections", cure="leave them out")
-        labels = read_labels(Path(os.fsdecode(points)).expanduser(), meta, footage.entry)
-        request = Request(*queries_of(labels, meta), labels.roles)
-        if not request.ids:
-            raise InputError(f"{labels.name} has no label in the frames in use", cure="check start and max_frames")
     else:
-        queries = _checked_points(points, meta)
-        request = Request(queries, _checked_ids(ids, len(queries)))
+        given = read_points(list(points) if isinstance(points, Iterator) else points, meta, footage.entry)
+        if isinstance(given, Request) and (ids is not None or corrections is not None):
+            raise InputError("a table or a file of labels has its own ids and corrections", cure="leave them out")
+        request = given if isinstance(given, Request) else _request_of_rows(given, ids, meta)
     if corrections is None:
         return request
+    corrections = Corrections(*map(to_numpy, corrections))
     _check_corrections(corrections, len(request.queries), meta)
     return request._replace(corrections=corrections)
 
 
-def _masks(footage: Footage, mask: Any) -> Masks:
-    """The masks of a folder or of an array [T, h, w], or the same image for every frame."""
-    meta = footage.meta
-    if isinstance(mask, (str, os.PathLike)) and os.path.isdir(mask):
-        return masks_of(Path(mask), footage.entry, meta)
-    if np.ndim(mask) == 3 and np.shape(mask)[2] > 4:
-        if len(mask) != meta.frames:
-            raise InputError(f"there are {len(mask)} masks for {meta.frames} frames", cure="pass one per frame in use")
-        return np.asarray(mask).__getitem__
-    single = None if mask is None else foreground(mask)
-    return lambda _: single
+def _request_of_rows(points: Any, ids: Sequence[str] | None, meta: VideoMeta) -> Request:
+    """The request of rows (t, x, y), or of a dictionary of them by name."""
+    if isinstance(points, Mapping):
+        points, ids = list(points.values()), list(points) if ids is None else ids
+    queries = _checked_points(points, meta)
+    _check_unit("these points", queries[:, 1:], meta)
+    return Request(queries, _checked_ids(ids, len(queries)))
+
+
+def _check_unit(name: str, xy: np.ndarray, meta: VideoMeta) -> None:
+    """Refuse positions [N, 2] that go from 0 to 1. A single one gets a warning, since it may mean the first pixel."""
+    if len(xy) and (xy == xy[0]).all() and xy.max() < 1 and xy.min() > 0:
+        logger.warning("(%g, %g) lies in the first pixel; x and y are pixels, and do not go from 0 to 1", *xy[0])
+    else:
+        check_scale(name, xy, meta)
 
 
 def asked_objects(meta: VideoMeta, entry: Entry | None, marks: Marks, masks: Any) -> list[Marked]:
@@ -98,19 +106,26 @@ def asked_objects(meta: VideoMeta, entry: Entry | None, marks: Marks, masks: Any
         marks, masks = entry.objects, entry.drawn_objects
     if isinstance(marks, (str, os.PathLike)):
         return marked_objects(read_marks(Path(marks).expanduser(), meta, entry), masks, meta, entry)
+    has_own_marks = isinstance(marks, Sequence) and any(isinstance(row, Mark) for row in marks)
+    if not has_own_marks and (text := csv_of(marks)) is not None:
+        return marked_objects(read_marks(TABLE_NAME, meta, entry, text), masks, meta, entry)
     rows: list[Mark] = []
+    positions: list[list[float]] = []
     for name, own in (marks if isinstance(marks, Mapping) else {1: [] if marks is None else marks}).items():
         for row in own:
             if isinstance(row, Mark):  # as in a file, with its own name and a frame of the source
                 rows.append(row)
                 continue
-            if np.shape(row) not in ((3,), (4,), (5,)) or np.asarray(row).dtype.kind not in "iuf" or row[0] % 1:
+            values = to_numpy(row)
+            if values.shape not in ((3,), (4,), (5,)) or values.dtype.kind not in "iuf" or values[0] % 1:
                 raise InputError(
                     f"{row!r} is no mark", cure="pass a list of (t, x, y) or (t, left, top, right, bottom)"
                 )
-            t, x, y, *rest = row
+            t, x, y, *rest = values.tolist()
+            positions += [[x, y], rest] if len(rest) == 2 else [[x, y]]
             more: list[Any] = [True, *rest] if len(rest) == 2 else list(map(bool, rest))
             rows.append(Mark(str(name), meta.start + meta.stride * int(t), x, y, *more))
+    _check_unit("these marks", np.array(positions), meta)
     return marked_objects(rows, masks, meta, entry)
 
 
@@ -123,17 +138,18 @@ def _grid_options(grid: int | None, query_frame: int, refill: bool | int, sampli
     return options
 
 
-def checked_device(device: str) -> str:
-    """The name of a device; raises :class:`ConfigError` for an unknown one."""
-    if device not in DEVICES:
-        raise ConfigError(f"there is no device {device!r}", cure=nearest(device, DEVICES))
-    return device
+def checked_device(device: str | torch.device) -> str:
+    """The name of a device, such as ``cuda:1``; raises :class:`ConfigError` for an unknown one."""
+    name = "cpu" if str(device) == "cpu:0" else str(device)
+    if name not in DEVICES and not re.fullmatch("cuda:(0|[1-9][0-9]?)", name):
+        raise ConfigError(f"there is no device {name!r}", cure=nearest(name, DEVICES))
+    return name
 
 
 def _checked_points(points: ArrayLike, meta: VideoMeta) -> np.ndarray:
     """Queries float32 [N, 3]; raises :class:`InputError` for the first that is not a point of the video."""
     try:
-        queries = np.asarray(points, np.float64)
+        queries = to_numpy(points).astype(np.float64)
     except (TypeError, ValueError) as error:
         raise InputError("points are not rows of numbers", "each must be (t, x, y)") from error
     if not queries.size:
@@ -161,7 +177,7 @@ def _check_corrections(corrections: Corrections, count: int, meta: VideoMeta) ->
 
 
 def _checked_ids(ids: Sequence[str] | None, count: int) -> Sequence[str]:
-    names = [str(n) for n in (range(count) if ids is None else ids)]
+    names = [str(to_numpy(n) if hasattr(n, "detach") else n) for n in (range(count) if ids is None else ids)]
     if len(set(names)) != count or len(names) != count:
         raise InputError(f"{len(names)} ids do not name {count} points", "each point needs its own")
     return names

@@ -238,13 +238,15 @@ class Clip:
         Args:
             points: [N, 3], rows (t, x, y): a frame, counted from 0 among those in use, and a position in it. Or a
                 file of labels, with their names and corrections: ours, or of DeepLabCut, SLEAP, ImageJ or TrackMate.
+                A table (pandas, Polars, Arrow, records, a dictionary) is read like a file, by its columns' names. With
+                only t, x and y, it counts the frames in use.
             ids: a name per point; None: their numbers.
             corrections: further places of the points, see :class:`Corrections`.
             grid: instead of points, a regular grid with this many along the longer side. Default: 32.
             mask: keeps the points of the grid that lie on its objects: [h, w] of any size, or an image file.
             query_frame: the frame of the grid and the mask.
             refill: start new points wherever a part of a frame has no visible one, up to 5,000 or this many. A mask
-                limits them; it can then be one per frame, as an array [T, h, w] or a folder.
+                limits them; it can then be one per frame, as a sequence, a dictionary or a folder.
             random: instead of the grid, this many random points in random frames.
             moving: the share of them that is drawn from what moves.
             every: start a new grid every so many frames.
@@ -323,7 +325,7 @@ class Clip:
 
         Args:
             marks: by the name of each object, its clicks (t, x, y), clicks outside it (t, x, y, False), and boxes
-                (t, left, top, right, bottom). Or those of one object, or a file. None: the files beside the video.
+                (t, left, top, right, bottom). Or those of one object, a table or a file. None: those beside the video.
             masks: drawn ones with a number per object, as for :meth:`propagate`.
             options: those of the section ``objects`` in docs/config.md.
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import logging
 import math
 import os
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, cast
@@ -27,9 +27,10 @@ from everypoint.data.video.sources.discover import Entry, only_entry
 from everypoint.data.video.sources.listed_clip import ListedClip
 from everypoint.errors import ConfigError, InputError
 from everypoint.pipeline.clip.footage import Footage
+from everypoint.pipeline.clip.frame_arguments import checked_frames
 from everypoint.pipeline.clip.runs import is_results, moved_source, parent_of, source_of, sources_in
 
-Video = str | os.PathLike[str] | np.ndarray | ListedClip
+Video = str | os.PathLike[str] | np.ndarray | Iterable[Any] | ListedClip
 DEFAULTS = FramesOptions.model_validate({})
 
 logger = logging.getLogger(__name__)
@@ -79,11 +80,19 @@ def open_footage(video: Video | Entry, fps: float, frames: Mapping[str, Any], ca
     else:
         if not 0 < fps < math.inf:
             raise InputError(f"fps is {fps}", cure="pass the frames per second of the array")
-        source = checked_frames(video)
+        source = checked_frames(video, _frames_needed(options, fps))
         images, meta = read_array(source, options, fps)
     for warning in meta.warnings:
         logger.warning("%s: %s", meta.name, warning)
     return Footage(images, meta, source, resized=options.resize is not None)
+
+
+def _frames_needed(options: FramesOptions, fps: float) -> int | None:
+    """How many frames of an iterable must be read, which may be endless; None for all."""
+    from everypoint.data.video.decoding.ranges import in_frames
+
+    used = in_frames(Entry("frames", "images", Path("frames")), options, fps)
+    return used.max_frames and used.start + used.stride * (used.max_frames - 1) + 1
 
 
 def _read(entry: Entry, options: FramesOptions, preset: Preset) -> tuple[Any, VideoMeta]:
@@ -99,15 +108,6 @@ def _read(entry: Entry, options: FramesOptions, preset: Preset) -> tuple[Any, Vi
         count = working(size, options).frames
         in_windows = preset.in_windows(count)
     return open_video(entry, options) if in_windows else read_frames(entry, options)
-
-
-def checked_frames(video: Any) -> np.ndarray:
-    """Frames uint8 [T, H, W, 3]; raises :class:`InputError` for any other array."""
-    frames = np.asarray(video)
-    if frames.dtype != np.uint8 or frames.ndim != 4 or frames.shape[3] != 3:
-        found = f"they are {frames.dtype} {list(frames.shape)}"
-        raise InputError("these frames cannot be tracked", found, "pass uint8 [T, H, W, 3] in RGB")
-    return frames
 
 
 def open_results(folder: Path) -> Footage:
@@ -136,7 +136,8 @@ def of_job(meta: str, frames: str | None, entry: Entry | None, *, resized: bool 
     """The inputs of a job, as for :func:`frames_for`. ``options`` are keys of the configuration."""
     images = frames_for(meta, frames, entry)
     video = _completed(load_meta(Path(meta).parent), images, entry)
-    return Footage(images, video, entry, resized, Config.model_validate(options))
+    device = options.pop("device", "auto")  # Python may name one GPU, unlike a configuration
+    return Footage(images, video, entry, resized, Config.model_validate(options)).on(device)
 
 
 def frames_for(meta: str, frames: str | None, entry: Entry | None) -> np.ndarray:

@@ -75,7 +75,7 @@ def prepare(device: str, threads: int = 1, *, network: bool = True) -> torch.dev
     cv2.setNumThreads(max(1, threads))
     if not network:
         return "cpu"
-    if device != "cpu":
+    if device in ("auto", "cuda"):  # a claim would hide a GPU that Python has chosen by its number
         claim()
     import torch
 
@@ -86,7 +86,7 @@ def prepare(device: str, threads: int = 1, *, network: bool = True) -> torch.dev
 
 
 def torch_device(device: str) -> torch.device:
-    """The device that ``auto``, ``cpu`` or ``cuda`` means here; raises :class:`ResourceError` if there is none.
+    """The device that ``auto``, ``cpu``, ``cuda`` or ``cuda:N`` means here; raises :class:`ResourceError` if absent.
 
     A GPU counts only if it can compute. Otherwise ``auto`` is the CPU, and a warning explains that once.
     """
@@ -98,10 +98,13 @@ def torch_device(device: str) -> torch.device:
     if device == "cpu":
         return torch.device("cpu")
     seen = torch.cuda.is_available()
-    trouble = gpu_fault()
+    gpu = torch.device("cuda" if device == "auto" else device)
+    if seen and gpu.index and gpu.index >= (count := torch.cuda.device_count()):
+        raise ResourceError(f"{NO_DEVICE} {gpu.index}", f"this process sees {count}, which are counted from 0")
+    trouble = _failure_on_gpu(str(gpu)) if seen and gpu.index else gpu_fault()
     if seen and trouble is None:
-        return torch.device("cuda")
-    if device == "cuda":
+        return gpu
+    if device != "auto":
         why, cure = trouble or ("", "run where there is a GPU")
         what = "the GPU cannot compute" if seen else NO_DEVICE
         raise ResourceError(what, why, f"set device to auto or cpu, or {cure}")
@@ -119,14 +122,14 @@ def gpu_fault() -> GpuFault | None:
     return _failure_on_gpu() if torch.cuda.is_available() else _why_unseen()
 
 
-def _failure_on_gpu() -> GpuFault | None:
+def _failure_on_gpu(device: str = "cuda") -> GpuFault | None:
     """Try one operation, because torch also lists GPUs for which its build has no kernels."""
     import torch
 
     try:
         with warnings.catch_warnings():
             warnings.simplefilter("ignore")  # a page about compute capabilities
-            torch.ones(1, device="cuda").add(1).item()
+            torch.ones(1, device=device).add(1).item()
     except (RuntimeError, torch.cuda.DeferredCudaCallError) as error:
         # A GPU that others have filled is no reason to spend days on the CPU, but a cluster has other nodes.
         if memory.shortage(error, "") and not slurm.has_gpu():

@@ -1,0 +1,52 @@
+"""Reads the argument ``points`` if it is a file of labels, or a table with named columns."""
+
+from __future__ import annotations
+
+import logging
+import os
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from everypoint.base.artifacts.video import VideoMeta
+from everypoint.data.points.python_tables import TABLE_NAME, csv_of
+from everypoint.data.points.queries_csv import queries_of
+from everypoint.data.points.reading import read_labels
+from everypoint.data.points.table import NAMES, Sheet
+from everypoint.data.video.sources.discover import Entry
+from everypoint.errors import InputError
+from everypoint.pipeline.clip.queries import Request
+
+logger = logging.getLogger(__name__)
+
+
+def read_points(points: Any, meta: VideoMeta, entry: Entry | None) -> Request | Any:
+    """The request of a file or table of labels. Any other argument is returned as it is.
+
+    A table with only the columns t, x and y is an array with named columns, and gives the rows of that array.
+    """
+    if isinstance(points, (str, os.PathLike)):
+        labels = read_labels(Path(os.fsdecode(points)).expanduser(), meta, entry)
+    elif (text := csv_of(points)) is None:
+        return points
+    elif (table := Sheet(TABLE_NAME, text).find(NAMES)) and len(table.header) == 3:
+        return _rows_of(text, meta)
+    else:
+        labels = read_labels(TABLE_NAME, meta, entry, text)
+    request = Request(*queries_of(labels, meta), labels.roles)
+    if not request.ids:
+        raise InputError(f"{labels.name} has no label in the frames in use", cure="check start and max_frames")
+    return request
+
+
+def _rows_of(text: str, meta: VideoMeta) -> np.ndarray:
+    """The rows (t, x, y) of a table with three columns."""
+    if not (count := text.count("\n") - 1):
+        return np.zeros((0, 3))
+    rows = read_labels(TABLE_NAME, meta, text=text).rows
+    if len(rows.t) != count:  # the others would move to their numbers and ids
+        raise InputError(f"{count - len(rows.t)} of the table's {count} rows have no numbers", cure="remove them")
+    if (meta.start, meta.stride) != (0, 1):
+        logger.warning("A table of only t, x and y counts the frames in use. With a column id, it counts all frames.")
+    return np.column_stack([rows.t, rows.x, rows.y])

@@ -1,0 +1,53 @@
+"""Reads the argument ``mask`` in all its forms. Each image passes :func:`foreground`, as a file does."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from everypoint.base.numerics.conversion import to_numpy
+from everypoint.data.video.masks import MAX_CHANNELS, foreground
+from everypoint.errors import InputError
+from everypoint.pipeline.clip.footage import Footage
+from everypoint.pipeline.clip.queries import Masks, masks_of
+
+
+def asked_masks(footage: Footage, mask: Any) -> Masks:
+    """The masks of a folder, a sequence or a dictionary by frame, or the same image for every frame."""
+    frames = range(footage.meta.frames)
+    if mask is None:
+        return lambda _: None
+    if isinstance(mask, (str, os.PathLike)) and os.path.isdir(mask):
+        return masks_of(Path(mask), footage.entry, footage.meta)
+    if isinstance(mask, Mapping):
+        if wrong := [t for t in mask if t not in frames]:
+            raise InputError(f"there is a mask for frame {wrong[0]!r}", f"the {len(frames)} in use are counted from 0")
+        return lambda t: foreground(mask[t]) if t in mask else np.zeros((1, 1), bool)
+    images = _images_in(mask)
+    if len(images) == 1:
+        single = foreground(images[0])
+        return lambda _: single
+    if len(images) != len(frames):
+        raise InputError(f"there are {len(images)} masks for {len(frames)} frames", cure="pass one per frame in use")
+    return lambda t: foreground(images[t])
+
+
+def _images_in(mask: Any) -> Any:
+    """The sequence of one or more images that the argument is."""
+    if isinstance(mask, (str, os.PathLike)):
+        return [mask]
+    mask = list(mask) if isinstance(mask, Iterator) else mask
+    try:
+        if not isinstance(mask, (list, tuple)):
+            mask = to_numpy(mask)
+        elif not mask or isinstance(mask[0], (str, os.PathLike)):
+            return mask
+        shape = mask.shape[1:] if isinstance(mask, np.ndarray) else to_numpy(mask[0]).shape
+        is_sequence = len(shape) > 2 or (len(shape) == 2 and shape[1] > MAX_CHANNELS)  # else it has one image's rows
+        return mask if is_sequence else [to_numpy(mask)]
+    except ValueError as error:
+        raise InputError("the mask is neither an image nor a sequence of images") from error
