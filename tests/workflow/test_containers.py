@@ -16,13 +16,15 @@ from tests.workflow.conftest import ROOT
 from tests.workflow.zygote import forking_python
 
 pytestmark = pytest.mark.slow
-EPISODES = [{"top": pattern(6 + number, 48, 64, number)} for number in range(3)]  # which move up by 1 px per frame
+EPISODES = [
+    {"top": pattern(6 + number, 48, 64, number), "wrist": pattern(6 + number, 32, 32)} for number in range(3)
+]  # which move up by 1 px per frame
 
 
 def test_the_example_and_an_appended_episode(workspace, monkeypatch):
     work = workspace()
     code = re.findall(r"```python\n(.*?)```", (ROOT / "docs" / "datasets.md").read_text(), re.DOTALL)[1]
-    assert len(code.splitlines()) <= 15
+    assert len(list(filter(None, code.splitlines()))) <= 15
     (work.folder / "example.py").write_text(code)
     options = "methods: [chain]\nqueries: {grid: 4, every: 1, horizon: 17}\nshards: {overlays: 1}"
     (work.folder / "grids.yaml").write_text(options)
@@ -35,19 +37,21 @@ def test_the_example_and_an_appended_episode(workspace, monkeypatch):
         containers.lerobot_v3(work.folder / "robot", episodes)
         batch = runpy.run_path("example.py")
         finished.append(pandas.read_parquet("results/clips/chain")["finished"].tolist())
-    assert finished[1][:2] == finished[0]
+    assert finished[1][:4] == finished[0]
     assert batch["future"].shape == (6 + 7 + 8, 16, 12, 2)
     for frame, (episode, t), future in zip(batch["frames"], batch["action"].int(), batch["future"]):
         assert np.array_equal(frame, EPISODES[episode]["top"][t])
         assert float(future[-1, :, 1].median()) == pytest.approx(24 - int(5 + episode - t), abs=0.4)  # under a frame
     assert "data:video/mp4" in (work.results / "report.html").read_text()
-    assert everypoint.open_dataset("results").find(episode=episode).episode_frames.tolist() == list(range(8))
+    assert everypoint.open_dataset("results").find(
+        episode=episode, camera=containers.PREFIX + "top"
+    ).episode_frames.tolist() == list(range(8))
 
 
 def test_all_entry_points_give_the_same_tracks(workspace, tmp_path):
     work, points = workspace(), {"random": 20, "moving": 0.5}
     for write in (containers.libero, containers.webdataset, containers.lerobot_v3):
-        write(work.videos / write.__name__, EPISODES[:1])
+        write(work.videos / write.__name__, [{"top": EPISODES[0]["top"]}])
     keys = {"methods": ["draft"], "queries": points, "overlay": {"enabled": False}}
     for own in ({}, {"results": "sharded", "shards": {"size": 2}}):
         work.configure(**keys | own)

@@ -1,5 +1,7 @@
 """After any sequence of ordinary actions, the results equal a fresh run's, and nothing valid was computed twice.
 
+Between runs, results are also copied, moved, linked and partly lost. No run loses a finished model.
+
 ``EVERYPOINT_SEQUENCES=0:200`` runs the seeds 0 to 199 instead of the first few.
 """
 
@@ -9,6 +11,7 @@ import itertools
 import os
 import random
 import shutil
+import tempfile
 from pathlib import Path
 
 import cv2
@@ -19,10 +22,11 @@ import everypoint
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.journal import Journal
 from everypoint.errors import EverypointError
+from everypoint.interfaces.commands.run.clean import clean
 from everypoint.pipeline.plan.in_process import run_stage
 from everypoint.pipeline.shards import store
 from tests.unit.pipeline.shards.in_process import run_shards
-from tests.workflow.conftest import ROOT, TINY, Run, Workflow, frames_of, kill
+from tests.workflow.conftest import ROOT, TINY, Run, Workflow, frames_of, kill, sha256
 from tests.workflow.failing_reads import fail_reads
 
 
@@ -105,6 +109,28 @@ class Project:
                 atomic.write_bytes(path, content)
 
 
+def copy_results(*omitted):
+    """Replace the results with a copy that lacks the files with these patterns."""
+    shutil.copytree("results", "copy", ignore=shutil.ignore_patterns(*omitted))
+    shutil.rmtree("results")
+    os.rename("copy", "results")
+
+
+def link_and_clean(folder):
+    """Move a folder of the results to another disk and link it. Then clean other results, which link to all this."""
+    if folder.exists() and not folder.is_symlink():
+        folder.symlink_to(folder.rename(Path(tempfile.mkdtemp(dir=Path.cwd()), folder.name)))
+    others = Path(tempfile.mkdtemp(dir=Path.cwd()))
+    (others / "sources.json").write_text("{}")
+    for target in (Path("results"), folder):
+        (others / target.name).symlink_to(target.absolute())
+    assert clean(others).startswith("Nothing is set aside")
+
+
+def models_in(*patterns):
+    return {sha256(path) for pattern in patterns for path in Path("results").glob(f"*/optimize/*/{pattern}")}
+
+
 class Kill(BaseException):
     pass
 
@@ -113,6 +139,30 @@ class WithShards:
     """``run`` returns the clips that it has tracked."""
 
     names, steps, with_points, keys = "abcd", 8, True, {"methods": ["draft"], "shards": {"size": 3}}
+    chores = ("", "", "", "", "copy", "copy visible files", "link", "remove a shard")
+
+    def handle_results(self, chore, chance):
+        """Returns the clips whose tracks may be gone, and those whose previous tracks are."""
+        tables = sorted(Path("results/clips").glob("*/[0-9]*.parquet"))
+        if chore == "copy":
+            copy_results()
+        elif chore == "copy visible files":
+            has_journals = any(Path("results/.work").glob("*.journal"))
+            copy_results(".*")
+            return self.names if has_journals else (), self.names
+        elif chore == "link":
+            link_and_clean(Path("results/tracks"))
+        elif chore == "remove a shard" and tables:
+            table, before = chance.choice(tables), everypoint.open_dataset("results")
+            lost = {row["name"] for row in before.table.to_pylist() if row["shard"] == int(table.stem)}
+            for path in [*Path("results/tracks").glob(f"*/{table.stem}-*"), *[table] * (len(tables) > 1)]:
+                path.unlink()
+            after = everypoint.open_dataset("results")
+            assert set(after.names) == set(before.names) - lost
+            recorded = atomic.read_json("results/shards.json")["clips"].keys()
+            assert {*after.names, *after.failures["name"].to_pylist()} >= recorded
+            return set(self.names) - set(after.names), ()
+        return (), ()
 
     def run(self, keys, trouble, chance):
         tracked, writes, last = [], itertools.count(), chance.randrange(12)
@@ -147,6 +197,22 @@ class PerVideo:
 
     names, steps, with_points = "ab", 4, False
     keys = TINY | {"methods": ["motion-model"]}
+    chores = ("copy", "copy visible files", "link", "move one video")
+
+    def handle_results(self, chore, chance):
+        folder = chance.choice([path for name in self.names if (path := Path("results", name)).exists()])
+        if chore == "link":
+            link_and_clean(folder)
+        elif chore == "move one video":  # into results that know nothing of it
+            folder.rename("moving")
+            copy_results(".records")
+            os.rename("moving", folder)
+        elif chore == "copy":
+            copy_results()
+        else:
+            copy_results(".*")
+            return (), self.names
+        return (), ()
 
     def run(self, keys, trouble, chance):
         work = Workflow(Path.cwd(), **self.keys | keys)
@@ -181,7 +247,9 @@ def check_sequence(mode, seed):
 
     def run(trouble):
         story.append(trouble or "run")
+        finished = models_in("model.pt")
         computed = mode.run(project.keys(start=100 if trouble == "mistake" else 0), trouble, chance)
+        assert finished <= models_in("model.pt", ".previous/*/model.pt"), f"a model is lost: {story}"
         for name in mode.names:
             state = project.made_from(name, with_points=mode.with_points)
             pairs = possible[name]
@@ -193,7 +261,14 @@ def check_sequence(mode, seed):
             possible[name] |= pairs if trouble else set()
 
     run("")
-    for step in range(mode.steps):
+    chore_chance = random.Random(f"chores {seed}")
+    for step, chore in enumerate(chore_chance.sample(mode.chores, mode.steps)):
+        story.append(chore)
+        without_current, without_previous = mode.handle_results(chore, chore_chance)
+        for name in without_current:
+            possible[name] |= {(None, previous) for _, previous in possible[name]}
+        for name in without_previous:
+            possible[name] = {(current, None) for current, _ in possible[name]}
         story.append(project.act())
         run(chance.choice(["", "", "", "kill", "read error", "mistake"]) if step < mode.steps - 1 else "")
     results = mode.results(project.state["clips"])

@@ -262,10 +262,11 @@ def test_results_of_a_release_keep_their_models(release, limit, tmp_path):
     assert work.finished("-n").jobs == []
 
 
-def test_the_data_set_of_a_release_tracks_nothing_again(tmp_path, monkeypatch):
-    old, _ = upgraded("7dd0fc7", tmp_path)
+@pytest.mark.parametrize(("release", "presets"), [("7dd0fc7", ["quick", "motion-model"]), ("499157b", ["draft"])])
+def test_the_data_set_of_a_release_tracks_nothing_again(release, presets, tmp_path, monkeypatch):
+    old, _ = upgraded(release, tmp_path)
     monkeypatch.chdir(tmp_path)
     assert run_shards(yaml.safe_load((old / "shards.yaml").read_text())) == []
-    for preset in ("quick", "motion-model"):
+    for preset in presets:
         then, now = (everypoint.open_dataset(folder / "dataset", preset) for folder in (old, tmp_path))
         assert [tracks.xy.tobytes() for tracks in now] == [tracks.xy.tobytes() for tracks in then]

@@ -21,6 +21,7 @@ from everypoint.data.video.sources.names import safe_name
 from everypoint.errors import InputError, nearest, shown
 from everypoint.pipeline.dataset import sources
 from everypoint.pipeline.dataset.clip_tables import read_tables
+from everypoint.pipeline.dataset.completeness import with_missing_clips
 from everypoint.pipeline.dataset.layout import DONE, Layout, is_dataset, presets_in
 from everypoint.pipeline.dataset.stage_tables import read_columns, stages_in
 from everypoint.pipeline.dataset.superseded import warn_of_mixed_options
@@ -159,7 +160,7 @@ class Dataset:
 
 
 def open_dataset(results: str | os.PathLike[str], preset: str | None = None, *, frames: bool = False) -> Dataset:
-    """Open the results of a run with shards; see docs/datasets.md. While it runs, its finished shards count.
+    """Open the results of a run with shards; see docs/datasets.md. Clips that are missing count as failures.
 
     Args:
         results: the folder of results.
@@ -170,7 +171,7 @@ def open_dataset(results: str | os.PathLike[str], preset: str | None = None, *, 
     """
     folder = Path(results).expanduser().absolute()
     layout = Layout(folder, _chosen_preset(folder, preset))
-    rows: Any = read_tables(layout)
+    rows: Any = with_missing_clips(layout, read_tables(layout))
     done = pc.equal(rows["status"], DONE)
     warn_of_mixed_options(layout, rows.select(["name", "options", "version"]).filter(done))
     return Dataset(layout, rows.filter(done), rows.filter(pc.invert(done)), frames=frames)

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +16,7 @@ from everypoint.config.variants import depth_folders
 from everypoint.data.video.paths import VIDEO_SUFFIXES, is_image_name
 from everypoint.data.video.sources import badja
 from everypoint.data.video.sources.discover import Entry, discover, without_priors
+from everypoint.data.video.sources.names import with_label
 from everypoint.errors import ConfigError, nearest
 from everypoint.pipeline.plan.combinations import check_combinations
 from everypoint.pipeline.plan.lists.moves import KnownSource, moved_sources
@@ -62,13 +64,18 @@ def make_plan(
     return Plan(config, videos, runs, {name: of for name, of in former.items() if of and of != runs[name].preset})
 
 
-def _found_entries(config: Config, cache: Path | None) -> list[Entry]:
-    return discover(*_sources(config), cache, Path(os.path.expanduser(config.results)), containers=config.containers)
+def _found_entries(config: Config, cache: Path | None, known: Collection[str] = ()) -> list[Entry]:
+    results = Path(os.path.expanduser(config.results))
+    in_use = {*known, *sources_of(results), *config.per_video}
+    return [
+        entry if entry.name in in_use else replace(entry, name=with_label(entry.name, entry.listing.label))
+        for entry in discover(*_sources(config), cache, results, containers=config.containers)
+    ]
 
 
-def dataset_entries(config: Config) -> list[Entry]:
-    """The clips of the configuration's data set, and the videos beside it."""
-    return _found_entries(config, Path(CACHE))
+def dataset_entries(config: Config, known: Collection[str] = ()) -> list[Entry]:
+    """The clips of the configuration's data set, and the videos beside it. ``known`` names have results."""
+    return _found_entries(config, Path(CACHE), known)
 
 
 def _listed_entries(config: Config, cache: Path | None) -> list[Entry]:

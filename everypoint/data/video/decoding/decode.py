@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
@@ -27,6 +28,7 @@ from everypoint.config.sections import FramesOptions
 from everypoint.data.video.calibration import Calibration, calibrated, of_stills, of_stream
 from everypoint.data.video.decoding.bars import BarDetector
 from everypoint.data.video.decoding.cuts import CutDetector
+from everypoint.data.video.decoding.episodes import within_episode
 from everypoint.data.video.decoding.ffmpeg import Stream
 from everypoint.data.video.decoding.frame_stream import FrameStream
 from everypoint.data.video.decoding.notes import colour_notes, damage, gap_notes, shape_notes, size_notes
@@ -68,11 +70,11 @@ def stream_frames(
     video that will surely not fit is refused before it is decoded.
     """
     check_listing(entry)
-    options = in_frames(entry, options)
+    options, mismatches = within_episode(entry, in_frames(entry, options))
     if is_stills(entry):
         stills = open_stills(entry, options)
         seen = _pass_on(entry, options, _counted((stills[t] for t in range(len(stills))), len(stills)), keep)
-        notes = stills.notes + range_notes(entry, options, len(stills))
+        notes = mismatches + stills.notes + range_notes(entry, options, len(stills))
         meta = described(entry, options, seen.size, STILL_FPS, stills.times, notes, stills.source_hash(), seen)
         return calibrated(meta, of_stills(entry))
     stream = cached_stream(entry.path, entry.key)
@@ -82,7 +84,8 @@ def stream_frames(
             raise too_many(entry)
         if in_memory:
             check_fits(entry.name, count, working_size(*stream.size, options))
-    return _read_video(entry, stream, options, keep)
+    meta = _read_video(entry, stream, options, keep)
+    return replace(meta, warnings=[*mismatches, *meta.warnings])
 
 
 def read_array(array: np.ndarray, options: FramesOptions, fps: float) -> tuple[np.ndarray, VideoMeta]:

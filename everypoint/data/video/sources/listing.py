@@ -22,6 +22,9 @@ class Listing(NamedTuple):
         episode_start: the first frame of its episode, in a file that holds several.
         problem: why its row is wrong. The clip fails with this message when it is decoded.
         columns: plain JSON values for the table of clips.
+        episode_length: the number of frames that its container declares for its episode.
+        episode_fps: the rate that its container declares.
+        label: its episode and camera, which its name keeps when it is shortened.
     """
 
     start: int | None = None
@@ -31,6 +34,9 @@ class Listing(NamedTuple):
     episode_start: int | None = None
     problem: str = ""
     columns: Mapping[str, Any] = {}
+    episode_length: int | None = None
+    episode_fps: float | None = None
+    label: str = ""
 
     @property
     def has_frames(self) -> bool:

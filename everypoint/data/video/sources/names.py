@@ -30,6 +30,8 @@ from everypoint.data.video.sources.listing import UNLISTED, Listing
 from everypoint.errors import ArtifactError
 
 NAME_LENGTH = 64
+CUT_LENGTH = NAME_LENGTH - 3  # of a name that may have been cut, which also drops the dashes at the cut
+MIN_START_LENGTH = 4  # of the part of a name before its label
 RESERVED = frozenset({"report.html", "metrics.csv", "report"})  # other names in the folder of results
 SOURCES = "sources.json"  # in the folder of results: name -> path, digest of the content, path without links
 SHOT = re.compile(r"^(?P<parent>.+)-shot(?P<number>\d{2,4})$")
@@ -79,6 +81,21 @@ def safe_name(stem: str) -> str:
     """The name of a video with this stem if no other one has it: the stem itself, if that is safe."""
     source = Source(stem, stem, "video", _NO_PATH)
     return stem if _is_plain(source) else _suffixed(source)
+
+
+def with_label(name: str, label: str, ending: str = "") -> str:
+    """Restore the ``label`` of a container's clip, if its name was cut for its length. The ``ending`` stays too.
+
+    Earlier releases used the cut name, so callers keep that one for a clip with results.
+    """
+    if len(name) < CUT_LENGTH or not label or (len(label) < NAME_LENGTH and slug(label) in name):
+        return name
+    ending = f"-{hashlib.sha256(name.encode()).hexdigest()[:8]}{ending}"
+    room = NAME_LENGTH - MIN_START_LENGTH - len(ending) - 1
+    if len(label) > room:  # the episode is at its start, and cameras differ at the end
+        label = f"{label[: room // 2]}-{label[1 - room // 2 :]}"
+    ending = f"-{slug(label)[:room]}{ending}"
+    return name[: NAME_LENGTH - len(ending)].rstrip("._-") + ending
 
 
 def slug(stem: str) -> str:

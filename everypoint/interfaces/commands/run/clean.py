@@ -8,10 +8,10 @@ from pathlib import Path
 from everypoint.base.artifacts.atomic import disk_error
 from everypoint.base.artifacts.runs.set_aside import FOLDER, remove
 from everypoint.errors import InputError, shown, some
+from everypoint.pipeline.dataset.assignment import Assignment
 from everypoint.pipeline.dataset.layout import is_dataset
 from everypoint.pipeline.plan.resources.estimate import amount
 from everypoint.pipeline.plan.results import SOURCES, check_free
-from everypoint.pipeline.plan.shards.assignment import Assignment
 
 DEPTH = 3  # of the deepest folder of a result: VIDEO/STAGE/KEY
 

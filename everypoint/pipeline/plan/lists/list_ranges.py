@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import itertools
 import logging
 import re
 from collections.abc import Callable, Collection, Sequence
 from typing import Any, NamedTuple
 
 from everypoint.config.sources import ListOptions
+from everypoint.data.video.sources.notices import Notice, report
 from everypoint.errors import InputError, nearest, shown, some
 from everypoint.pipeline.plan.lists.list_tables import ListTable, Record
 
@@ -32,6 +34,10 @@ _TIME = re.compile(
     r"(?:(?:([0-9]{1,3}):)?([0-9]{1,4}):)?([0-9]{1,9}(?:[.,][0-9]*)?(?:[eE][-+]?0?[0-9])?|[.,][0-9]+) ?s?"
 )
 _THOUSANDS = re.compile(r"[1-9][0-9]{0,2}[.,][0-9]{3}")
+_BOUND = r"""\s*["']?\d[\d:.]*s?["']?\s*"""
+_PAIR = re.compile(rf"[\[(\s]+{_BOUND},{_BOUND}[\])]|(?=\d+[:.]){_BOUND}-{_BOUND}(?:$|[,;])|\[?{{.*\bstart")
+_OTHER_PAIRS = re.compile("size|shape|resolution|label|class|point|position|cent(er|re)|xy", re.IGNORECASE)
+SAMPLED_CELLS = 20  # that tell whether a column has whole ranges
 
 logger = logging.getLogger(__name__)
 
@@ -68,8 +74,10 @@ def range_columns(
         columns = [column._replace(unit=unit) if column in bare else column for column in found]
     columns = _one_per_end(columns)
     known = {column.name for column in (columns if options.unit == "auto" else found)}
-    is_open = {column.role for column in columns} == {"start"}
-    unread = [name for name in free if name not in known and _is_suspect(name, is_open)]
+    roles = {column.role for column in columns}
+    unread = [name for name in free if name not in known and _is_suspect(name, roles)]
+    reason = f"{table.name}: these columns are not read as ranges; write one row per range, with its start and end"
+    report(Notice(reason, name) for name in free if name not in (*known, *unread) and _has_pairs(table, name))
     if unread and not (options.start and options.end):
         cure = "name the columns of ranges with lists.start and lists.end, and call that of points queries"
         logger.warning("%s: the column %s is not read as a range; %s.", table.name, shown(some(unread, 4)), cure)
@@ -113,8 +121,17 @@ def _recognised(name: str) -> RangeColumn | None:
     return None
 
 
-def _is_suspect(name: str, lacks_end: bool) -> bool:
-    words = _words(name)
+def _has_pairs(table: ListTable, column: str) -> bool:
+    """Whether cells look like whole ranges: video2dataset's ``[[0.5, 1.5], [2, 3]]``, or ``0:05-0:10``."""
+    cells = itertools.islice(filter(None, (record.text(column) for record in table.records)), SAMPLED_CELLS)
+    return not _OTHER_PAIRS.search(column) and any(_PAIR.match(cell[:200]) for cell in cells)
+
+
+def _is_suspect(name: str, roles: set[str]) -> bool:
+    """Whether a name suggests a range, in a list from which columns with these roles are read already."""
+    words, lacks_end = _words(name), roles == {"start"}
+    if len(roles) > 1:  # beside a whole range, a single time is an event, such as EPIC-KITCHENS' narration_timestamp
+        words = [word for word in words if word not in ("time", "timestamp")]
     is_length = not {"duration", "length", "len", "frames"}.isdisjoint(words)
     return (lacks_end and is_length) or (words[-1:] != ["id"] and any(map(_SUSPECT_WORD.fullmatch, words)))
 

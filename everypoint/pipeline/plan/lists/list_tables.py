@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 from everypoint.data.points.table import Sheet, Table
 from everypoint.data.video.sources.archives.base import check_block, check_count, unreadable
+from everypoint.data.video.sources.notices import Notice, report
 from everypoint.errors import shown
 
 JSON_SUFFIXES, PARQUET_SUFFIXES = (".jsonl", ".ndjson"), (".parquet",)
@@ -57,8 +58,13 @@ def text_table(table: Table) -> ListTable:
     def add_wrong(line: int, why: str) -> None:
         records.append(Record(f"line {line} of {table.name}", {}, why))
 
+    unnamed = [number for number, name in enumerate(header) if number and not name]  # the first is pandas' index
+    lost: set[int] = set()
     for line, cells in table.without_comments().rows(add_wrong):
         records.append(Record(f"line {line} of {table.name}", dict(zip(header, cells, strict=True))))
+        if unnamed:
+            lost.update(number for number in unnamed if cells[number].strip())
+    report(Notice(f"{table.name}: columns without a name are left out", f"column {n + 1}") for n in sorted(lost))
     return ListTable(table.name, [name for name in header if name], records, table.separator)
 
 
@@ -96,9 +102,11 @@ def parquet_table(file: Path) -> ListTable:
             check_count(file, stored.metadata.num_rows)
             check_block(file, "its table", sum(group.total_byte_size for group in groups))
             header = [name for name in stored.schema_arrow.names if not name.startswith("__index_level_")]
+            binary = [field.name for field in stored.schema_arrow if "binary" in str(field.type)]
             rows = stored.read(header, use_threads=False).to_pylist()
     except (OSError, pa.ArrowException) as error:
         raise unreadable(file, error) from error
     rows = json.loads(json.dumps(rows, default=lambda value: None if isinstance(value, bytes) else str(value)))
     name = shown(file.name)
+    report(Notice(f"{name}: the bytes in these columns are left out", column) for column in binary)
     return ListTable(name, header, [Record(f"row {number} of {name}", cells) for number, cells in enumerate(rows, 1)])

@@ -13,7 +13,7 @@ import hashlib
 import logging
 import os
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -27,14 +27,17 @@ from everypoint.data.video.sources.beside import Beside
 from everypoint.data.video.sources.discover import Entry, discover
 from everypoint.data.video.sources.folders import Found, Search, is_sequence, videos_of_images
 from everypoint.data.video.sources.listed_clip import ListedClip
-from everypoint.data.video.sources.listing import UNLISTED, Listing
+from everypoint.data.video.sources.listing import Listing
 from everypoint.data.video.sources.mask_folders import with_masks
-from everypoint.data.video.sources.names import NAME_LENGTH, Source, safe_name
+from everypoint.data.video.sources.names import NAME_LENGTH, Source, safe_name, with_label
+from everypoint.data.video.sources.notices import Notice, report
 from everypoint.errors import InputError, shown, some
 from everypoint.pipeline.plan.lists.clip_lists import Row, is_list, read_list
+from everypoint.pipeline.plan.lists.episode_rows import ClipIndex, merged
 
 _RANGE = re.compile(r"-(?:f\d+-(?:\d+|end)|t[\d.]+-(?:[\d.]+|end)|row\d+)$")  # at the end of a name
-_ByEpisode = dict[str | None, list[Entry]]  # the clips of a folder or container; all of them under None
+_EPISODE = re.compile(r".*episode_(\d{6,})")
+_RENUMBERED = "Renumbered episodes keep their former names with their results, so go by the column episode"
 
 logger = logging.getLogger(__name__)
 
@@ -102,7 +105,8 @@ def select(config: Config, known: Mapping[str, str], *, missing_ok: bool = False
     # A row without a path names its list instead, which must not change the names of other clips.
     lists = {os.path.abspath(row.path) for row in rows if row.listing.problem and is_list(row.path)}
     stem_of = _stems([path for path in paths if path not in lists] or paths)
-    search = functools.cache(functools.partial(_search, config))
+    notices: list[Notice] = []
+    search = functools.cache(functools.partial(_search, config, notices))
     beside = functools.cache(Beside)  # a folder is listed once, however many rows it has
     # Each source carries the number of its row as its key, so that it can be found again among those with masks.
     singles = [
@@ -120,7 +124,8 @@ def select(config: Config, known: Mapping[str, str], *, missing_ok: bool = False
         elif number not in single_rows:
             prefix = f"{stem_of(paths[number])}-" if len(rows) > 1 else ""
             candidates += _found_in(row, prefix, search, known)
-    clips = _named(candidates, known)
+    clips = _named(candidates, known, known.keys() | config.per_video.keys(), notices)
+    report(notices)
     if problems := [clip.entry.listing.problem for clip in clips if clip.entry.listing.problem]:
         if len(problems) == len(clips):
             raise InputError(problems[0])
@@ -214,24 +219,15 @@ def _single_clip(row: Row, beside: Callable[[Path], Beside]) -> Source | None:
     return Source("", path.name, "images", frames, sidecars=beside(named.parent).of(named.name, named.name) | own)
 
 
-def _search(config: Config, path: str) -> _ByEpisode:
+def _search(config: Config, notices: list[Notice], path: str) -> ClipIndex:
     results = Path(os.path.expanduser(config.results))
-    found: _ByEpisode = {None: discover(Path(path), None, None, results, hints=False, containers=config.containers)}
-    for entry in found[None]:
-        if "episode" in entry.listing.columns:
-            found.setdefault(_episode_key(entry.listing.columns["episode"]), []).append(entry)
-    return found
+    return ClipIndex(discover(Path(path), None, None, results, hints=False, containers=config.containers), notices)
 
 
-def _episode_key(episode: object) -> str:
-    """The same text for 7, 7.0 and 000007."""
-    return re.sub(r"^0*(\d+)(?:[.,]0)?$", r"\1", str(episode))
-
-
-def _found_in(row: Row, prefix: str, search: Callable[[str], _ByEpisode], known: Mapping[str, str]) -> list[_Candidate]:
+def _found_in(row: Row, prefix: str, search: Callable[[str], ClipIndex], known: Mapping[str, str]) -> list[_Candidate]:
     """The clips of a row that needs a search, such as a folder of videos or a container."""
     try:
-        entries = _matching(search(row.path), row)
+        entries = search(row.path).chosen_by(row)
     except InputError as error:
         is_read_error = isinstance(error.__cause__, OSError) and error.__cause__.errno
         if not prefix or row.where.startswith("item") or is_read_error:  # only the rows of a list fail alone
@@ -240,7 +236,9 @@ def _found_in(row: Row, prefix: str, search: Callable[[str], _ByEpisode], known:
 
     def with_prefix(entry: Entry) -> Entry:
         is_named_after_file = entry.path == Path(row.path)
-        has_results = known.get(entry.name) == source_text(entry.path)
+        has_results = source_text(entry.path) in map(
+            known.get, (entry.name, with_label(entry.name, entry.listing.label))
+        )
         if entry.is_member and (is_named_after_file or has_results):
             return entry
         return dataclasses.replace(entry, name=prefix + entry.name)
@@ -248,25 +246,13 @@ def _found_in(row: Row, prefix: str, search: Callable[[str], _ByEpisode], known:
     return [_Candidate(row, with_prefix(entry) if prefix else entry) for entry in entries]
 
 
-def _matching(found: _ByEpisode, row: Row) -> list[Entry]:
-    """The clips of a folder or container, or those of them that the columns ``episode`` and ``camera`` name."""
-    entries, episode, camera = found[None], row.listing.columns.get("episode"), row.listing.columns.get("camera")
-    if episode is not None and len(found) > 1:
-        entries = found.get(_episode_key(episode), [])
-        if not entries:
-            raise InputError(f"{shown(row.path)} has no episode {shown(episode)}")
-    if camera is not None and "camera" in entries[0].listing.columns:
-        entries = [entry for entry in entries if f".{entry.listing.columns.get('camera')}".endswith(f".{camera}")]
-        if not entries:
-            raise InputError(f"{shown(row.path)} has no camera {shown(camera)}")
-    if len(entries) > 1 and (row.name or row.queries):
-        what = f"{shown(row.path)} contains {len(entries)} videos"
-        raise InputError(what, cure="a name or queries need a row of one video")
-    return entries
+def _named(
+    candidates: Sequence[_Candidate], known: Mapping[str, str], in_use: Container[str], notices: list[Notice]
+) -> list[Chosen]:
+    """The clips with unique names: that of the row, else that of earlier results, else that of the path.
 
-
-def _named(candidates: Sequence[_Candidate], known: Mapping[str, str]) -> list[Chosen]:
-    """The clips with unique names: that of the row, else that of earlier results, else that of the path."""
+    A name that was cut gets its episode and camera back, unless it is ``in_use``.
+    """
     clips = _without_repeats(candidates)
     names: dict[int, str] = {}
     taken: dict[str, Row] = {}
@@ -281,17 +267,39 @@ def _named(candidates: Sequence[_Candidate], known: Mapping[str, str]) -> list[C
     for number, (source, (row, entry)) in enumerate(clips):
         name = earlier.get((source, _range_of(row) or _range_in(entry.name)))  # a file's name may look like a range
         if entry.is_member:  # its file has other clips too
-            own_names = (_path_name(clips[number][1], suffix) for suffix in ("", _hash_suffix(source)))
-            name = next((own for own in own_names if known.get(own) == source), None)
+            name = (
+                next((own for own in _own_names(*clips[number]) if known.get(own) == source), None) if known else None
+            )
         if name and not row.name and taken.setdefault(name.casefold(), row) is row:
             names[number] = name
+            if name != entry.name and _is_renumbered(name, entry):
+                notices.append(Notice(_RENUMBERED, f"{name} is episode {entry.listing.columns['episode']}"))
     wanted = {number: _path_name(clip) for number, (_, clip) in enumerate(clips) if number not in names}
     counts = collections.Counter(name.casefold() for name in wanted.values())
     for number, name in wanted.items():
         source, clip = clips[number]
-        is_free = counts[name.casefold()] == 1 and name.casefold() not in taken
-        names[number] = name if is_free else _path_name(clip, _hash_suffix(source))
+        is_taken = name.casefold() in taken or _labelled(name, clip).casefold() in taken
+        unique = _path_name(clip, _hash_suffix(source)) if is_taken or counts[name.casefold()] > 1 else name
+        names[number] = unique if unique in in_use else _labelled(unique, clip)
     return [_chosen(clip, names[number]) for number, (_, clip) in enumerate(clips)]
+
+
+def _own_names(source: str, clip: _Candidate) -> Iterator[str]:
+    """The names that an earlier run may have given to a container's member."""
+    for suffix in ("", _hash_suffix(source)):
+        yield (name := _path_name(clip, suffix))
+        yield _labelled(name, clip)
+
+
+def _labelled(name: str, clip: _Candidate) -> str:
+    label = clip.entry.listing.label
+    return with_label(name, label, _range_of(clip.row)) if label else name
+
+
+def _is_renumbered(name: str, entry: Entry) -> bool:
+    """Whether a name has the number of another episode of LeRobot than this one."""
+    then, now = _EPISODE.match(name), _EPISODE.match(entry.listing.label)
+    return bool(then and now and then[1] != now[1] and "episode" in entry.listing.columns)
 
 
 def _hash_suffix(source: str) -> str:
@@ -341,26 +349,10 @@ def _path_name(clip: _Candidate, digits: str = "") -> str:
 
 def _chosen(clip: _Candidate, name: str) -> Chosen:
     row, entry = clip
-    listing = _merged(row.listing, entry.listing)
+    listing = merged(row.listing, entry.listing)
     if row.name and (row.name != name or "given_name" in listing.columns):
         listing = listing._replace(columns={**listing.columns, "given_name": row.name})
     if name != entry.name or row.queries or listing != entry.listing:
         queries = Path(row.queries) if row.queries else entry.queries
         entry = dataclasses.replace(entry, name=name, queries=queries, listing=listing)
     return Chosen(entry)
-
-
-def _merged(row: Listing, member: Listing) -> Listing:
-    """The listing of a container's member that a row names. The row's range counts from the start of the episode."""
-    if member in (UNLISTED, row):
-        return row
-    columns, first = {**row.columns, **member.columns}, member.episode_start
-    if member.problem or not (row.is_range or row.problem):
-        return member._replace(columns=columns)
-    if first is None or member.end is None or row.problem:
-        return row._replace(columns=columns)
-    start, end = first + (row.start or 0), first + row.end if row.end else member.end
-    if not row.has_frames or not start < end <= member.end:
-        problem = f"its range must be in frames, and within the {member.end - first} frames of its episode"
-        return member._replace(problem=problem, columns=columns)
-    return Listing(start, end, episode_start=first, columns=columns)

@@ -19,6 +19,7 @@ from everypoint.config.variants import Run, depth_folders, runs_of
 from everypoint.data.video.sources.discover import without_priors
 from everypoint.errors import ConfigError, InputError, some
 from everypoint.pipeline.clip.runs import parent_of
+from everypoint.pipeline.dataset.assignment import Assignment
 from everypoint.pipeline.dataset.clip_tables import Row
 from everypoint.pipeline.dataset.layout import DONE, Layout, presets_in
 from everypoint.pipeline.dataset.superseded import Superseded
@@ -28,7 +29,6 @@ from everypoint.pipeline.plan.lists.moves import KnownSource, moved_sources
 from everypoint.pipeline.plan.lists.selection import Chosen, select, source_text
 from everypoint.pipeline.plan.make import dataset_entries
 from everypoint.pipeline.plan.preset_jobs import recipe_of
-from everypoint.pipeline.plan.shards.assignment import Assignment
 from everypoint.pipeline.plan.shards.comparison import Comparison, Pending, stored_rows
 from everypoint.pipeline.plan.shards.tasks import Policy, Task, TaskMaker, lacked_weights, source_bytes
 from everypoint.pipeline.plan.weights import fitted_without_weights, gains_from_weights
@@ -120,7 +120,10 @@ def _chosen_clips(
     """The clips of a run, and their sources by name. Those with results keep their names, wherever they are now."""
 
     def named(known: Mapping[str, str]) -> tuple[list[Chosen], dict[str, str]]:
-        found = list(map(Chosen, dataset_entries(config))) if config.dataset else select(config, known, missing_ok=True)
+        if config.dataset:
+            found = list(map(Chosen, dataset_entries(config, known)))
+        else:
+            found = select(config, known, missing_ok=True)
         clips = _without_depth(found, runs)
         return clips, {clip.entry.name: source_text(clip.entry.path) for clip in clips}
 

@@ -25,6 +25,19 @@ class Member(NamedTuple):
     key: str
     listing: Listing
     is_depth: bool = False
+    unusable: str = ""  # why the frames of this camera cannot be tracked
+    folders: tuple[str, ...] = ()  # the names of those that lead to its container
+
+    @property
+    def camera(self) -> str | None:
+        """The name of its camera, if it has one."""
+        columns = self.listing.columns
+        return str(columns["camera"]) if "camera" in columns else None
+
+    @property
+    def full_stem(self) -> str:
+        """Its stem after the names of its folders."""
+        return "-".join((*self.folders, self.stem))
 
 
 class Pictures(NamedTuple):
@@ -34,6 +47,7 @@ class Pictures(NamedTuple):
     stored: Callable[[int], bytes]  # the bytes of a frame, which identify it
     decoded: Callable[[int], np.ndarray]  # a frame uint8 [H, W, 3] RGB
     fps: float | None
+    steps: int | None = None  # of its episode, if the same file has the actions
 
 
 def check_block(path: Path, what: str, size: int) -> None:

@@ -6,52 +6,147 @@ another episode. In both, a camera of the dtype ``image`` has its pictures in th
 
 from __future__ import annotations
 
-import contextlib
 import functools
 import json
 import os
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from pathlib import Path, PureWindowsPath
-from typing import Any
-from urllib.parse import parse_qsl, urlencode
+from urllib.parse import urlencode
 
-import numpy as np
-
-from everypoint.data.video.cache import cached_per_file
-from everypoint.data.video.sources.archives.base import Member, Pictures, check_block, check_count, unreadable
+from everypoint.data.video.sources.archives import lerobot_tables as tables
+from everypoint.data.video.sources.archives.base import Member, unreadable
+from everypoint.data.video.sources.archives.lerobot_tables import MALFORMED, Record, StoredEpisode, reading
 from everypoint.data.video.sources.listing import Listing, fill_template
+from everypoint.data.video.sources.notices import Notice
 from everypoint.errors import InputError, shown
 
 INFO = "meta/info.json"
 _CAMERA_PREFIX = re.compile(r"^observations?\.(images?\.)?")
-Record = Mapping[str, Any]
+_UNLISTED = "Left out, because the metadata of their data set do not list them"
 
 
-@contextlib.contextmanager
-def _reading(path: Path) -> Iterator[None]:
-    """Turn the errors that missing or malformed metadata cause into one that names the file."""
-    try:
-        yield
-    except (OSError, ValueError, KeyError, TypeError, AttributeError, ArithmeticError) as error:
-        raise unreadable(path, error) from error
+def members(root: Path) -> Iterator[Member | Notice]:
+    """The clips of a data set, and notices of where its files and its metadata disagree. No video is opened."""
+    with reading(root / INFO):
+        reader = _Reader(root)
+    with reading(root / "meta"):
+        yield from reader.members()
 
 
-def members(root: Path) -> Iterator[Member]:
-    """The clips of a data set. Only its metadata are read."""
-    with _reading(root / INFO):
-        info = json.loads(_text_of(root / INFO))
-        version = info["codebase_version"]
+class _Reader:
+    """Lists one data set. It opens the data files only for images, and for tasks that the episodes lack."""
+
+    def __init__(self, root: Path) -> None:
+        self._root, self._info = root, json.loads(tables.text_of(root / INFO))
+        version = self._info["codebase_version"]
         if not version.startswith(("v2.", "v3.")):
             why = f"it has LeRobot's format {shown(version)}, and only v2 and v3 are read"
             raise InputError(f"{shown(root)} cannot be read", why, "convert it with LeRobot's scripts")
-        cameras = [name for name, feature in info["features"].items() if feature["dtype"] in ("video", "image")]
-    is_own = _own_files(root)
-    with _reading(root / "meta"):
-        for episode in _episodes_v3(root) if version.startswith("v3.") else _episodes_v2(root):
-            for camera in cameras:
-                member = _member(root, info, episode, camera)
-                yield member if is_own(member.path) else _refused(member, root)
+        self._is_v3, self._is_own = version.startswith("v3."), _own_files(root)
+        self._fps = float(self._info.get("fps") or 0) or None
+        self._cameras = {name: of for name, of in self._info["features"].items() if of["dtype"] in ("video", "image")}
+        self._paths: dict[str, Path] = {}  # of the files that episodes name, by their relative paths
+
+    def members(self) -> Iterator[Member | Notice]:
+        numbers = set()
+        for episode in self._episodes():
+            if (number := int(episode["episode_index"])) in numbers:
+                yield Notice("These episodes are listed twice, and their first row counts", f"episode {number}")
+                continue
+            numbers.add(number)
+            if not (task := self._task(episode, number)):
+                yield Notice("These episodes have no task", f"episode {number}")
+            for camera in self._cameras:
+                yield (member := self._member(episode, number, camera, task))
+                if member.listing.end and not _times_fit(episode, camera, self._info["fps"]):
+                    yield Notice(
+                        "The length of these episodes counts, but their to_timestamp contradicts it", member.stem
+                    )
+        if (declared := self._info.get("total_episodes", len(numbers))) != len(numbers):
+            yield Notice("The number of episodes is not total_episodes", f"meta lists {len(numbers)} of {declared}")
+        yield from self._unlisted(numbers)
+
+    def _episodes(self) -> Iterator[Record]:
+        meta = self._root / "meta"
+        for path in sorted(meta.glob("episodes/*/[!.]*.parquet")) if self._is_v3 else [meta / "episodes.jsonl"]:
+            yield from tables.records_in(path)
+
+    @functools.cached_property
+    def _stored(self) -> dict[int, StoredEpisode]:
+        return tables.stored_episodes(filter(self._is_own, sorted(self._root.glob("data/*/[!.]*.parquet"))))
+
+    @functools.cached_property
+    def _task_texts(self) -> dict[int, str]:
+        path = self._root / "meta" / ("tasks.parquet" if self._is_v3 else "tasks.jsonl")
+        return tables.task_texts(path) if path.exists() and self._is_own(path) else {}
+
+    def _task(self, episode: Record, number: int) -> str:
+        """The tasks of an episode, one per line: those in its row, else those that its frames refer to."""
+        if tasks := episode.get("tasks"):
+            return tasks if isinstance(tasks, str) else "\n".join(map(str, tasks))
+        indices = self._stored[number].tasks if self._task_texts and number in self._stored else []
+        return "\n".join(filter(None, map(self._task_texts.get, dict.fromkeys(indices))))
+
+    def _member(self, episode: Record, number: int, camera: str, task: str) -> Member:
+        """One camera of an episode. If its row is wrong, only this clip fails."""
+        stem, feature = f"episode_{number:06d}-{_CAMERA_PREFIX.sub('', camera)}", self._cameras[camera]
+        columns = {"episode": number, "camera": camera, "episode_start": 0, "task": task}
+        try:
+            length = None if episode.get("length") is None else int(episode["length"])
+            listing = Listing(columns=columns, episode_length=length, episode_fps=self._fps, label=stem)
+            if feature["dtype"] == "image":
+                path = self._data_file(episode, number)
+                key = f"{camera}?{urlencode({'episode': number, 'fps': self._info['fps']})}"
+            else:
+                path, key = self._declared_file(episode, number, camera), ""
+                if self._is_v3:
+                    listing = _with_range(
+                        listing, episode[f"videos/{camera}/from_timestamp"], length, self._info["fps"]
+                    )
+            if self._is_own(path):
+                return Member(stem, "parquet" if key else "video", path, key, listing, _is_depth(feature))
+            problem = f"{shown(path)} is linked to a file outside its data set; move or copy that file into it"
+        except MALFORMED as error:
+            problem = f"episode {number} in {unreadable(self._root / 'meta', error)}"
+        listing = Listing(episode_start=0, problem=problem, columns=columns, label=stem)
+        return Member(stem, "video", self._root / INFO, "", listing, _is_depth(feature))
+
+    def _declared_file(self, episode: Record, number: int, camera: str = "") -> Path:
+        """The video of a camera that the metadata name for an episode; without a camera, its data file."""
+        if self._is_v3:
+            prefix = f"videos/{camera}" if camera else "data"
+            fields = {name: episode[f"{prefix}/{name}"] for name in ("chunk_index", "file_index")}
+            if None in fields.values():
+                raise KeyError(f"{prefix}/file_index")
+        else:
+            fields = {"episode_index": number, "episode_chunk": number // self._info.get("chunks_size", 1000)}
+        relative = fill_template(self._info["video_path" if camera else "data_path"], fields | {"video_key": camera})
+        if relative not in self._paths:
+            self._paths[relative] = _inside(self._root, relative)
+        return self._paths[relative]
+
+    def _data_file(self, episode: Record, number: int) -> Path:
+        """The file with the rows of an episode. LeRobot searches all, so it accepts its converter's wrong numbers."""
+        files = self._stored[number].files if self._is_v3 and number in self._stored else []
+        if len(set(files)) == 1:
+            return files[0]
+        declared = self._declared_file(episode, number)
+        return declared if declared in files or not files else files[0]
+
+    def _unlisted(self, numbers: set[int]) -> Iterator[Notice]:
+        """Notices of the stored frames that belong to none of these episodes."""
+        suffixes = {"videos": ".mp4"}
+        if any(feature["dtype"] == "image" for feature in self._cameras.values()):
+            if self._is_v3:
+                yield from (Notice(_UNLISTED, f"episode {number}") for number in self._stored if number not in numbers)
+            else:
+                suffixes["data"] = ".parquet"
+        listed = set(map(str, self._paths.values()))
+        for top, suffix in suffixes.items():
+            for folder, _, names in sorted(os.walk(self._root / top)):
+                paths = {os.path.join(folder, name) for name in names if name.endswith(suffix) and name[0] != "."}
+                yield from (Notice(_UNLISTED, os.path.relpath(path, self._root)) for path in sorted(paths - listed))
 
 
 def _own_files(root: Path) -> Callable[[Path], bool]:
@@ -64,54 +159,14 @@ def _own_files(root: Path) -> Callable[[Path], bool]:
     for above in real.parents:
         if above.name == "snapshots" and above.parent.name.startswith("datasets--"):
             folders += [above.parent / "blobs", above.parent.parent / "blobs"]
-    return functools.cache(lambda path: any(map(Path(os.path.realpath(path)).is_relative_to, folders)))
+    leads_inside = functools.cache(lambda path: any(map(Path(os.path.realpath(path)).is_relative_to, folders)))
+    return functools.cache(lambda path: leads_inside(path if os.path.islink(path) else os.path.dirname(path)))
 
 
-def _refused(member: Member, root: Path) -> Member:
-    """A clip that fails, and no longer names the file outside its data set."""
-    problem = f"{shown(member.path)} is linked to a file outside its data set; move or copy that file into it"
-    listing = Listing(episode_start=0, problem=problem, columns=member.listing.columns)
-    return member._replace(kind="video", path=root / INFO, key="", listing=listing)
-
-
-def _text_of(path: Path) -> str:
-    check_block(path, "its text", path.stat().st_size)
-    return path.read_text("utf-8-sig")
-
-
-def _episodes_v2(root: Path) -> Iterator[Record]:
-    return (json.loads(line) for line in _text_of(root / "meta/episodes.jsonl").split("\n") if line.strip())
-
-
-def _episodes_v3(root: Path) -> Iterator[Record]:
-    import pyarrow.parquet as pq
-
-    for path in sorted(root.glob("meta/episodes/*/[!.]*.parquet")):
-        with _reading(path), pq.ParquetFile(path) as file:
-            check_count(path, file.metadata.num_rows)
-            columns = [name for name in file.schema_arrow.names if not name.startswith("stats/")]
-            yield from file.read(columns, use_threads=False).to_pylist()
-
-
-def _member(root: Path, info: Record, episode: Record, camera: str) -> Member:
-    number, feature = int(episode["episode_index"]), info["features"][camera]
-    stem = f"episode_{number:06d}-{_CAMERA_PREFIX.sub('', camera)}"
-    tasks = episode.get("tasks") or []
-    task = tasks if isinstance(tasks, str) else "\n".join(map(str, tasks))
-    listing = Listing(columns={"episode": number, "camera": camera, "episode_start": 0, "task": task})
-    is_video, is_v3 = feature["dtype"] == "video", info["codebase_version"].startswith("v3.")
-    if is_v3:
-        prefix = f"videos/{camera}" if is_video else "data"
-        fields = {name: episode[f"{prefix}/{name}"] for name in ("chunk_index", "file_index")}
-    else:
-        fields = {"episode_index": number, "episode_chunk": number // info.get("chunks_size", 1000)}
-    path = _inside(root, fill_template(info["video_path" if is_video else "data_path"], fields | {"video_key": camera}))
-    if not is_video:
-        key = f"{camera}?{urlencode({'episode': number, 'fps': info['fps']})}"
-        return Member(stem, "parquet", path, key, listing, _is_depth(feature))
-    if is_v3:
-        listing = _with_range(listing, episode[f"videos/{camera}/from_timestamp"], episode["length"], info["fps"])
-    return Member(stem, "video", path, "", listing, _is_depth(feature))
+def _times_fit(episode: Record, camera: str, fps: float) -> bool:
+    """Whether the span of an episode in a shared video has as many frames as its length."""
+    start, end = episode[f"videos/{camera}/from_timestamp"], episode.get(f"videos/{camera}/to_timestamp")
+    return end is None or bool(abs((end - start) * fps - int(episode["length"])) <= 0.5)
 
 
 def _with_range(listing: Listing, seconds: float | None, length: int | None, fps: float) -> Listing:
@@ -121,7 +176,7 @@ def _with_range(listing: Listing, seconds: float | None, length: int | None, fps
         return listing._replace(episode_start=0, problem=problem)
     first = round(seconds * fps)
     columns = {**listing.columns, "episode_start": first}
-    return Listing(end=first + int(length), episode_start=first, columns=columns)
+    return listing._replace(end=first + length, episode_start=first, columns=columns)
 
 
 def _is_depth(feature: Record) -> bool:
@@ -135,45 +190,3 @@ def _inside(root: Path, relative: str) -> Path:
     if written.anchor or os.pardir in written.parts or "\0" in relative:
         raise InputError(f"{shown(root)} is refused", f"its path {shown(relative)} leads out of the data set")
     return root.joinpath(*written.parts)
-
-
-def pictures(path: Path, key: str) -> Pictures:
-    """The images of one episode and camera in a Parquet file. Only the row groups that have them are read."""
-    from everypoint.data.video.decoding.images import decode_image
-
-    camera, _, query = key.rpartition("?")
-    options = dict(parse_qsl(query))
-    episodes, group_starts = _rows_of(path)
-    rows = np.flatnonzero(episodes == int(options["episode"]))
-
-    def stored(frame: int) -> bytes:
-        group = int(np.searchsorted(group_starts, rows[frame], "right")) - 1
-        cell = _row_group(path, group, camera)[int(rows[frame] - group_starts[group])].as_py()
-        if not isinstance(cell, dict) or not cell.get("bytes"):
-            raise InputError(f"frame {frame} of {shown(camera)} is not embedded in {shown(path.name)}")
-        return cell["bytes"]
-
-    def decoded(frame: int) -> np.ndarray:
-        return decode_image(stored(frame), f"frame {frame} of {shown(camera)} in {shown(path.name)}")
-
-    return Pictures(len(rows), stored, decoded, float(options["fps"]))
-
-
-@cached_per_file(8)
-def _rows_of(path: Path) -> tuple[np.ndarray, np.ndarray]:
-    """The episode of each row of a data file, and the first row of each row group."""
-    import pyarrow.parquet as pq
-
-    with _reading(path), pq.ParquetFile(path) as file:
-        check_block(path, "its index", 8 * file.metadata.num_rows)
-        sizes = [file.metadata.row_group(group).num_rows for group in range(file.num_row_groups)]
-        return file.read(["episode_index"], use_threads=False)["episode_index"].to_numpy(), np.cumsum([0, *sizes])
-
-
-@cached_per_file(4)  # the cameras of an episode take turns
-def _row_group(path: Path, group: int, column: str) -> Any:
-    import pyarrow.parquet as pq
-
-    with _reading(path), pq.ParquetFile(path) as file:
-        check_block(path, "a row group", file.metadata.row_group(group).total_byte_size)
-        return file.read_row_group(group, [column], use_threads=False)[column]
