@@ -2,7 +2,7 @@
 
 quick/, live/, draft/, chain   one place per method; ``best`` is ``quick`` with RAFT
 trained/                       PIPs++, CoTracker, AllTracker and plug-ins
-alignment/, chaining/, confidence/, redetection/, selection/, windows/   parts that they share with the motion models
+alignment/, chaining/, confidence/, redetection/, rigid/, selection/, windows/   shared with the motion models
 corrections, dense, refill     what can be done with any tracker
 causal                         the interface of trackers that follow a stream
 

@@ -31,6 +31,11 @@ def picked(frames: Any, numbers: Sequence[int]) -> Any:
     return _View(len(numbers), frames.shape[1:3], lambda t: frames[numbers[t]])
 
 
+def filtered(frames: Any, change: Callable[[np.ndarray], np.ndarray]) -> Any:
+    """Frames uint8 [T, H, W, 3] after a ``change`` that keeps their shape."""
+    return _View(len(frames), frames.shape[1:3], lambda t: change(frames[t]))
+
+
 def enlarged(frames: Any, size: tuple[int, int]) -> Any:
     """Frames at ``size`` (H, W). Flows and features are too coarse for small ones: at 256 x 256, this gains 15 AJ."""
     if size == frames.shape[1:3]:

@@ -23,6 +23,7 @@ from everypoint.motion.windows import WindowedModel
 from everypoint.trackers.redetection.at_seam import SeamSearch
 from everypoint.trackers.redetection.semantic.search import SemanticSearch
 from everypoint.trackers.resized import at_size
+from everypoint.trackers.rigid.mending import MendedTracker
 from everypoint.trackers.track_inputs import TrackInputs, needed
 from everypoint.trackers.windows.tracker import WindowedTracker
 
@@ -39,8 +40,12 @@ def open_tracker(preset: ModelPreset, inputs: TrackInputs, device: torch.device 
             "delete it and run again",
         )
     if isinstance(model, WindowedModel):
-        return at_size(model.window(0).frame_size, inputs, lambda resized: _in_windows(model, preset, resized, device))
-    return _single(model, preset, inputs)
+        first = model.window(0)
+        follow = at_size(first.frame_size, inputs, lambda resized: _in_windows(model, preset, resized, device))
+    else:
+        first, follow = model, _single(model, preset, inputs)
+    is_refined = preset.refine and first.long_tracks is not None and first.calibrated
+    return MendedTracker(follow, video[1:], inputs) if is_refined else follow
 
 
 def _single(model: VideoModel, preset: ModelPreset, inputs: TrackInputs) -> Follow:

@@ -23,11 +23,12 @@ from everypoint.correspondences.flow.key_motion import KeyMotion
 from everypoint.correspondences.flow.live import LiveFlows
 from everypoint.correspondences.flow.pairs import plan_pairs
 from everypoint.data.video.decoding.cuts import find_cuts
-from everypoint.data.video.views import enlarged, picked
+from everypoint.data.video.views import enlarged, picked, window
 from everypoint.trackers.base import open_tracker
 from everypoint.trackers.quick.between_keys import WindowKeys
 from everypoint.trackers.quick.focus import Focused
 from everypoint.trackers.redetection.at_seam import CACHED_FRAMES, SeamSearch
+from everypoint.trackers.rigid.mending import MendedTracker
 from everypoint.trackers.track_inputs import TrackInputs
 from everypoint.trackers.windows.tracker import Search, in_blocks
 
@@ -142,12 +143,21 @@ class Preparation(FlowPreparation):
         self._semantic_frames = FeatureCache[KeyFrame](KEPT_WINDOWS * WINDOW_FRAMES // every)
 
     def open(self, frames: np.ndarray, first: int) -> Follow:
-        if not self.focuses:
-            return in_blocks(super().open(frames, first))
-        inputs, keys = self._inputs_of(frames, first), WindowKeys.of(self.motion, range(first, first + len(frames)))
+        inputs, numbers = self._inputs_of(frames, first), range(first, first + len(frames))
+        if self.focuses:
+            follow = self._open_focused(inputs, numbers)
+        else:
+            follow = in_blocks(self._open_uncropped(inputs, np.array(numbers)))
+        if not (self._preset.patches and self._preset.features):
+            return follow
+        not_enlarged = replace(inputs, frames=window(self._stored.frames, numbers))
+        return MendedTracker(follow, self.images.shape[1:3], not_enlarged)
+
+    def _open_focused(self, inputs: TrackInputs, numbers: range) -> Follow:
+        first, keys = numbers.start, WindowKeys.of(self.motion, numbers)
         uncropped = functools.partial(self._open_uncropped, inputs.of_times(keys.times), first + keys.times)
         region = functools.partial(self._open_region, first + keys.times)
-        focused = Focused(inputs, region, uncropped, skip=len(frames) < len(self.images), keys=keys)
+        focused = Focused(inputs, region, uncropped, skip=len(numbers) < len(self.images), keys=keys)
         if self.in_advance:
             focused.prepare()
         return focused
@@ -163,7 +173,7 @@ class Preparation(FlowPreparation):
         features = self._preset.features
         maps_of = features and functools.partial(self._cached_maps, features)
         search = SeamSearch(self.images, features, self._device, maps_of)
-        return lambda window, queries, tracked: search(self.motion.times(window).tolist(), queries, tracked)
+        return lambda frames, queries, tracked: search(self.motion.times(frames).tolist(), queries, tracked)
 
     def _open_region(self, times: Times, inputs: TrackInputs, share: float) -> Follow:
         """The tracker of a region that is this share of the frame. Its support points lie as densely as ever."""

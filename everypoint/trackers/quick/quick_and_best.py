@@ -1,4 +1,7 @@
-"""The tracker ``walk``, which ``quick`` and ``best`` use. :meth:`FlowTracker.track` lists its steps."""
+"""The tracker ``walk``, which ``quick`` and ``best`` use. :meth:`FlowTracker.track` lists its steps.
+
+They run on key frames. ``between_keys`` then fills the other frames, and :mod:`everypoint.trackers.rigid` checks all.
+"""
 
 from __future__ import annotations
 

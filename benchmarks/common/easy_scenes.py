@@ -1,0 +1,143 @@
+"""Seeded scenes that any tracker should master: one thing that nothing hides, before a still camera."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+import cv2
+import numpy as np
+
+import everypoint
+from benchmarks.training.simulation.spoiling import compressed
+from everypoint.base.track_arrays import empty_tracks
+from everypoint.geometry import queries_to_index, tracks_to_original
+from everypoint.trackers.rigid.mending import MendedTracker
+from everypoint.trackers.track_inputs import TrackInputs
+
+FRAMES = 28  # a few more than a video needs to get key frames
+MOTIONS = "roll", "swing", "bounce", "vibrate", "twitch"
+SIZES = {(128, 128): 0.6, (192, 256): 0.25, (480, 640): 0.07, (720, 1280): 0.04, (1080, 1920): 0.04}  # and their shares
+MAX_SPIN_RAD = 0.45  # per frame; a small and fast ball also slides
+MIN_CONTRAST_LEVELS = 60  # in RGB, between a plain thing and most of the background along its path
+WITHIN_PX = 3.0
+
+
+class EasyScene(NamedTuple):
+    """A video with the exact track of one point."""
+
+    description: str
+    frames: np.ndarray  # uint8 [T, H, W, 3]
+    truth: np.ndarray  # [T, 2], raster
+    query: tuple[int, float, float]
+
+    def score(self, xy: np.ndarray, visible: np.ndarray) -> float:
+        """The percentage of the frames in which a track [T, 2] is visible and within ``WITHIN_PX``."""
+        return 100 * float(np.mean(visible & (np.linalg.norm(xy - self.truth, axis=1) < WITHIN_PX)))
+
+
+def easy_scene(seed: int, number: int, photos: Sequence[Path] = (), size: tuple[int, int] | None = None) -> EasyScene:
+    """One scene of a sweep. A third of the backgrounds are ``photos``, if there are any."""
+    random = np.random.default_rng([seed, number])
+    drawn_size = list(SIZES)[random.choice(len(SIZES), p=list(SIZES.values()))]
+    size = size or drawn_size
+    motion, surface = MOTIONS[number % len(MOTIONS)], random.choice(["plain", "textured"])
+    ground = random.choice(["plain", "rendered", "photographed" if photos else "rendered"])
+    radius, speed = 5 * 6 ** random.random(), random.uniform(2, 15)
+    noise, crf = random.uniform(0, 4), random.choice([0, 18, 23, 28])
+    path = _path(motion, speed, np.array(size[::-1]) / 2 - radius - 3, random) + np.array(size[::-1]) / 2
+    background = _background(ground, size, photos, random)
+    behind = background[path[:, 1].astype(int), path[:, 0].astype(int)]
+    thing = _thing(surface, 2 * int(radius) + 6, behind, random)
+    spins = motion == "roll" and surface == "textured"
+    angles = spins * (path[:, 0] - path[0, 0]) * min(1 / radius, MAX_SPIN_RAD / speed)
+    grain = noise * random.standard_normal((size[0] + 64, size[1] + 64, 3), np.float32)
+    frames = np.empty((FRAMES, *size, 3), np.uint8)
+    for t, (y, x) in enumerate(random.integers(0, 64, (FRAMES, 2))):
+        image = _pasted(background, thing, radius, path[t], angles[t])
+        frames[t] = cv2.add(image, grain[y : y + size[0], x : x + size[1]], dtype=cv2.CV_8U)
+    if crf:  # H.264 needs sides that are multiples of 16
+        padded = np.pad(frames, ((0, 0), (0, -size[0] % 16), (0, -size[1] % 16), (0, 0)), "edge")
+        frames = np.ascontiguousarray(compressed(padded, crf)[:, : size[0], : size[1]])
+    bearing = angles + random.uniform(0, 2 * np.pi)  # people do not click the very centre
+    truth = path + random.uniform(0, 0.4 * radius) * np.column_stack([np.cos(bearing), np.sin(bearing)])
+    t = int(random.choice([0, random.integers(FRAMES)]))
+    fastest = np.linalg.norm(np.diff(path, axis=0), axis=1).max()
+    description = (
+        f"{motion} at {fastest:.0f} px per frame, {surface}, {2 * radius:.0f} px, {ground} background, "
+        f"{size[1]}x{size[0]}, noise {noise:.1f}, CRF {crf or 'none'}"
+    )
+    return EasyScene(description, frames, truth, (t, *truth[t]))
+
+
+def rigid_track(scene: EasyScene) -> tuple[np.ndarray, np.ndarray]:
+    """The positions [T, 2] and visibility [T] after the rigid templates have mended a track that never moves."""
+    clip = everypoint.open_clip(scene.frames, "draft", on_cut="ignore")
+    size, original = clip.meta.size, clip.meta.original_size
+    queries = queries_to_index(np.float32([scene.query]), original, size)
+    resting = empty_tracks(FRAMES, queries)
+    resting.visible[:] = True
+    found = MendedTracker(lambda _: resting, size, TrackInputs(clip.frames, original_size=original))(queries)
+    return tracks_to_original(found.tracks, size, original)[:, 0], found.visible[:, 0]
+
+
+def _path(motion: str, speed: float, room: np.ndarray, random: np.random.Generator) -> np.ndarray:
+    """Offsets [T, 2] from the centre, at up to ``speed`` px per frame. They rebound from walls at +-``room`` [2]."""
+    t, phase = np.arange(FRAMES), random.uniform(0, 2 * np.pi)
+    heading = np.array([np.cos(phase), np.sin(phase)])
+    if motion == "roll":
+        path = (t[:, None] - FRAMES / 2) * heading * [1, 0.3]
+    elif motion == "swing":
+        angle = 0.6 * np.cos(2 * np.pi * t / random.uniform(12, 30) + phase)
+        path = np.column_stack([np.sin(angle), np.cos(angle) - 1])
+    elif motion == "bounce":
+        flight = (t / random.uniform(8, 20) + phase) % 1
+        path = np.column_stack([0.02 * (t - FRAMES / 2), flight * (flight - 1) + 0.125])
+    elif motion == "vibrate":
+        path = np.sin(2 * np.pi * t / random.uniform(2.5, 7) + phase)[:, None] * heading
+    else:
+        path = np.maximum(random.integers(1, 4) - np.abs(t - random.integers(4, FRAMES - 4)), 0)[:, None] * heading
+    path *= speed / np.linalg.norm(np.diff(path, axis=0), axis=1).max()
+    return np.abs((path - room) % (4 * room) - 2 * room) - room
+
+
+def _texture(size: tuple[int, int], random: np.random.Generator) -> np.ndarray:
+    """Noise float32 [H, W, 3] of two scales, grey or in colour."""
+    blur, channels = random.uniform(1, 2.5), random.choice([1, 3])
+    layers = [
+        sigma * cv2.GaussianBlur(random.standard_normal((*size, channels), np.float32), (0, 0), sigma)
+        for sigma in (blur, 3 * blur)
+    ]
+    total = np.atleast_3d(sum(layers))
+    return np.float32(random.uniform(90, 166, 3) + random.uniform(25, 50) * (total - total.mean()) / total.std())
+
+
+def _background(kind: str, size: tuple[int, int], photos: Sequence[Path], random: np.random.Generator) -> np.ndarray:
+    if kind == "plain":
+        return np.full((*size, 3), random.uniform(20, 235, 3), np.float32)
+    if kind == "rendered":
+        return _texture(size, random)
+    photo = cv2.imdecode(np.fromfile(photos[random.integers(len(photos))], np.uint8), cv2.IMREAD_COLOR_RGB)
+    return cv2.resize(photo, size[::-1], interpolation=cv2.INTER_AREA).astype(np.float32)
+
+
+def _thing(surface: str, side: int, behind: np.ndarray, random: np.random.Generator) -> np.ndarray:
+    """The square from which the thing is cut. A plain one is slightly shaded, and unlike the colours ``behind`` it."""
+    if surface == "textured":
+        return _texture((side, side), random)
+    colours = random.uniform(10, 245, (64, 3))
+    contrast = np.quantile(np.linalg.norm(colours[:, None] - behind, axis=-1), 0.1, axis=1)
+    shading = random.uniform(0, 12) * np.linspace(1, -1, side)[:, None, None]
+    return np.full((side, side, 3), colours[(contrast > MIN_CONTRAST_LEVELS).argmax()] + shading, np.float32)
+
+
+def _pasted(background: np.ndarray, thing: np.ndarray, radius: float, xy: np.ndarray, angle: float) -> np.ndarray:
+    """The background with a disc of the thing around the raster point ``xy``, turned by an angle."""
+    (left, top), (right, bottom) = (xy - radius - 1).astype(int), (xy + radius + 2).astype(int)
+    y, x = np.mgrid[top:bottom, left:right] + 0.5 - xy[::-1, None, None]
+    turned = np.stack([np.cos(angle) * x + np.sin(angle) * y, np.cos(angle) * y - np.sin(angle) * x], -1)
+    colours = cv2.remap(thing, np.float32(turned + len(thing) / 2), None, cv2.INTER_LINEAR)
+    cover, image = (radius + 0.5 - np.hypot(x, y)).clip(0, 1)[..., None], background.copy()
+    image[top:bottom, left:right] += cover * (colours - image[top:bottom, left:right])
+    return image

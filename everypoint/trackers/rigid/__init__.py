@@ -1,0 +1,8 @@
+"""Measures every point in every frame with rigid templates, and mends the tracks that have lost a small or fast thing.
+
+Flows and features are too coarse for a ball, and key frames skip its bounce. These templates need neither. They are
+never renewed, so they cannot drift, and they give up on whatever changes its appearance.
+
+``templates`` cuts them, ``loops`` matches them in one frame, ``following`` takes them through a video, and ``mending``
+decides where they overrule a tracker.
+"""

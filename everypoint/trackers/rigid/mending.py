@@ -1,0 +1,110 @@
+"""Decides where rigid templates overrule a tracker. Every other position stays exactly as it was."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable
+
+import numpy as np
+from scipy import ndimage
+
+from everypoint.base.track_arrays import Follow, TrackArrays, TracksWithError, batches, in_shots_of
+from everypoint.config.cost import POINTS_AT_ONCE
+from everypoint.data.video.views import filtered, window
+from everypoint.geometry import length, scale_index
+from everypoint.trackers.rigid.following import MAX_COST, SAME_PX, Matches, follow_templates
+from everypoint.trackers.rigid.templates import cut_templates, high_pass, spots, surfaces
+from everypoint.trackers.track_inputs import TrackInputs
+
+REACH_PX, SPOT_REACH_PX = 20, 4  # of a search; spots look alike, so only the nearest can be the same
+MARGIN_WEIGHT = 0.2  # beside the cost, in the choice of a point's best template
+AGREEING_SHARE = 0.8  # of their common frames, in which a template must agree with the best one to fill its gaps
+BETTER_SHARE, BETTER_COST = 0.55, 0.03  # a match must cost less than this share of the track's cost, minus this
+SURE_COST, SURE_MARGIN = 0.22, 0.22  # means over a stretch of frames, with which templates overrule a tracker
+UNBROKEN_SHARE, UNBROKEN_MARGIN = 0.93, 0.1  # a point that is matched in this share of all frames needs less margin
+ERROR_PX = 0.3, 3.0  # of a perfect match, and what a cost of 1 adds
+POSITIONS_AT_ONCE = 2**18
+
+
+class MendedTracker:
+    """A ``tracker`` of frames of ``size`` (H, W), whose tracks are checked in ``inputs``, which are not enlarged."""
+
+    def __init__(self, tracker: Follow, size: tuple[int, int], inputs: TrackInputs) -> None:
+        self._tracker, self._size, self._inputs = tracker, size, inputs
+        if hasattr(tracker, "within"):
+            self.within = functools.partial(self._within, tracker.within)
+
+    def __call__(self, queries: np.ndarray) -> TracksWithError:
+        """Follow queries [N, 3] (t, x, y index)."""
+        return self._mended(self._tracker(queries), queries, self._inputs)
+
+    def _within(self, track: Callable[..., TracksWithError], queries: np.ndarray, frames: range) -> TracksWithError:
+        inputs = self._inputs.of_frames(window(self._inputs.frames, frames), frames.start)
+        return self._mended(track(queries, frames), queries - [frames.start, 0, 0], inputs)
+
+    def _mended(
+        self, given: TrackArrays | TracksWithError, queries: np.ndarray, inputs: TrackInputs
+    ) -> TracksWithError:
+        found = TracksWithError(*map(np.array, TracksWithError.of(given)))
+        for rows in batches(len(queries), min(POINTS_AT_ONCE, 1 + POSITIONS_AT_ONCE // len(found.tracks))):
+            self._mend(found.columns(rows), queries[rows], inputs)
+        return found
+
+    def _mend(self, found: TracksWithError, queries: np.ndarray, inputs: TrackInputs) -> None:
+        """Change the tracks of one batch in place."""
+        frames = inputs.frames
+        own_size = frames.shape[1], frames.shape[2]
+        enlarged_by = max(self._size) / max(own_size)
+        queries = np.column_stack([queries[:, 0], scale_index(queries[:, 1:], self._size, own_size)])
+        tracks = scale_index(found.tracks, self._size, own_size)
+        best = _best_matches(*_all_matches(frames, queries, tracks, found.visible), len(queries))
+        # Smaller differences matter in a larger original, down to the precision of a match.
+        shrunk_by = np.clip(max(inputs.original_size or own_size) / max(own_size), 1, 2)
+        wrong = _overruled(best, tracks, found.visible, SAME_PX / shrunk_by)
+        wrong &= in_shots_of(queries, inputs.cuts, len(frames))
+        found.tracks[wrong] = scale_index(best.xy[wrong], own_size, self._size)
+        found.visible[wrong] = True
+        found.confidence[wrong] = 1 - best.cost[wrong]
+        found.error[wrong] = (ERROR_PX[0] + ERROR_PX[1] * best.cost[wrong]) * enlarged_by
+
+
+def _all_matches(
+    frames: np.ndarray, queries: np.ndarray, tracks: np.ndarray, visible: np.ndarray
+) -> tuple[Matches, np.ndarray]:
+    """The matches [T, M] of all templates of some queries, and the query int [M] of each."""
+    parts, owners = [], []
+    for kind, images, reach in ((surfaces, frames, REACH_PX), (spots, filtered(frames, high_pass), SPOT_REACH_PX)):
+        templates, rows = cut_templates(kind, images, queries)
+        parts.append(follow_templates(templates, images, queries[rows], tracks[:, rows], visible[:, rows], reach))
+        owners.append(rows)
+    return Matches(*map(np.hstack, zip(*parts, strict=True))), np.concatenate(owners)
+
+
+def _best_matches(matches: Matches, owners: np.ndarray, count: int) -> Matches:
+    """The matches [T, count] of each point's best template. Those of its others that agree with it fill its gaps."""
+    best = Matches(*(np.full((len(of), count, *of.shape[2:]), np.nan, np.float32) for of in matches))
+    merit = 2 * MAX_COST - matches.cost + MARGIN_WEIGHT * np.nan_to_num(matches.margin, nan=SURE_MARGIN)
+    for column in np.argsort(-np.nansum(merit, 0), kind="stable"):
+        point = owners[column]
+        apart = length(matches.xy[:, column] - best.xy[:, point])
+        if (apart < 2 * SAME_PX).sum() >= AGREEING_SHARE * np.isfinite(apart).sum():
+            gaps = np.isnan(best.cost[:, point])
+            for chosen, values in zip(best, matches, strict=True):
+                chosen[gaps, point] = values[gaps, column]
+    return best
+
+
+def _overruled(matches: Matches, tracks: np.ndarray, visible: np.ndarray, same_px: float) -> np.ndarray:
+    """Where matches [T, N] replace tracks. Successive frames in which the two differ are judged together."""
+    differs = np.isfinite(matches.margin) & (~visible | (length(matches.xy - tracks) > same_px))
+    stretch = ndimage.label(differs, [[0, 1, 0]] * 3)[0][differs] - 1
+
+    def mean(values: np.ndarray) -> np.ndarray:
+        return (np.bincount(stretch, values[differs]) / np.bincount(stretch))[stretch]
+
+    cost, wrong = mean(matches.cost), np.zeros_like(differs)
+    is_better = cost < BETTER_SHARE * mean(np.where(visible, matches.on_track, 1)) - BETTER_COST
+    is_unbroken = np.isfinite(matches.cost).sum(0) >= UNBROKEN_SHARE * (len(tracks) - 1)
+    is_distinct = mean(matches.margin - np.where(is_unbroken, UNBROKEN_MARGIN, SURE_MARGIN)) > 0
+    wrong[differs] = is_better & (cost < SURE_COST) & is_distinct
+    return wrong

@@ -1,0 +1,95 @@
+"""Rigid templates find the small and fast things that a tracker has lost, and change nothing else."""
+
+import numpy as np
+import pytest
+from scipy.ndimage import gaussian_filter, map_coordinates
+
+import everypoint
+from benchmarks.common.easy_scenes import easy_scene, rigid_track
+from everypoint.base.track_arrays import TrackArrays, empty_tracks
+from everypoint.trackers.rigid.loops import FrameMatcher
+from everypoint.trackers.rigid.mending import MendedTracker
+from everypoint.trackers.rigid.templates import cut_templates, surfaces
+from everypoint.trackers.track_inputs import TrackInputs
+from tests.shared import cached
+
+SIZE = 128, 128
+Y, X = np.indices(SIZE)
+PATH = np.column_stack([15 + 6.3 * np.arange(16), np.full(16, 60)])
+
+
+def ball_frames():
+    """A plain ball of 16 px on PATH, before a plain wall."""
+    cover = np.array([(8.5 - np.hypot(X - x, Y - y)).clip(0, 1) for x, y in PATH])
+    return (200 - cover[..., None] * [10, 150, 120]).astype(np.uint8)
+
+
+def mended(frames, queries, given=None, **inputs):
+    """By default, the tracker has lost every point at once."""
+    queries = np.float32(queries)
+    given = given or empty_tracks(len(frames), queries)
+    return MendedTracker(lambda _: given, SIZE, TrackInputs(frames, **inputs))(queries)
+
+
+def test_the_loops_agree_with_scipy_and_find_a_shift():
+    image = (128 + 250 * gaussian_filter(np.random.default_rng(0).normal(size=(*SIZE, 3)), (2, 2, 0))).astype(np.uint8)
+    templates, _ = cut_templates(surfaces, image[None], np.float32([[0, 50, 60]]))
+    rows = np.arange(len(templates.turn))
+    for x, y, angle in [(50.7, 59.2, 0.3), (0.5, 127.2, -1)]:
+        at = templates.offsets @ [1, 1j] * np.exp(1j * angle) + x + 1j * y
+        read = [map_coordinates(1.0 * of, [at.real, at.imag], order=1, mode="nearest") for of in image.T]
+        low, high = templates.ramp.T[..., None]
+        difference = (np.linalg.norm(np.stack(read, -1) - templates.colours, axis=-1) - low) / (high - low)
+        found = FrameMatcher(templates, image).cost(rows, np.tile([x, y, angle], (len(rows), 1)))
+        np.testing.assert_allclose(found, ((difference.clip(0, 1) - templates.expected) ** 2).mean(1), atol=1e-4)
+    shifted = FrameMatcher(templates, np.roll(image, (-7, 12), (0, 1)))
+    peaks = shifted.search(rows, np.tile([50, 60, 0], (len(rows), 1)), np.full(len(rows), 15), 1)
+    assert (peaks[:, 0] == [62, 53, 0]).all()
+
+
+def test_a_ball_is_found_in_both_directions_and_the_wall_does_not_follow_it():
+    queries = [[5, *PATH[5]], [5, *PATH[5] + [0, 12]]]
+    found = mended(ball_frames(), queries)
+    assert found.visible[:, 0].all()
+    np.testing.assert_allclose(found.tracks[:, 0], PATH, atol=0.5)
+    assert not np.ptp(found.tracks[:, 1], axis=0).any()
+    np.testing.assert_array_equal(mended(ball_frames(), queries[:1]).tracks, found.tracks[:, :1])
+
+
+def test_a_right_track_stays_exactly_as_it_is():
+    given = TrackArrays(np.float32(PATH[:, None] + 0.6), np.ones((16, 1), bool), np.full((16, 1), 0.8, np.float32))
+    for before, after in zip(given, mended(ball_frames(), [[0, *PATH[0]]], given), strict=False):
+        np.testing.assert_array_equal(before, after)
+
+
+def test_a_ball_is_found_behind_a_pillar_but_not_beyond_a_cut():
+    frames = ball_frames()
+    frames[:, :, 58:80] = 40
+    visible = mended(frames, [[0, *PATH[0]]], cuts=(14,)).visible[:, 0]
+    assert visible[[5, 12, 13]].all()
+    assert not visible[[7, 8, 9, 10, 14, 15]].any()
+
+
+def test_a_faint_marker_keeps_apart_from_its_twin_while_a_bone_passes():
+    path = PATH / [5, 1] + [40, 0]
+    greys = []
+    for t, (x, y) in enumerate(path):
+        markers = sum(np.exp(-((X - x) ** 2 + (Y - y - offset) ** 2) / 2) for offset in (0, 10))
+        greys.append((130 + 50 * np.sin(X / 9 + t / 3)) * (1 - 0.4 * markers))
+    found = mended(np.uint8(greys)[..., None].repeat(3, -1), [[0, *path[0]]])
+    np.testing.assert_allclose(found.tracks[:, 0], path, atol=0.5)
+
+
+@pytest.mark.slow
+def test_a_part_of_the_sweep():
+    scenes = (easy_scene(0, number, size=SIZE) for number in range(20))
+    failed = [scene.description for scene in scenes if scene.score(*rigid_track(scene)) < 90]
+    assert len(failed) <= 1, failed  # the whole sweep has the same bar, 95 % of the scenes
+
+
+@pytest.mark.slow
+def test_quick_follows_a_rolling_ball():
+    cached("resnet18")
+    scene = easy_scene(0, 5, size=SIZE)
+    found = everypoint.track(scene.frames, [scene.query])
+    assert scene.score(found.xy[:, 0], found.visible[:, 0]) >= 90
