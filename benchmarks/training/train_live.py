@@ -1,12 +1,12 @@
 """Train the networks of the live tracker (trackers/live/*.safetensors). Needs the shared data and OSMesa.
 
     python benchmarks/training/train_live.py  # all parts, in about 45 minutes on one core
-    python benchmarks/training/train_live.py --parts choice features  # after a change to the candidates or the cues
+    python benchmarks/training/train_live.py --parts choice  # after a change to the candidates or the cues
 
 The descriptors learn from simulated videos, and from real footage with model-labelled tracks. The choice learns from
-the tracker's own runs on simulated videos and on twelve clips of TAP-Vid-DAVIS; "features" is the choice for the
-option of that name. Videos and examples are cached in benchmarks/out/live, so a stopped training resumes. Delete its
-examples-* after any change.
+the tracker's own runs on simulated videos and on twelve clips of TAP-Vid-DAVIS.
+Videos and examples are cached in benchmarks/out/live, so a stopped training resumes. Delete its examples-* after any
+change.
 """
 
 from __future__ import annotations
@@ -26,9 +26,9 @@ from everypoint.base.artifacts import atomic
 from everypoint.config.features import ResNet
 from everypoint.trackers.live.choice import Chooser
 from everypoint.trackers.live.frames import working_size
-from everypoint.trackers.live.networks import DESCRIPTORS, FOLDER, Networks, chooser_file, load_encoders
+from everypoint.trackers.live.networks import CHOICE, DESCRIPTORS, FOLDER, Networks, load_describer
 
-PARTS = ("descriptors", "choice", "features")
+PARTS = ("descriptors", "choice")
 DESCRIPTOR_STEPS = 4000
 
 
@@ -37,12 +37,14 @@ class Round(NamedTuple):
 
     names: list[str]
     steps: int
+    features: ResNet | None = None
 
 
 ROUNDS = (
     Round([*videos.REAL[::2], *videos.SIMULATED[::8]], 600),
-    Round([*2 * videos.REAL, *videos.SIMULATED[::2], *videos.SLOW[:6]], 3000),
-    Round([*4 * videos.REAL, *videos.SIMULATED[1::2], *videos.SLOW[6:]], 7000),
+    Round([*2 * videos.REAL, *videos.SIMULATED[::2], *videos.SLOW[:6]], 2000),
+    Round([*4 * videos.REAL, *videos.SIMULATED[1::2], *videos.SLOW[6:]], 5000),
+    Round([*2 * videos.REAL, *videos.SIMULATED[::5], *videos.SLOW[:1]], 10_000, ResNet(precision="float32")),
 )
 
 
@@ -56,7 +58,7 @@ def train_descriptors(output: Path) -> None:
 
 def examples_of_round(number: int, names: list[str], networks: Networks) -> Examples:
     """What the tracker meets with these networks in new variations of some videos."""
-    if not (path := videos.WORK / f"examples-{len(networks.encoders)}-{number}.npz").exists():
+    if not (path := videos.WORK / f"examples-{number}.npz").exists():
         random, parts = np.random.default_rng(number), []
         for name in names:
             parts += rollout.examples_of(rollout.varied(name, random), name in videos.REAL, networks, random)
@@ -64,15 +66,16 @@ def examples_of_round(number: int, names: list[str], networks: Networks) -> Exam
     return Examples(**atomic.load_npz(path))
 
 
-def train_choice(output: Path, features: ResNet | None) -> None:
-    """Write the weights of a chooser after each round."""
+def train_choice(output: Path) -> None:
+    """Write the weights of the chooser after each round."""
     folder = output if (output / DESCRIPTORS).exists() else FOLDER
-    networks, examples = Networks(load_encoders(folder, features), rollout.by_descriptors), []
-    for number, (names, steps) in enumerate(ROUNDS):
+    choose, examples = rollout.by_descriptors, []
+    for number, (names, steps, features) in enumerate(ROUNDS):
+        networks = Networks(load_describer(folder, features), choose, fine_flows=features is not None)
         examples.append(examples_of_round(number, names, networks))
         weights = train_chooser(Examples.joined(examples[1:] or examples), steps)  # the first round had no network
-        atomic.write_bytes(output / chooser_file(features), safetensors.numpy.save(weights))
-        networks = networks._replace(choose=Chooser(weights))
+        atomic.write_bytes(output / CHOICE, safetensors.numpy.save(weights))
+        choose = Chooser(weights)
 
 
 def main() -> None:
@@ -85,9 +88,8 @@ def main() -> None:
     cv2.setNumThreads(1)
     if "descriptors" in given.parts:
         train_descriptors(given.output)
-    for part, features in (("choice", None), ("features", ResNet(precision="float32"))):
-        if part in given.parts:
-            train_choice(given.output, features)
+    if "choice" in given.parts:
+        train_choice(given.output)
     print(f"The weights are in {given.output}.")
 
 

@@ -16,6 +16,7 @@ from everypoint.trackers.live.frames import WORKING_SIDE
 
 CHANNELS, BATCH, LEARNING_RATE = 48, 128, 5e-3
 OCCLUDED_WEIGHT = 0.15  # of the position of an occluded point, where it is known
+REAL_DRAWS = 2  # of an example from a real clip, per simulated one
 CUE_NOISE = 0.1  # in standard deviations, against learning single videos by heart
 
 
@@ -101,9 +102,9 @@ def train_chooser(examples: Examples, steps: int) -> dict[str, np.ndarray]:
     network, random = TrainedChooser(examples), np.random.default_rng(0)
     optimiser = torch.optim.AdamW(network.parameters(), weight_decay=0.05, fused=True)
     schedule = torch.optim.lr_scheduler.OneCycleLR(optimiser, LEARNING_RATE, total_steps=steps, pct_start=0.1)
-    losses = []
+    drawn, losses = np.repeat(np.arange(len(examples.is_real)), np.where(examples.is_real, REAL_DRAWS, 1)), []
     for _ in range(steps):
-        loss = loss_of(network, examples, random.integers(len(examples.visible), size=BATCH))
+        loss = loss_of(network, examples, random.choice(drawn, BATCH))
         optimiser.zero_grad()
         loss.backward()
         nn.utils.clip_grad_norm_(network.parameters(), 1.0)

@@ -48,7 +48,7 @@ def by_descriptors(cues: Cues, xy: np.ndarray) -> Choice:
     cost = (named["recent cosine"] + named["query cosine"]) / 2 + 0.15 * (named["from flow"] + named["query misfit"])
     best = np.arange(len(xy)), cost.argmin(1)
     score = 1 / (1 + np.exp(2 * (cost[best] + 1.5)))
-    return Choice(best[1], xy[best], score, score, 1 - score)
+    return Choice(best[1], xy[best], score, score, score, 1 - score)
 
 
 def examples_of(video: Video, is_real: bool, networks: Networks, random: np.random.Generator) -> list[Examples]:

@@ -9,13 +9,12 @@ import numpy as np
 from everypoint.trackers.live import templates
 from everypoint.trackers.live.points import PAST_FRAMES, Points
 from everypoint.trackers.live.scene import Observation
-from everypoint.trackers.live.support import Prediction
+from everypoint.trackers.live.support import MARGIN_PX, Prediction
 from everypoint.trackers.live.templates import Alignments
 
 WITH_RECENT_TEMPLATE = ("flow", "recent match")  # the proposals from which that template is aligned too
 RECENT_PENALTY, QUERY_PENALTY = 0.3, 0.2  # see `DescriptorMap.search`
 HOPELESS_COSINE = 0.2  # below that of the best proposal, where another one is not worth an alignment
-MARGIN_PX = 200  # around the frame, beyond which nothing is followed
 
 
 class Candidates(NamedTuple):
@@ -42,12 +41,10 @@ def propose(points: Points, seen: Observation) -> Candidates:
 
     expected = np.where(points.unsure_frames[:, None] > 1, support.xy, (flow + points.xy + points.velocity) / 2)
     searches = {
-        "recent match": seen.maps[0].search(points.recent_descriptors[0], expected, RECENT_PENALTY),
-        "query match": seen.maps[0].search(points.descriptors[0], expected, QUERY_PENALTY),
+        "recent match": seen.descriptors.search(points.recent_descriptors, expected, RECENT_PENALTY),
+        "query match": seen.descriptors.search(points.descriptors, expected, QUERY_PENALTY),
     }
-    if len(seen.maps) > 1:
-        sought = (points.descriptors[1] + points.recent_descriptors[1]) / 2
-        searches["feature match"] = seen.maps[1].search(sought, expected, QUERY_PENALTY)
+    proposals["aligned descriptor"] = seen.descriptors.align(points.descriptors, support.xy)
     proposals |= {name: xy for name, (xy, _) in searches.items()}
 
     starts = np.stack(list(proposals.values()), 1)
@@ -71,6 +68,6 @@ def propose(points: Points, seen: Observation) -> Candidates:
 
 def _promising(starts: np.ndarray, points: Points, seen: Observation) -> np.ndarray:
     """Starts [N, K, 2] in which the first one replaces those that look too unlike the query."""
-    cosine = np.vecdot(seen.maps[0].at(starts), points.descriptors[0][:, None])
+    cosine = np.vecdot(seen.descriptors.at(starts), points.descriptors[:, None])
     is_hopeless = cosine < cosine.max(1, keepdims=True) - HOPELESS_COSINE
     return np.where(is_hopeless[..., None], starts[:, :1], starts)

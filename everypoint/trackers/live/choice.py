@@ -26,6 +26,7 @@ class Choice(NamedTuple):
     best: np.ndarray  # the number of the best candidate
     xy: np.ndarray  # the weighted mean of those that agree with it
     score: np.ndarray  # see `Points`
+    in_sight: np.ndarray
     confidence: np.ndarray
     error: np.ndarray
 
@@ -46,8 +47,8 @@ class Chooser:
         best = np.arange(len(xy)), within.argmax(1)
         weight, chosen = np.exp(ratings[..., WEIGHT]) * np.square(agreement[best]), ratings[best]
         mean = (weight[..., None] * xy).sum(1) / weight.sum(1, keepdims=True)
-        score = within[best] * _sigmoid(chosen[:, VISIBLE])
-        return Choice(best[1], mean, score, _sigmoid(chosen[:, RIGHT]), np.exp(chosen[:, ERROR]))
+        in_sight, confidence = _sigmoid(chosen[:, VISIBLE]), _sigmoid(chosen[:, RIGHT])
+        return Choice(best[1], mean, within[best] * in_sight, in_sight, confidence, np.exp(chosen[:, ERROR]))
 
     def rate(self, of_candidates: np.ndarray, of_points: np.ndarray, agreement: np.ndarray) -> np.ndarray:
         """The outputs [N, K, 16]. Each candidate sees its own cues, those that agree with it, and all its rivals."""

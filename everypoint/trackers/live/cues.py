@@ -9,7 +9,7 @@ import numpy as np
 from everypoint.geometry import length
 from everypoint.trackers.live import templates
 from everypoint.trackers.live.candidates import Candidates
-from everypoint.trackers.live.descriptors import FINE, unit
+from everypoint.trackers.live.descriptors import FEATURES, FINE, unit
 from everypoint.trackers.live.points import PAST_FRAMES, USUAL, Points
 from everypoint.trackers.live.scene import Observation
 
@@ -70,13 +70,11 @@ def _of_appearance(points: Points, seen: Observation, candidates: Candidates) ->
         cues[f"{name} log correlation"] = _log_cosine(correlation)
         cues[f"{name} misfit"] = np.log(0.05 + misfit)
         cues[f"{name} centre"] = np.log(0.2 + centre / 16)
-    there = [of.at(candidates.xy) for of in seen.maps]
-    fine = unit(there[0][..., FINE])
-    for name, own in {"query": points.descriptors, "recent": points.recent_descriptors}.items():
-        cues[f"{name} cosine"] = _log_cosine(np.vecdot(there[0], own[0][:, None]))
-        cues[f"{name} fine cosine"] = _log_cosine(np.vecdot(fine, unit(own[0][:, None, FINE])))
-        if len(there) > 1:
-            cues[f"{name} feature cosine"] = _log_cosine(np.vecdot(there[1], own[1][:, None]))
+    there = seen.descriptors.at(candidates.xy)
+    for part, channels in {"cosine": slice(None), "fine cosine": FINE, "feature cosine": FEATURES}.items():
+        found = unit(there[..., channels])
+        for name, own in {"query": points.descriptors, "recent": points.recent_descriptors}.items():
+            cues[f"{name} {part}"] = _log_cosine(np.vecdot(found, unit(own[:, None, channels])))
     return cues
 
 
@@ -95,10 +93,16 @@ def _of_points(points: Points, seen: Observation, candidates: Candidates) -> Nam
         "age": _log_frames(seen.t - points.first),
         "template's age": _log_frames(seen.t - points.renewed),
         "absent": points.is_absent | seen.is_cut,
+        "was absent": points.was_absent,
+        "in sight": points.in_sight,
+        "jump": np.log1p(points.jump / 4),
+        "support inside": np.tanh(margin_of(candidates.support.xy, seen.size) / 16),
+        "query inside": np.tanh(margin_of(points.query, seen.size) / 16),
+        "has features": points.descriptors[:, FEATURES].any(1),
         "speed": _log_px(length(points.velocity)),
         "rest from query": _log_px(length(points.rest - points.query)),
         "contrast": np.log1p(points.template.contrast),
-        "change": _log_cosine(np.vecdot(points.descriptors[0], points.recent_descriptors[0])),
+        "change": _log_cosine(np.vecdot(points.descriptors, points.recent_descriptors)),
         "camera": np.full(count, np.log(0.05 + length(seen.camera))),
         "consistent": np.full(count, seen.consistent),
     }

@@ -23,11 +23,11 @@ LAYERS = {
     "context": (48, 32, 1),
 }
 OUTPUTS = ("fine", "context")
-FINE = slice(LAYERS["fine"][1])  # among the channels of a descriptor
-CELL_PX = 4
+FINE, FEATURES = slice(16), slice(48, None)  # among the channels of a descriptor; ResNet's features are optional
 GREY, CONTRAST = 115.0, 58.0  # levels by which the input is normalised
 SHARPNESS = 20.0  # of the softmax over cosines, in training too
 NEAR_PX = 24.0  # from the expected position, at which a match pays half of the penalty
+DESCENT_STEPS, DAMPING = 3, 0.01  # of the alignment; the damping holds a point along an edge or on a plain surface
 RIVAL_CELLS = 3  # from the best match, beyond which another one is its rival
 
 
@@ -67,7 +67,7 @@ class DescriptorMap:
         """The unit descriptors [..., C] at points [..., 2]."""
         found = np.empty((xy.size // 2, self._cells.shape[2]), np.float32)
         _interpolate(self._cells, scale_index(xy, self._size, self._grid).reshape(-1, 2), found)
-        return unit(found).reshape(*xy.shape[:-1], -1)
+        return found.reshape(*xy.shape[:-1], -1)
 
     def search(self, descriptors: np.ndarray, expected: np.ndarray, penalty: float) -> tuple[np.ndarray, np.ndarray]:
         """The best matches [N, 2] of descriptors [N, C], and the highest cosine [N] elsewhere in the frame.
@@ -77,7 +77,14 @@ class DescriptorMap:
         cosines = self._correlation(descriptors).reshape(-1, *self._grid)
         xy, rival = scale_index(expected, self._size, self._grid), np.empty(len(expected), np.float32)
         _best_matches(cosines, np.float32(NEAR_PX * self._grid[0] / self._size[0]), np.float32(penalty), xy, rival)
+        _descend(self._cells, descriptors, xy)
         return scale_index(xy, self._grid, self._size), rival
+
+    def align(self, descriptors: np.ndarray, starts: np.ndarray) -> np.ndarray:
+        """The positions [N, 2] near the starts at which the map is most like the descriptors [N, C]."""
+        xy = scale_index(starts, self._size, self._grid)
+        _descend(self._cells, descriptors, xy)
+        return scale_index(xy, self._grid, self._size)
 
     @functools.cached_property
     def _correlation(self) -> Convolution:
@@ -87,12 +94,38 @@ class DescriptorMap:
 
 @compiled
 def _interpolate(cells: np.ndarray, xy: np.ndarray, out: np.ndarray) -> None:
+    """Write the unit descriptors [N, C] at positions [N, 2], in cells."""
     for n in range(len(xy)):
         left, right, across = between(xy[n, 0], cells.shape[1])
         top, low, down = between(xy[n, 1], cells.shape[0])
         a, b, c, d = cells[top, left], cells[top, right], cells[low, left], cells[low, right]
-        for k in range(len(a)):
-            out[n, k] = blend(a[k], b[k], c[k], d[k], across, down)
+        row, squared = out[n], np.float32(1e-12)
+        for k in range(len(row)):
+            row[k] = blend(a[k], b[k], c[k], d[k], across, down)
+        for k in range(len(row)):
+            squared += row[k] * row[k]
+        for k in range(len(row)):
+            row[k] /= np.sqrt(squared)
+
+
+@compiled
+def _descend(cells: np.ndarray, descriptors: np.ndarray, xy: np.ndarray) -> None:
+    """Move positions [N, 2], in cells, by Gauss-Newton steps to where the map is most like their descriptors."""
+    around, values = np.empty((5, 2), np.float32), np.empty((5, cells.shape[2]), np.float32)
+    for n in range(len(xy)):
+        for _ in range(DESCENT_STEPS):
+            for k, (dx, dy) in enumerate(((0.0, 0.0), (0.5, 0.0), (-0.5, 0.0), (0.0, 0.5), (0.0, -0.5))):
+                around[k, 0], around[k, 1] = xy[n, 0] + dx, xy[n, 1] + dy
+            _interpolate(cells, around, values)
+            a = c = DAMPING  # the normal equations are [[a, b], [b, c]] @ step = [u, v]
+            b = u = v = 0.0
+            for k in range(cells.shape[2]):
+                gx, gy = values[1, k] - values[2, k], values[3, k] - values[4, k]
+                residual = descriptors[n, k] - values[0, k]
+                a, b, c = a + gx * gx, b + gx * gy, c + gy * gy
+                u, v = u + gx * residual, v + gy * residual
+            xy[n, 0] += min(max((c * u - b * v) / (a * c - b * b), -0.5), 0.5)
+            xy[n, 1] += min(max((a * v - b * u) / (a * c - b * b), -0.5), 0.5)
 
 
 @compiled

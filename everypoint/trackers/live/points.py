@@ -34,13 +34,15 @@ class Points(NamedTuple):
     unsure_frames: np.ndarray  # since it was last sure
     is_absent: np.ndarray  # whether it has left the frame or the shot, and has not been found again
     was_absent: np.ndarray  # whether that has ever happened
+    in_sight: np.ndarray  # the probability that it is visible, wherever it is
+    jump: np.ndarray  # px by which it was found away from where its motion led; this fades
     usual: np.ndarray  # [N, len(USUAL)]
     shape: np.ndarray  # [N, 2, 2], the turn and zoom of its templates
     template: Patches  # of the query
     recent_template: Patches
     renewed: np.ndarray  # the frame of the recent template
-    descriptors: list[np.ndarray]  # of the query, [N, C] per map
-    recent_descriptors: list[np.ndarray]  # their running means
+    descriptors: np.ndarray  # of the query, [N, C]
+    recent_descriptors: np.ndarray  # their running means
     support: Support
 
     @classmethod
@@ -50,7 +52,7 @@ class Points(NamedTuple):
         def each(value: Any, dtype: type = np.float32) -> np.ndarray:
             return np.full((len(xy), *np.shape(value)), value, dtype)
 
-        template, descriptors = templates.cut(seen, xy, each(np.eye(2))), [of.at(xy) for of in seen.maps]
+        template, descriptors = templates.cut(seen, xy, each(np.eye(2))), seen.descriptors.at(xy)
         points = cls(
             first=each(seen.t, int),
             query=xy,
@@ -66,6 +68,8 @@ class Points(NamedTuple):
             unsure_frames=each(0),
             is_absent=each(False, bool),
             was_absent=each(False, bool),
+            in_sight=each(1),
+            jump=each(0),
             usual=each(list(USUAL.values())),
             shape=each(np.eye(2)),
             template=template,
@@ -87,8 +91,7 @@ class Points(NamedTuple):
 
 
 def _map_arrays(function: Callable[..., np.ndarray], *trees: Any) -> Any:
-    """Apply a function to the corresponding arrays of nested lists and named tuples."""
+    """Apply a function to the corresponding arrays of nested named tuples."""
     if isinstance(trees[0], np.ndarray):
         return function(*trees)
-    members = [_map_arrays(function, *parts) for parts in zip(*trees, strict=True)]
-    return members if isinstance(trees[0], list) else trees[0]._make(members)
+    return trees[0]._make(_map_arrays(function, *parts) for parts in zip(*trees, strict=True))

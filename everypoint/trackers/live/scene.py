@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
@@ -26,7 +26,7 @@ Describe = Callable[[np.ndarray, np.ndarray], np.ndarray]  # the working frame a
 
 
 class FlowPair(NamedTuple):
-    """The flows from an earlier frame to the newest, and back. Each may be coarser than the frames."""
+    """The flows from an earlier frame to the newest, and back. Each may have its own resolution."""
 
     forward: np.ndarray
     backward: np.ndarray
@@ -52,7 +52,7 @@ class Observation(NamedTuple):
     t: int
     size: tuple[int, int]  # (H, W) of the working frame
     detail: np.ndarray  # uint8 [h, w, 3], for the templates
-    maps: list[DescriptorMap]
+    descriptors: DescriptorMap
     near: FlowPair  # from the frame before
     far: FlowPair  # from the frame ``far_t``
     far_t: int
@@ -62,10 +62,16 @@ class Observation(NamedTuple):
 
 
 class Scene:
-    """Observes successive frames at a working ``size`` (H, W). The first one has the number ``first``."""
+    """Observes successive frames at a working ``size`` (H, W). The first one has the number ``first``.
 
-    def __init__(self, size: tuple[int, int], encoders: Sequence[Describe], threads: int = 1, first: int = 0) -> None:
-        self._size, self._encoders, self._threads, self._t = size, encoders, threads, first
+    With ``fine_flows``, all flows have twice the pixels per side.
+    """
+
+    def __init__(
+        self, size: tuple[int, int], describe: Describe, threads: int = 1, first: int = 0, *, fine_flows: bool = False
+    ) -> None:
+        self._size, self._describe, self._threads, self._t = size, describe, threads, first
+        self._fine_flows = fine_flows
         self._forward = CompiledDis(stride=4, rounds=1, smoothness=10.0).calc
         self._backward = CompiledDis(stride=6, rounds=1, smoothness=10.0).calc  # which only checks the other
         self._frames: dict[int, np.ndarray] = {}
@@ -76,19 +82,20 @@ class Scene:
         """Compute all that points need of the next frame. A second thread computes the flows."""
         t, (working, detail) = self._t, resized(frame, self._size)
         far_t = max(t - GAPS[t % len(GAPS)], 0)
+        image = cv2.resize(detail, (2 * self._size[1], 2 * self._size[0])) if self._fine_flows else working
         # A frame that was never observed has no points, so any other can take its place.
-        frames = working, self._frames.get(t - 1, working), self._frames.get(far_t, working)
+        frames = image, self._frames.get(t - 1, image), self._frames.get(far_t, image)
         with ThreadPoolExecutor(1) as pool:
             flows = pool.submit(self._flows, *frames) if self._threads > 1 else None
-            maps = [DescriptorMap(encode(working, detail), self._size) for encode in self._encoders]
+            descriptors = DescriptorMap(self._describe(working, detail), self._size)
             near, far = flows.result() if flows else self._flows(*frames)
         there, error = near.follow(self._probes)
         trusted = (error < CONSISTENT_PX) & inside_index(there, *self._size)
-        is_cut = bool(trusted.mean() < CUT_SUSPECTED) and _is_cut(frames[1], working)
+        is_cut = bool(trusted.mean() < CUT_SUSPECTED) and _is_cut(frames[1], image)
         camera = np.median(there - self._probes, axis=0) * (not is_cut)
-        self._frames[t], self._t = working, t + 1
+        self._frames[t], self._t = image, t + 1
         self._frames.pop(t - max(GAPS), None)
-        return Observation(t, self._size, detail, maps, near, far, far_t, camera, float(trusted.mean()), is_cut)
+        return Observation(t, self._size, detail, descriptors, near, far, far_t, camera, float(trusted.mean()), is_cut)
 
     def _flows(self, *frames: np.ndarray) -> tuple[FlowPair, FlowPair]:
         """The flows of the newest frame with the last and with an earlier one. Only the first has the full size."""

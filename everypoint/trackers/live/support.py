@@ -21,6 +21,7 @@ CLOSENESS = 1 / (1 + (RADII_PX / 24) ** 2)
 NEW_MISFIT_PX, MAX_MISFIT_PX = 0.8, 4.0
 OUTLIER_PX = 1.5  # from the fitted motion, at which a support point has a quarter of its weight
 RIGIDITY = 20.0  # squared pixels; support points that spread less than this hardly turn or zoom
+MARGIN_PX = 200  # around the frame, beyond which nothing is followed
 LEARNING_RATE = 0.3  # per frame, of offsets and misfits
 
 
@@ -61,7 +62,7 @@ class Support(NamedTuple):
             weight = prior / (1 + (residual / OUTLIER_PX) ** 2) ** 2
         has_any = self.alive.any(1, keepdims=True)
         self.offset[:] *= np.where(has_any, factor, 1)
-        xy = np.where(has_any, _real(centre[:, 0]), last + seen.camera)
+        xy = np.where(has_any, _real(centre[:, 0]), last + seen.camera).clip(-MARGIN_PX, max(seen.size) + MARGIN_PX)
         return Prediction(
             xy, _mean(residual, prior)[:, 0], prior.sum(1) / trust.sum(1), _mean(self.misfit, weight)[:, 0]
         )

@@ -40,7 +40,8 @@ class LiveTracker:
         """Move all points into the next frame. The first frame decides the working size."""
         self._size = frame.shape[0], frame.shape[1]
         if self._scene is None:
-            self._scene = Scene(working_size(self._size), self._networks.encoders, self._threads, self._first)
+            describe, _, fine_flows = self._networks
+            self._scene = Scene(working_size(self._size), describe, self._threads, self._first, fine_flows=fine_flows)
         self._observations.append(self._scene.observe(frame))
         if self._points is not None:
             self._advance(self._points, self._observations[-1])

@@ -24,7 +24,7 @@ def random():
 
 @pytest.fixture(scope="module")
 def seen():
-    return Scene(SIZE, []).observe(texture(SIZE, 0))
+    return Scene(SIZE, load_networks().describe).observe(texture(SIZE, 0))
 
 
 @torch.no_grad()
@@ -56,6 +56,12 @@ def test_a_search_takes_the_nearer_of_two_equal_matches_and_reports_the_other(ra
     np.testing.assert_allclose(xy, [[9.5, 5.5], [41.5, 25.5], [1.5, 1.5]], atol=1e-3)
     others = cells @ cells[0, 0]
     np.testing.assert_allclose(rival, [1, 1, max(others[4:].max(), others[:, 4:].max())], atol=1e-5)
+
+
+def test_a_descriptor_is_aligned_between_the_cells(seen, random):
+    xy = 20 + 150 * random.random((50, 2), np.float32)
+    found = seen.descriptors.align(seen.descriptors.at(xy), xy + np.float32([2, -1]))
+    assert np.median(np.abs(found - xy)) < 0.05
 
 
 def test_templates_are_compared_as_patches_are(seen, random):
