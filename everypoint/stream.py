@@ -13,9 +13,12 @@ import numpy as np
 from numpy.typing import ArrayLike
 
 from everypoint.base.host.system import processors
+from everypoint.base.numerics.conversion import to_numpy
 from everypoint.config.load import checked
 from everypoint.config.presets import load_preset
 from everypoint.config.tracking.stream import HISTORY_FRAMES, MAX_POINTS, StreamOptions
+from everypoint.data.points.python_tables import TABLE_NAME, csv_of
+from everypoint.data.points.table import NAMES, Sheet
 from everypoint.data.video.decoding.pixels import check_pixels, size_text
 from everypoint.data.video.masks import Picture, foreground
 from everypoint.errors import ConfigError, InputError
@@ -195,7 +198,7 @@ def _checked_frame(frame: Any) -> np.ndarray:
         raise InputError("the frame is None", "a reader returns that at the end of its video, or if it has failed")
     cure = "pass uint8 [H, W, 3] in the order RGB"
     try:
-        image = np.asarray(frame.detach().cpu() if hasattr(frame, "detach") else frame)
+        image = to_numpy(frame)
     except (TypeError, ValueError) as error:
         raise InputError(f"a {type(frame).__name__} is no frame", cure=cure) from error
     is_image = image.ndim >= 2 and image.shape[2:] in ((), (1,), (3,))
@@ -209,8 +212,14 @@ def _checked_frame(frame: Any) -> np.ndarray:
 
 def _checked_points(xy: Any, size: tuple[int, int]) -> np.ndarray:
     """Points float32 [N, 2]; raises :class:`InputError` for the first that is not in a frame of ``size``."""
+    if (text := csv_of(xy)) is not None:
+        if (table := Sheet(TABLE_NAME, text).find(NAMES, "xy")) is None or "t" in table.columns:
+            raise InputError(
+                "a table of points needs the columns x and y, and no frames", cure="use the argument frame"
+            )
+        xy = [[cells[table.columns[axis]] for axis in "xy"] for _, cells in table.rows()]
     try:
-        points = np.array(xy, np.float32, ndmin=2)
+        points = np.array(to_numpy(xy), np.float32, ndmin=2)
     except (TypeError, ValueError) as error:
         raise InputError("points are not rows of numbers", "each must be (x, y)") from error
     if points.size and points.shape[-1] != 2:
@@ -219,4 +228,6 @@ def _checked_points(xy: Any, size: tuple[int, int]) -> np.ndarray:
     if not (inside := ((points >= 0) & (points <= size[::-1])).all(1)).all():
         x, y = points[inside.argmin()]
         raise InputError(f"point ({x:g}, {y:g}) is not in the frame", f"it has {size_text(size)} pixels")
+    if (points % 1).any() and points.max() <= 1:
+        logger.warning("these points lie in the first pixel; x and y are pixels, and do not go from 0 to 1")
     return points

@@ -452,7 +452,7 @@ class LivePreset(Preset):
 
     features: ResNet | None = Field(
         None,
-        description="`{}` adds ResNet's features to the tracker's own descriptors. They need torch and a download.",
+        description="`{}` adds ResNet's features and finer flows. That needs torch and a download.",
     )
 
     @property
@@ -469,7 +469,7 @@ class LivePreset(Preset):
 
     def tracking_cost(self, size: Size, points: int) -> Cost:
         passes = 2 * math.ceil(points / LIVE_POINTS_PER_PASS)
-        per_frame = passes * (0.12 if self.features else 0.04) + 6e-4 * points
+        per_frame = passes * (0.2 if self.features else 0.04) + 6e-4 * points
         held = 0.1 * min(points, LIVE_POINTS_PER_PASS) + size.frames * (60e-6 * points + 4 * size.megapixels)
         process = TORCH_MB + 200 if self.features else PLAIN_MB + 250
         return Cost(0.0, process + held, single=size.frames * per_frame)

@@ -10,9 +10,9 @@ from typing import NamedTuple
 
 from everypoint.config.depth import DepthFiles
 from everypoint.config.effects import changed_options, flat_options, warn_of_ignored
-from everypoint.config.file_names import windows_refuses
 from everypoint.config.legacy import RENAMED, successor
 from everypoint.config.presets import changed_preset, load_preset, offered, preset_names
+from everypoint.config.reading.file_names import windows_refuses
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.user import Config
 from everypoint.errors import ConfigError, nearest

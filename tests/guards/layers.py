@@ -31,7 +31,7 @@ ORDERS = {
         "__main__",
     ),
     "everypoint.config": (
-        "cost extensions file_names precision",
+        "cost extensions precision",
         "base",
         "depth experiment features flow models optimize published reading sections shards sources trained windows",
         "applications legacy matches tracking",

@@ -135,8 +135,8 @@ def test_no_large_or_weight_like_file_is_tracked():
     assert [name for name in tracked() if (ROOT / name).stat().st_size > 2_000_000] == []
     weights = [name for name in tracked() if name.endswith((".pt", ".pth", ".ckpt", ".safetensors", ".pkl", ".whl"))]
     # These are our own, from train_live.py and train_selection.py in benchmarks/training.
-    ours = {"live/choice", "live/choice-features", "live/descriptors", "selection/weights"}
-    assert set(weights) <= {f"everypoint/trackers/{name}.safetensors" for name in ours}
+    ours = ["live/choice", "live/descriptors", "selection/weights"]
+    assert weights == [f"everypoint/trackers/{name}.safetensors" for name in ours]
 
 
 # ------------------------------------------------------------------------------- every check can find a violation

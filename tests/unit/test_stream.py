@@ -11,6 +11,7 @@ import pytest
 
 import everypoint
 from everypoint.errors import ConfigError, InputError
+from tests.shared import cached
 from tests.unit.trackers.live.scenes import PAN, SIZE, panning, texture, with_ball
 
 FRAMES = panning(7)
@@ -108,6 +109,21 @@ def test_ids_are_never_used_again():
     assert stream.step(FRAMES[1]).xy.shape == (0, 2)
     assert stream.add([]).tolist() == []
     assert stream.add((5, 5)).tolist() == stream.step(FRAMES[2, ..., 0]).ids.tolist() == [3]
+
+
+def test_a_table_is_read_by_its_columns_names(caplog):
+    stream = started(points={"y": [20, 30.5], "x": [200, 40]})
+    np.testing.assert_allclose(stream.positions.xy, [[200, 20], [40, 30.5]], atol=1e-4)
+    stream.add(POINTS / 256)
+    assert "from 0 to 1" in caplog.text
+
+
+@pytest.mark.slow
+def test_points_follow_a_pan_with_features():
+    cached("resnet18")
+    xy, visible, _ = followed(started(options={"features": {}}), FRAMES[1:4])
+    assert np.abs(xy[-1] - POINTS - 3 * PAN).max() < 0.3
+    assert visible.all()
 
 
 def test_positions_are_in_each_frames_own_pixels_even_if_its_buffer_is_reused():

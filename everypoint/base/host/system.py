@@ -17,7 +17,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from everypoint.config.file_names import windows_refuses
+from everypoint.config.reading.file_names import windows_refuses
 
 WINDOWS = sys.platform == "win32"
 PATIENCE = 3.0  # s for which a virus scanner, an indexer or a reader may keep a file from being renamed on Windows
