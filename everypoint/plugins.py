@@ -34,7 +34,7 @@ class Tracker:
         points_at_once: the largest number of queries per call. None: no limit.
         coordinates: the first pixel's centre is at 0 (``index``) or at 0.5 (``raster``).
         gradients: it needs torch's autograd, which is switched off otherwise.
-        version: raise it when the function's results change, so that they are computed again.
+        version: raise it to compute its results again after a change outside of its own package.
         seconds_per_frame: the time of a call on one core, from which the requests of jobs follow.
         megabytes, megabytes_per_frame: the memory of a call, likewise.
     """

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import logging
 from collections.abc import Iterable, Iterator, Mapping
+from contextvars import ContextVar
 from pathlib import Path
 from typing import Any
 
@@ -22,6 +24,7 @@ from everypoint.errors import ConfigError, nearest
 from everypoint.plugins import load_plugin, plugin_names
 
 FOLDER = Path(__file__).resolve().parents[1] / "presets"
+_inherits = ContextVar("whether an extending kind keeps a preset's values", default=True)
 
 
 def preset_names() -> list[str]:
@@ -165,12 +168,22 @@ def laid_over(options: Options, changes: Mapping[str, Any], *, only_known: bool 
     return values
 
 
+@contextlib.contextmanager
+def without_inheritance() -> Iterator[None]:
+    """Resolve presets as earlier releases did, in which every other kind started from its own defaults."""
+    token = _inherits.set(False)
+    try:
+        yield
+    finally:
+        _inherits.reset(token)
+
+
 def _of_another_kind(old: Method, changes: Mapping[str, Any]) -> dict[str, Any]:
     """The values of the kind that ``changes`` names, with those that it takes over from the method ``old``."""
     ancestors = [base for base in type(old).__mro__ if issubclass(base, Method)]
     stage = next(base for base in ancestors if Method in base.__bases__)
     new = method_named(stage, changes["kind"]) if isinstance(changes["kind"], str) else None
-    for base in ancestors:
+    for base in ancestors if _inherits.get() else ():
         if new and issubclass(new, base) and not base.model_fields["kind"].is_required():
             return deep_merge(_inherited(dict(old), _defaults(base), _defaults(new)), changes)
     return {**{name: getattr(old, name) for name in stage.model_fields}, **changes}

@@ -13,7 +13,9 @@ import everypoint
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.runs.fit_log import load_rows
 from everypoint.base.artifacts.stored_tracks import load_tracks
+from everypoint.config.effects import changed_options
 from everypoint.config.load import deep_merge, parse_config, read_yaml
+from everypoint.config.presets import load_preset
 from everypoint.config.variants import idle_options, runs_of
 from everypoint.errors import ConfigError
 from everypoint.interfaces.viewer.server import make_server
@@ -59,6 +61,12 @@ def test_every_change_of_a_ready_experiment_has_an_effect(name, monkeypatch):
     assert list(idle_options(config, runs_of(config))) == []
 
 
+def test_the_ladder_passes_through_omnimotion_raft():
+    rung = runs_of(parse_config(READY["omnimotion-ladder"]))["first-depth"].preset
+    of_scale = {"flow.iterations", "optimize.steps", "optimize.per_frames"}
+    assert changed_options(load_preset("omnimotion-raft"), rung).keys() == of_scale | {"matches.chain"}  # no effect
+
+
 @pytest.fixture(scope="module")
 def benchmark(workspace):
     """One folder for all ready experiments, with a data set of one scene, a depth prior and synthetic weights."""
@@ -78,6 +86,8 @@ def benchmark(workspace):
 @pytest.mark.parametrize("name", READY)
 def test_a_ready_experiment_runs(name, benchmark):
     variants = list(READY[name].get("variants") or READY[name]["methods"])
+    if name == "omnimotion-ladder":  # the other rungs have the same stages
+        variants = ["paper", "surface-losses"]
     own = {"full": {"optimize": {"steps": 6}, "model": {"losses": {"ramp_steps": 6}}}, "raft-chained": {"flow": DIS}}
     on_tracks = {key: TINY[key] for key in ("flow", "features", "long_tracks", "optimize")}
     own |= {"omnimotion-long-tracks": on_tracks, "cadex-long-tracks": on_tracks | {"depth": benchmark.cadex["depth"]}}

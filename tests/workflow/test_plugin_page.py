@@ -60,7 +60,7 @@ def test_lucas_kanade_is_scored_beside_quick_runs_in_shards_and_teaches_a_model(
         assert scores["modes"]["strided"]["average_jaccard"] > 0.9, method  # a pan is easy in both directions
     assert [folder.name.split("-")[0] for folder in (work.results / "pan/long_tracks").iterdir()] == ["plugin"]
 
-    (tmp_path / "my_tracker.py").write_text(page_blocks("python")[0].replace("@Tracker(", "@Tracker(version=2, "))
+    (tmp_path / "my_tracker.py").write_text(page_blocks("python")[0].replace("< 1", "< 1.5"))
     again = work.finished("-n", environment=environment).jobs
     assert {"tracks pan lucas-kanade", "optimize pan cadex-fast"} <= set(again)
     assert "tracks pan quick" not in again

@@ -7,7 +7,7 @@ import re
 import zipfile
 from collections import OrderedDict
 from collections.abc import Iterable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, BinaryIO
 
 from everypoint.base.artifacts.read_errors import is_transient, retried
 from everypoint.base.artifacts.window_models import has_windows
@@ -54,7 +54,7 @@ def load_tensors(path: str | os.PathLike[str], *, skip_objects: bool = False) ->
 
 
 @retried
-def torch_index(path: str | os.PathLike[str]) -> bytes:
+def torch_index(path: str | os.PathLike[str] | BinaryIO) -> bytes:
     """The bytes that name the parts of a file of ``torch.save``, for a search without torch; empty for other files."""
     try:
         with zipfile.ZipFile(path) as archive:

@@ -84,9 +84,13 @@ def advice(needs: Needs, outdated: Container[str] = ()) -> Iterator[str]:
             )
         if kept := [video for video in videos if plan.keeps_former(video, name)]:
             which = kept[0] if len(kept) == 1 else f"{len(kept)} videos"
+            if kind := legacy.plugin_kind(plan.former[name]):
+                recipe = f"the defaults of the kind {kind}. For the preset's values"
+            else:
+                recipe = f"now called {FORMER[name]}. For the faster one"
             yield (
-                f"{name} of {which} keeps the recipe that it was fitted with, now called {FORMER[name]}. For the "
-                f"faster one, delete the folder optimize/{name} in a video's results."
+                f"{name} of {which} keeps the recipe that it was fitted with, {recipe}, delete the folder "
+                f"optimize/{name} in a video's results."
             )
 
 

@@ -9,6 +9,13 @@ from pathlib import Path
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.weights import torch_index
+from everypoint.base.artifacts.window_models import has_windows, load_index, read_window
+from everypoint.config.extensions.used import KIND, plugins_in
+from everypoint.config.presets import former_preset, without_inheritance
+from everypoint.config.trackers import ModelPreset, Preset
+from everypoint.config.user import Config
+from everypoint.config.variants import Run, preset_of
+from everypoint.errors import ArtifactError, ConfigError
 
 MARK = "former-recipe.txt"  # it outlasts the model, which Snakemake deletes before a new fit
 NOTE = "This model keeps the recipe that it was fitted with. Delete this folder to fit the current one.\n"
@@ -35,9 +42,34 @@ def mark(folder: Path, name: str, *, marked: bool = True) -> None:
         atomic.write_text(folder / name, WHOLE_NOTE if name == WHOLE else NOTE)
 
 
-def has_former_model(folder: Path) -> bool:
-    """Whether a folder of the stage optimize belongs to a model that has not learned from long tracks."""
+def plugin_kind(preset: Preset | None) -> str:
+    """The kind of a preset's model if a plug-in defines it; otherwise empty."""
+    if isinstance(preset, ModelPreset) and KIND + preset.model.kind in plugins_in(preset.model):
+        return preset.model.kind
+    return ""
+
+
+def former_recipe(config: Config, name: str, run: Run) -> Preset | None:
+    """The options that an earlier release gave to a run. A plug-in's kind did not keep the preset's values then."""
+    if not plugin_kind(run.preset):
+        return former_preset(name, config.overrides)
+    with without_inheritance(), contextlib.suppress(ConfigError):
+        return preset_of(config, run.method).model_copy(update={"description": run.preset.description})
+    return None
+
+
+def has_former_model(folder: Path, recipe: Preset | None = None) -> bool:
+    """Whether a folder of the stage optimize belongs to a model of a :func:`former_recipe`.
+
+    Such a model has no record of its plug-in's code or, without a plug-in, has not learned from long tracks.
+    """
     if (folder / MARK).exists():
         return True
-    index = torch_index(folder / "model.pt")
-    return bool(index) and b"long_tracks" not in index
+    index = torch_index(path := folder / "model.pt")
+    if not (kind := plugin_kind(recipe).encode()):
+        return bool(index) and b"long_tracks" not in index
+    if has_windows(path):
+        with contextlib.suppress(ArtifactError):
+            index = torch_index(read_window(path, load_index(path), 0))
+    pickled_kind = len(kind).to_bytes(4, "little") + kind
+    return pickled_kind in index and b"plugin_code" not in index

@@ -10,7 +10,6 @@ from typing import Any
 
 from everypoint.base.artifacts.runs.plugin_code import versioned_runs
 from everypoint.config.load import parse_config
-from everypoint.config.presets import former_preset
 from everypoint.config.user import Config
 from everypoint.config.variants import depth_folders
 from everypoint.data.video.paths import VIDEO_SUFFIXES, is_image_name
@@ -19,6 +18,7 @@ from everypoint.data.video.sources.discover import Entry, discover, without_prio
 from everypoint.data.video.sources.names import with_label
 from everypoint.errors import ConfigError, nearest
 from everypoint.pipeline.plan.combinations import check_combinations
+from everypoint.pipeline.plan.legacy import former_recipe
 from everypoint.pipeline.plan.lists.moves import KnownSource, moved_sources
 from everypoint.pipeline.plan.lists.selection import is_selection, select, with_ranges
 from everypoint.pipeline.plan.plan import Plan, expanded
@@ -60,7 +60,7 @@ def make_plan(
         if parent and videos.is_split(parent):
             what = f"{source}: a shot of {parent} would have the name of the video {name}"
             raise ConfigError(what, cure="rename one of the two")
-    former = {name: former_preset(name, config.overrides) for name in runs}
+    former = {name: former_recipe(config, name, run) for name, run in runs.items()}
     return Plan(config, videos, runs, {name: of for name, of in former.items() if of and of != runs[name].preset})
 
 

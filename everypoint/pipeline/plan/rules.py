@@ -103,7 +103,8 @@ class Rules:
     def keeps_former(self, video: str, name: str) -> bool:
         """Whether a video's model was fitted with the former recipe of a preset. Within one plan it stays the same."""
         if (video, name) not in self._kept:
-            self._kept[video, name] = name in self.former and has_former_model(self.model_folder(video, name))
+            former = self.former.get(name)
+            self._kept[video, name] = former is not None and has_former_model(self.model_folder(video, name), former)
         return self._kept[video, name]
 
     def is_long(self, video: str, name: str) -> bool:

@@ -25,11 +25,11 @@ def assert_has_gradients(mapping, points, network):
         assert torch.isclose(points.grad @ step, expected, rtol=0.01).float().mean() > 0.85
         learning = [one for one in network.bijection.parameters() if one.grad is not None]
         parameter = max(learning, key=lambda one: one.grad.norm())
-        change = 0.1 * parameter.grad / parameter.grad.square().sum()  # should add 0.1 px to the sum
+        change = 0.005 * parameter.grad / parameter.grad.square().sum()  # should add 0.005 px to the sum
         parameter += change
         above = mapping(points)
         parameter -= 2 * change
-        assert (above - mapping(points)).sum().item() == pytest.approx(0.2, rel=0.05)
+        assert (above - mapping(points)).sum().item() == pytest.approx(0.01, rel=0.05)
 
 
 @pytest.mark.parametrize("name", KINDS)

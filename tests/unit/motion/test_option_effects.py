@@ -93,7 +93,7 @@ def changed(preset, path):
                 return other
         except ConfigError:
             continue
-    assert name in ("max_seconds", "early_stop", "long_tracks"), f"this test knows no other value of {path}"
+    assert name in ("max_seconds", "early_stop", "long_tracks", "raft"), f"this test knows no other value of {path}"
     return None
 
 

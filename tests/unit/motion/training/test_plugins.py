@@ -6,11 +6,14 @@ import pytest
 import torch
 
 from everypoint.config.extensions.functions import passing
+from everypoint.config.load import parse_config
 from everypoint.config.models import FieldLosses, RayField
 from everypoint.config.presets import load_preset
+from everypoint.config.variants import runs_of
 from everypoint.errors import ConfigError, MissingPackageError, TrainingError
 from everypoint.motion.files import load_model, save_model
 from everypoint.motion.omnimotion.networks import Periodic
+from everypoint.pipeline.plan.legacy import former_recipe, has_former_model
 from tests.unit.motion.training.made import same_state
 from tests.unit.motion.training.test_captured import recorded
 from tests.unit.motion.training.test_no_sync import FROM_TRACKS, trainer_of, watched
@@ -124,7 +127,7 @@ def test_a_replaced_network_is_seeded_invertible_and_needed_for_loading(tmp_path
         load_model(path)
 
 
-def test_an_extending_kind_keeps_the_presets_values_unless_it_has_new_defaults():
+def test_an_extending_kind_keeps_the_presets_values_unless_it_has_new_defaults(tmp_path):
     class Losses(FieldLosses):
         damping: float = 0.5
 
@@ -138,6 +141,12 @@ def test_an_extending_kind_keeps_the_presets_values_unless_it_has_new_defaults()
     try:
         changes = {"model": {"kind": "mine", "nvp": {"blocks": 4}}}
         assert load_preset("omnimotion-fast", {"omnimotion-fast": changes}).model.model_dump() == expected
+        config = parse_config({"variants": {"own": {"preset": "omnimotion-fast", **changes}}})
+        former = former_recipe(config, "own", runs_of(config)["own"])
+        assert former.model == Mine(nvp={"blocks": 4})
+        for kind, record, is_kept in [("mine", {}, True), ("field", {}, False), ("mine", {"plugin_code": {}}, False)]:
+            torch.save({"options": {"kind": kind}} | record, tmp_path / "model.pt")
+            assert has_former_model(tmp_path, former) == is_kept
     finally:
         del Mine.__annotations__["kind"]  # so that other tests do not find this kind
 
