@@ -29,6 +29,7 @@ MODULES = (  # in the order of the help page
     "interfaces.commands.run.cli",
     "interfaces.commands.check.cli",
     "interfaces.viewer.cli",
+    "interfaces.viewer.live.cli",
     "data.assets.cli",
     "evaluate.cli",
     "interfaces.commands.propagate",

@@ -10,7 +10,7 @@ import functools
 import json
 import threading
 import urllib.parse
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from concurrent.futures import CancelledError
 from pathlib import Path
 from typing import Any, BinaryIO
@@ -58,7 +58,7 @@ from everypoint.interfaces.viewer.videos import Video
 from everypoint.interfaces.viewer.work import Work
 
 PAGE = Path(__file__).with_name("page")
-PLAYER = PAGE.parents[1] / "report" / "templates" / "player.js"  # which the report uses, too
+PLAYER = PAGE.parents[2] / "applications" / "report" / "templates" / "player.js"  # which the report uses, too
 FILES = {path.name: path for path in (*PAGE.iterdir(), PLAYER)}
 TYPES = {".html": "text/html", ".css": "text/css", ".js": "text/javascript"}
 HOSTS = ("127.0.0.1", "localhost")  # a page of another name that leads here is not ours
@@ -85,8 +85,7 @@ def make_server(
     pages.open(0)  # which the page shows first: it is read while the browser starts
     one = "/videos/{video:int}"
     routes = [
-        Route("/", pages.index),
-        Route("/page/{file}", pages.file),
+        *file_routes(FILES),
         Route("/videos", pages.names),
         Route(one, pages.state),
         Route(one + "/frames/{t:int}.{suffix}", pages.frame),
@@ -112,6 +111,11 @@ def make_server(
         Route(one + "/python", pages.python, methods=["POST"]),
         Route(one + "/export", pages.export, methods=["POST"]),
     ]
+    return guarded(routes, token, ticket)
+
+
+def guarded(routes: Sequence[Route], token: str, ticket: str = "") -> Starlette:
+    """The application that answers these routes below ``/TOKEN/``, to this machine only and with :data:`HEADERS`."""
     return Starlette(
         routes=[Mount(f"/{token}", routes=routes), *([Route(f"/{ticket}", _once(f"/{token}/"))] if ticket else [])],
         middleware=[
@@ -120,6 +124,18 @@ def make_server(
         ],
         exception_handlers={EverypointError: _refused, ValidationError: _refused, CancelledError: _stopped},
     )
+
+
+def file_routes(files: Mapping[str, Path]) -> list[Route]:
+    """The routes of a page, ``index.html``, and of its scripts and styles."""
+
+    async def file(request: Request) -> Response:  # reading it takes less time than changing to a thread
+        path = files.get(request.path_params.get("file", "index.html"))
+        if path is None:
+            raise HTTPException(404)
+        return Response(path.read_bytes(), media_type=TYPES.get(path.suffix))
+
+    return [Route("/", file), Route("/page/{file}", file)]
 
 
 class Pages:
@@ -152,15 +168,6 @@ class Pages:
                     self._work[old] = self._opened[old].work
                 self._opened.pop(old).close()
             return self._opened[number]
-
-    async def file(self, request: Request) -> Response:
-        """The page, or one of its scripts and styles. Reading it takes less time than changing to a thread."""
-        path = FILES.get(request.path_params.get("file", "index.html"))
-        if path is None:
-            raise HTTPException(404)
-        return Response(path.read_bytes(), media_type=TYPES.get(path.suffix))
-
-    index = file
 
     def names(self, _: Request) -> Response:
         """The names of all videos, in the order of their numbers, and the formats of exports."""

@@ -1,0 +1,142 @@
+"""Records live tracks as files like ``tracks.npz``. Long recordings are split, so that memory stays bounded."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import threading
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from everypoint.base.artifacts import atomic
+from everypoint.base.artifacts.stored_tracks import Tracks, save_tracks
+from everypoint.data.video.decoding.decode import rate_of
+from everypoint.data.video.paths import shown
+from everypoint.interfaces.viewer.live.sources import Frame
+from everypoint.stream import Positions
+
+PART_FRAMES, PART_POSITIONS = 18_000, 2_000_000  # either ends a file: ten minutes at 30 frames per second, or 34 MB
+JITTER_SECONDS = 0.001  # of time stamps that still count as evenly spaced
+
+
+class Part:
+    """The content of one file: successive frames of one ``size`` (H, W), from the number ``first`` on."""
+
+    def __init__(self, first: int, size: tuple[int, int]) -> None:
+        self.first, self.size = first, size
+        self.times: list[float] = []  # of all frames, including skipped ones
+        self.ids: set[int] = set()
+        self._rows: list[tuple[int, Positions]] = []
+
+    @property
+    def is_full(self) -> bool:
+        """Whether the next frame belongs into another file."""
+        return len(self.times) >= PART_FRAMES or len(self.times) * len(self.ids) >= PART_POSITIONS
+
+    def put(self, number: int, positions: Positions) -> None:
+        """Store some points of a frame, unless it came before this part."""
+        if number >= self.first:
+            self._rows.append((number - self.first, positions))
+            self.ids.update(positions.ids.tolist())
+
+    def tracks(self, fps: float, meta: Mapping[str, Any]) -> Tracks:
+        """One row per frame of the source. Where a point was not tracked, it is occluded and its position is NaN."""
+        ids, shape = np.array(sorted(self.ids)), (len(self.times), len(self.ids))
+        xy = np.full((*shape, 2), np.nan, np.float32)
+        visible, confidence = np.zeros(shape, bool), np.zeros(shape, np.float32)
+        for t, found in self._rows:
+            cells = t, np.searchsorted(ids, found.ids)
+            xy[cells], visible[cells], confidence[cells] = found.xy, found.visible, found.confidence
+        starts = np.where(visible.any(0), visible.argmax(0), np.isfinite(xy[..., 0]).argmax(0))
+        queries = np.column_stack([starts, xy[starts, np.arange(len(ids))]])
+        skipped = self.first + np.setdiff1d(np.arange(len(xy)), [t for t, _ in self._rows])
+        timing = {"start": self.first, "stride": 1, "start_time": self.times[0], "skipped_frames": skipped.tolist()}
+        times = np.subtract(self.times, self.times[0])
+        if np.abs(times - np.arange(len(times)) / fps).max() > JITTER_SECONDS:
+            fps, timing["times"] = rate_of(self.times, fps, 1), times.tolist()
+        return Tracks(xy, visible, confidence, queries, ids.astype(str), self.size, fps, {**meta, **timing})
+
+
+class Recorder:
+    """Writes each recording into a new folder in ``out``. Any thread may use it.
+
+    If a file cannot be written, it stops and raises :class:`ResourceError`. The tracks then stay in memory, and the
+    next :meth:`start` or :meth:`stop` tries again.
+    """
+
+    def __init__(self, out: Path, fps: float, meta: Mapping[str, Any]) -> None:
+        self._out, self._fps, self._meta = out, fps, meta
+        self.is_recording, self.status = False, ""
+        self._folder: Path | None = None
+        self._part: Part | None = None
+        self._files = 0
+        self._lock = threading.RLock()
+
+    def start(self) -> None:
+        """Begin a new recording."""
+        with self._lock:
+            self.stop()
+            self._folder, self._files = _new_folder(self._out, self._meta["video"]), 0
+            self.is_recording, self.status = True, f"Recording into {shown(self._folder)}"
+
+    def add_frame(self, frame: Frame, positions: Positions, skipped_times: Sequence[float] = ()) -> None:
+        """Append a tracked frame, after those that were skipped before it."""
+        with self._lock:
+            if not self.is_recording:
+                return
+            size = frame.image.shape[0], frame.image.shape[1]
+            if self._part and (self._part.is_full or self._part.size != size):
+                self.is_recording = False  # in case saving fails
+                self._save()
+                self.is_recording = True
+            self._part = self._part or Part(frame.number - len(skipped_times), size)
+            self._part.times += [*skipped_times, frame.seconds]
+            self._part.put(frame.number, positions)
+
+    def add_points(self, number: int, positions: Positions) -> None:
+        """Add new points to a frame that has been appended already."""
+        with self._lock:
+            if self.is_recording and self._part:
+                self._part.put(number, positions)
+
+    def stop(self) -> None:
+        """Save the rest of the recording, if there is one, and print where it is."""
+        with self._lock:
+            self.is_recording = False
+            if self._folder is None:
+                return
+            self._save()
+            if self._files:
+                self.status = f"Saved the tracks in {shown(self._folder)}"
+            else:
+                self.status = "Nothing was recorded, because there were no points"
+                with contextlib.suppress(OSError):
+                    self._folder.rmdir()
+            self._folder = None
+            print(self.status, flush=True)  # noqa: T201
+
+    def _save(self) -> None:
+        if self._folder and self._part and self._part.ids:
+            status, self.status = (
+                self.status,
+                "The last tracks are not saved yet; Ctrl-C or the next recording tries again",
+            )
+            save_tracks(self._folder / f"tracks-{self._files + 1:04d}.npz", self._part.tracks(self._fps, self._meta))
+            self._files, self.status = self._files + 1, status
+        self._part = None
+
+
+def _new_folder(parent: Path, name: str) -> Path:
+    """Create the first free folder NAME-001, NAME-002 and so on. No other process can get the same one."""
+    try:
+        parent.mkdir(parents=True, exist_ok=True)
+        for number in itertools.count(1):
+            with contextlib.suppress(FileExistsError):
+                (folder := parent / f"{name}-{number:03d}").mkdir()
+                break
+    except OSError as error:
+        raise atomic.disk_error(parent, error) from error
+    return folder
