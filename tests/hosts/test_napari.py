@@ -40,6 +40,7 @@ def test_napari_deeplabcut_tracks_both_ways_and_saves_labels_in_its_project(view
     assert labels.features["label"].tolist() == PARTS
     monkeypatch.setattr("napari_deeplabcut.tracking.ui.merger.TrackingMergeDialog.exec_", lambda _: 1)
     monkeypatch.setattr("napari_deeplabcut.tracking.ui.merger.TrackingMergeReviewDialog.confirm", lambda *_, **__: True)
+    assert controls._tracking_method_combo.findText("everypoint live") >= 0
     controls._tracking_method_combo.setCurrentText("everypoint")
     assert controls._tracking_method_combo.currentText() == "everypoint"
     for track in (controls.track_forward_end, controls.track_backward_end):
@@ -64,6 +65,7 @@ def test_napari_deeplabcut_tracks_both_ways_and_saves_labels_in_its_project(view
 def test_the_widget_tracks_corrects_hides_and_saves(viewer, qtbot, tmp_path):
     viewer.add_image(render(SCENE)[..., 1].astype(np.uint16) * 16, scale=(1, 2, 2))
     _, widget = viewer.window.add_plugin_dock_widget("everypoint", "Track points")
+    assert "live" in widget.preset.choices
 
     def done():
         qtbot.waitUntil(lambda: widget._worker is None, timeout=200_000)

@@ -81,5 +81,6 @@ class Tracker(models.TrackingModel):
         return (True, "") if len(outputs.keypoints) else (False, "no point is placed in the reference frame")
 
 
-for _name, _preset in {"everypoint": "quick", "everypoint draft": "draft", "everypoint best": "best"}.items():
+for _preset in ("quick", "draft", "live", "best"):
+    _name = "everypoint" if _preset == "quick" else f"everypoint {_preset}"
     models.register_backbone(_name)(type(_preset.title(), (Tracker,), {"name": _name, "preset": _preset}))
