@@ -16,7 +16,7 @@ EXAMPLE = ROOT / "examples/tapnextpp"
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("side", [256, 64], ids=["published size", "other size"])
+@pytest.mark.parametrize("side", [64, 256])
 def test_files_and_streams_get_the_tracks_of_the_authors_wrapper(side, tmp_path, monkeypatch):
     authors = pytest.importorskip("tapnet.tapnextpp.votsp2026.model")
     entries = tomllib.loads((EXAMPLE / "pyproject.toml").read_text())["project"]["entry-points"]["everypoint"]
@@ -27,7 +27,7 @@ def test_files_and_streams_get_the_tracks_of_the_authors_wrapper(side, tmp_path,
     network, weights = authors.tapnext_torch.TAPNext((256, 256)).eval(), tmp_path / "weights.pt"
     for name, parameter in network.named_parameters():  # the authors leave some uninitialised
         if "ssm_block" in name or "token" in name or "pos_emb" in name:
-            torch.nn.init.normal_(parameter, std=0.02)
+            torch.nn.init.normal_(parameter, std=1 if "conv_1d.w" in name else 0.02)  # which carries the past
     torch.save({"state_dict": {f"tapnext.{key}": value for key, value in network.state_dict().items()}}, weights)
     frames = shifted_texture(2, (side, side), (3, 1))
     points = side * np.float32([(0.1, 0.3), (0.8, 0.4), (0.5, 0.9)])
