@@ -37,7 +37,7 @@ help: ## Show this list.
 	@echo "  PYTHON=python3.12 make ... picks the interpreter of a new .venv; THREADS=n how many tests run at once (now $(THREADS))."
 	@echo "  make venv TORCH_CUDA=12 installs a torch for NVIDIA drivers older than 580, and for the V100."
 
-demo: $(STAMP) ## Fetch a clip, render a scene, track both; ends with the path of the report.
+demo: $(STAMP) ## Track a clip, fit two models and score a scene; ends with the path of the report.
 	@$(BIN)/python -m everypoint demo
 
 test: $(STAMP) ## Run the quick tests, which cover every stage and preset.
@@ -97,8 +97,8 @@ lock-cuda12:
 	    printf 'torch==2.10.0\ntorchvision==0.25.0\n' | $(BIN)/uv pip compile -q - --universal --python-version 3.11 \
 	    --generate-hashes --no-annotate | awk '$(MARK_TORCH) torch'; } > requirements-cuda12.lock
 
-clean: ## Remove demo/results, demo/videos and caches; results/, videos/, .snakemake and .venv stay.
-	@rm -rf demo/results demo/videos .pytest_cache .ruff_cache build *.egg-info
+clean: ## Remove the demo's files and caches; results/, videos/, .snakemake and .venv stay.
+	@rm -rf demo/first-tracks.mp4 demo/results demo/videos .pytest_cache .ruff_cache build *.egg-info
 	@find . -name __pycache__ -type d -not -path "./.venv*" -prune -exec rm -rf {} +
 
 distclean: clean ## As clean, and remove .venv too.

@@ -1,15 +1,16 @@
-# What `make demo` runs: three presets with their full schedules, on a real clip and on a rendered scene with exact ground truth.
+# What `everypoint demo` runs: three presets on a real clip, and one on a rendered scene with exact ground truth.
 videos: demo/videos
 results: demo/results
 methods: [quick, omnimotion-fast, cadex-fast]
 per_video:
   bikes: # a van hides a cyclist completely for about 20 frames
-    frames: {start: 76, max_frames: 45}
-geometry:
-  enabled: true
-queries:
-  grid: 56
-paint:
-  methods: [cadex-fast]
+    frames: {start: 76, max_frames: 40}
+    queries: {grid: 56}
+  occluder:
+    methods: [quick]
+    queries: {grid: 16}
+overrides: # half of the presets' steps
+  omnimotion-fast: {optimize: {steps: 650}}
+  cadex-fast: {optimize: {steps: 300}}
 report:
   title: everypoint demo

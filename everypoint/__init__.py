@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from everypoint.pipeline.plan.lists.selection import list_clips
     from everypoint.stream import Positions, Stream
 
-__version__ = "0.2.0"
+__version__ = "0.3.0"
 __all__ = [
     "Clip",
     "Corrections",

@@ -9,6 +9,7 @@ import contextlib
 import hashlib
 import logging
 import sys
+import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from types import CodeType, ModuleType
@@ -74,6 +75,7 @@ class _Cache(FunctionCache):
     def __init__(self, loop: Any, function: Callable[..., Any]) -> None:
         super().__init__(function)
         self._loop = loop
+        self._compile_start = 0.0
 
     def load_overload(self, sig: Any, target_context: Any) -> Any:
         first_use.wait_for_helper(self._loop.__module__)
@@ -87,9 +89,12 @@ class _Cache(FunctionCache):
         except Exception as error:  # noqa: BLE001 - a damaged file can raise anything
             logger.info("compiling %s again, because its cache cannot be read: %r", self._loop.__name__, error)
         first_use.begin_compiling(self._loop.__module__, self.cache_path)
+        self._compile_start = time.thread_time()
         return None
 
     def save_overload(self, sig: Any, data: Any) -> None:
+        seconds = time.thread_time() - self._compile_start
+        logger.info("compiled %s.%s in %.1f s", self._loop.__module__, self._loop.__name__, seconds)
         try:
             prefix, name = self._open_entry(sig, data.codegen, self.cache_path)
             for old in Path(self.cache_path).glob(f"{prefix}-*.nb[ic]"):  # also entries of the loop's former code

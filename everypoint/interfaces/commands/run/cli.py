@@ -37,7 +37,8 @@ def register(subparsers: argparse._SubParsersAction) -> None:
     run.add_argument("-v", "--verbose", action="store_true", help="show everything that Snakemake prints")
     run.set_defaults(run=run_folder)
 
-    demo = subparsers.add_parser("demo", help="fetch a clip, render a scene, track both with three presets")
+    demo = subparsers.add_parser("demo", help="track a sample clip, fit two models to it, and score a rendered scene")
+    demo.add_argument("--all", action="store_true", help="also a cut-out, paint, cameras, and full fits of both videos")
     demo.add_argument("--cores", type=core_count, metavar="N", help="CPU cores to use (default: all)")
     demo.add_argument("-v", "--verbose", action="store_true", help="show everything that Snakemake prints")
     demo.set_defaults(run=run_demo)
@@ -237,10 +238,18 @@ def _base(config: Path | None) -> dict[str, Any]:
 
 def run_demo(arguments: argparse.Namespace) -> int:
     """Make the demo's videos in ``demo/videos`` of the working directory, and run the workflow on them."""
-    from everypoint.interfaces.commands.run.demo import prepare_demo
+    from everypoint.interfaces.commands.run.demo import draw_first_tracks, has_full_demo, prepare_demo
 
-    prepare_demo(Path("demo/videos"))
-    return snakemake(workflow_folder() / "demo" / "config.yaml", cores=arguments.cores, verbose=arguments.verbose)
+    videos, first_tracks = Path("demo/videos"), Path("demo/first-tracks.mp4")
+    full = arguments.all or has_full_demo(videos)
+    if full and not arguments.all:
+        print(f"Continuing the full demo (--all). For the short one, delete {videos}.")
+    config = workflow_folder() / "demo" / ("all.yaml" if full else "config.yaml")
+    prepare_demo(videos, full=full)
+    draw_first_tracks(videos, config, first_tracks)
+    print(f"First tracks, by the preset draft: {first_tracks.absolute()}")
+    print("Watch them while quick, OmniMotion and CaDeX++ compute better ones.", flush=True)
+    return snakemake(config, cores=arguments.cores, verbose=arguments.verbose)
 
 
 # ---------------------------------------------------------------------------------------- the configuration
