@@ -4,6 +4,7 @@
     python benchmarks/accuracy/protocol.py tapvid-davis quick motion-model
     python benchmarks/accuracy/protocol.py FOLDER quick  # videos with NAME.annotations.npz
     python benchmarks/accuracy/protocol.py whole quick  # the shared data: whole or robots
+    python benchmarks/accuracy/protocol.py whole quick --tapvid tapvid-davis  # its four clips from TAP-Vid's own file
     python benchmarks/accuracy/protocol.py domains draft quick --size 0 --modes first  # other fields, sparse labels
     # Whole at 128x128; without --size, enlarged again:
     python benchmarks/accuracy/protocol.py whole-128 quick --size 128
@@ -31,17 +32,20 @@ from benchmarks.common.runs import (
     read_overrides,
     run_workflow,
 )
+from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.stored_tracks import Tracks, load_tracks
 from everypoint.base.artifacts.video import load_meta
 from everypoint.base.track_arrays import has_position
 from everypoint.data.assets.datasets import dataset_path
 from everypoint.data.video.sidecars import read_annotations
 from everypoint.data.video.sources.discover import discover
+from everypoint.data.video.sources.tapvid import load_item
 from everypoint.evaluate.sampling import sample_queries
 from everypoint.evaluate.tapvid import SCORED_SIZE, QueryMode, evaluation_mask, tapvid_metrics
 from everypoint.geometry import length, scale_raster
 
 WORK, DATA = ROOT / "benchmarks" / "out" / "protocol", SHARED / "data"
+WHOLE_CLIPS = ("bmx-trees", "camel", "india", "judo")
 WHOLE_SIZES = {"whole": SCORED_SIZE, "whole-128": (128, 128)}
 RESTING_PX, NEAR_PX = 2.0, 4.0
 COLUMNS = [*SCORES.values(), "AJ, moving", "AJ, resting", "before", "after"]
@@ -60,6 +64,19 @@ def shrunk_whole_clips(source: str) -> Path:
                 image = Image.open(path).resize(WHOLE_SIZES[source], Image.Resampling.LANCZOS)
                 image.save(folder / name / f"{path.stem}.png")
             shutil.copy(labels, folder)
+    return folder
+
+
+def whole_clips_of_tapvid(source: str, tapvid: Path) -> Path:
+    """Like :func:`shrunk_whole_clips`, with the frames and labels of TAP-Vid's pickle."""
+    folder = WORK / f"{source}-tapvid-videos"
+    for name in WHOLE_CLIPS:
+        item = load_item(tapvid, name)
+        (folder / name).mkdir(parents=True, exist_ok=True)
+        for t in range(len(item.video)):
+            image = Image.fromarray(item.video[t]).resize(WHOLE_SIZES[source], Image.Resampling.LANCZOS)
+            image.save(folder / name / f"{t:05}.png")
+        atomic.save_npz(folder / f"{name}.annotations.npz", points=item.points, occluded=item.occluded)
     return folder
 
 
@@ -104,8 +121,13 @@ def main() -> None:
     parser.add_argument("--modes", nargs="+", default=["first", "strided"], choices=["first", "strided"])
     parser.add_argument("--size", type=int, default=256, help="side of the frames that the presets get; 0: their own")
     parser.add_argument("--cores", type=int, default=2)
+    parser.add_argument("--tapvid", metavar="PICKLE", help="take the whole clips from this file, or from tapvid-davis")
     add_overrides(parser)
     given = parser.parse_args()
+    if given.tapvid:
+        if given.source not in WHOLE_SIZES:
+            parser.error(f"--tapvid needs the source {' or '.join(WHOLE_SIZES)}")
+        given.source = str(whole_clips_of_tapvid(given.source, dataset_path(given.tapvid)))
     videos, dataset = source_of(given.source)
     config = {
         "videos": videos and str(videos),

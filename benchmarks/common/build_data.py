@@ -1,6 +1,7 @@
 """Build the clips of the benchmarks and tests from public data sets, in FOLDER/data.
 
     python benchmarks/common/build_data.py [FOLDER]    # default: $EVERYPOINT_SHARED, or ../shared
+    python benchmarks/common/build_data.py [FOLDER] --robots [NAME ...]    # only these, without any data set
 
 It fetches the assets tapvid-davis, davis-2017-480p, badja-joints, sleap-flies and sleap-flies-labels, which take
 several GB in the cache. `everypoint assets list` shows their licences; DAVIS also names CC BY-NC 4.0 as its terms.
@@ -13,19 +14,24 @@ several GB in the cache. `everypoint assets list` shows their licences; DAVIS al
     davis480_masks/          the masks of the 12 whole clips
     badja/                   the joints of seven animals, and the frames that davis480_full/ lacks
     footage/                 SLEAP's two flies, with their body parts
+    whole/                   TAP-Vid's points in all frames of four clips, and the frames of judo
+    robots/                  eight simulated robots with exact tracks
 
-**This command has never run against the publishers' servers**, only on test doubles with the layout of their files. The
-downloads have no known hash. The figures of RESULTS.md come from an earlier copy of the data, and may differ slightly:
+The robots' simulators are installed into a temporary environment. They need OSMesa (Debian's libosmesa6), unless
+MUJOCO_GL names another renderer. --robots continues after the last finished clip.
+
+**The downloads have never run against the publishers' servers**, only on test doubles with the layout of their files.
+They have no known hash. The figures of RESULTS.md come from an earlier copy of the data, and may differ slightly:
 
 * That copy's frames are JPEG files of quality 75 to 82. Here they are DAVIS's own files.
 * Its masks of single subjects were not compared with the union of DAVIS 2017's objects, which is used here.
 * It knows the occlusion of some points between frame 31 and the last one. The fit of visibility uses five of them.
+* Many of its labels in whole/ were read from the videos of TAPIR's project page.
 * SLEAP has published two versions of the flies' labels, and it is not known which one that copy has.
 
 It cannot rebuild geometry/: our frames of TUM RGB-D came from compressed videos whose times had to be recovered, and
-Replica, KITTI and Sintel have no asset. It also leaves out look/, which no benchmark reads, and the folders vectors/
-and promises/ beside data/. Tests that need one of these skip themselves. Nor does it build the robots' clips, or
-whole/, in place of which protocol.py reads TAP-Vid's own file.
+Replica, KITTI and Sintel have no asset. It also leaves out domains/, look/ and robots_real/, and the folders vectors/
+and promises/ beside data/. Tests that need one of these skip themselves.
 """
 
 from __future__ import annotations
@@ -33,8 +39,10 @@ from __future__ import annotations
 import argparse
 import json
 import logging
+import os
 import pickle  # noqa: TID251 - only to write TAP-Vid's own format
 import shutil
+import subprocess
 import sys
 import tempfile
 import zipfile
@@ -47,10 +55,12 @@ import sleap_io
 from PIL import Image
 
 from benchmarks.accuracy import badja
+from benchmarks.accuracy.protocol import WHOLE_CLIPS
 from benchmarks.accuracy.whole_clips import HELD_OUT, TUNING
+from benchmarks.common import robots
 from benchmarks.common.cases import FURTHER
 from benchmarks.common.long_clips import ANNOTATED
-from benchmarks.common.runs import SHARED
+from benchmarks.common.runs import ROOT, SHARED
 from everypoint.base.artifacts import atomic
 from everypoint.data.assets.datasets import dataset_path
 from everypoint.data.assets.fetch import fetch
@@ -81,6 +91,7 @@ def write_all(data: Path, tapvid: Path, davis: Path, joints: Path, flies: Path, 
     write_flies(data / "footage", flies, fly_labels)
     write_tuning_clips(data, tapvid, davis)
     write_held_out_clips(data, tapvid, davis)
+    write_whole_clips(data, tapvid, davis)
     write_masks(data, davis)
     write_badja(data, joints, davis)
 
@@ -108,6 +119,38 @@ def write_held_out_clips(data: Path, tapvid: Path, davis: Path) -> None:
             copy_files(frames, data / "davis480_more_full" / name / "color")
             xy = np.float32(item.points[~item.occluded[:, [0, -1]].any(1)] * sides_of(frames[0]))
             atomic.save_npz(data / "davis480_more_full" / f"{name}.ends.npz", first=xy[:, 0], last=xy[:, -1])
+
+
+def write_whole_clips(data: Path, tapvid: Path, davis: Path) -> None:
+    """Write whole/, with the frames that no other folder has."""
+    for name in WHOLE_CLIPS:
+        item, frames = annotated_clip(name, tapvid, davis)
+        atomic.save_npz(data / "whole" / f"{name}.annotations.npz", points=item.points, occluded=item.occluded)
+        if name not in TUNING + HELD_OUT:
+            copy_files(frames, data / "whole" / name / "color")
+
+
+def render_robots(folder: Path, names: Iterable[str]) -> None:
+    """Render those of the robots' clips that ``folder`` lacks."""
+    missing = [name for name in names if not (folder / f"{name}.annotations.npz").exists()]
+    if not missing:
+        return
+    folder.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(prefix=".building-", dir=folder) as temporary:
+        render = [install_simulators(Path(temporary, "venv")), "-m", "benchmarks.common.robots.render", temporary]
+        for name in missing:
+            print(f"Rendering {name}", flush=True)
+            subprocess.run([*render, name], cwd=ROOT, env={"MUJOCO_GL": "osmesa", **os.environ}, check=True)
+            for file in (f"{name}.mp4", f"{name}.annotations.npz"):  # the labels come last, and mark a finished clip
+                Path(temporary, file).replace(folder / file)
+
+
+def install_simulators(environment: Path) -> Path:
+    """Create an environment with robosuite and Meta-World, and return its Python."""
+    uv, requirements = [sys.executable, "-m", "uv", "-q"], Path(robots.__file__).with_name("requirements.txt")
+    subprocess.run([*uv, "venv", "--python", sys.executable, environment], check=True)
+    subprocess.run([*uv, "pip", "install", "--python", environment, "--no-deps", "-r", requirements], check=True)
+    return environment / "bin" / "python"
 
 
 def annotated_clip(name: str, tapvid: Path, davis: Path) -> tuple[Item, list[Path]]:
@@ -223,11 +266,17 @@ def main() -> None:
     """The command line."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("folder", nargs="?", type=Path, default=SHARED, metavar="FOLDER")
-    folder = parser.parse_args().folder.resolve()
+    parser.add_argument("--robots", nargs="*", choices=robots.NAMES, metavar="NAME", help=", ".join(robots.NAMES))
+    given = parser.parse_args()
+    folder = given.folder.resolve()
     logging.basicConfig(format="%(message)s")
     logging.getLogger("everypoint.data.assets").setLevel(logging.INFO)  # licences and progress
     try:
-        build(folder / "data")
+        if given.robots is None:
+            build(folder / "data")
+        render_robots(folder / "data" / "robots", given.robots or robots.NAMES)
+    except subprocess.CalledProcessError:
+        sys.exit("The robots could not be rendered; see the error above. Continue with --robots.")
     except EverypointError as error:
         sys.exit(str(error))
     print(f"Built {folder / 'data'}. Benchmarks and tests find it with EVERYPOINT_SHARED={folder}")

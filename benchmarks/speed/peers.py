@@ -33,7 +33,7 @@ from everypoint.pipeline.plan.driver import set_up_threads
 CLIP = CLIPS / "goat" / "color"  # 32 frames of 854x480
 GRID = 32  # points along the longer side
 POINTS = {"back": (440.0, 165.0), "flank": (427.0, 240.0)}  # of the goat in the first frame; their costs differ
-PARTS = ("viewer", "draft", "lucas-kanade", "blender", "quick", "alltracker", "cotracker")
+PARTS = ("viewer", "draft", "lucas-kanade", "blender", "quick", "alltracker")
 NO_BLENDER = "Blender is not measured: name a Python that has its package bpy with --blender."
 
 
@@ -68,13 +68,6 @@ def alltracker() -> float:
         return time.process_time() - began
 
 
-def cotracker(points: int) -> float:
-    """Processor seconds that CoTracker3 needs at least."""
-    from benchmarks.speed import cotracker_cost
-
-    return cotracker_cost.seconds(len(followers.read(CLIP)), points)
-
-
 def alone(measure: Callable[..., float], *arguments: object) -> float:
     """The result of a function that runs in a new process, on one thread."""
     with multiprocessing.get_context("spawn").Pool(1) as pool:
@@ -104,9 +97,6 @@ def quick_table(only: list[str]) -> str:
         seconds["quick"] = [alone(quick, point) for point in (None, *POINTS.values())]
     if "alltracker" in only:
         seconds["AllTracker, made-up weights"] = [alone(alltracker)] * (1 + len(POINTS))  # it follows every pixel
-    if "cotracker" in only:
-        grid, one = alone(cotracker, GRID * GRID * 9 // 16), alone(cotracker, 1)
-        seconds["CoTracker3's large layers, made-up weights"] = [grid, *[one] * len(POINTS)]
     pairs.append(alone(raft_pair))  # the load of the machine may have changed
     pair = statistics.mean(pairs)
     rows = [[name, *(f"{value / pair:.1f}" for value in values)] for name, values in seconds.items()]
@@ -134,7 +124,7 @@ def main() -> None:
     if {"draft", "lucas-kanade", "blender"} & set(only):
         title = f"Points followed both ways from the middle of {followers.FRAMES} frames of 854x480, and AJ on 8 clips"
         print(f"\n{title}:\n\n{draft_table(only, arguments.blender)}", flush=True)
-    if {"quick", "alltracker", "cotracker"} & set(only):
+    if {"quick", "alltracker"} & set(only):
         print(f"\nProcessor time for 32 frames of 854x480:\n\n{quick_table(only)}", flush=True)
 
 
