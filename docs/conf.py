@@ -19,10 +19,11 @@ html_use_index = False
 
 extensions = ["myst_parser"]
 root_doc = "docs/index"
-include_patterns = ["README.md", "CONTRIBUTING.md", "docs", "docs/**", "benchmarks", "benchmarks/RESULTS.md"]
+include_patterns = ["README.md", "CONTRIBUTING.md", "docs", "docs/**", "benchmarks", "benchmarks/*.md"]
 # Sphinx walks every folder that is not excluded, and follows links. Wine's environment has one to the root folder.
 exclude_patterns = [path.name for path in ROOT.iterdir() if path.is_dir() and path.name not in include_patterns]
 exclude_patterns += [".*", "benchmarks/out"]
+myst_enable_extensions = ["dollarmath"]
 myst_heading_anchors = 4
 highlight_language = "none"
 

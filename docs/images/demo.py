@@ -1,4 +1,4 @@
-"""Record the README's animation from the report of ``make demo``: ``python -m docs.images.demo``."""
+"""Record the README's animation from the report of ``everypoint demo --all``: ``python -m docs.images.demo``."""
 
 import io
 from pathlib import Path

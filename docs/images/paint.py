@@ -1,4 +1,4 @@
-"""Make the animation of docs/models.md, in which paint follows its surface: ``python docs/images/paint.py``."""
+"""Make the animation of docs/propagate.md, in which paint follows its surface: ``python docs/images/paint.py``."""
 
 from pathlib import Path
 

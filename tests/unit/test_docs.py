@@ -1,5 +1,6 @@
 """The commands, options and links of the README and of the manual fit the program and each other."""
 
+import json
 import re
 import runpy
 import shlex
@@ -16,6 +17,7 @@ from everypoint.config.variants import preset_of
 from tests.shared import ROOT
 
 PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted((ROOT / "docs").glob("*.md"))]
+PAGES += sorted((ROOT / "benchmarks").glob("*.md"))
 each_page = pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
 
 
@@ -58,6 +60,29 @@ def test_every_link_leads_to_a_file_and_its_heading(page):
         assert not anchor or anchor in anchors(target), f"{path}#{anchor}"
 
 
+def test_the_index_links_every_page_on_github_too():
+    index = ROOT / "docs" / "index.md"
+    linked = {(index.parent / path).resolve() for path in re.findall(r"\]\(([^)#]+)", index.read_text())}
+    assert {page.resolve() for page in (*PAGES, *index.parent.glob("*.ipynb")) if page != index} == linked
+
+
+def test_the_page_of_benchmarks_lists_each_script_under_its_folder():
+    root = ROOT / "benchmarks"
+    sections = re.findall(r"## (\w+)\n([^#]*)", (root / "README.md").read_text())
+    listed = {(folder, name) for folder, text in sections for name in re.findall(r"`(\w+(?:\.\w+|(?=/)))/?`", text)}
+    scripts = [path.relative_to(root) for pattern in ("*.py", "*.yaml") for path in root.rglob(pattern)]
+    assert listed == {path.parts[:2] for path in scripts if path.parts[0] != "out"}
+
+
+@each_page
+def test_modules_have_their_current_names(page):
+    text, moved = page.read_text(), json.loads((ROOT / "everypoint" / "moved.json").read_text())
+    paths = re.findall(r"\b(?:everypoint|tests|benchmarks)/[\w/]+\.(?:py|yaml|json)\b", text)
+    assert [path for path in paths if not (ROOT / path).exists() and not path.endswith("/pan.py")] == []  # an example
+    names = re.findall(r"\beverypoint\.([\w.]+)", text)
+    assert [name for name in names if any(f"{name}.".startswith(f"{old}.") for old in moved)] == []
+
+
 @pytest.mark.slow
 def test_the_page_of_the_python_interface_has_todays_docstrings():
     made = runpy.run_path(str(ROOT / "docs" / "python_page.py"))
@@ -67,7 +92,8 @@ def test_the_page_of_the_python_interface_has_todays_docstrings():
 def options_in_guides():
     """The options of presets that guides name: as paths in code spans, and as keys under ``overrides`` or a variant."""
     paths = set()
-    for page in (page for page in PAGES if page.name not in ("config.md", "decisions.md", "CONTRIBUTING.md")):
+    no_guides = "config.md", "decisions.md", "CONTRIBUTING.md", "RESULTS.md"
+    for page in (page for page in PAGES if page.name not in no_guides):
         text = page.read_text()
         paths |= set(re.findall(r"`([a-z_]+(?:\.[a-z_]+)+)[`:]", text))
         for keys in map(yaml.safe_load, re.findall(r"```yaml\n(.*?)```", text, re.DOTALL)):
