@@ -158,4 +158,4 @@ def _around_peak(cosines: np.ndarray, column: int, row: int) -> tuple[float, flo
         for x in range(width):
             if cosines[y, x] > rival and max(abs(x - column), abs(y - row)) > RIVAL_CELLS:
                 rival = cosines[y, x]
-    return sum_x / total, sum_y / total, rival
+    return sum_x / total, sum_y / total, float(rival)
