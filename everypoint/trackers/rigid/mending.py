@@ -22,6 +22,7 @@ AGREEING_SHARE = 0.8  # of their common frames, in which a template must agree w
 BETTER_SHARE, BETTER_COST = 0.55, 0.03  # a match must cost less than this share of the track's cost, minus this
 SURE_COST, SURE_MARGIN = 0.22, 0.22  # means over a stretch of frames, with which templates overrule a tracker
 UNBROKEN_SHARE, UNBROKEN_MARGIN = 0.93, 0.1  # a point that is matched in this share of all frames needs less margin
+LOST_COST = 0.55  # of a track that has left its thing altogether
 ERROR_PX = 0.3, 3.0  # of a perfect match, and what a cost of 1 adds
 POSITIONS_AT_ONCE = 2**18
 
@@ -57,10 +58,11 @@ class MendedTracker:
         enlarged_by = max(self._size) / max(own_size)
         queries = np.column_stack([queries[:, 0], scale_index(queries[:, 1:], self._size, own_size)])
         tracks = scale_index(found.tracks, self._size, own_size)
-        best = _best_matches(*_all_matches(frames, queries, tracks, found.visible), len(queries))
+        matches, owners, is_spot = _all_matches(frames, queries, tracks, found.visible)
+        best = _best_matches(matches, owners, len(queries))
         # Smaller differences matter in a larger original, down to the precision of a match.
         shrunk_by = np.clip(max(inputs.original_size or own_size) / max(own_size), 1, 2)
-        wrong = _overruled(best, tracks, found.visible, SAME_PX / shrunk_by)
+        wrong = _overruled(best, tracks, found.visible, is_spot, SAME_PX / shrunk_by)
         wrong &= in_shots_of(queries, inputs.cuts, len(frames))
         found.tracks[wrong] = scale_index(best.xy[wrong], own_size, self._size)
         found.visible[wrong] = True
@@ -70,14 +72,15 @@ class MendedTracker:
 
 def _all_matches(
     frames: np.ndarray, queries: np.ndarray, tracks: np.ndarray, visible: np.ndarray
-) -> tuple[Matches, np.ndarray]:
-    """The matches [T, M] of all templates of some queries, and the query int [M] of each."""
+) -> tuple[Matches, np.ndarray, np.ndarray]:
+    """The matches [T, M] of all templates of queries [N, 3], the query int [M] of each, and which [N] are spots."""
     parts, owners = [], []
     for kind, images, reach in ((surfaces, frames, REACH_PX), (spots, filtered(frames, high_pass), SPOT_REACH_PX)):
         templates, rows = cut_templates(kind, images, queries)
         parts.append(follow_templates(templates, images, queries[rows], tracks[:, rows], visible[:, rows], reach))
         owners.append(rows)
-    return Matches(*map(np.hstack, zip(*parts, strict=True))), np.concatenate(owners)
+    is_spot = np.isin(np.arange(len(queries)), owners[-1])
+    return Matches(*map(np.hstack, zip(*parts, strict=True))), np.concatenate(owners), is_spot
 
 
 def _best_matches(matches: Matches, owners: np.ndarray, count: int) -> Matches:
@@ -94,7 +97,9 @@ def _best_matches(matches: Matches, owners: np.ndarray, count: int) -> Matches:
     return best
 
 
-def _overruled(matches: Matches, tracks: np.ndarray, visible: np.ndarray, same_px: float) -> np.ndarray:
+def _overruled(
+    matches: Matches, tracks: np.ndarray, visible: np.ndarray, is_spot: np.ndarray, same_px: float
+) -> np.ndarray:
     """Where matches [T, N] replace tracks. Successive frames in which the two differ are judged together."""
     differs = np.isfinite(matches.margin) & (~visible | (length(matches.xy - tracks) > same_px))
     stretch = ndimage.label(differs, [[0, 1, 0]] * 3)[0][differs] - 1
@@ -106,5 +111,9 @@ def _overruled(matches: Matches, tracks: np.ndarray, visible: np.ndarray, same_p
     is_better = cost < BETTER_SHARE * mean(np.where(visible, matches.on_track, 1)) - BETTER_COST
     is_unbroken = np.isfinite(matches.cost).sum(0) >= UNBROKEN_SHARE * (len(tracks) - 1)
     is_distinct = mean(matches.margin - np.where(is_unbroken, UNBROKEN_MARGIN, SURE_MARGIN)) > 0
-    wrong[differs] = is_better & (cost < SURE_COST) & is_distinct
+    # A slow thing is better left to the flows, which also see it turn or disappear. But they cannot see a spot.
+    steps = np.pad(np.nan_to_num(length(np.diff(matches.xy, axis=0))), ((1, 1), (0, 0)))
+    is_hard_for_flows = is_spot | (np.maximum(steps[:-1], steps[1:]) > same_px)
+    is_needed = (mean(is_hard_for_flows) >= 0.5) | (mean(matches.on_track) > LOST_COST)
+    wrong[differs] = is_needed & is_better & (cost < SURE_COST) & is_distinct
     return wrong
