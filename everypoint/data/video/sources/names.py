@@ -32,7 +32,7 @@ from everypoint.errors import ArtifactError
 NAME_LENGTH = 64
 CUT_LENGTH = NAME_LENGTH - 3  # of a name that may have been cut, which also drops the dashes at the cut
 MIN_START_LENGTH = 4  # of the part of a name before its label
-RESERVED = frozenset({"report.html", "metrics.csv", "report"})  # other names in the folder of results
+RESERVED = frozenset({"report.html", "metrics.csv", "report", "plugins.json"})  # also in the folder of results
 SOURCES = "sources.json"  # in the folder of results: name -> path, digest of the content, path without links
 SHOT = re.compile(r"^(?P<parent>.+)-shot(?P<number>\d{2,4})$")
 CACHE = "names-{}.json"  # one for each folder of results
