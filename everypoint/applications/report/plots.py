@@ -77,11 +77,11 @@ def loss_curve(training: Mapping[str, Sequence[Mapping[str, Any]]], slots: Slots
         for key in sorted({key for row in rows for key in row if key.startswith(EXTRA_LOSS)}):
             name = key.removeprefix(EXTRA_LOSS)
             figures += _by_step(f"Loss {name} of {preset}", losses, {name: key}, slot, ("step", "weighted"), starts)
-        measured = [row for row in rows if "error" in row]  # the row of a snapshot may have none
         errors = {"all points": "error"}
         if any("error_moving" in row for row in rows):
             errors = {"moving points": "error_moving", "still points": "error_still"}
             slot = APART
+        measured = [row for row in rows if row.keys() & errors.values()]  # the row of a snapshot may have none
         figures += _by_step(f"Held-out error of {preset}", measured, errors, slot, ("step", "median, px"), starts)
     return figures
 
