@@ -23,7 +23,7 @@ def panels(images: dict[str, np.ndarray]) -> list[Axes]:
     """Start a figure with titled images side by side, in raster coordinates."""
     _, axes = plt.subplots(1, len(images), figsize=(10, 0.35 + 4.25 / len(images)), layout="constrained")
     for axis, (title, image) in zip(axes, images.items(), strict=True):
-        axis.imshow(image, cmap="magma_r", extent=(0, image.shape[1], image.shape[0], 0))
+        axis.imshow(image, cmap="magma", extent=(0, image.shape[1], image.shape[0], 0))
         axis.set(title=title, autoscale_on=False)
         axis.set_axis_off()
     return list(axes)
@@ -67,8 +67,8 @@ def draw_matches(frames: np.ndarray) -> None:
 
 def draw_model(results: Path, frames: np.ndarray) -> None:
     """The pseudo-depth and the tracks of the demo's OmniMotion."""
-    model = everypoint.load_model(results / "optimize" / "omnimotion-fast" / "model.pt")
-    panels({f"frame {t}": model.depth(t) for t in TIMES})
+    nearness, t = np.load(results / "pseudo_depth" / "omnimotion-fast" / "pseudo_depth.npy"), TIMES[1]
+    panels({f"frame {t}": frames[t], "its pseudo-depth": nearness[t]})
     save("model")
 
     tracks = everypoint.load_tracks(results / "tracks" / "omnimotion-fast" / "tracks.npz")
