@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import numpy as np
 import torch
 
@@ -45,7 +47,8 @@ def open_tracker(preset: ModelPreset, inputs: TrackInputs, device: torch.device 
     else:
         first, follow = model, _single(model, preset, inputs)
     is_refined = preset.refine and first.long_tracks is not None and first.calibrated
-    return MendedTracker(follow, video[1:], inputs) if is_refined else follow
+    cuts = tuple(model.video.cuts) if model.video else inputs.cuts  # the same that the model's own rating uses
+    return MendedTracker(follow, video[1:], replace(inputs, cuts=cuts)) if is_refined else follow
 
 
 def _single(model: VideoModel, preset: ModelPreset, inputs: TrackInputs) -> Follow:
