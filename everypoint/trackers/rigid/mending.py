@@ -23,6 +23,7 @@ BETTER_SHARE, BETTER_COST = 0.55, 0.03  # a match must cost less than this share
 SURE_COST, SURE_MARGIN = 0.22, 0.22  # means over a stretch of frames, with which templates overrule a tracker
 UNBROKEN_SHARE, UNBROKEN_MARGIN = 0.93, 0.1  # a point that is matched in this share of all frames needs less margin
 LOST_COST = 0.55  # of a track that has left its thing altogether
+MAX_CONFIDENCE = 0.9  # even a perfect match may be a twin
 ERROR_PX = 0.3, 3.0  # of a perfect match, and what a cost of 1 adds
 POSITIONS_AT_ONCE = 2**18
 
@@ -66,7 +67,7 @@ class MendedTracker:
         wrong &= in_shots_of(queries, inputs.cuts, len(frames))
         found.tracks[wrong] = scale_index(best.xy[wrong], own_size, self._size)
         found.visible[wrong] = True
-        found.confidence[wrong] = 1 - best.cost[wrong]
+        found.confidence[wrong] = MAX_CONFIDENCE * (1 - best.cost[wrong])
         found.error[wrong] = (ERROR_PX[0] + ERROR_PX[1] * best.cost[wrong]) * enlarged_by
 
 

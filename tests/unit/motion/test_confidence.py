@@ -70,8 +70,14 @@ def test_the_fusion_overrules_a_source_that_is_off(model, source, monkeypatch):
         return found
 
     monkeypatch.setattr(ConfidenceEstimator, source, off)
+    without_rigid_templates(monkeypatch)
     error = np.linalg.norm(tracked(model, True).tracks - xy.swapaxes(0, 1), axis=-1)
     assert np.percentile(error[visible.T], 80) < 0.1 * np.hypot(4, 4)
+
+
+def without_rigid_templates(monkeypatch):
+    """They would mend the faults that a test of the fusion plants."""
+    monkeypatch.setattr("everypoint.motion.inference.tracker.MendedTracker", lambda follow, *_: follow)
 
 
 def with_ratings(monkeypatch, own, other, apart_px):
@@ -88,6 +94,7 @@ def with_ratings(monkeypatch, own, other, apart_px):
     monkeypatch.setattr(Selector, "select", select)
     monkeypatch.setattr(MendedTracker, "_mend", lambda *_: None)  # which would correct these wrong ratings
     monkeypatch.setattr(fusion, "redetect", lambda search, _: search.found)
+    without_rigid_templates(monkeypatch)
 
 
 @pytest.mark.parametrize(("own", "other", "visible"), [(0.2, 0.8, True), (0.3, 0.1, False)])
