@@ -46,7 +46,6 @@ def open_tracker(preset: ModelPreset, inputs: TrackInputs, device: torch.device 
         follow = at_size(first.frame_size, inputs, lambda resized: _in_windows(model, preset, resized, device))
     else:
         first, follow = model, _single(model, preset, inputs)
-        inputs = replace(inputs, cuts=tuple(model.video.cuts)) if model.video else inputs
     is_refined = preset.refine and first.long_tracks is not None and first.calibrated
     cuts = tuple(model.video.cuts) if model.video else inputs.cuts  # the same that the model's own rating uses
     return MendedTracker(follow, video[1:], replace(inputs, cuts=cuts)) if is_refined else follow

@@ -18,7 +18,6 @@ from everypoint.motion.inference.confidence import ConfidenceEstimator
 from everypoint.motion.inference.readout import model_tracks
 from everypoint.motion.inference.tracker import open_tracker
 from everypoint.trackers.base import TrackInputs
-from everypoint.trackers.rigid.mending import MendedTracker
 from everypoint.trackers.selection.selector import Selector
 from tests.unit.motion.inputs.long_tracks import made
 from tests.unit.motion.inputs.long_tracks.made import FRAMES, SIZE
@@ -92,7 +91,6 @@ def with_ratings(monkeypatch, own, other, apart_px):
 
     monkeypatch.setattr(ConfidenceEstimator, "rated", lambda _, queries, xy, *rest: rating(xy, own))
     monkeypatch.setattr(Selector, "select", select)
-    monkeypatch.setattr(MendedTracker, "_mend", lambda *_: None)  # which would correct these wrong ratings
     monkeypatch.setattr(fusion, "redetect", lambda search, _: search.found)
     without_rigid_templates(monkeypatch)
 
