@@ -20,7 +20,7 @@ from everypoint.trackers.trained.alltracker import tracker as alltracker
 from tests.unit.trackers.worlds import object_features, queries_of, scene, truth_of
 
 FRAMES, SIZE = 12, (64, 64)
-QUICK = {"points": None, "readout": {"companions": {"points": 100}}}
+QUICK = {"direct": None, "features": None, "flow": {"quality": "medium"}, "readout": {"companions": {"points": 100}}}
 NOISE = {"good": (0.5, 0.05), "poor": (3.0, 0.3)}  # px, and the share of frames with the wrong visibility
 
 
