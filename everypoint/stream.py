@@ -26,6 +26,7 @@ from everypoint.geometry import index_to_raster, inside_mask, raster_to_index, s
 from everypoint.pipeline.clip.arguments import checked_device
 from everypoint.pipeline.clip.queries import grid_points
 from everypoint.pipeline.jobs.device import torch_device
+from everypoint.plugins import TrackerError
 from everypoint.trackers.causal import CausalTracker
 from everypoint.trackers.refill import uncovered
 
@@ -88,7 +89,8 @@ class Stream:
         self._mask = np.ones((1, 1), bool) if mask is None else foreground(mask)
         self._tracker = _open_tracker(preset, options, checked_device(device), min(self._options.threads, processors()))
         self._sizes: deque[tuple[int, int]] = deque(maxlen=HISTORY_FRAMES + 1)  # of the last frames
-        self._frame, self._next_id, self._was_full = -1, 0, False
+        self._frame, self._next_id = -1, 0
+        self._was_full = self._is_interrupted = False
         self._ids, self._last_visible = np.zeros((2, 0), np.int64)
 
     @property
@@ -111,7 +113,11 @@ class Stream:
         size = image.shape[0], image.shape[1]
         fills = self._has_grid and (self._frame < 0 or self._options.refill)
         nodes = self._nodes(size) if fills else None
+        if self._is_interrupted:
+            raise TrackerError("the last step of this stream has failed halfway", cure="start a new stream")
+        self._is_interrupted = True  # until the tracker has moved all points
         self._tracker.step(image)
+        self._is_interrupted = False
         self._frame += 1
         self._sizes.append(size)
         self._last_visible[self._tracker.estimates().visible] = self._frame

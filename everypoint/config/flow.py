@@ -138,7 +138,8 @@ class Dis(FlowMethod):
         if self.is_fine:
             searches += 3 * 2 * (size.frames - 1)  # neighbours at full size cost four
         megapixels = searches * size.megapixels
-        return self.seconds_per_megapixel * megapixels, megapixels * 4 / (4 if self.is_fine else 16)
+        bytes_per_vector, pixels_per_vector = 4, 4 if self.is_fine else 16
+        return self.seconds_per_megapixel * megapixels, megapixels * bytes_per_vector / pixels_per_vector
 
 
 Flow = choice(FlowMethod)

@@ -184,7 +184,8 @@ def _of_another_kind(old: Method, changes: Mapping[str, Any]) -> dict[str, Any]:
     stage = next(base for base in ancestors if Method in base.__bases__)
     new = method_named(stage, changes["kind"]) if isinstance(changes["kind"], str) else None
     for base in ancestors if _inherits.get() else ():
-        if new and issubclass(new, base) and not base.model_fields["kind"].is_required():
+        is_concrete = not base.model_fields["kind"].is_required()  # the base class of a stage has no default kind
+        if new and issubclass(new, base) and is_concrete:
             return deep_merge(_inherited(dict(old), _defaults(base), _defaults(new)), changes)
     return {**{name: getattr(old, name) for name in stage.model_fields}, **changes}
 
@@ -194,14 +195,16 @@ def _defaults(method: type[Method]) -> dict[str, Any]:
     return {name: field.get_default(call_default_factory=True) for name, field in fields.items()}
 
 
-def _inherited(values: Mapping[str, Any], defaults: Mapping[str, Any], extended: Mapping[str, Any]) -> dict[str, Any]:
-    """A preset's ``values``, except where a subclass has ``extended`` or changed the ``defaults`` of their class."""
-    found = dict(extended)
-    for name in values.keys() & defaults.keys() & extended.keys():
-        versions = values[name], defaults[name], extended[name]
+def _inherited(
+    values: Mapping[str, Any], base_defaults: Mapping[str, Any], subclass_defaults: Mapping[str, Any]
+) -> dict[str, Any]:
+    """Keep a preset's value where the subclass keeps the default of its base; else take the subclass's default."""
+    found = dict(subclass_defaults)
+    for name in values.keys() & base_defaults.keys() & subclass_defaults.keys():
+        versions = values[name], base_defaults[name], subclass_defaults[name]
         if all(isinstance(one, Options) and not isinstance(one, Method) for one in versions):
             found[name] = _inherited(*map(dict, versions))
-        elif extended[name] == defaults[name]:
+        elif subclass_defaults[name] == base_defaults[name]:
             found[name] = values[name]
     return found
 

@@ -36,7 +36,9 @@ class _FullSizeFlows:
         return self._size
 
     def coarse(self, source: int, target: int, read: object = None) -> CoarseFlow:
-        return pack(np.nan_to_num(self._session.flows(source, [target])[0].astype(np.float32)))
+        flow = self._session.flows(source, [target])[0].astype(np.float32)
+        flow[~np.isfinite(flow).all(-1)] = max(self._size)  # unknown: it leaves the frame, and fails the cycle check
+        return pack(flow)
 
 
 def _open_session(frames: np.ndarray, options: FlowMethod) -> CoarseFlows:

@@ -42,7 +42,8 @@ def _collected(images: Iterable[Any], white: float) -> np.ndarray:
         if frame.dtype.kind == "f":
             white = white or _white_of(frame)
             if not -OVERSHOOT * white <= frame.min() <= frame.max() <= (1 + OVERSHOOT) * white:  # also for NaN
-                raise _refused(f"the values of frame {number} go from {frame.min():g} to {frame.max():g}")
+                span = f"the values of frame {number} go from {frame.min():g} to {frame.max():g}"
+                raise _refused(f"{span}, but the first frames suggest floats from 0 to {white or 1:g}")
             frame = np.rint(frame * np.float32(255 / (white or 1))).clip(0, 255).astype(np.uint8)
         held.add(frame)
     if size is None:

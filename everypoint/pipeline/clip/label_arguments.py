@@ -34,6 +34,8 @@ def read_points(points: Any, meta: VideoMeta, entry: Entry | None) -> Request | 
         return _rows_of(text, meta)
     else:
         labels = read_labels(TABLE_NAME, meta, entry, text)
+        if (meta.start, meta.stride) != (0, 1):
+            logger.warning("A table with more columns than t, x and y counts all frames of the video, as a file does.")
     request = Request(*queries_of(labels, meta), labels.roles)
     if not request.ids:
         raise InputError(f"{labels.name} has no label in the frames in use", cure="check start and max_frames")
@@ -48,5 +50,5 @@ def _rows_of(text: str, meta: VideoMeta) -> np.ndarray:
     if len(rows.t) != count:  # the others would move to their numbers and ids
         raise InputError(f"{count - len(rows.t)} of the table's {count} rows have no numbers", cure="remove them")
     if (meta.start, meta.stride) != (0, 1):
-        logger.warning("A table of only t, x and y counts the frames in use. With a column id, it counts all frames.")
+        logger.warning("A table of only t, x and y counts the frames in use. With more columns, it counts all frames.")
     return np.column_stack([rows.t, rows.x, rows.y])

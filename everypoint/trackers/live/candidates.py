@@ -18,7 +18,9 @@ HOPELESS_COSINE = 0.2  # below that of the best proposal, where another one is n
 
 
 class Candidates(NamedTuple):
-    """K candidates of N points: the proposals, each aligned with the query's template, and two with the recent one."""
+    """K candidates of N points: all proposals as they are, then all aligned with the query's template, and then two
+    aligned with the recent template.
+    """
 
     proposals: dict[str, np.ndarray]  # [N, 2] by name
     source: np.ndarray  # [K], the number of each candidate's proposal
@@ -51,6 +53,7 @@ def propose(points: Points, seen: Observation) -> Candidates:
     every, some = range(len(proposals)), [list(proposals).index(name) for name in WITH_RECENT_TEMPLATE]
     by_query = templates.align(points.template, seen, _promising(starts, points, seen), points.shape)
     by_recent = templates.align(points.recent_template, seen, starts[:, some], points.shape)
+    # An unaligned proposal is also described by the alignment that began at it.
     alignments = Alignments(*(np.concatenate(of, 1) for of in zip(by_query, by_query, by_recent, strict=True)))
     xy, shapes = alignments.xy.copy(), alignments.shape.copy()
     xy[:, every], shapes[:, every] = starts, points.shape[:, None]

@@ -60,7 +60,10 @@ def _rate(points: Points, seen: Observation, choice: Choice) -> None:
 
 
 def _without_doubtful_jumps(points: Points, xy: np.ndarray, candidates: Candidates) -> np.ndarray:
-    """The chosen positions, but an occluded point stays with its support points rather than jump to a look-alike."""
+    """The chosen positions, but an occluded point stays with its support points rather than jump to a look-alike.
+
+    Accepted jumps are noted in ``points.jump``.
+    """
     by_motion = [candidates.proposals[name] for name in ("flow", "support", "rest")]
     jump = length(xy - by_motion).min(0)
     points.jump[:] = np.maximum(JUMP_FADING * points.jump, jump * (points.score >= JUMP_SCORE))

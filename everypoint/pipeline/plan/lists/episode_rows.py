@@ -19,6 +19,7 @@ SYNONYMS = {  # of the columns that choose, as patterns for their plain names
     "camera": re.compile("(camera|cam)(name|key)?|(video|image)key"),
 }
 _SUSPECT = re.compile(r"episode|(?<![a-z])(demo|traj|trajectory|cam|camera|view)s?(?![a-z])", re.IGNORECASE)
+_EMPTY = "Rows with an empty cell in these columns take all episodes or cameras"
 _UNUSED = "These columns choose no clips; only episode and camera do, in a container that has them"
 
 
@@ -27,6 +28,7 @@ class ClipIndex:
 
     def __init__(self, entries: list[Entry], notices: list[Notice]) -> None:
         self._entries, self._notices = entries, notices
+        self._cameras = {str(entry.listing.columns["camera"]) for entry in entries if "camera" in entry.listing.columns}
         self._episodes: dict[str, list[Entry]] = {}
         for entry in entries:
             if "episode" in entry.listing.columns:
@@ -40,8 +42,7 @@ class ClipIndex:
             entries = self._episodes.get(_episode_key(episode := cells.pop(column)), [])
             if not entries:
                 raise InputError(f"{shown(row.path)} has no episode {shown(episode)}")
-        cameras = {str(entry.listing.columns["camera"]) for entry in entries if "camera" in entry.listing.columns}
-        if column := _choosing_column("camera", tuple(cells), len(cameras)):
+        if column := _choosing_column("camera", tuple(cells), len(self._cameras)):
             camera = cells.pop(column)
             entries = [entry for entry in entries if f".{entry.listing.columns.get('camera')}".endswith(f".{camera}")]
             if not entries:
@@ -51,14 +52,17 @@ class ClipIndex:
             raise InputError(what, cure="a name or queries need a row of one video")
         if len(entries) > 1:
             self._notices.extend(Notice(_UNUSED, name) for name in cells if _SUSPECT.search(name))
+            empty = (name for name, value in row.listing.columns.items() if value is None)
+            self._notices.extend(Notice(_EMPTY, name) for name in empty if _SUSPECT.search(name))
         return entries
 
 
 @functools.lru_cache(64)
 def _choosing_column(role: str, columns: Sequence[str], choices: int) -> str | None:
-    """The column that names the episode or camera. A synonym is only a label where there is nothing to choose."""
-    if role in columns and choices:
-        return role
+    """The column that names the episode or camera. Other synonyms are labels if there is nothing to choose."""
+    for name in (role, f"{role}_index"):
+        if name in columns and choices:
+            return name
     synonyms = [name for name in columns if choices > 1 and SYNONYMS[role].fullmatch(plain(name))]
     return max(synonyms, key=lambda name: plain(name).endswith("index"), default=None)
 

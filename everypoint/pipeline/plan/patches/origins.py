@@ -179,7 +179,7 @@ class Origins:
 
     def save(self) -> None:
         """Write what has changed, and the copies that results of earlier releases lack."""
-        self._copies.complete()
+        self._copies.copy_missing()
         while self._unsaved:
             video = self._unsaved.pop()
             files = {name: dataclasses.asdict(made) for name, made in self._made[video].items()}

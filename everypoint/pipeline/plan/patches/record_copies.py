@@ -44,7 +44,7 @@ class RecordCopies:
         """The copy of a video's origins, and the hidden file."""
         return self._results / video / COPIES / ORIGINS, self._results / FOLDER / "origins" / f"{video}.json"
 
-    def complete(self) -> None:
+    def copy_missing(self) -> None:
         """Copy the hidden records of all videos without copies. Call it before writing, since one copy hides them."""
         if self._is_complete:
             return

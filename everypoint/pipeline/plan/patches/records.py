@@ -90,7 +90,7 @@ class Records(FilePersistence):
 
     def _io_write(self, subject: str, json_value: Any, key: str, *mode: Any) -> None:
         if self._decides:
-            self.copies.complete()
+            self.copies.copy_missing()
         for folder, name in self._places(subject, key):
             # Snakemake writes in place, which would also change the hard links of a backup.
             Path(self._record_path(folder, name)).unlink(missing_ok=True)

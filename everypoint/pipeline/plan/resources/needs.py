@@ -78,7 +78,10 @@ class Needs:
         return not fast or self.cost(stage, wildcards).device_seconds > costs.GPU_PAYS
 
     def _would_idle(self, stage: str, wildcards: Any) -> bool:
-        """Whether a job that suits a CPU would reserve a cluster's GPU, and then hardly use it."""
+        """Whether a job that suits a CPU would reserve a cluster's GPU, and then hardly use it.
+
+        For ``optimize``, only the size of the model counts, whatever networks the preset's other jobs run.
+        """
         if self._here() or not (stage == "networks" or stage_named(stage).per == "preset"):
             return False
         preset = self.plan.step(stage, wildcards).job.of

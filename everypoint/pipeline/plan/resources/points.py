@@ -44,6 +44,7 @@ def query_rounds(videos: Videos, video: str) -> list[np.ndarray]:
     if entry.queries or entry.is_annotated:
         with contextlib.suppress(OSError, ArtifactError):
             if made := _current_queries(videos, video):
+                # The queries are one round, and their corrections another.
                 places = atomic.load_npz(made, only=("queries", "corrections")).values()
                 return [rows[:points, 0].astype(int).clip(max=frames[-1]) for rows in places]
         if entry.is_annotated:

@@ -38,6 +38,10 @@ assert model.fitted_size((256, 256)) == (512, 512)
 assert costs.tracks(Size(8, 64, 64), quick, 1).seconds >= 1e6
 found = everypoint.track(np.zeros((4, 32, 32, 3), np.uint8), [(0, 10, 10)], options=pan | {"features": None})
 np.testing.assert_allclose(found.xy[:, 0, 0], 10 + np.arange(4) / 3, atol=0.01)  # the frames were enlarged threefold
+
+BACKEND.flows = lambda self, _, targets: np.full((len(targets), *self.size, 2), np.nan)
+found = everypoint.track(np.zeros((4, 32, 32, 3), np.uint8), [(0, 10, 10)], options=pan | {"features": None})
+assert not found.visible[1:].any(), "an unknown flow was taken for rest"
 """
 
 

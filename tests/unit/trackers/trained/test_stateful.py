@@ -119,6 +119,15 @@ def test_a_mistake_is_named_on_files_and_streams(installed, mistake, message):
     assert not len(stream.positions.xy)
 
 
+def test_a_stream_does_not_go_on_after_a_step_that_failed_halfway(installed):
+    installed(stateful(lambda xy, seen, state: (xy, seen * state.t, state)))
+    stream = everypoint.Stream("mine", grid=1)
+    stream.step(FRAMES[0])
+    for message in ("not logits", "start a new stream"):
+        with pytest.raises(TrackerError, match=message):
+            stream.step(FRAMES[1])
+
+
 def test_a_function_without_a_state_is_explained(installed):
     with pytest.raises(TrackerError, match="frame, queries and state"):
         installed(Tracker(stateful=True)(lambda frame, queries: None))

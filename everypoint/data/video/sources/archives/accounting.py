@@ -18,7 +18,9 @@ def account_for(members: Sequence[Member], options: ContainerOptions) -> Iterato
 
     One with unusable frames fails if other episodes of its camera are tracked, so that the data set records the gap.
     """
-    cameras, tracked = _chosen_cameras([member for member in members if not member.unusable], options), []
+    named = options.cameras or ()  # a camera that the user names fails with its cause, even if it is never usable
+    eligible = [member for member in members if not member.unusable or member.camera in named]
+    cameras, tracked = _chosen_cameras(eligible, options), []
     for member in members:
         if member.camera is None or member.camera in cameras:
             if member.unusable:

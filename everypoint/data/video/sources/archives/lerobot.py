@@ -127,7 +127,7 @@ class _Reader:
         return self._paths[relative]
 
     def _data_file(self, episode: Record, number: int) -> Path:
-        """The file with the rows of an episode. LeRobot searches all, so it accepts its converter's wrong numbers."""
+        """The file that has an episode's rows. The declared one is a fallback: LeRobot's converter can misnumber it."""
         files = self._stored[number].files if self._is_v3 and number in self._stored else []
         if len(set(files)) == 1:
             return files[0]

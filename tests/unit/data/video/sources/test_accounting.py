@@ -179,6 +179,7 @@ def test_files_of_mobile_aloha(tmp_path, caplog):
         ("clips", '"[[0.5, 1.5], [2, 3]]"', "not read as ranges"),
         ("part", "0:05-0:10", "not read as ranges"),
         ("episodes", "0 1", "choose no clips"),
+        ("episode", "", "take all episodes"),
         ("", "x", "without a name"),
         ("narration_timestamp", "00:00:01.0", ""),
         ("day", "2026-03-12", ""),
@@ -189,3 +190,11 @@ def test_columns_that_are_not_read_are_named(tmp_path, caplog, column, cell, sen
     (tmp_path / "list.csv").write_text(f"path,start,end,{column}\nrobot,0,3,{cell}\n")
     everypoint.list_clips(tmp_path / "list.csv")
     assert [sentence in line for line in caplog.messages] == [True] * bool(sentence)
+
+
+@pytest.mark.parametrize("row", ["robot,1,wrist", "robot/episode_1.hdf5,7,top"])
+def test_a_row_never_gets_another_episode_or_camera_than_it_names(tmp_path, caplog, row):
+    containers.aloha(tmp_path / "robot", [{"top": FRAMES, "wrist": FRAMES}, {"top": FRAMES}])
+    (tmp_path / "list.csv").write_text(f"path,episode_index,camera_name\nrobot,0,top\n{row}\n")
+    everypoint.list_clips(tmp_path / "list.csv")
+    assert re.search("has no (camera wrist|episode 7)", caplog.text)
