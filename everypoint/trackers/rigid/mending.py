@@ -22,6 +22,7 @@ AGREEING_SHARE = 0.8  # of their common frames, in which a template must agree w
 BETTER_SHARE, BETTER_COST = 0.55, 0.03  # a match must cost less than this share of the track's cost, minus this
 SURE_COST, SURE_MARGIN = 0.22, 0.22  # means over a stretch of frames, with which templates overrule a tracker
 UNBROKEN_SHARE, UNBROKEN_MARGIN = 0.93, 0.1  # a point that is matched in this share of all frames needs less margin
+MIN_UNBROKEN_FRAMES = 15  # a shorter series of matches also arises by chance, in grass or fur
 LOST_COST = 0.55  # of a track that has left its thing altogether
 MAX_CONFIDENCE = 0.9  # even a perfect match may be a twin
 ERROR_PX = 0.3, 3.0  # of a perfect match, and what a cost of 1 adds
@@ -110,7 +111,7 @@ def _overruled(
 
     cost, wrong = mean(matches.cost), np.zeros_like(differs)
     is_better = cost < BETTER_SHARE * mean(np.where(visible, matches.on_track, 1)) - BETTER_COST
-    is_unbroken = np.isfinite(matches.cost).sum(0) >= UNBROKEN_SHARE * (len(tracks) - 1)
+    is_unbroken = np.isfinite(matches.cost).sum(0) >= max(UNBROKEN_SHARE * (len(tracks) - 1), MIN_UNBROKEN_FRAMES)
     is_distinct = mean(matches.margin - np.where(is_unbroken, UNBROKEN_MARGIN, SURE_MARGIN)) > 0
     # A slow thing is better left to the flows, which also see it turn or disappear. But they cannot see a spot.
     steps = np.pad(np.nan_to_num(length(np.diff(matches.xy, axis=0))), ((1, 1), (0, 0)))

@@ -7,8 +7,9 @@ from scipy.ndimage import gaussian_filter, map_coordinates
 import everypoint
 from benchmarks.common.easy_scenes import easy_scene, rigid_track
 from everypoint.base.track_arrays import TrackArrays, empty_tracks
+from everypoint.trackers.rigid.following import Matches
 from everypoint.trackers.rigid.loops import FrameMatcher
-from everypoint.trackers.rigid.mending import MendedTracker
+from everypoint.trackers.rigid.mending import MendedTracker, _overruled
 from everypoint.trackers.rigid.templates import cut_templates, surfaces
 from everypoint.trackers.track_inputs import TrackInputs
 from tests.shared import cached
@@ -60,6 +61,14 @@ def test_a_right_track_stays_exactly_as_it_is():
     given = TrackArrays(np.float32(PATH[:, None] + 0.6), np.ones((16, 1), bool), np.full((16, 1), 0.8, np.float32))
     for before, after in zip(given, mended(ball_frames(), [[0, *PATH[0]]], given), strict=False):
         np.testing.assert_array_equal(before, after)
+
+
+@pytest.mark.parametrize(("frames", "margin", "overrules"), [(10, 0.12, False), (30, 0.12, True), (10, 0.3, True)])
+def test_an_ambiguous_match_overrules_a_track_only_in_a_long_series(frames, margin, overrules):
+    tracks, ones = np.zeros((frames, 1, 2)), np.ones((frames, 1))
+    matches = Matches(tracks + 30, cost=0.05 * ones, margin=margin * ones, on_track=0.7 * ones)
+    wrong = _overruled(matches, tracks, visible=ones > 0, is_spot=np.array([False]), same_px=1.5)
+    assert (wrong == overrules).all()
 
 
 def test_a_ball_is_found_behind_a_pillar_but_not_beyond_a_cut():
