@@ -85,20 +85,20 @@ class Records(FilePersistence):
         first = self._places(subject, key)[0]
         return first if os.path.isdir(os.path.dirname(first[0])) else (subject, key)
 
-    def _io_read(self, subject: str, key: str) -> Any:
-        return super()._io_read(*self._place_to_read(subject, key))
+    def _io_read(self, subject: str, id: str) -> Any:
+        return super()._io_read(*self._place_to_read(subject, id))
 
-    def _io_write(self, subject: str, json_value: Any, key: str, *mode: Any) -> None:
+    def _io_write(self, subject: str, json_value: Any, id: str, *mode: Any) -> None:
         if self._decides:
             self.copies.copy_missing()
-        for folder, name in self._places(subject, key):
+        for folder, name in self._places(subject, id):
             # Snakemake writes in place, which would also change the hard links of a backup.
             Path(self._record_path(folder, name)).unlink(missing_ok=True)
             super()._io_write(folder, json_value, name, *mode)
 
-    def _io_delete(self, subject: str, key: str) -> bool:
+    def _io_delete(self, subject: str, id: str) -> bool:
         found = False
-        for place in self._places(subject, key):
+        for place in self._places(subject, id):
             found |= super()._io_delete(*place)
         return found
 
