@@ -47,8 +47,10 @@ def open_tracker(preset: ModelPreset, inputs: TrackInputs, device: torch.device 
     else:
         first, follow = model, _single(model, preset, inputs)
     is_refined = preset.refine and first.long_tracks is not None and first.calibrated
+    if not is_refined:
+        return follow
     cuts = tuple(model.video.cuts) if model.video else inputs.cuts  # the same that the model's own rating uses
-    return MendedTracker(follow, video[1:], replace(inputs, cuts=cuts)) if is_refined else follow
+    return MendedTracker(follow, video[1:], replace(inputs, cuts=cuts))
 
 
 def _single(model: VideoModel, preset: ModelPreset, inputs: TrackInputs) -> Follow:

@@ -93,7 +93,8 @@ def changed(preset, path):
                 return other
         except ConfigError:
             continue
-    assert name in ("max_seconds", "early_stop", "long_tracks", "raft"), f"this test knows no other value of {path}"
+    refused_by_some_presets = "max_seconds", "early_stop", "long_tracks", "raft", "from_matches"
+    assert name in refused_by_some_presets, f"this test knows no other value of {path}"
     return None
 
 
