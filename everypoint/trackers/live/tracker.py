@@ -70,8 +70,8 @@ class LiveTracker:
         )
 
     def _advance(self, points: Points, seen: Observation) -> None:
-        for first in range(0, len(points.xy), POINTS_PER_STEP):
-            advance(points.of(slice(first, first + POINTS_PER_STEP)), seen, self._networks.choose)
+        for rows in batches(len(points.xy), POINTS_PER_STEP):
+            advance(points.of(rows), seen, self._networks.choose)
 
 
 def open_causal(preset: LivePreset, device: torch.device | str, history: int, threads: int) -> LiveTracker:

@@ -7,6 +7,7 @@ import math
 import numpy as np
 
 from everypoint.base.numerics.compiled import compiled, inlined
+from everypoint.base.numerics.lookups import readable
 from everypoint.trackers.rigid.templates import Templates
 
 PEAKS, PEAK_PX = 4, 3  # that a search returns, and the radius of their non-maximum suppression
@@ -20,8 +21,7 @@ class FrameMatcher:
     """Templates in a frame uint8 [H, W, 3]. Each method takes the ``rows`` int [n] of some, with poses [n, 3]."""
 
     def __init__(self, templates: Templates, image: np.ndarray) -> None:
-        self._templates, self._image = tuple(templates), np.ascontiguousarray(image).view()
-        self._image.flags.writeable = False  # numba would compile once more for each kind of array
+        self._templates, self._image = tuple(templates), readable(np.ascontiguousarray(image))
 
     def cost(self, rows: np.ndarray, poses: np.ndarray) -> np.ndarray:
         """The costs [n], from 0 to 1."""

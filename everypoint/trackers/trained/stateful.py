@@ -10,7 +10,7 @@ from typing import Any
 
 import numpy as np
 
-from everypoint.base.track_arrays import rows_of
+from everypoint.base.track_arrays import batches
 from everypoint.geometry import inside_index, scale_index
 from everypoint.plugins import Tracker
 from everypoint.trackers.causal import Estimates
@@ -81,8 +81,8 @@ class StreamedFunction:
     def add(self, xy: np.ndarray, ago: int = 0) -> None:
         """Start points so many frames ago, and track them up to the newest frame."""
         points = scale_index(xy, self._size, self._input_size) + self._first_centre
-        batches = rows_of(np.ones(len(points), bool), self._traits.points_at_once or len(points))
-        self._groups += [self._start(points[rows], ago) for rows in batches]
+        at_once = self._traits.points_at_once or len(points)
+        self._groups += [self._start(points[rows], ago) for rows in batches(len(points), at_once)]
         if len(self._groups) >= MANY_STATES and not self._has_warned:
             self._has_warned = True
             message = "%s now runs %d times per frame, once for each set of points; add points together, or end some."

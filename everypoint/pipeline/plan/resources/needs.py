@@ -115,7 +115,7 @@ class Needs:
     def seconds(self, stage: str, wildcards: Any, threads: int = 1) -> float:
         """How long a job probably takes, without any reserve."""
         if self.on_gpu(stage, wildcards):
-            return self.timing(stage, wildcards, threads).seconds / self.plan.config.jobs.speed
+            return self._with_gpu(stage, wildcards, max(1, threads)).seconds / self.plan.config.jobs.speed
         cost = self.cost(stage, wildcards)
         if self._here() and sys.platform == "linux":
             cost = cost._replace(start=FORKED_SHARE * cost.start)

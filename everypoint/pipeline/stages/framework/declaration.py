@@ -90,7 +90,7 @@ class Step:
         """
         if isinstance(self.scope, Job):
             return self.scope
-        return self.recipe.job(self.stage.part_of or self.stage.name)
+        return self.recipe.job(self.stage.whole)
 
     @property
     def key(self) -> str:
