@@ -180,14 +180,14 @@ class Stream:
 
     def _fill(self, nodes: np.ndarray, spacing: float) -> None:
         """Start points at the nodes that have no visible one nearby, spread evenly if the limit allows only some."""
-        found, room = self.positions, max(0, self._options.limit - len(self._ids))
+        found, capacity = self.positions, max(0, self._options.limit - len(self._ids))
         empty = nodes[uncovered(nodes, spacing, found.xy[found.visible])]
-        if len(empty) > room and not self._was_full:
+        if len(empty) > capacity and not self._was_full:
             logger.warning(
                 "the grid has reached its limit of %d points, so parts of frames have none", self._options.limit
             )
             self._was_full = True
-        self.add(empty[np.linspace(0, len(empty) - 1, min(room, len(empty))).astype(int)])
+        self.add(empty[np.linspace(0, len(empty) - 1, min(capacity, len(empty))).astype(int)])
 
 
 def _open_tracker(name: str, options: Mapping[str, Any] | None, device: str, threads: int) -> CausalTracker:

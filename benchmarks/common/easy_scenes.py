@@ -82,8 +82,8 @@ def rigid_track(scene: EasyScene) -> tuple[np.ndarray, np.ndarray]:
     return tracks_to_original(found.tracks, size, original)[:, 0], found.visible[:, 0]
 
 
-def _path(motion: str, speed: float, room: np.ndarray, random: np.random.Generator) -> np.ndarray:
-    """Offsets [T, 2] from the centre, at up to ``speed`` px per frame. They rebound from walls at +-``room`` [2]."""
+def _path(motion: str, speed: float, bounds: np.ndarray, random: np.random.Generator) -> np.ndarray:
+    """Offsets [T, 2] from the centre, at up to ``speed`` px per frame. They rebound from walls at +-``bounds`` [2]."""
     t, phase = np.arange(FRAMES), random.uniform(0, 2 * np.pi)
     heading = np.array([np.cos(phase), np.sin(phase)])
     if motion == "roll":
@@ -99,7 +99,7 @@ def _path(motion: str, speed: float, room: np.ndarray, random: np.random.Generat
     else:
         path = np.maximum(random.integers(1, 4) - np.abs(t - random.integers(4, FRAMES - 4)), 0)[:, None] * heading
     path *= speed / np.linalg.norm(np.diff(path, axis=0), axis=1).max()
-    return np.abs((path - room) % (4 * room) - 2 * room) - room
+    return np.abs((path - bounds) % (4 * bounds) - 2 * bounds) - bounds
 
 
 def _texture(size: tuple[int, int], random: np.random.Generator) -> np.ndarray:

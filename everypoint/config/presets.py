@@ -180,10 +180,10 @@ def without_inheritance() -> Iterator[None]:
 
 def _of_another_kind(old: Method, changes: Mapping[str, Any]) -> dict[str, Any]:
     """The values of the kind that ``changes`` names, with those that it takes over from the method ``old``."""
-    ancestors = [base for base in type(old).__mro__ if issubclass(base, Method)]
-    stage = next(base for base in ancestors if Method in base.__bases__)
+    bases = [base for base in type(old).__mro__ if issubclass(base, Method)]
+    stage = next(base for base in bases if Method in base.__bases__)
     new = method_named(stage, changes["kind"]) if isinstance(changes["kind"], str) else None
-    for base in ancestors if _inherits.get() else ():
+    for base in bases if _inherits.get() else ():
         is_concrete = not base.model_fields["kind"].is_required()  # the base class of a stage has no default kind
         if new and issubclass(new, base) and is_concrete:
             return deep_merge(_inherited(dict(old), _defaults(base), _defaults(new)), changes)

@@ -91,10 +91,10 @@ def with_label(name: str, label: str, ending: str = "") -> str:
     if len(name) < CUT_LENGTH or not label or (len(label) < NAME_LENGTH and slug(label) in name):
         return name
     ending = f"-{hashlib.sha256(name.encode()).hexdigest()[:8]}{ending}"
-    room = NAME_LENGTH - MIN_START_LENGTH - len(ending) - 1
-    if len(label) > room:  # the episode is at its start, and cameras differ at the end
-        label = f"{label[: room // 2]}-{label[1 - room // 2 :]}"
-    ending = f"-{slug(label)[:room]}{ending}"
+    max_length = NAME_LENGTH - MIN_START_LENGTH - len(ending) - 1
+    if len(label) > max_length:  # the episode is at its start, and cameras differ at the end
+        label = f"{label[: max_length // 2]}-{label[1 - max_length // 2 :]}"
+    ending = f"-{slug(label)[:max_length]}{ending}"
     return name[: NAME_LENGTH - len(ending)].rstrip("._-") + ending
 
 
