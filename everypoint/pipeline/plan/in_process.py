@@ -38,6 +38,7 @@ from everypoint.pipeline.clip.opening import open_footage
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import torch_device
 from everypoint.pipeline.plan.advice import LONG, needs_a_gpu, unproven
+from everypoint.pipeline.plan.legacy import has_former_model, uninherited_jobs
 from everypoint.pipeline.plan.preset_jobs import jobs_of, key_of, recipe_of
 from everypoint.pipeline.stages.framework.declaration import Role, Step, stage_named
 from everypoint.pipeline.stages.framework.job import Recipe
@@ -61,14 +62,22 @@ def fit(
     folder: Path | None = None,
     *,
     reuse: bool = True,
+    former: ModelPreset | None = None,
 ) -> Clip:
-    """Fit the model of a preset, and return the clip that tracks with it. See :func:`everypoint.fit`."""
+    """Fit the model of a preset, and return the clip that tracks with it. See :func:`everypoint.fit`.
+
+    If the folder has a model that an earlier release has fitted with the options ``former``, that is used instead.
+    """
     meta, frames = footage.meta, footage.frames
     if isinstance(frames, FrameCache):  # which others are reading, so a fit in temporal windows must not close it
         frames = window(frames, range(meta.frames))
     objects = checked_objects(objects, footage)
     labels = objects.coarse if objects else None
-    warn_of_fit(footage, name, preset)
+    former_jobs = Recipe(jobs_of(name, former, plugin_versions(folder, [former]))) if folder and former else None
+    if folder and former_jobs and _keeps_model(former_jobs, footage, folder, labels):
+        preset = former_jobs.preset
+    else:
+        warn_of_fit(footage, name, preset)
     for unused in sorted(passed_functions().keys() - plugins_in(preset).keys() - preset.optimize.extra_losses.keys()):
         logger.warning("the plug-in %s has no effect: no option, such as optimize.extra_losses, names it.", unused)
     work = Path(tempfile.mkdtemp(prefix="everypoint-")) if folder is None else folder
@@ -99,6 +108,8 @@ def run_stage(stage: str, video: str | os.PathLike[str], folder: str | os.PathLi
     recipe = recipe_of(list(runs)[-1], runs)
     opened = open_footage(video, STILL_FPS, config.frames.model_dump(), "run_stage", recipe.preset)
     footage = replace(opened, config=config)
+    if (former := uninherited_jobs(config, recipe.name, runs)) and _keeps_model(former, footage, Path(folder), None):
+        recipe = former
     needed = (step for wanted in wanted_steps(Video.of(footage), [recipe]) for step in wanted.with_inputs())
     steps = {step.stage.name: step for step in needed if step.stage.role is not Role.DECODING}
     steps.pop("export", None)  # which has one job per format; Tracks.export writes these
@@ -138,6 +149,26 @@ def _runner(footage: Footage, folder: Path, **given: Any) -> Runner:
     return Runner(footage, own, processors(), **given)
 
 
+def _keeps_model(former: Recipe, footage: Footage, folder: Path, labels: Labels | None) -> bool:
+    """Whether a folder has an earlier release's model of this recipe. If so, a warning tells how to replace it."""
+    step = Step(stage_named("tracks"), Video.of(footage), former).other("optimize")
+    if former.preset.in_windows(footage.meta.frames):
+        place = _folder_of_windows(step, footage, folder, labels)
+    else:
+        place = _runner(footage, folder, objects=None, labels=labels).place(step)
+    if is_kept := has_former_model(place, former.preset):
+        logger.warning("the stored model keeps the defaults of its kind. For the preset's values, delete %s.", place)
+    return is_kept
+
+
+def _folder_of_windows(step: Step, footage: Footage, folder: Path, labels: Labels | None) -> Path:
+    """Where the step optimize of a long video keeps its model."""
+    options, objects = options_of_windows(step), labels_key(labels, footage.meta)
+    return windows_folder(
+        folder, footage.meta, lambda of: key_of("windows", step.key, options, of, step.seed, *objects)
+    )
+
+
 def _whole(tracks: Step, footage: Footage, folder: Path, labels: Labels | None) -> dict[str, Any]:
     """Run the jobs of the preset that its tracker reads; returns their paths."""
     stored = {name: given for name, given in tracks.inputs().items() if name in tracks.job.inputs}
@@ -147,8 +178,7 @@ def _whole(tracks: Step, footage: Footage, folder: Path, labels: Labels | None) 
 def _in_windows(tracks: Step, footage: Footage, folder: Path, labels: Labels | None) -> dict[str, Any]:
     """Fit the temporal windows of a long video one after another, and join them."""
     step, meta = tracks.other("optimize"), footage.meta
-    options, objects = options_of_windows(step), labels_key(labels, meta)
-    folder = windows_folder(folder, meta, lambda of: key_of("windows", step.key, options, of, step.seed, *objects))
+    options, folder = options_of_windows(step), _folder_of_windows(step, footage, folder, labels)
     if not (model := folder / step.stage.result).exists():
         windows, parts = windows_of(meta.frames, options["frames"], meta.cuts), folder / "windows"
         models = fit_windows(step.job, footage, windows, parts, folder / "events", processors(), labels)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import itertools
 import pickletools
+from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from everypoint.base.artifacts import atomic
@@ -16,6 +17,8 @@ from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.user import Config
 from everypoint.config.variants import Run, preset_of
 from everypoint.errors import ArtifactError, ConfigError
+from everypoint.pipeline.plan.preset_jobs import recipe_of
+from everypoint.pipeline.stages.framework.job import Recipe
 
 MARK = "former-recipe.txt"  # it outlasts the model, which Snakemake deletes before a new fit
 NOTE = "This model keeps the recipe that it was fitted with. Delete this folder to fit the current one.\n"
@@ -53,9 +56,27 @@ def former_recipe(config: Config, name: str, run: Run) -> Preset | None:
     """The options that an earlier release gave to a run. A plug-in's kind did not keep the preset's values then."""
     if not plugin_kind(run.preset):
         return former_preset(name, config.overrides)
-    with without_inheritance(), contextlib.suppress(ConfigError):
-        return preset_of(config, run.method).model_copy(update={"description": run.preset.description})
+    return uninherited(run.preset, lambda: preset_of(config, run.method))
+
+
+def uninherited(preset: Preset, resolve: Callable[[], Preset]) -> ModelPreset | None:
+    """What ``resolve`` gave instead of ``preset`` while a plug-in's kind started from its own defaults.
+
+    None if the preset has no such kind, or if that makes no difference.
+    """
+    if plugin_kind(preset):
+        with without_inheritance(), contextlib.suppress(ConfigError):
+            former = resolve().model_copy(update={"description": preset.description})
+            if isinstance(former, ModelPreset) and former != preset:
+                return former
     return None
+
+
+def uninherited_jobs(config: Config, name: str, runs: Mapping[str, Run]) -> Recipe | None:
+    """The jobs of a run with its :func:`uninherited` options, if it has any."""
+    run = runs[name]
+    former = uninherited(run.preset, lambda: preset_of(config, run.method))
+    return recipe_of(name, {**runs, name: run._replace(preset=former)}) if former else None
 
 
 def has_former_model(folder: Path, recipe: Preset | None = None) -> bool:

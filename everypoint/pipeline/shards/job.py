@@ -115,7 +115,7 @@ def _refresh_row(order: Order, task: Task, store: ShardStore) -> bool:
 
 def _track(task: Task, upcoming: Task | None, store: ShardStore, supervisor: Supervisor) -> None:
     """Track a clip and journal its result. The ``upcoming`` one is decoded meanwhile."""
-    row, started = _identity(task) | {"content": next(task.contents())}, time.time()
+    row, started = _identity(task) | {"content": next(task.contents()), "options": task.options.digest}, time.time()
     row |= {"version": task.options.version, "finished": started, "shots": 0 if task.shot else None}
     store.add(row | {"status": UNFINISHED, "cause": INTERRUPTED})  # the next record replaces it
     outcome, tracks = supervisor.track(task, upcoming)
@@ -135,7 +135,7 @@ def _is_same_clip(task: Task, row: Row) -> bool:
 
 
 def _identity(task: Task) -> Row:
-    """The columns that tell which files and options a row belongs to."""
+    """The columns that tell which files a row belongs to."""
     path = task.entry.path
     about = {"name": task.name, "source": source_text(path), "source_bytes": source_bytes(path)}
-    return about | {"stamp": task.stamp, "options": task.options.digest} | listed_columns(task.entry)
+    return about | {"stamp": task.stamp} | listed_columns(task.entry)

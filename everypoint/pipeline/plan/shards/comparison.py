@@ -85,7 +85,8 @@ class Comparison:
         if row and row["listed"] != listed_columns(task.entry)["listed"]:
             self._to_write.add(shard)
         if row and self._fits(row, task):
-            self.older += row["status"] == DONE and row["version"] != task.options.version
+            is_older = row["version"] != task.options.version or row["options"] != task.options.digest
+            self.older += row["status"] == DONE and is_older
             if row["attempt"] or self._earlier.digests.get(name) == row["options"]:  # the user has gone back
                 self._to_write.add(shard)
             return False
