@@ -154,7 +154,7 @@ def _on_prepared(tracker: ClipTracker, queries: np.ndarray, frames: range) -> Tr
     features = None if whole.features is None else whole.features[part]
     inputs = whole.of_frames(whole.frames[part], frames.start)
     inputs = replace(inputs, flows=_FlowsWithin(whole.flows, frames), features=features, key_frames=None)
-    follow = open_tracker(tracker.preset, inputs, tracker.device)
+    follow = tracker.preparation.mended(open_tracker(tracker.preset, inputs, tracker.device), inputs, frames)
     return TracksWithError.of(follow(queries - np.array([frames.start, 0, 0], np.float32)))
 
 

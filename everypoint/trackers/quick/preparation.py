@@ -148,6 +148,10 @@ class Preparation(FlowPreparation):
             follow = self._open_focused(inputs, numbers)
         else:
             follow = in_blocks(self._open_uncropped(inputs, np.array(numbers)))
+        return self.mended(follow, inputs, numbers)
+
+    def mended(self, follow: Follow, inputs: TrackInputs, numbers: range) -> Follow:
+        """The tracker of the frames ``numbers``, checked by rigid templates if it has patches and features."""
         if not (self._preset.patches and self._preset.features):
             return follow
         not_enlarged = replace(inputs, frames=window(self._stored.frames, numbers))

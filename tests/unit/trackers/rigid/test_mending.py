@@ -102,3 +102,16 @@ def test_quick_follows_a_rolling_ball():
     scene = easy_scene(0, 5, size=SIZE)
     found = everypoint.track(scene.frames, [scene.query])
     assert scene.score(found.xy[:, 0], found.visible[:, 0]) >= 90
+
+
+@pytest.mark.slow
+def test_quick_follows_a_small_fast_ball_within_a_horizon():
+    cached("resnet18")
+    floor = 128 + 300 * gaussian_filter(np.random.default_rng(0).normal(size=(*SIZE, 3)), (2, 2, 0))
+    path = np.column_stack([10 + 15 * np.arange(8), 60 + 6 * (np.arange(8) % 2)])
+    cover = np.array([(5.5 - np.hypot(X - x, Y - y)).clip(0, 1) for x, y in path])[..., None]
+    frames = (floor + cover * ([250, 20, 20] - floor)).clip(0, 255).astype(np.uint8)
+    found = everypoint.track(frames, grid=32, mask=cover[2, ..., 0] > 0.99, query_frame=2, horizon=5)
+    centre = np.linalg.norm(found.xy[0] - 0.5 - path[2], axis=1).argmin()
+    assert found.visible[:, centre].all()
+    np.testing.assert_allclose(found.xy[:, centre] - found.xy[0, centre], path[2:7] - path[2], atol=1.5)
