@@ -48,7 +48,7 @@ def scale_raster(xy: np.ndarray, from_size: tuple[int, int], to_size: tuple[int,
     """
     scale = np.array([to_size[1] / from_size[1], to_size[0] / from_size[0]], dtype=np.float64)
     xy = np.asarray(xy)
-    return (xy * scale).astype(xy.dtype if np.issubdtype(xy.dtype, np.floating) else np.float64)
+    return (xy * scale).astype(xy.dtype if xy.dtype.kind == "f" else np.float64)
 
 
 def scale_tensor(xy: Tensor, from_size: tuple[int, int], to_size: tuple[int, int]) -> Tensor:

@@ -18,7 +18,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from everypoint.base.numerics.compiled import compiled, inlined
+from everypoint.base.numerics.compiled import compiled, inlined, subroutine
 
 DRIFT = 0.8
 NEAREST_Z = 0.02  # relative to the depth in the first frame; a point behind the camera gets a large, finite error
@@ -339,7 +339,7 @@ def _add_poses(
                 band[at, size + j - i] += trust * later * product
 
 
-@compiled
+@subroutine
 def _longest(of: Problem) -> int:
     longest = 1
     for row in of.rows:

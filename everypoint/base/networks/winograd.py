@@ -12,12 +12,12 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
-from everypoint.base.numerics.compiled import compiled
-from everypoint.base.numerics.vectors import LANES, load, store, zeros
+from everypoint.base.numerics.compiled import compiled, subroutine
+from everypoint.base.numerics.vectors import LANES, WIDE_LANES, aligned, load, load_wide, store, zeros
 
 KERNEL = np.array([(6, 0, 0), (-4, -4, -4), (-4, 4, -4), (1, 2, 4), (1, -2, 4), (0, 0, 24)]) / 24  # G
 TILES = 20  # that are transformed at a time, and stay in the processor's cache
-COLUMNS = 2 * LANES  # of a block of weights
+COLUMNS = WIDE_LANES  # of a block of weights
 
 
 class Winograd(nn.Module):
@@ -26,7 +26,7 @@ class Winograd(nn.Module):
     def __init__(self, layer: nn.Conv2d) -> None:
         super().__init__()
         weight = layer.weight.detach().numpy().reshape(-1, COLUMNS, layer.in_channels, 9).transpose(3, 0, 2, 1)
-        self._weight = np.tensordot(np.kron(KERNEL, KERNEL), weight, 1).astype(np.float32)
+        self._weight = aligned(np.tensordot(np.kron(KERNEL, KERNEL), weight, 1))
         self._bias = (torch.zeros(layer.out_channels) if layer.bias is None else layer.bias).detach().numpy()
 
     @staticmethod
@@ -46,7 +46,7 @@ class Winograd(nn.Module):
         return found.permute(0, 3, 1, 2)
 
 
-@compiled
+@subroutine
 def _inputs(source: np.ndarray, at: int, step: int, out: np.ndarray, to: int, stride: int, channels: int) -> None:
     """B^T times six pixels that are ``step`` apart."""
     for k in range(0, channels, LANES):
@@ -57,7 +57,7 @@ def _inputs(source: np.ndarray, at: int, step: int, out: np.ndarray, to: int, st
             store(out, to + k + n * stride, row)
 
 
-@compiled
+@subroutine
 def _outputs(source: np.ndarray, at: int, step: int, out: np.ndarray, to: int, channels: int, count: int) -> None:
     """The first ``count`` of the four pixels A^T times six."""
     for k in range(0, channels, LANES):
@@ -69,25 +69,23 @@ def _outputs(source: np.ndarray, at: int, step: int, out: np.ndarray, to: int, c
                 store(out, to + k + n * channels, row)
 
 
-@compiled
+@subroutine
 def _products(tiles: np.ndarray, weight: np.ndarray, bias: np.ndarray, out: np.ndarray) -> None:
     """36 matrix products, five rows at a time. The bias goes into the one that all outputs add once."""
     channels = len(bias)
     for n in range(36):
         for column in range(0, channels, COLUMNS):
             for row in range(0, TILES, 5):
-                a = c = e = g = i = load(bias, column) if n == 7 else zeros()
-                b = d = f = h = j = load(bias, column + LANES) if n == 7 else zeros()
+                a = b = c = d = e = load_wide(bias, column) * (1 if n == 7 else 0)
                 for k in range(channels):
-                    at = (n * channels + column) * channels + k * COLUMNS
-                    left, right = load(weight, at), load(weight, at + LANES)
-                    a, b = a + tiles[n, row, k] * left, b + tiles[n, row, k] * right
-                    c, d = c + tiles[n, row + 1, k] * left, d + tiles[n, row + 1, k] * right
-                    e, f = e + tiles[n, row + 2, k] * left, f + tiles[n, row + 2, k] * right
-                    g, h = g + tiles[n, row + 3, k] * left, h + tiles[n, row + 3, k] * right
-                    i, j = i + tiles[n, row + 4, k] * left, j + tiles[n, row + 4, k] * right
-                for k, sums in enumerate((a, b, c, d, e, f, g, h, i, j)):
-                    store(out, (n * out.shape[1] + row + k // 2) * channels + column + k % 2 * LANES, sums)
+                    weights = load_wide(weight, (n * channels + column) * channels + k * COLUMNS)
+                    a = a + tiles[n, row, k] * weights
+                    b = b + tiles[n, row + 1, k] * weights
+                    c = c + tiles[n, row + 2, k] * weights
+                    d = d + tiles[n, row + 3, k] * weights
+                    e = e + tiles[n, row + 4, k] * weights
+                for k, sums in enumerate((a, b, c, d, e)):
+                    store(out, (n * out.shape[1] + row + k) * channels + column, sums)
 
 
 @compiled

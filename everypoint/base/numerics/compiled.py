@@ -6,6 +6,7 @@ In torch or numpy they would be thousands of small operations, and numba needs n
 from __future__ import annotations
 
 import contextlib
+import gc
 import hashlib
 import logging
 import sys
@@ -36,9 +37,16 @@ INTRINSICS = Path(__file__).with_name("vectors.py").read_bytes()  # of which a l
 def compiled(function: Callable[..., Any]) -> Callable[..., Any]:
     """Compile a function on its first call, and keep the machine code for later processes if a folder is writable."""
     loop: Any = numba.njit(**OPTIONS, **_WRAPPERS)(function)
+    loop.compile = _without_garbage_collection()(loop.compile)
     with contextlib.suppress(RuntimeError, OSError):  # numba has found no folder for its cache
         loop._cache = _Cache(loop, function)
     return loop
+
+
+def subroutine(function: Callable[..., Any]) -> Callable[..., Any]:
+    """A function that only compiled ones may call. It needs no wrapper for Python, and is cached as part of them."""
+    wrappers: dict[str, Any] = _WRAPPERS | {"no_cpython_wrapper": True}
+    return numba.njit(**OPTIONS, **wrappers)(function)
 
 
 def inlined(function: Callable[..., Any]) -> Callable[..., Any]:
@@ -48,6 +56,18 @@ def inlined(function: Callable[..., Any]) -> Callable[..., Any]:
     """
     wrappers: dict[str, Any] = _WRAPPERS | {"no_cpython_wrapper": function.__name__.startswith("_")}
     return numba.njit(forceinline=True, **OPTIONS, **wrappers)(function)
+
+
+@contextlib.contextmanager
+def _without_garbage_collection() -> Iterator[None]:
+    """The compiler creates so many objects that the collector would visit all of torch's again and again."""
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_enabled:
+            gc.enable()
 
 
 class _Installed(_InTree):  # type: ignore[misc,valid-type]

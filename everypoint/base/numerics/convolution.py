@@ -5,12 +5,13 @@ Unlike a product of BLAS, each output is summed in one fixed order, so it does n
 
 from __future__ import annotations
 
+import cv2
 import numpy as np
 
-from everypoint.base.numerics.compiled import compiled, inlined
-from everypoint.base.numerics.vectors import LANES, larger, load, store
+from everypoint.base.numerics.compiled import compiled
+from everypoint.base.numerics.vectors import WIDE_LANES, aligned, larger, load_wide, store
 
-BLOCK = 2 * LANES  # output channels that are computed together
+BLOCK, WINDOWS = WIDE_LANES, 6  # output channels and windows whose sums stay in registers together
 
 
 class Convolution:
@@ -20,15 +21,15 @@ class Convolution:
         self._outputs, self._inputs = weight.shape[:2]
         self._side = weight.shape[2] if weight.ndim == 4 else 1
         blocks = weight.reshape(self._outputs // BLOCK, BLOCK, self._inputs, self._side, self._side)
-        self._weight = np.ascontiguousarray(blocks.transpose(0, 3, 4, 2, 1), np.float32)
+        self._weight = aligned(blocks.transpose(0, 3, 4, 2, 1))
         self._bias = np.array(bias, np.float32).reshape(self._outputs)
         self._floor = np.float32(0 if relu else -np.inf)
 
     def of_image(self, image: np.ndarray, stride: int = 1) -> np.ndarray:
         """The output [h, w, O] for an image [H, W, I], which is padded with one row of zeros on each side."""
         height, width = image.shape[0] + 2, image.shape[1] + 2
-        padded = np.zeros((height, width, self._inputs), np.float32)
-        padded[1:-1, 1:-1] = image
+        bordered = cv2.copyMakeBorder(np.asarray(image, np.float32), 1, 1, 1, 1, cv2.BORDER_CONSTANT)
+        padded = bordered.reshape(height, width, self._inputs)  # which checks the channels
         rows, columns = (np.arange(0, side - self._side + 1, stride) for side in (height, width))
         return self._at(padded, rows[:, None] * width + columns, width)
 
@@ -41,37 +42,32 @@ class Convolution:
 
     def _at(self, image: np.ndarray, corners: np.ndarray, width: int) -> np.ndarray:
         """The outputs for the windows that begin at the pixels with the numbers ``corners``."""
-        starts = np.zeros(-(-corners.size // 4) * 4, np.uint64)  # the loop takes four windows at a time
+        starts = np.zeros(-(-corners.size // WINDOWS) * WINDOWS, np.uint64)
         starts[: corners.size] = corners.ravel() * self._inputs
         out = np.empty((len(starts), self._outputs), np.float32)
         _convolve(image.ravel(), starts, width * self._inputs, self._weight, self._bias, self._floor, out)
         return out[: corners.size].reshape(*corners.shape, self._outputs)
 
 
-@inlined
-def _added(sums: tuple, value: np.float32, weights: tuple) -> tuple:
-    return sums[0] + value * weights[0], sums[1] + value * weights[1]
-
-
 @compiled
 def _convolve(
     image: np.ndarray, starts: np.ndarray, row: int, weight: np.ndarray, bias: np.ndarray, floor: float, out: np.ndarray
 ) -> None:
-    """Write the outputs of a flat image with ``row`` values per row. The sums of four windows stay in registers."""
+    """Write the outputs of a flat image with ``row`` values per row."""
     blocks, side, _, inputs, _ = weight.shape
-    for n in range(0, len(starts), 4):
-        first, second, third, fourth = starts[n], starts[n + 1], starts[n + 2], starts[n + 3]
+    for n in range(0, len(starts), WINDOWS):
         at = 0
         for block in range(blocks):
-            a = b = c = d = load(bias, block * BLOCK), load(bias, block * BLOCK + LANES)
+            a = b = c = d = e = f = load_wide(bias, block * BLOCK)
             for y in range(side):
                 for x in range(side * inputs):
-                    offset, weights = np.uint64(y * row + x), (load(weight, at), load(weight, at + LANES))
-                    a = _added(a, image[first + offset], weights)
-                    b = _added(b, image[second + offset], weights)
-                    c = _added(c, image[third + offset], weights)
-                    d = _added(d, image[fourth + offset], weights)
+                    offset, weights = np.uint64(y * row + x), load_wide(weight, at)
+                    a = a + image[starts[n] + offset] * weights
+                    b = b + image[starts[n + 1] + offset] * weights
+                    c = c + image[starts[n + 2] + offset] * weights
+                    d = d + image[starts[n + 3] + offset] * weights
+                    e = e + image[starts[n + 4] + offset] * weights
+                    f = f + image[starts[n + 5] + offset] * weights
                     at += BLOCK
-            for k, (low, high) in enumerate((a, b, c, d)):
-                store(out, ((n + k) * blocks + block) * BLOCK, larger(low, floor))
-                store(out, ((n + k) * blocks + block) * BLOCK + LANES, larger(high, floor))
+            for k, sums in enumerate((a, b, c, d, e, f)):
+                store(out, ((n + k) * blocks + block) * BLOCK, larger(sums, floor))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import numpy as np
 
 from everypoint.base.numerics.compiled import compiled, inlined
+from everypoint.base.numerics.vectors import LANES, floor, gather_colours, larger, load, rounded, smaller, store
 
 ONE = np.float32(1)
 
@@ -110,55 +111,38 @@ def squares_at(images: np.ndarray, t: np.ndarray, xy: np.ndarray, radius: int, o
 
 
 def packed(image: np.ndarray) -> tuple[np.ndarray, int, int]:
-    """View a frame uint8 [H, W, 3] as overlapping 32-bit words for :func:`colours_at`; also its height and width."""
-    flat = np.ascontiguousarray(image, np.uint8).ravel()
-    flat = flat if len(flat) > 3 else np.tile(flat, 2)
-    return readable(np.ndarray(len(flat) - 3, "<u4", flat, strides=(1,))), image.shape[0], image.shape[1]
+    """A frame uint8 [H, W, 3] for :func:`colours_at`, with at least two pixels per side; also its height and width."""
+    height, width = image.shape[:2]
+    extended = np.broadcast_to(image, (max(height, 2), max(width, 2), 3))
+    return readable(np.ascontiguousarray(extended, np.uint8)), height, width
 
 
 @compiled
-def colours_at(
-    image: tuple, warp: np.ndarray, offsets: np.ndarray, mix: np.ndarray, scratch: np.ndarray, out: np.ndarray
-) -> None:
+def colours_at(image: tuple, warp: np.ndarray, offsets: np.ndarray, mix: np.ndarray, out: np.ndarray) -> None:
     """Write the colours [3, P] of a :func:`packed` frame at ``warp`` [2, 3] times ``offsets`` [3, P].
 
-    RGB is rounded to whole levels and multiplied by ``mix`` [3, 3]. ``scratch`` is uint32 [8, P]. Of the three loops
-    only the second reads the frame, so that the others are vectorised.
+    RGB is rounded to whole levels and multiplied by ``mix`` [3, 3]. Offsets and colours are contiguous float32.
     """
-    words, height, width = image
-    across, down, cell, beside = scratch[4].view(np.float32), scratch[5].view(np.float32), scratch[6], scratch[7]
-    (xx, xy, x0), (yx, yy, y0), zero = warp[0], warp[1], np.float32(0)
-    right, low, row = np.float32(width - 1), np.float32(height - 1), np.int32(width)
-    for p in range(offsets.shape[1]):
-        x, y = xx * offsets[0, p] + xy * offsets[1, p] + x0, yx * offsets[0, p] + yy * offsets[1, p] + y0
-        x, y = x if x > zero else zero, y if y > zero else zero
-        x, y = x if x < right else right, y if y < low else low
-        left, top = np.int32(x), np.int32(y)
-        across[p], down[p] = x - np.float32(left), y - np.float32(top)
-        cell[p], beside[p] = np.int32(top * row) + left, np.int32(x < right) + np.int32(y < low) * np.int32(2)
-    last = np.uint64(len(words) - 1)
-    for p in range(offsets.shape[1]):
-        first, step = np.uint64(3 * cell[p]), np.uint64(3 * (beside[p] & 1))
-        below = first + np.uint64(3 * width * (beside[p] >> 1))
-        if below + step <= last:
-            scratch[0, p], scratch[1, p] = words[first], words[first + step]
-            scratch[2, p], scratch[3, p] = words[below], words[below + step]
-        else:  # the last pixel has no byte after it
-            for k, at in enumerate((first, first + step, below, below + step)):
-                scratch[k, p] = words[at] if at <= last else words[last] >> 8
-    (rr, rg, rb), (gr, gg, gb), (br, bg, bb) = mix[0], mix[1], mix[2]
-    for p in range(offsets.shape[1]):
-        four = scratch[0, p], scratch[1, p], scratch[2, p], scratch[3, p]
-        red, green = _level(four, 0, across[p], down[p]), _level(four, 8, across[p], down[p])
-        blue = _level(four, 16, across[p], down[p])
-        out[0, p] = rr * red + rg * green + rb * blue
-        out[1, p] = gr * red + gg * green + gb * blue
-        out[2, p] = br * red + bg * green + bb * blue
+    pixels, count = image[0], offsets.shape[1]
+    last_y, last_x = pixels.shape[0] - 1, pixels.shape[1] - 1
+    if count < LANES:
+        raise ValueError("the offsets must fill a vector")
+    for start in range(0, count, LANES):
+        p = min(start, count - LANES)
+        u, v = load(offsets, p), load(offsets, count + p)
+        x = smaller(larger(warp[0, 0] * u + warp[0, 1] * v + warp[0, 2], 0), last_x)
+        y = smaller(larger(warp[1, 0] * u + warp[1, 1] * v + warp[1, 2], 0), last_y)
+        left, top = smaller(floor(x), last_x - 1), smaller(floor(y), last_y - 1)
+        reds, greens, blues = gather_colours(pixels, left, top)
+        across, down = x - left, y - top
+        red, green, blue = _level(reds, across, down), _level(greens, across, down), _level(blues, across, down)
+        for k in range(3):
+            store(out, k * count + p, mix[k, 0] * red + mix[k, 1] * green + mix[k, 2] * blue)
 
 
 @inlined
-def _level(words: tuple, shift: int, across: np.float32, down: np.float32) -> np.float32:
-    """One channel between four pixels, rounded."""
-    a, b = np.int32(words[0] >> shift & 255), np.int32(words[1] >> shift & 255)
-    c, d = np.int32(words[2] >> shift & 255), np.int32(words[3] >> shift & 255)
-    return np.rint(blend(a, b, c, d, across, down))
+def _level(corners: tuple, across: np.float32, down: np.float32) -> np.float32:
+    """:func:`blend` for vectors, rounded."""
+    a, b, c, d = corners
+    above = a + (b - a) * across
+    return rounded(above + (c + (d - c) * across - above) * down)

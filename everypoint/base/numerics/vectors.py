@@ -11,46 +11,65 @@ import functools
 import operator
 from typing import Any
 
+import numpy as np
 from llvmlite import ir
 from numba import types
 from numba.core import cgutils
 from numba.extending import intrinsic, lower_builtin, models, register_model, type_callable
 
-LANES = 8
+LANES, WIDE_LANES = 8, 16
 _FLOATS, _INDICES = ir.VectorType(ir.FloatType(), LANES), ir.VectorType(ir.IntType(32), LANES)
 _intrinsic: Any = intrinsic  # whose functions are called without their first argument
+
+
+def aligned(values: np.ndarray) -> np.ndarray:
+    """A contiguous float32 copy that starts at a cache line, so that no wide vector spans two of them."""
+    memory = np.empty(values.size + WIDE_LANES, np.float32)
+    start = -memory.ctypes.data // memory.itemsize % WIDE_LANES
+    copy = memory[start : start + values.size].reshape(values.shape)
+    copy[...] = values
+    return copy
 
 
 class _Vector(types.Type):
     """numba's type of a vector."""
 
-
-_VECTOR = _Vector("float32x8")
-register_model(_Vector)(lambda manager, kind: models.PrimitiveModel(manager, kind, _FLOATS))
-
-
-def _broadcast(builder: Any, value: Any) -> Any:
-    first = builder.insert_element(ir.VectorType(value.type, LANES)(None), value, ir.IntType(32)(0))
-    return builder.shuffle_vector(first, first, _INDICES(None))
+    def __init__(self, lanes: int) -> None:
+        super().__init__(f"float32x{lanes}")
+        self.lanes = lanes
 
 
-def _lanes(context: Any, builder: Any, value: Any, kind: Any) -> Any:
-    return value if kind == _VECTOR else _broadcast(builder, context.cast(builder, value, kind, types.float32))
+_VECTOR, _WIDE_VECTOR = _Vector(LANES), _Vector(WIDE_LANES)
+register_model(_Vector)(lambda manager, kind: models.PrimitiveModel(manager, kind, _floats(kind.lanes)))
 
 
-def _pointer(context: Any, builder: Any, signature: Any, values: Any) -> Any:
+def _floats(lanes: int) -> Any:
+    return ir.VectorType(ir.FloatType(), lanes)
+
+
+def _broadcast(builder: Any, value: Any, lanes: int = LANES) -> Any:
+    first = builder.insert_element(ir.VectorType(value.type, lanes)(None), value, ir.IntType(32)(0))
+    return builder.shuffle_vector(first, first, ir.VectorType(ir.IntType(32), lanes)(None))
+
+
+def _pointer(context: Any, builder: Any, signature: Any, values: Any, lanes: int = LANES) -> Any:
     data = context.make_array(signature.args[0])(context, builder, values[0]).data
-    return builder.bitcast(builder.gep(data, [values[1]]), _FLOATS.as_pointer())
+    return builder.bitcast(builder.gep(data, [values[1]]), _floats(lanes).as_pointer())
 
 
 def _define(function: Any, instruction: Any) -> None:
     """Register a binary function for vectors with numba. ``instruction`` emits its LLVM code."""
 
     def lower(context: Any, builder: Any, signature: Any, values: Any) -> Any:
-        return instruction(builder, *(_lanes(context, builder, *of) for of in zip(values, signature.args, strict=True)))
+        def as_vector(value: Any, kind: Any) -> Any:
+            if isinstance(kind, _Vector):
+                return value
+            return _broadcast(builder, context.cast(builder, value, kind, types.float32), signature.return_type.lanes)
 
-    type_callable(function)(lambda _: lambda a, b: _VECTOR if _VECTOR in (a, b) else None)
-    for kinds in ((_VECTOR, _VECTOR), (_VECTOR, types.Number), (types.Number, _VECTOR)):
+        return instruction(builder, *map(as_vector, values, signature.args))
+
+    type_callable(function)(lambda _: lambda a, b: next((of for of in (a, b) if isinstance(of, _Vector)), None))
+    for kinds in ((_Vector, _Vector), (_Vector, types.Number), (types.Number, _Vector)):
         lower_builtin(function, *kinds)(lower)
 
 
@@ -59,6 +78,12 @@ def larger(a: Any, b: Any) -> Any:
     return a if a > b else b
 
 
+def smaller(a: Any, b: Any) -> Any:
+    """The smaller value of each lane; ``b`` where ``a`` is NaN."""
+    return a if a < b else b
+
+
+_define(smaller, lambda builder, a, b: builder.select(builder.fcmp_ordered("<", a, b), a, b))
 _define(larger, lambda builder, a, b: builder.select(builder.fcmp_ordered(">", a, b), a, b))
 for _name, _instruction in {"add": "fadd", "sub": "fsub", "mul": "fmul", "truediv": "fdiv"}.items():
     _define(getattr(operator, _name), functools.partial(getattr(ir.IRBuilder, _instruction), flags=["contract"]))
@@ -77,13 +102,23 @@ def load(_: Any, array: Any, index: Any) -> Any:
 
 
 @_intrinsic
+def load_wide(_: Any, array: Any, index: Any) -> Any:
+    """Sixteen values, which fill a register of AVX-512. They allow only arithmetic and :func:`store`."""
+
+    def lower(context: Any, builder: Any, signature: Any, values: Any) -> Any:
+        return builder.load(_pointer(context, builder, signature, values, WIDE_LANES), align=4)
+
+    return _WIDE_VECTOR(array, types.intp), lower
+
+
+@_intrinsic
 def store(_: Any, array: Any, index: Any, vector: Any) -> Any:
     """Write the values from an index on."""
 
     def lower(context: Any, builder: Any, signature: Any, values: Any) -> None:
-        builder.store(values[2], _pointer(context, builder, signature, values), align=4)
+        builder.store(values[2], _pointer(context, builder, signature, values, vector.lanes), align=4)
 
-    return types.none(array, types.intp, _VECTOR), lower
+    return types.none(array, types.intp, vector), lower
 
 
 def _of_llvm(name: str) -> Any:
@@ -96,7 +131,7 @@ def _of_llvm(name: str) -> Any:
     return _intrinsic(lambda _, vector: (_VECTOR(_VECTOR), lower))
 
 
-root, floor, magnitude = map(_of_llvm, ("sqrt", "floor", "fabs"))
+root, floor, rounded, magnitude = map(_of_llvm, ("sqrt", "floor", "rint", "fabs"))
 
 
 @_intrinsic
@@ -117,21 +152,52 @@ def gather(_: Any, image: Any, x: Any, y: Any) -> Any:
     """An image's values in the rows y at the columns x and x + 1. Both are whole numbers."""
 
     def lower(context: Any, builder: Any, signature: Any, values: Any) -> Any:
-        array, pairs = (
-            context.make_array(image)(context, builder, values[0]),
-            ir.VectorType(ir.IntType(64), LANES)(None),
-        )
-        width = builder.trunc(builder.extract_value(array.shape, 1), ir.IntType(32))
-        columns, rows = (builder.fptosi(of, _INDICES) for of in values[1:])
-        indices = builder.add(builder.mul(rows, _broadcast(builder, width)), columns)
-        for lane in map(ir.IntType(32), range(LANES)):
-            first = builder.gep(array.data, [builder.extract_element(indices, lane)])
-            pair = builder.load(builder.bitcast(first, ir.IntType(64).as_pointer()), align=4)
-            pairs = builder.insert_element(pairs, pair, lane)
-        both = builder.bitcast(pairs, ir.VectorType(ir.FloatType(), 2 * LANES))
-        return cgutils.pack_array(builder, _even_and_odd(builder, both))
+        array = context.make_array(image)(context, builder, values[0])
+        pairs = _words(builder, array.data, _pixel_numbers(builder, array, *values[1:]))
+        return cgutils.pack_array(builder, _even_and_odd(builder, builder.bitcast(pairs, _floats(2 * LANES))))
 
     return types.UniTuple(_VECTOR, 2)(image, _VECTOR, _VECTOR), lower
+
+
+@_intrinsic
+def gather_colours(_: Any, image: Any, x: Any, y: Any) -> Any:
+    """Per channel of an image uint8 [H, W, 3], its values at (x, y), (x + 1, y), (x, y + 1) and (x + 1, y + 1)."""
+
+    def lower(context: Any, builder: Any, signature: Any, values: Any) -> Any:
+        array = context.make_array(image)(context, builder, values[0])
+        offsets = builder.mul(_pixel_numbers(builder, array, *values[1:]), _INDICES(3))
+        # A word has two bytes more than two pixels. In the lower row they come first, so that it ends in the image.
+        row_bytes = builder.extract_value(array.strides, 0)
+        lower_row = builder.gep(array.data, [builder.sub(row_bytes, row_bytes.type(2))])
+        quarters = []  # of the 16 bytes of both words
+        for start in (array.data, lower_row):
+            words = builder.bitcast(_words(builder, start, offsets), ir.VectorType(ir.IntType(32), 2 * LANES))
+            quarters += _even_and_odd(builder, words)
+
+        def level(byte: int) -> Any:
+            shifted = builder.lshr(quarters[byte // 4], _INDICES(8 * (byte % 4)))
+            return builder.sitofp(builder.and_(shifted, _INDICES(255)), _FLOATS)
+
+        channels = [[level(first_byte + channel) for first_byte in (0, 3, 10, 13)] for channel in range(3)]
+        return cgutils.pack_array(builder, [cgutils.pack_array(builder, corners) for corners in channels])
+
+    return types.UniTuple(types.UniTuple(_VECTOR, 4), 3)(image, _VECTOR, _VECTOR), lower
+
+
+def _pixel_numbers(builder: Any, image: Any, x: Any, y: Any) -> Any:
+    width = builder.trunc(builder.extract_value(image.shape, 1), ir.IntType(32))
+    columns, rows = (builder.fptosi(of, _INDICES) for of in (x, y))
+    return builder.add(builder.mul(rows, _broadcast(builder, width)), columns)
+
+
+def _words(builder: Any, data: Any, indices: Any) -> Any:
+    """Load 64 bits at each index. The processor's own gather instruction is slower on many machines."""
+    words = ir.VectorType(ir.IntType(64), LANES)(None)
+    for lane in map(ir.IntType(32), range(LANES)):
+        first = builder.gep(data, [builder.zext(builder.extract_element(indices, lane), ir.IntType(64))])
+        word = builder.load(builder.bitcast(first, ir.IntType(64).as_pointer()), align=1)
+        words = builder.insert_element(words, word, lane)
+    return words
 
 
 @_intrinsic

@@ -18,6 +18,15 @@ def coarsest_level(sides: Sequence[int]) -> int:
     return int(min(math.log2(max(sides) / (4 * PATCH)) + 0.5, math.log2(min(sides) / PATCH)))
 
 
+@functools.lru_cache(64)
+def _patch_grid(size: tuple[int, int], stride: int, start_size: tuple[int, int]) -> tuple[np.ndarray, ...]:
+    """The patches' left and upper edges, the cell of a start flow under each, and its pixels per cell (x, y)."""
+    (height, width), (h, w) = size, start_size
+    xs, ys = (np.append(np.arange(0, side - PATCH, stride), side - PATCH) for side in (width, height))
+    cells = (ys[:, None] + PATCH // 2) * h // height * w + (xs + PATCH // 2) * w // width
+    return xs, ys, cells, np.full((len(xs), 2), (width / w, height / h), np.float32)
+
+
 class CompiledDis:
     """A search for one thread, with ``stride`` px between patches and so many ``rounds`` of variational refinement."""
 
@@ -36,10 +45,8 @@ class CompiledDis:
             a, b = (cv2.resize(of, (width // 2, height // 2), interpolation=cv2.INTER_AREA) for of in (first, second))
             start = self.calc(a, b, start)
         start = np.zeros((1, 1, 2), np.float32) if start is None else start
-        xs, ys = (np.append(np.arange(0, side - PATCH, self._stride), side - PATCH) for side in (width, height))
-        (h, w), sums = start.shape[:2], np.zeros((3, height, width), np.float32)
-        motion = start.take((ys + PATCH // 2) * h // height, 0).take((xs + PATCH // 2) * w // width, 1)
-        motion = motion * np.array([width / w, height / h], np.float32)
+        xs, ys, cells, scale = _patch_grid(first.shape, self._stride, start.shape[:2])
+        motion, sums = start.reshape(-1, 2).take(cells, 0) * scale, np.zeros((3, height, width), np.float32)
         a, b = (cv2.copyMakeBorder(of, BORDER, BORDER, BORDER, BORDER, cv2.BORDER_REPLICATE) for of in (first, second))
         a, b = a.astype(np.float32), b.astype(np.float32)
         search(a, b, xs, ys, motion)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import numpy as np
 
-from everypoint.base.numerics.compiled import compiled, inlined
+from everypoint.base.numerics.compiled import compiled, inlined, subroutine
 from everypoint.base.numerics.vectors import LANES, floor, gather, larger, load, root, store, store_apart
 from everypoint.correspondences.flow.inverse_search import BORDER
 
@@ -42,7 +42,7 @@ def _offsets(work: np.ndarray, colour: int, row: int) -> tuple[int, int, int, in
     return 2 * work.shape[2], right - 1, right, right - 1 - row // 2, right + row // 2
 
 
-@compiled
+@subroutine
 def _warp(first: np.ndarray, second: np.ndarray, sums: np.ndarray, work: np.ndarray, y: int, row: int) -> None:
     """Fill one row of the workspace, whose margins repeat the image's edges."""
     height, width, plane = sums.shape[1], sums.shape[2], 2 * work.shape[2]
@@ -66,7 +66,7 @@ def _warp(first: np.ndarray, second: np.ndarray, sums: np.ndarray, work: np.ndar
             flat[number, _index(work, y * row + x)] = flat[number, _index(work, inner)]
 
 
-@compiled
+@subroutine
 def _smoothness(work: np.ndarray, offsets: tuple, start: int, stop: int, alpha: float) -> None:
     plane, _, right, _, down = offsets
     for k in range(start, stop, LANES):
@@ -79,7 +79,7 @@ def _smoothness(work: np.ndarray, offsets: tuple, start: int, stop: int, alpha: 
         store(work, DOWN * plane + k, weight * below)
 
 
-@compiled
+@subroutine
 def _system(work: np.ndarray, offsets: tuple, start: int, stop: int) -> None:
     """Linearise the data terms. Differences span two pixels, so those in time are doubled."""
     plane, left, right, up, down = offsets
@@ -110,7 +110,7 @@ def _system(work: np.ndarray, offsets: tuple, start: int, stop: int) -> None:
         store(work, B2 * plane + k, b * u + c * v - (w * y * t + wx * xy * xt + wy * yy * yt))
 
 
-@compiled
+@subroutine
 def _relax(work: np.ndarray, offsets: tuple, start: int, stop: int) -> None:
     plane, left, right, up, down = offsets
     for k in range(start, stop, LANES):

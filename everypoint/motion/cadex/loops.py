@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from everypoint.base.numerics.compiled import compiled, inlined
+from everypoint.base.numerics.compiled import compiled, inlined, subroutine
 from everypoint.base.numerics.vectors import LANES, larger, load, store, total, zeros
 
 ONE, ZERO = np.float32(1), np.float32(0)
@@ -34,7 +34,7 @@ def _cell(coordinate: np.float32, size: int) -> tuple[int, np.float32]:
     return low, where - np.float32(low)
 
 
-@compiled
+@subroutine
 def _look_up(
     table: np.ndarray, layout: Layout, kept: np.ndarray, times: np.ndarray, slope: np.float32, out: np.ndarray
 ) -> None:
@@ -63,7 +63,7 @@ def _add(array: np.ndarray, index: int, vector: np.ndarray) -> None:
     store(array, index, load(array, index) + vector)
 
 
-@compiled
+@subroutine
 def _look_up_back(
     table: np.ndarray,
     layout: Layout,
@@ -99,13 +99,13 @@ def _look_up_back(
         first += size * size
 
 
-@compiled
+@subroutine
 def _leaky_back(grad: np.ndarray, out: np.ndarray, slope: np.float32) -> None:
     for k in range(grad.size):
         grad.flat[k] *= ONE if out.flat[k] > 0 else slope
 
 
-@compiled
+@subroutine
 def _add_product(into: np.ndarray, grad: np.ndarray, inputs: np.ndarray) -> None:
     product = np.dot(grad.T, inputs)
     for k in range(0, into.size, LANES):

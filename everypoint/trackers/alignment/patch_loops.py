@@ -61,9 +61,8 @@ def search(patches: Patches, image: np.ndarray, warp: np.ndarray, reach: int) ->
 
 @compiled
 def _sample(image: tuple, warp: np.ndarray, offsets: np.ndarray, out: np.ndarray) -> None:
-    scratch = np.empty((8, offsets.shape[1]), np.uint32)
     for n in range(len(warp)):
-        colours_at(image, warp[n], offsets, COLOURS, scratch, out[n])
+        colours_at(image, warp[n], offsets, COLOURS, out[n])
 
 
 @compiled
@@ -157,7 +156,7 @@ def _align(
     templates, all_changes, weights, cores, contrast = patches
     all_warps, all_colours, misfit, relit, all_fits, deviation = out
     count, radius, (height, width) = offsets.shape[1], offsets[0, -1], image[1:]
-    scratch, rows, normal = np.empty((8, count), np.uint32), np.empty((4, count), np.float32), np.empty((8, 8))
+    rows, normal = np.empty((4, count), np.float32), np.empty((8, 8))
     luma, inside, weight, weighted = rows[0], rows[1], rows[2], rows[3]
     target, change, light = np.empty(8), np.empty(8), np.empty(2, np.float32)
     for n, k in enumerate(chosen):
@@ -168,7 +167,7 @@ def _align(
             y = warp[1, 0] * offsets[0, p] + warp[1, 1] * offsets[1, p] + warp[1, 2]
             inside[p] = weights[k, p] * (((x >= 0) & (y >= 0) & (x <= width - 1) & (y <= height - 1)) + 1e-4)
         for step in range(1, steps + 1):
-            colours_at(image, warp, offsets, COLOURS, scratch, colours)
+            colours_at(image, warp, offsets, COLOURS, colours)
             typical = _compared(own, colours, light, luma, fits)
             share = np.float32(1) / _dot(inside, fits)
             for p in range(count):
@@ -182,7 +181,7 @@ def _align(
             spread = np.sqrt(abs(normal[2, 2] + normal[5, 5]) * _dot(weight, weight))
             if not (largest > SETTLED and step * typical < HOPE * (contrast[k] + PLAIN)):
                 break
-        colours_at(image, warp, offsets, COLOURS, scratch, colours)
+        colours_at(image, warp, offsets, COLOURS, colours)
         typical = _compared(own, colours, light, luma, fits)
         relit[n], deviation[n], light[:] = typical / (contrast[k] + PLAIN), max(typical, 0.5) * spread, 0
         misfit[n] = _compared(own, colours, light, luma, weight) / (contrast[k] + PLAIN)

@@ -6,7 +6,7 @@ import math
 
 import numpy as np
 
-from everypoint.base.numerics.compiled import compiled, inlined
+from everypoint.base.numerics.compiled import compiled, inlined, subroutine
 from everypoint.base.numerics.lookups import readable
 from everypoint.trackers.rigid.templates import Templates
 
@@ -50,7 +50,7 @@ def _difference(squared: np.float32, low: np.float32, high: np.float32) -> np.fl
     return share if share < 1 else np.float32(1)
 
 
-@compiled
+@subroutine
 def _cost(templates: tuple, image: np.ndarray, row: int, pose: np.ndarray) -> float:
     """The cost of one template, with bilinear samples. The frame's edges are extended."""
     offsets, colours, expected, ramp, _ = templates
@@ -97,7 +97,7 @@ def _refine(
         costs[n] = best
 
 
-@compiled
+@subroutine
 def _planes(image: np.ndarray, x: int, y: int, radius: int) -> np.ndarray:
     """The square around a pixel as three flat planes, float32 [3, P]. The frame's edges are extended."""
     side = 2 * radius + 1

@@ -15,7 +15,7 @@ import numpy as np
 from scipy.spatial import cKDTree
 
 from everypoint.base.artifacts.long_tracks import LongTracks
-from everypoint.base.numerics.compiled import compiled
+from everypoint.base.numerics.compiled import compiled, subroutine
 from everypoint.base.numerics.lookups import between
 from everypoint.motion.inputs.long_tracks.surfaces import surface_weights
 
@@ -74,7 +74,7 @@ def _nearest_tracks(tracks: LongTracks, queries: np.ndarray, count: int) -> tupl
     return near, weight
 
 
-@compiled
+@subroutine
 def _feature(maps: np.ndarray, cells: np.ndarray, t: int, x: float, y: float, out: np.ndarray) -> np.float32:
     """Write the feature at an index point of frame t, bilinear with edges extended, and return its length."""
     left, right, a = between((x + 0.5) * cells[1] - 0.5, maps.shape[2])
@@ -89,7 +89,7 @@ def _feature(maps: np.ndarray, cells: np.ndarray, t: int, x: float, y: float, ou
     return np.sqrt(square)
 
 
-@compiled
+@subroutine
 def _cosine(
     maps: np.ndarray, cells: np.ndarray, t: int, x: float, y: float, own: np.ndarray, scratch: np.ndarray
 ) -> float:
@@ -100,10 +100,13 @@ def _cosine(
     return product / length if len(own) else UNKNOWN
 
 
-@compiled
+@subroutine
 def _median(x: np.ndarray, y: np.ndarray, weight: np.ndarray, count: int) -> tuple[np.float32, np.float32]:
     """The weighted geometric median of the first ``count`` points, starting from the heaviest."""
-    heaviest = weight[:count].argmax()
+    heaviest = 0
+    for k in range(count):
+        if weight[k] > weight[heaviest]:
+            heaviest = k
     at_x, at_y = x[heaviest], y[heaviest]
     for _ in range(ROUNDS):
         total = sum_x = sum_y = np.float32(0)
@@ -114,25 +117,45 @@ def _median(x: np.ndarray, y: np.ndarray, weight: np.ndarray, count: int) -> tup
     return at_x, at_y
 
 
+@subroutine
+def _visible_columns(visible: np.ndarray, shift: int, out: np.ndarray) -> int:
+    """Write the columns c below ``len(out)`` for which a track is ``visible`` at c + shift, and return their number."""
+    count = 0
+    for c in range(max(0, -shift), min(len(out), len(visible) - shift)):
+        if visible[c + shift]:
+            out[count] = c
+            count += 1
+    return count
+
+
 @compiled
 def _vote(tracks: tuple, features: tuple, queries: np.ndarray, first: np.ndarray, voters: tuple, out: tuple) -> None:
-    """Write the arrays of a :class:`Consensus` into ``out``. :func:`consensus` shows what the tuples contain."""
+    """Write the arrays of a :class:`Consensus` into ``out``. :func:`consensus` shows what the tuples contain.
+
+    It avoids lists and expressions on whole arrays, which take numba several seconds to compile.
+    """
     xy, visible, begins = tracks
     maps, cells = features
     near, prior = voters
     found, support, similarity = out
     own, scratch = np.empty(maps.shape[3], np.float32), np.empty(maps.shape[3], np.float32)
     span, neighbours = found.shape[1], near.shape[1]
-    x, y, weight = np.empty((3, span, neighbours), np.float32)  # of each frame's proposals
-    count, cosine = np.empty(span, np.int64), np.empty(span, np.float32)
+    proposals = np.empty((3, span, neighbours), np.float32)
+    x, y, weight = proposals[0], proposals[1], proposals[2]
+    count, shown, cosine = np.empty(span, np.int64), np.empty(span, np.int64), np.empty(span, np.float32)
     for n in range(len(queries)):
         start, count[:] = int(queries[n, 0]), 0
-        own /= _feature(maps, cells, start, queries[n, 1], queries[n, 2], own)
-        total = np.full(span, 1e-30)
-        for k in np.flatnonzero(prior[n]):
+        length = _feature(maps, cells, start, queries[n, 1], queries[n, 2], own)
+        for k in range(len(own)):
+            own[k] /= length
+        total = 1e-30
+        for k in range(neighbours):
+            if not prior[n, k]:
+                continue
             m, shift = near[n, k], first[n] - begins[near[n, k]]
-            columns = [c for c in range(max(0, -shift), min(span, xy.shape[1] - shift)) if visible[m, c + shift]]
-            offset_x, offset_y = queries[n, 1:] - xy[m, start - begins[m]]
+            columns = shown[: _visible_columns(visible[m], shift, shown)]
+            at_start = xy[m, start - begins[m]]
+            offset_x, offset_y = queries[n, 1] - at_start[0], queries[n, 2] - at_start[1]
             mean = 0.0
             for c in columns:
                 x[c, count[c]], y[c, count[c]] = xy[m, c + shift, 0] + offset_x, xy[m, c + shift, 1] + offset_y
@@ -143,8 +166,8 @@ def _vote(tracks: tuple, features: tuple, queries: np.ndarray, first: np.ndarray
                 support[n, c] += prior[n, k] * math.exp(SHARPNESS[1] * mean)
                 count[c] += 1
             total += prior[n, k] * math.exp(SHARPNESS[1] * mean)
-        support[n] /= total
         for c in range(span):
+            support[n, c] /= total
             if count[c]:
                 found[n, c, 0], found[n, c, 1] = at_x, at_y = _median(x[c], y[c], weight[c], count[c])
                 similarity[n, c] = _cosine(maps, cells, first[n] + c, at_x, at_y, own, scratch)

@@ -10,7 +10,7 @@ from __future__ import annotations
 import numpy as np
 
 from everypoint.base.artifacts.long_tracks import LongTracks
-from everypoint.base.numerics.compiled import compiled
+from everypoint.base.numerics.compiled import compiled, subroutine
 from everypoint.base.numerics.lookups import between, blend
 
 RADIUS_CELLS = 2  # of a patch in the luma images
@@ -36,7 +36,7 @@ def surface_weights(tracks: LongTracks, queries: np.ndarray, near: np.ndarray) -
     return np.minimum(EQUAL_RATIO * differences.min(1, keepdims=True) / differences, 1) ** POWER
 
 
-@compiled
+@subroutine
 def _patch(image: np.ndarray, cells: np.ndarray, x: float, y: float, out: np.ndarray) -> None:
     """Write the luma around an index point of the frame, row by row. The image has so many ``cells`` [2] per px."""
     for row in range(SIDE_CELLS):
@@ -48,7 +48,7 @@ def _patch(image: np.ndarray, cells: np.ndarray, x: float, y: float, out: np.nda
             out[row * SIDE_CELLS + column] = blend(a, b, c, d, across, down)
 
 
-@compiled
+@subroutine
 def _pixel_weights(patch: np.ndarray, out: np.ndarray) -> float:
     """Write the weights of a patch's pixels, and return their sum."""
     total = 0.0

@@ -40,6 +40,5 @@ def test_colours_up_to_the_last_pixel(size):
     image, mix = RANDOM.integers(0, 256, (*size, 3), np.uint8), np.eye(3, dtype=np.float32)[::-1].copy()
     xy = XY[np.isfinite(XY).all(1)]
     offsets, found = np.vstack([xy.T, np.ones(len(xy))]).astype(np.float32, "C"), np.empty((3, len(xy)), np.float32)
-    scratch = np.empty((8, len(xy)), np.uint32)
-    lookups.colours_at(lookups.packed(image), np.eye(2, 3, dtype=np.float32), offsets, mix, scratch, found)
+    lookups.colours_at(lookups.packed(image), np.eye(2, 3, dtype=np.float32), offsets, mix, found)
     np.testing.assert_allclose(found.T, plain(image, xy)[:, ::-1], atol=0.501)  # rounded to whole levels
