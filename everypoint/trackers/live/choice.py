@@ -7,9 +7,9 @@ from typing import NamedTuple
 
 import numpy as np
 
+from everypoint.base.numerics.compiled import compiled
 from everypoint.base.numerics.convolution import Convolution
 from everypoint.trackers.live.cues import Cues
-from everypoint.trackers.live.templates import squared_distances
 
 THRESHOLDS_PX = (1.0, 2.0, 4.0, 8.0, 16.0)  # TAP-Vid's
 # The outputs per candidate. WITHIN: the log-odds of each threshold if the point is visible. WEIGHT: the logarithm of
@@ -41,7 +41,8 @@ class Chooser:
 
     def __call__(self, cues: Cues, xy: np.ndarray) -> Choice:
         """Choose among the candidates [N, K, 2]."""
-        agreement = 1 / (1 + np.square(squared_distances(xy) / AGREEMENT_PX**2))
+        agreement = np.empty((len(xy), xy.shape[1], xy.shape[1]), np.float32)
+        _agree(np.ascontiguousarray(xy, np.float32), agreement)
         of_candidates, of_points = cues.stacked()
         ratings = self.rate(of_candidates, of_points, agreement).clip(-20, 20)
         within = _sigmoid(ratings[..., WITHIN]).mean(-1)
@@ -57,6 +58,17 @@ class Chooser:
         x = np.maximum(layer["candidate"](of_candidates) + layer["point"](of_points)[:, None] + self._kinds, 0)
         x = layer["own"](x) + layer["agreeing"](agreement @ x / x.shape[1]) + layer["rivals"](x.max(1, keepdims=True))
         return layer["head"](np.maximum(layer["hidden"](np.maximum(x, 0)), 0))
+
+
+@compiled
+def _agree(xy: np.ndarray, out: np.ndarray) -> None:
+    """Write how well each two candidates [N, K, 2] of a point agree, [N, K, K] from 0 to 1."""
+    for n in range(len(xy)):
+        for i in range(xy.shape[1]):
+            for j in range(i + 1):
+                dx, dy = xy[n, i, 0] - xy[n, j, 0], xy[n, i, 1] - xy[n, j, 1]
+                squared = dx * dx + dy * dy
+                out[n, i, j] = out[n, j, i] = AGREEMENT_PX**4 / (AGREEMENT_PX**4 + squared * squared)
 
 
 def _sigmoid(x: np.ndarray) -> np.ndarray:

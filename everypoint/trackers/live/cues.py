@@ -65,7 +65,7 @@ def _of_appearance(points: Points, seen: Observation, candidates: Candidates) ->
     cues = {"relit": np.log(0.05 + fits.relit.clip(max=10)), "deviation": np.log(0.02 + fits.deviation.clip(max=2))}
     compared = templates.compare([points.template, points.recent_template], seen, candidates.xy, candidates.shapes)
     for name, values in zip(("query", "recent"), compared, strict=True):
-        correlation, misfit, centre = np.moveaxis(values, -1, 0)
+        correlation, misfit, centre = values.transpose(2, 0, 1)
         cues[f"{name} correlation"] = correlation
         cues[f"{name} log correlation"] = _log_cosine(correlation)
         cues[f"{name} misfit"] = np.log(0.05 + misfit)

@@ -8,9 +8,10 @@ from collections.abc import Mapping
 import cv2
 import numpy as np
 
-from everypoint.base.numerics.compiled import compiled
+from everypoint.base.numerics.compiled import compiled, inlined, subroutine
 from everypoint.base.numerics.convolution import Convolution
 from everypoint.base.numerics.lookups import between, blend
+from everypoint.base.numerics.vectors import LANES, larger, load, total, zeros
 from everypoint.geometry import scale_index
 
 # Inputs, outputs and stride of each convolution. The branch "fine" sees 18 px around a point, and "context" 54 px.
@@ -42,7 +43,8 @@ class Encoder:
 
     def __call__(self, frame: np.ndarray) -> np.ndarray:
         """Descriptors [H / 4, W / 4, 48] of a frame uint8 [H, W, 3], not yet of unit length."""
-        shared = self._through((frame - np.float32(GREY)) / CONTRAST, "half", "quarter")
+        normalised = cv2.addWeighted(frame, 1 / CONTRAST, frame, 0, -GREY / CONTRAST, dtype=cv2.CV_32F)
+        shared = self._through(normalised, "half", "quarter")
         context = self._through(shared, "eighth", "deep", "context")
         return np.concatenate([self._through(shared, "fine"), cv2.resize(context, None, fx=2, fy=2)], -1)
 
@@ -54,7 +56,21 @@ class Encoder:
 
 def unit(vectors: np.ndarray) -> np.ndarray:
     """Vectors [..., C] scaled to length 1."""
-    return vectors / np.sqrt(np.vecdot(vectors, vectors) + 1e-12)[..., None]
+    scaled = np.array(vectors, np.float32, order="C")
+    if scaled.size:
+        _normalise(scaled.reshape(-1, scaled.shape[-1]))
+    return scaled
+
+
+@compiled
+def _normalise(vectors: np.ndarray) -> None:
+    for n in range(len(vectors)):
+        squared = np.float32(1e-12)
+        for k in range(vectors.shape[1]):
+            squared += vectors[n, k] * vectors[n, k]
+        scale = np.float32(1) / np.sqrt(squared)
+        for k in range(vectors.shape[1]):
+            vectors[n, k] *= scale
 
 
 class DescriptorMap:
@@ -99,13 +115,9 @@ def _interpolate(cells: np.ndarray, xy: np.ndarray, out: np.ndarray) -> None:
         left, right, across = between(xy[n, 0], cells.shape[1])
         top, low, down = between(xy[n, 1], cells.shape[0])
         a, b, c, d = cells[top, left], cells[top, right], cells[low, left], cells[low, right]
-        row, squared = out[n], np.float32(1e-12)
-        for k in range(len(row)):
-            row[k] = blend(a[k], b[k], c[k], d[k], across, down)
-        for k in range(len(row)):
-            squared += row[k] * row[k]
-        for k in range(len(row)):
-            row[k] /= np.sqrt(squared)
+        for k in range(out.shape[1]):
+            out[n, k] = blend(a[k], b[k], c[k], d[k], across, down)
+    _normalise(out)
 
 
 @compiled
@@ -133,29 +145,49 @@ def _best_matches(cosines: np.ndarray, near: float, penalty: float, xy: np.ndarr
     """Replace the expected positions ``xy`` by the best matches in maps [N, h, w], and write their rivals' cosines."""
     for n in range(len(cosines)):
         best = -np.inf
-        column = row = 0
+        column = row = np.int64(0)  # for a plain 0, numba would compile the callee twice
         for y in range(cosines.shape[1]):
+            if not _exceeds(cosines, n, y, best):
+                continue
             for x in range(cosines.shape[2]):
                 if cosines[n, y, x] > best:
                     distance = np.sqrt((x - xy[n, 0]) ** 2 + (y - xy[n, 1]) ** 2)
                     score = cosines[n, y, x] - penalty * distance / (distance + near)
                     if score > best:
-                        best = max(best, score)
-                        column, row = x, y
-        xy[n, 0], xy[n, 1], rival[n] = _around_peak(cosines[n], column, row)
+                        best, column, row = score, x, y
+        xy[n, 0], xy[n, 1] = _soft_argmax(cosines[n], column, row)
+        rival[n] = _highest_elsewhere(cosines, n, column, row)
 
 
-@compiled
-def _around_peak(cosines: np.ndarray, column: int, row: int) -> tuple[float, float, float]:
-    """The soft argmax (x, y) over a cell and its neighbours, and the highest cosine that is not near it."""
-    (height, width), rival = cosines.shape, np.float32(-1)
-    total = sum_x = sum_y = 0.0
+@inlined
+def _exceeds(cosines: np.ndarray, n: int, y: int, threshold: float) -> bool:
+    """Whether row y of map n has a cosine above the threshold. A row must fill a vector."""
+    _, height, width = cosines.shape
+    excess = zeros()
+    for x in range(0, width, LANES):
+        excess = larger(load(cosines, (n * height + y) * width + min(x, width - LANES)) - threshold, excess)
+    return total(excess) > 0
+
+
+@subroutine
+def _soft_argmax(cosines: np.ndarray, column: int, row: int) -> tuple[float, float]:
+    """The position (x, y) of a peak, from a cell and its neighbours."""
+    height, width = cosines.shape
+    weights = sum_x = sum_y = 0.0
     for y in range(max(row - 1, 0), min(row + 2, height)):
         for x in range(max(column - 1, 0), min(column + 2, width)):
             weight = np.exp(SHARPNESS * cosines[y, x])
-            total, sum_x, sum_y = total + weight, sum_x + weight * x, sum_y + weight * y
-    for y in range(height):
-        for x in range(width):
-            if cosines[y, x] > rival and max(abs(x - column), abs(y - row)) > RIVAL_CELLS:
-                rival = cosines[y, x]
-    return sum_x / total, sum_y / total, float(rival)
+            weights, sum_x, sum_y = weights + weight, sum_x + weight * x, sum_y + weight * y
+    return sum_x / weights, sum_y / weights
+
+
+@subroutine
+def _highest_elsewhere(cosines: np.ndarray, n: int, column: int, row: int) -> float:
+    """The highest cosine of map n that is not near a cell."""
+    highest = -1.0
+    for y in range(cosines.shape[1]):
+        if _exceeds(cosines, n, y, highest):
+            for x in range(cosines.shape[2]):
+                if cosines[n, y, x] > highest and max(abs(x - column), abs(y - row)) > RIVAL_CELLS:
+                    highest = cosines[n, y, x]
+    return highest

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from everypoint.base.numerics.compiled import compiled
 from everypoint.geometry import inside_index
 from everypoint.trackers.live.scene import CONSISTENT_PX, Observation
 
@@ -20,6 +21,7 @@ SPIRAL = (RADII_PX * np.exp(1j * GOLDEN_ANGLE * np.arange(COUNT))).astype(np.com
 CLOSENESS = 1 / (1 + (RADII_PX / 24) ** 2)
 NEW_MISFIT_PX, MAX_MISFIT_PX = 0.8, 4.0
 OUTLIER_PX = 1.5  # from the fitted motion, at which a support point has a quarter of its weight
+ROUNDS = 3  # of that fit
 RIGIDITY = 20.0  # squared pixels; support points that spread less than this hardly turn or zoom
 MARGIN_PX = 200  # around the frame, beyond which nothing is followed
 LEARNING_RATE = 0.3  # per frame, of offsets and misfits
@@ -55,17 +57,14 @@ class Support(NamedTuple):
         self.position[:] = _complex(there)
         self.alive[(error > CONSISTENT_PX) | ~inside_index(there, *seen.size) | seen.is_cut] = False
         trust = CLOSENESS / (0.15 + self.misfit) ** 3
-        prior = weight = trust * self.alive / (1 + (2 * error) ** 2) + 1e-9
-        for _ in range(3):  # iteratively reweighted least squares
-            factor, centre = _similarity(self.offset, self.position, weight)
-            residual = np.abs(factor * self.offset + centre - self.position)
-            weight = prior / (1 + (residual / OUTLIER_PX) ** 2) ** 2
+        prior = trust * self.alive / (1 + (2 * error) ** 2) + 1e-9
+        factor, centre = np.empty((2, len(last)), np.complex64)
+        weight, residual = prior.copy(), np.empty_like(prior)
+        _fit_similarity(self.offset, self.position, prior, (factor, centre, weight, residual))
         has_any = self.alive.any(1, keepdims=True)
-        self.offset[:] *= np.where(has_any, factor, 1)
-        xy = np.where(has_any, _real(centre[:, 0]), last + seen.camera).clip(-MARGIN_PX, max(seen.size) + MARGIN_PX)
-        return Prediction(
-            xy, _mean(residual, prior)[:, 0], prior.sum(1) / trust.sum(1), _mean(self.misfit, weight)[:, 0]
-        )
+        self.offset[:] *= np.where(has_any, factor[:, None], 1)
+        xy = np.where(has_any, _real(centre), last + seen.camera).clip(-MARGIN_PX, max(seen.size) + MARGIN_PX)
+        return Prediction(xy, _mean(residual, prior), prior.sum(1) / trust.sum(1), _mean(self.misfit, weight))
 
     def learn(self, xy: np.ndarray, sure: np.ndarray) -> None:
         """For the points [N, 2] that are ``sure``, note which moved alike, and replace those that are lost."""
@@ -81,15 +80,37 @@ class Support(NamedTuple):
         self.alive[restarted] = True
 
 
-def _similarity(source: np.ndarray, target: np.ndarray, weight: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-    """The factor and the shift [N, 1] with which ``factor * source + shift`` fits the target best."""
-    spread = source - _mean(source, weight)
-    factor = (_mean(target * spread.conj(), weight) + RIGIDITY) / (_mean(np.abs(spread) ** 2, weight) + RIGIDITY)
-    return factor, _mean(target - factor * source, weight)
+@compiled
+def _fit_similarity(source: np.ndarray, target: np.ndarray, prior: np.ndarray, out: tuple) -> None:
+    """Fit ``factor * source + shift`` to each row of the target, by iteratively reweighted least squares.
+
+    ``out`` gets the factors and shifts [N], and the weights and residuals [N, COUNT]. Its weights start the fit.
+    """
+    factor, shift, weight, residual = out
+    for n in range(len(source)):
+        for _ in range(ROUNDS):
+            total = squares = 0.0
+            sources = targets = products = 0j
+            for k in range(COUNT):
+                weighted = np.float64(weight[n, k]) * source[n, k]
+                total += weight[n, k]
+                sources += weighted
+                targets += np.float64(weight[n, k]) * target[n, k]
+                products += weighted.conjugate() * target[n, k]
+                squares += (weighted.conjugate() * source[n, k]).real
+            mean_source, mean_target = sources * (1 / total), targets * (1 / total)
+            covariance = products * (1 / total) - mean_source.conjugate() * mean_target
+            variance = squares / total - (mean_source.conjugate() * mean_source).real
+            factor[n] = (covariance + RIGIDITY) * (1 / (variance + RIGIDITY))
+            shift[n] = mean_target - factor[n] * mean_source
+            for k in range(COUNT):
+                miss = factor[n] * source[n, k] + shift[n] - target[n, k]
+                residual[n, k] = np.sqrt((miss.conjugate() * miss).real)
+                weight[n, k] = prior[n, k] / (1 + (residual[n, k] / OUTLIER_PX) ** 2) ** 2
 
 
 def _mean(values: np.ndarray, weight: np.ndarray) -> np.ndarray:
-    return (values * weight).sum(1, keepdims=True) / weight.sum(1, keepdims=True)
+    return (values * weight).sum(1) / weight.sum(1)
 
 
 def _complex(xy: np.ndarray) -> np.ndarray:

@@ -17,6 +17,7 @@ SPACING_PX = 0.6  # between them, in the working frame
 STIFFNESS = 20.0  # against changes of shape
 STEPS = 6  # of an alignment, at most
 SAME_START_PX = 0.8  # starts that are closer share one alignment
+SAME_PLACE_PX = 0.1  # and positions that are closer share one comparison
 MAX_ZOOM = 2.5  # of a template's shape, either way
 COMPARISONS = ("correlation", "misfit", "centre")
 
@@ -42,12 +43,12 @@ def align(templates: Patches, seen: Observation, starts: np.ndarray, shape: np.n
     fit = patch_loops.align(templates, seen.detail, warps, STIFFNESS, rows, STEPS)
     xy = scale_index(fit.xy, seen.detail.shape[:2], seen.size)
     found = xy, fit.warp[..., :2] / _spacing(seen), fit.relit, fit.deviation
-    return Alignments(*(np.nan_to_num(of)[result] for of in found))
+    return Alignments(*(np.where(np.isnan(of), 0, of)[result] for of in found))
 
 
 def compare(templates: list[Patches], seen: Observation, xy: np.ndarray, shapes: np.ndarray) -> list[np.ndarray]:
     """The ``COMPARISONS`` [N, K, 3] of each set of N templates with the frame at positions [N, K, 2]."""
-    rows, columns, result = _distinct(xy, 0.02)
+    rows, columns, result = _distinct(xy, SAME_PLACE_PX)
     colours = patch_loops.sample(seen.detail, _warps(seen, xy[rows, columns], shapes[rows, columns]), RADIUS)
     found = np.empty((len(templates), len(rows), len(COMPARISONS)), np.float32)
     for own, out in zip(templates, found, strict=True):
@@ -63,18 +64,29 @@ def without_shear(shape: np.ndarray) -> np.ndarray:
     return (similarity * zoom.clip(1 / MAX_ZOOM, MAX_ZOOM) / zoom).transpose(2, 0, 1)
 
 
-def squared_distances(xy: np.ndarray) -> np.ndarray:
-    """Between all positions [N, K, 2] of each point, [N, K, K]."""
-    x, y = np.moveaxis(xy, -1, 0).copy()
-    return np.square(x[..., None] - x[:, None]) + np.square(y[..., None] - y[:, None])
-
-
 def _distinct(xy: np.ndarray, tolerance: float) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
     """The rows and columns [M] of the distinct positions among [N, K, 2], and which of them each one is."""
-    count, kinds = xy.shape[:2]
-    first = (squared_distances(xy) < tolerance**2).argmax(2)
-    numbers, result = np.unique(np.arange(count)[:, None] * kinds + first, return_inverse=True)
-    return numbers // kinds, numbers % kinds, result
+    (rows, columns), result = np.empty((2, xy.size // 2), np.int64), np.empty(xy.shape[:2], np.int64)
+    count = _group(np.ascontiguousarray(xy, np.float32), tolerance, rows, columns, result)
+    return rows[:count], columns[:count], result
+
+
+@compiled
+def _group(xy: np.ndarray, tolerance: float, rows: np.ndarray, columns: np.ndarray, result: np.ndarray) -> int:
+    """Write the results of :func:`_distinct`, and return M. The first position of a group stands for the others."""
+    count = 0
+    for n in range(len(xy)):
+        first_group = count
+        for k in range(xy.shape[1]):
+            for group in range(first_group, count):
+                dx, dy = xy[n, k, 0] - xy[n, columns[group], 0], xy[n, k, 1] - xy[n, columns[group], 1]
+                if dx * dx + dy * dy < tolerance * tolerance:
+                    result[n, k] = group
+                    break
+            else:
+                rows[count], columns[count], result[n, k] = n, k, count
+                count += 1
+    return count
 
 
 def _spacing(seen: Observation) -> np.ndarray:

@@ -70,8 +70,9 @@ class LiveTracker:
         )
 
     def _advance(self, points: Points, seen: Observation) -> None:
-        for rows in batches(len(points.xy), POINTS_PER_STEP):
-            advance(points.of(rows), seen, self._networks.choose)
+        count = len(points.xy)
+        for rows in batches(count, POINTS_PER_STEP):
+            advance(points.of(rows) if count > POINTS_PER_STEP else points, seen, self._networks.choose)
 
 
 def open_causal(preset: LivePreset, device: torch.device | str, history: int, threads: int) -> LiveTracker:
