@@ -6,8 +6,10 @@ import signal
 import socket
 import sys
 
+FORKED = "snakemake", "everypoint", "everypoint.pipeline.jobs.forkserver"  # the modules that a fork may run
+
 address, *argv = sys.argv[1:]
-if argv[0].startswith("-") and argv[:2] not in (["-m", "snakemake"], ["-m", "everypoint"]):
+if argv[0].startswith("-") and not (argv[0] == "-m" and argv[1] in FORKED):
     os.execv(sys.executable, [sys.executable, *argv])
 call = json.dumps({"argv": argv, "cwd": os.getcwd(), "environment": dict(os.environ)}).encode()
 with socket.socket(socket.AF_UNIX) as connection:

@@ -44,6 +44,7 @@ OURS = (
         "pipeline.plan.snakefile",
     ),
     *("data.points.reading", "applications.report.html", "trackers.clip", "trackers.quick.quick_and_best"),
+    *("applications.report.overlay", "correspondences.flow.agreement"),
 )
 
 
@@ -73,6 +74,8 @@ def prepare() -> None:
     sys.modules["everypoint.pipeline.plan.plan"].stage_versions()  # imports all stages
     sys.modules["everypoint.config.presets"].load_preset("quick")  # builds the validators of the options
     sys.modules["PIL.Image"].preinit()
+    cv2, numpy = sys.modules["cv2"], sys.modules["numpy"]
+    cv2.cvtColor(numpy.zeros((1, 1, 3), numpy.uint8), cv2.COLOR_RGB2Lab)  # builds its tables, for the cut detector
     importlib.import_module("numba.core.registry").cpu_target.target_context.refresh()  # as before its first loop
     os.fsync = os.fstat  # as in tests/conftest.py
     gc.freeze()  # else a child's garbage collector touches, and so copies, all memory
@@ -137,6 +140,8 @@ def become(call: dict[str, Any], files: list[int], python: str) -> NoReturn:
         sys.argv = call["argv"]
         if sys.argv[0] == "-m":
             del sys.argv[0]
+            if "." in sys.argv[0]:
+                sys.modules.pop(sys.argv[0], None)  # runpy warns of a module that has been imported
             runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)
         else:
             sys.path[0] = str(Path(sys.argv[0]).parent)
