@@ -74,6 +74,7 @@ def test_tracks_equal_those_of_the_workflow_byte_for_byte(video, tmp_path):
     np.testing.assert_array_equal(found.frames, load_frames(tmp_path / "frames"))
 
 
+@pytest.mark.slow
 def test_a_shrunk_video_is_tracked_at_its_own_size_in_all_its_parts(monkeypatch):
     monkeypatch.setattr("everypoint.trackers.clip.WINDOW_FRAMES", 5)
     monkeypatch.setattr("everypoint.trackers.clip.OVERLAP_FRAMES", 2)
@@ -88,6 +89,7 @@ def test_a_shrunk_video_is_tracked_at_its_own_size_in_all_its_parts(monkeypatch)
     assert not exact.error[1].any()
 
 
+@pytest.mark.slow
 def test_an_open_clip_still_tracks_when_its_source_is_gone(video, tmp_path, caplog):
     clip = everypoint.open_clip(shutil.copytree(video, tmp_path / "clip"), max_side=32, max_frames=2)
     shutil.rmtree(tmp_path / "clip")
@@ -132,6 +134,7 @@ def _listen(event: str, arguments: tuple) -> None:
 sys.addaudithook(_listen)
 
 
+@pytest.mark.slow
 def test_no_file_is_written_unless_asked(video, images):
     everypoint.track(images[::-1], grid=3)  # the first call of a process may cache bytecode and machine code
     opened.clear()

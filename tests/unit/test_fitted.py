@@ -124,6 +124,7 @@ def save_still_tracks(path, count):
     np.savez(path, tracks=np.tile(xy, (10, 1, 1)), visibility=np.ones((10, count), bool))
 
 
+@pytest.mark.slow
 def test_a_changed_file_of_tracks_gives_a_new_model_in_the_same_folder(tmp_path):
     counts = []
     options = {"flow": None, "sparse": {"tracks": {"file": str(tmp_path / "given.npz"), "check": False}}}
@@ -156,6 +157,7 @@ def test_matches_of_a_sparse_source_teach_too(tmp_path, monkeypatch):
     np.testing.assert_allclose(found.xy[:, 0] - 0.5, made.truth(INDEX)[0][2], atol=2.0)
 
 
+@pytest.mark.slow
 def test_an_interrupted_fit_continues_to_the_same_model(tmp_path, monkeypatch):
     step, taken = TrackTrainer.step, []
 
@@ -175,6 +177,7 @@ def test_an_interrupted_fit_continues_to_the_same_model(tmp_path, monkeypatch):
     assert (tmp_path / "parts.pt").read_bytes() == (tmp_path / "whole.pt").read_bytes()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["motion-model", "cadex-fast", "omnimotion-fast"])
 @pytest.mark.parametrize("video", [FRAMES[[0, 0]], np.zeros((3, 20, 30, 3), np.uint8)], ids=["two still", "blank"])
 def test_where_nothing_moves_points_stay(name, video):
@@ -182,6 +185,7 @@ def test_where_nothing_moves_points_stay(name, video):
     np.testing.assert_allclose(found.xy[:, 0], [[12, 9]] * len(video), atol=0.5)
 
 
+@pytest.mark.slow
 def test_what_cannot_be_fitted_gets_one_sentence(tmp_path):
     np.savez(tmp_path / "none.npz", tracks=np.zeros((10, 3, 2), "f"), visibility=np.zeros((10, 3), bool))
     for check, cause in ((True, "are never visible"), (False, "has no long track")):

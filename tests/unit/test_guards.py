@@ -107,6 +107,7 @@ def test_no_files_import_each_other_in_a_circle():
     assert layers.circle({name: tree_of(name) for name in modules("everypoint/")}) == []
 
 
+@pytest.mark.slow
 def test_files_are_written_through_artifacts():
     names = [
         name
@@ -121,6 +122,7 @@ def test_every_allowed_write_still_exists():
         assert text in [found.text for found in writes.direct_writes(tree_of(name))], f"{name}: remove it from the list"
 
 
+@pytest.mark.slow
 def test_no_file_names_a_registry_or_a_path_of_one_machine():
     refuse(list(tracked()), lambda name: texts.registry_hosts(text_of(name)))
     refuse(list(tracked()), lambda name: texts.machine_paths(text_of(name)))
@@ -281,6 +283,7 @@ def test_an_unsafe_load_is_found():
     assert list(texts.unsafe_loads("torch.load('a.pt', weights_only=True)\nnp.load('a.npy', allow_pickle=False)")) == []
 
 
+@pytest.mark.slow
 def test_entry_points_assemble_no_tracker():
     names = modules(*(f"everypoint/{package}" for package in entry_points.PACKAGES))
     refuse(names, lambda name: entry_points.own_trackers(tree_of(name)))

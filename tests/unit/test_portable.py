@@ -40,6 +40,7 @@ def posix_only(tree: ast.AST) -> list[str]:
     return found
 
 
+@pytest.mark.slow
 def test_only_one_module_calls_what_windows_lacks():
     found = {name: posix_only(tree_of(name)) for name in modules("everypoint/", "scripts/", "pips_training/")}
     assert {"resource", "os.killpg", "signal.SIGKILL", "process_group"} <= set(

@@ -96,6 +96,7 @@ def test_environments_named_by_rules_exist():
             assert (ROOT / name).is_file(), f"{rules.name} names {name}"
 
 
+@pytest.mark.slow
 def test_every_import_is_a_declared_dependency():
     """Packages of the extra ``all`` are imported by ``require``, which names it, or where a type is meant."""
     declared = {normal(Requirement(line).name) for line in PROJECT["project"]["dependencies"]}

@@ -46,7 +46,6 @@ def workflow(workspace, tmp_path_factory):
                     "blocks": 3,
                     "plane_resolutions": [4, 12],
                     "plane_channels": 8,
-                    "time_channels": 4,
                     "sampler": {"pairs": 4, "points": 128, "long_points": 32},
                 },
                 "optimize": {"steps": STEPS, "log_every": 20, "tensorboard": False, "decay": "cosine"},

@@ -74,6 +74,7 @@ def test_every_layout_in_a_video_of_twice_its_size(variant, caplog):
     assert ("near -0.5" in caplog.text) == (variant == "released")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "change, sentence",
     [
@@ -95,6 +96,7 @@ def test_what_does_not_fit_gets_a_sentence_and_writes_nothing(change, sentence, 
     assert not Path("results").exists()
 
 
+@pytest.mark.slow
 def test_an_interrupted_import_leaves_the_model_before(monkeypatch):
     def interrupted(_, file):
         file.write(b"half")

@@ -106,6 +106,7 @@ def model():
     return fit(100)
 
 
+@pytest.mark.slow
 def test_tracks_depths_and_dense_tracks_are_the_true_ones_in_all_windows(model):
     assert len(model.network.windows) == 3
     xy, visible, _ = made.truth(INDEX, LAYERS, COUNT)

@@ -70,6 +70,7 @@ def seen_away_from_outlines(made, tracks: np.ndarray, visible: np.ndarray) -> np
     return np.broadcast_to(clean, visible.shape)
 
 
+@pytest.mark.slow
 def test_equals_a_plain_loop(store):
     made = scene("two_planes")
     queries = queries_of(made, 24, seed=3)

@@ -58,6 +58,7 @@ def test_one_correction_repairs_the_frames_around_it():
     assert corrected.visible.all()
 
 
+@pytest.mark.slow
 def test_tracks_without_corrections_stay():
     queries, truth, _ = example()
     found = slipping(queries)
@@ -146,6 +147,7 @@ def labelled(frames: int, times, hidden=()):
     return correct(places[:1], corrections, lambda some: walking(some, range(frames)), blank, within), sum(work)
 
 
+@pytest.mark.slow
 def test_many_labels_give_the_frames_between_for_work_that_grows_with_the_frames_alone():
     times = np.random.default_rng(0).permutation(np.arange(7, 3000, 20))
     (_, short), (found, long) = labelled(300, times[times < 300]), labelled(3000, times)

@@ -94,6 +94,7 @@ def test_edges_between_motions_stay_sharp_and_long_ways_fit():
     np.testing.assert_allclose(ways[:, 6:], np.broadcast_to(np.float32([3000, -5]), (8, 6, 2)), atol=0.1)
 
 
+@pytest.mark.slow
 def test_what_cannot_be_tracked_is_refused():
     with pytest.raises(InputError, match="no frame 8"):
         clip_of().dense(FRAMES)

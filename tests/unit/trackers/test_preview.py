@@ -50,6 +50,7 @@ def test_final_frames_go_through_what_was_given():
     assert (live.rows.tracks[5, 1, 0], live.rows.visible[5].tolist()) == (3, [True, False])
 
 
+@pytest.mark.slow
 def test_follow_begins_with_the_draft_and_ends_with_the_tracks(monkeypatch):
     monkeypatch.setattr("everypoint.trackers.clip.WINDOW_FRAMES", 6)
     monkeypatch.setattr("everypoint.trackers.clip.OVERLAP_FRAMES", 2)

@@ -40,6 +40,7 @@ def test_paint_stays_when_a_shadow_drags_most_of_its_tracks_and_goes_when_its_ob
     assert abs(shaped(PLANE + away * under[:, None], under=under)[1] - PLANE - away).max() < 0.5
 
 
+@pytest.mark.slow
 def test_a_surface_that_bends_gets_a_spline_unless_it_must_be_planar():
     shape, found = shaped(BENT)
     assert abs(found - BENT)[-1].mean() < 0.5 < 2 < abs(shaped(BENT, "planar")[1] - BENT)[-1].mean()
@@ -76,6 +77,7 @@ def test_paint_takes_a_shadow():
     assert np.median(red[38:46, 58:70]) == pytest.approx(145, abs=15)
 
 
+@pytest.mark.slow
 def test_an_object_occludes_paint_even_if_it_looks_like_the_surface():
     ghost, frames = PIXELS[..., 1] > 30, made.images([made.BACKGROUND])
     masks = [packed(logits_of(ghost & (t == 2))) for t in range(10)]
@@ -85,6 +87,7 @@ def test_an_object_occludes_paint_even_if_it_looks_like_the_surface():
     assert overlap(found[2][..., 3] > 127, stripe(2) & ~ghost) > 0.93
 
 
+@pytest.mark.slow
 def test_each_surface_has_its_own_piece_and_paint_across_both_has_none():
     assert len(paint_of(painted(stripe(0) | (MASKS[0] > 0))).pieces) == 2
     assert not paint_of(across := painted(abs(PIXELS[..., 1] - 30) < 12)).pieces
@@ -99,6 +102,7 @@ def test_a_dot_a_line_and_nothing_are_paint_too(where):
     assert np.array_equal(found[1:, :-2], image[:-1, 2:, 3] > 0)
 
 
+@pytest.mark.slow
 def test_a_dot_beside_a_large_piece_has_tracks_of_its_own():
     for x in range(84, 88):
         assert len(paint_of(painted(stripe(0) | ((x, 30) == PIXELS).all(-1))).pieces) == 2

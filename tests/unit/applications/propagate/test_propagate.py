@@ -87,6 +87,7 @@ def test_the_nearest_frame_that_sees_a_pixel_wins(model):
         assert (opaque[:, channel] > 200).mean() > 0.85, t
 
 
+@pytest.mark.slow
 def test_objects_go_on_through_a_mask_that_shows_only_another(model):
     found = model.propagate({1: MASKS[1], 5: np.uint8(stripe(5, 78)), 8: 0 * MASKS[8]})
     for t in range(7):
@@ -146,6 +147,7 @@ def test_the_classifier_labels_features_that_it_has_not_seen():
     assert np.array_equal(Classifier(features[0], labels[0])(features[1]).argmax(-1), labels[1].argmax(-1))
 
 
+@pytest.mark.slow
 def test_the_command_writes_the_masks_of_davis_and_a_video(model, tmp_path, capsys):
     (video := tmp_path / "clip").mkdir()
     for t, frame in enumerate(FRAMES):
@@ -165,6 +167,7 @@ def test_the_command_writes_the_masks_of_davis_and_a_video(model, tmp_path, caps
     assert main([*command, "--frame", "4"]) == 1
 
 
+@pytest.mark.slow
 def test_the_command_takes_names_a_stride_and_cores(tmp_path, monkeypatch, capsys):
     (video := tmp_path / "clip").mkdir()
     for t, frame in enumerate(FRAMES[:5]):

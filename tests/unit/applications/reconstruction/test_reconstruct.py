@@ -277,6 +277,7 @@ def test_a_pause_longer_than_any_track_changes_nothing(walk, at):
     assert len(paused.corners_in(at + 35)[1]) > 0.7 * len(geometry.corners_in(at)[1])
 
 
+@pytest.mark.slow
 def test_a_banner_is_left_out():
     frames = render(poses := path(FRAMES)).frames
     frames[:, 76:] = frames[0, :20]
@@ -285,6 +286,7 @@ def test_a_banner_is_left_out():
     assert geometry.at_rest[geometry.tracks.ids][geometry.tracks.xy[:, 1] > 80].mean() < 0.02
 
 
+@pytest.mark.slow
 def test_a_flickering_exposure_does_not_bend_the_path():
     frames = render(poses := path(FRAMES)).frames
     frames[1::2] = cv2.convertScaleAbs(frames[1::2], alpha=0.7)

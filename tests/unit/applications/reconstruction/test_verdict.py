@@ -33,6 +33,7 @@ def test_a_still_camera_has_no_focal_length(noise):
     assert (solution.verdict, solution.focal_known) == ("still", False)
 
 
+@pytest.mark.slow
 def test_a_turning_camera_gets_its_rotations_and_no_path():
     poses = path(FRAMES, moves=0)
     verdict, bundle, *_ = solve_shot(random_tracks(poses, movers=20), 600.0, calibrated=False)
@@ -41,6 +42,7 @@ def test_a_turning_camera_gets_its_rotations_and_no_path():
     np.testing.assert_allclose(bundle.rotations.mT, poses[:, :3, :3], atol=0.003)
 
 
+@pytest.mark.slow
 def test_a_rigid_thing_that_passes_a_still_camera_does_not_move_the_camera():
     still = path(FRAMES, turns=0, moves=0)
     background, car = random_tracks(still), random_tracks(path(FRAMES, turns=0), points=50, seed=1)
@@ -51,6 +53,7 @@ def test_a_rigid_thing_that_passes_a_still_camera_does_not_move_the_camera():
     )
 
 
+@pytest.mark.slow
 def test_a_zoom_is_no_path():
     tracks = random_tracks(path(FRAMES, turns=0.2, moves=0), focals=np.linspace(400, 480, FRAMES))
     solution = solve_shot(tracks, 600.0, calibrated=False)
@@ -58,11 +61,13 @@ def test_a_zoom_is_no_path():
     assert "zooms" in solution.reason
 
 
+@pytest.mark.slow
 def test_a_frame_full_of_motion_is_not_solved():
     solution = solve_shot(random_tracks(path(FRAMES), movers=120, noise=1.5), 600.0, calibrated=False)
     assert (solution.verdict, solution.bundle) == ("unsolved", None)
 
 
+@pytest.mark.slow
 def test_a_camera_that_never_turns_does_not_show_its_focal_length():
     tracks = random_tracks(path(FRAMES, turns=0))
     unknown, given = (solve_shot(tracks, 600.0, calibrated=calibrated) for calibrated in (False, True))
@@ -86,6 +91,7 @@ def test_a_fisheye_does_not_lengthen_the_focal_length():
     assert solution.bundle.focals[0] == pytest.approx(400, rel=0.015)  # k1 and k2 alone give 412
 
 
+@pytest.mark.slow
 def test_a_sideways_move_along_a_shallow_scene_is_no_pan(monkeypatch):
     monkeypatch.setattr("everypoint.applications.reconstruction.verdict.MAX_PARALLAX_PX", np.inf)  # as in a slower shot
     poses = path(FRAMES, turns=0.5, moves=0.5)
@@ -119,6 +125,7 @@ def test_starts_that_agree_on_a_mirror_image_are_overruled(monkeypatch):
     np.testing.assert_allclose(found.rotations.mT, poses[:, :3, :3], atol=0.01)
 
 
+@pytest.mark.slow
 def test_a_moving_camera_that_zooms_is_unsolved():
     solution = solve_shot(random_tracks(path(FRAMES), focals=np.linspace(400, 480, FRAMES)), 600.0, calibrated=False)
     assert (solution.verdict, solution.reason) == ("unsolved", "the camera zooms while it moves")

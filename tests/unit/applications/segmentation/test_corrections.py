@@ -63,6 +63,7 @@ def test_a_part_is_added_and_removed_in_all_frames_without_marks():
     assert worst_after_the_first(followed([click(0), door(5, False)], SHORT), TRUE == BODY) > 0.85
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("mark", "kept"), [(click(3), [0, 3]), (door(3), [0, 3]), (Mark("car", 3, 9, 10, True, 19, 26), [0, 1, 2, 3, 4])]
 )
@@ -96,6 +97,7 @@ def test_a_change_leaves_other_differences_alone_and_fades():
     assert not change.lasts
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("last", [door(5, False), Mark("car", 0, 12, 40), Mark("car", 5, 12, 34, True, 18, 46)])
 def test_the_preview_a_resumed_run_and_a_fresh_one_agree(last, tmp_path):
     marks = [ON_BODY, door(5), last]

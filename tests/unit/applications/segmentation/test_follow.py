@@ -48,6 +48,7 @@ def test_another_answer_a_click_outside_and_a_box_choose_a_part(marks, part):
     assert worst(followed(marks, FRAMES[:2]), PARTS[:2] == part) == 1
 
 
+@pytest.mark.slow
 def test_key_frames_are_rare_while_nothing_changes():
     still, blinking = ByColour(), ByColour()
     followed([click(0)], scene([4] * 24)[0], still)
@@ -75,6 +76,7 @@ def test_nothing_crosses_a_cut():
     assert [labels.any() for labels in found] == [False] * 2 + [True] * 5 + [False] * 2
 
 
+@pytest.mark.slow
 def test_a_second_box_holds_in_its_frame_and_reuses_what_is_far_from_it():
     meta, ways, sam = meta_of(FRAMES), {}, ByColour()
     before, after, fresh = ([b""] * len(FRAMES) for _ in range(3))
@@ -140,6 +142,7 @@ def test_a_box_takes_the_answer_that_fills_it_although_a_part_is_rated_better():
     assert worst(followed([Mark("car", 0, 4, 12, True, 20, 24)], FRAMES[:1], Ambiguous()), car(PARTS[:1])) == 1
 
 
+@pytest.mark.slow
 def test_one_of_two_things_under_one_number_comes_back_after_an_occlusion():
     frames, parts = scene(LEFTS, hidden=range(3, 14))
     meta = meta_of(frames)

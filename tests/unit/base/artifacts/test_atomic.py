@@ -304,6 +304,7 @@ def test_wrong_kind_of_file_is_one_sentence(tmp_path):
         atomic.load_npz(tmp_path / "b")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("compressed", [False, True])
 def test_damaged_npz_is_refused_or_read_right(tmp_path, compressed):
     """Any one byte changed, or the file cut anywhere: an ArtifactError, or the very same arrays."""
@@ -326,6 +327,7 @@ def test_damaged_npz_is_refused_or_read_right(tmp_path, compressed):
     assert refused > 0.7 * len(damaged)
 
 
+@pytest.mark.slow
 def test_damaged_npy_is_refused(tmp_path):
     """An npy has no checksum of its values (manifests have), but a cut file or a broken header must not pass."""
     path = tmp_path / "a.npy"

@@ -178,6 +178,7 @@ def test_what_a_command_leaves_behind_ends_with_it(tmp_path, monkeypatch):
     os.close(locks.wait_for(tmp_path / "lock"))
 
 
+@pytest.mark.slow
 def test_output_to_a_pipe_is_utf8_whatever_the_locale(tmp_path):
     plain = {"LC_ALL": "C", "PYTHONCOERCECLOCALE": "0", "PYTHONUTF8": "0"}
     command = [sys.executable, "-m", "everypoint", "config", "check", "Größe 猫.yaml"]

@@ -86,6 +86,7 @@ def test_a_full_quota_costs_only_the_cache(start, monkeypatch):
     assert not is_cached(start())
 
 
+@pytest.mark.slow
 def test_processors_and_signatures_share_no_file(start, tmp_path, monkeypatch):
     """So two writers at once cannot give one's code the other's name."""
     start()(1)

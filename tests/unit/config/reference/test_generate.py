@@ -66,6 +66,7 @@ def _enumerated(schema: object) -> set[str]:
     return set().union(*map(_enumerated, schema)) if isinstance(schema, list) else set()
 
 
+@pytest.mark.slow
 def test_the_reference_names_every_key_and_preset():
     text = generate.reference_markdown()
     for key in ("`frames.max_side`", "### `kind: raft`", "### `kind: planes`", "`boundary_radius`", "### `quick`"):
@@ -86,6 +87,7 @@ def test_dumped_keys_read_back():
     assert yaml.safe_load(generate.dump_yaml(keys)) == keys
 
 
+@pytest.mark.slow
 def test_the_reference_shows_the_defaults_that_presets_have():
     """``long_tracks`` gives its chaining other defaults than the class of that section has."""
     text = generate.reference_markdown()
@@ -96,6 +98,7 @@ def test_the_reference_shows_the_defaults_that_presets_have():
     assert "cycle_threshold" not in listed
 
 
+@pytest.mark.slow
 def test_options_that_no_preset_or_guide_uses_come_last():
     table = generate.reference_markdown().partition("### `optimize`")[2].partition("###")[0]
     advanced = {row.split("`")[1]: "*Advanced.*" in row for row in table.splitlines() if row.startswith("| `")}

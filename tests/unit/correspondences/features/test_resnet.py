@@ -36,6 +36,7 @@ def test_features_are_those_of_timm_half_a_cell_on(tmp_path):
     np.testing.assert_allclose(found, F.normalize(expected, dim=0).permute(1, 2, 0), atol=0.01)  # pixels are rounded
 
 
+@pytest.mark.slow
 def test_bfloat16_gives_nearly_the_same_features(tmp_path):
     path, frames = random_resnet(tmp_path)[1], np.random.default_rng(0).integers(0, 255, (1, 32, 32, 3), np.uint8)
     full, half = (ResNet(weights=path, precision=of).open().features(frames) for of in ("float32", "bfloat16"))
@@ -62,6 +63,7 @@ def test_three_stages_are_those_of_timm_in_the_cells_of_the_second(tmp_path):
         np.testing.assert_allclose(ours, F.normalize(theirs, dim=0), atol=1e-3)  # float16
 
 
+@pytest.mark.slow
 def test_three_stages_in_bytes_contain_the_features_of_two(tmp_path, monkeypatch):
     shares = []
     monkeypatch.setattr("everypoint.base.host.progress.listeners", [shares.append])

@@ -80,6 +80,7 @@ def chain_by_loops(store, images, maps, i: int, last: int, options: MatchOptions
     return out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("with_features", [True, False])
 @pytest.mark.parametrize("missing", [(), ((0, 2), (2, 0), (0, 4), (4, 0))], ids=["all", "holes"])
 def test_it_is_the_published_loop(with_features, missing):

@@ -300,6 +300,7 @@ def test_raft_weights_that_are_not_there_are_one_sentence(tmp_path):
         RaftBackend(Raft(weights=str(tmp_path / "nowhere.pth"))).describe()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("option", [{}, {"warm_start": True}])
 def test_published_raft_finds_a_translation(option):
     backend = Raft(weights=str(things()), iterations=6, **option).open()

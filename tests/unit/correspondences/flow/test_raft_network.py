@@ -46,6 +46,7 @@ def with_lookup(weights: tuple[dict, bool], name: str) -> RaftNetwork:
     return kind(weights[0], small=weights[1], lookup=LOOKUPS[name])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lookup", LOOKUPS)
 def test_reference_vectors_cold(vectors, lookup):
     (first, second), weights, iterations, expected = vectors
@@ -192,6 +193,7 @@ def test_volumes_beyond_what_a_call_takes_are_looked_up_in_parts(monkeypatch):
     assert torch.equal(network.pair_flows(codes[:1], codes[1:], 3)[1], whole)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("small", [False, True])
 def test_equals_torchvision_forward(small):
     from torchvision.models.optical_flow import raft_large, raft_small

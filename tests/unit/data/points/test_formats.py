@@ -64,6 +64,7 @@ def assert_mice(labels, frames=range(12), roles=ROLES):
 # ------------------------------------------------------------------------------------------------ round trips
 
 
+@pytest.mark.slow
 def test_through_sleap_with_individuals_and_skeleton(tmp_path):
     MICE.export("sleap", tmp_path / "ours.slp")
     theirs = sleap_io.load_slp(str(tmp_path / "ours.slp"))

@@ -109,6 +109,7 @@ def test_a_table_beyond_the_limit_is_refused_unread(tmp_path, sequence, monkeypa
         read_queries_csv(entry, META)
 
 
+@pytest.mark.slow
 def test_random_tables_are_read_as_by_a_slow_loop(tmp_path, sequence):
     """The queries and corrections of many rows in any order, against the definition in docs/conventions.md."""
     rng = np.random.default_rng(0)

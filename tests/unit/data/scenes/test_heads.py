@@ -46,6 +46,7 @@ def test_boxes_enclose_the_pixels_of_their_heads():
     assert checked >= 3
 
 
+@pytest.mark.slow
 def test_rows_are_ordered_and_some_are_missing_or_hidden():
     scene = scene_of(60)
     rows = rows_of(heads.gt_text(scene, HEADS))

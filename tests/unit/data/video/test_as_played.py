@@ -46,6 +46,7 @@ def test_a_held_frame_stays_in_step_with_the_sound(suffix, tmp_path):
     assert found.beeps == pytest.approx([0.5], abs=0.01)
 
 
+@pytest.mark.slow
 def test_the_sound_goes_on_while_the_last_frame_is_held(tmp_path):
     uneven = "-vf", "trim=end_frame=3,setpts=N*N", "-fps_mode", "passthrough"
     assert copied(run(tmp_path / "a.mkv", *PICTURE, *BEEP, *uneven)).beeps == pytest.approx([0.5], abs=0.01)

@@ -56,6 +56,7 @@ def error(frames, reference):
     return np.abs(frames.astype(int) - reference).mean()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ENDINGS)
 def test_other_endings_are_read(tmp_path, name):
     reference = smooth(6, 96, 128)

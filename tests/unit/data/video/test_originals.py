@@ -18,6 +18,7 @@ from everypoint.errors import InputError
 LUMA = np.array([0.299, 0.587, 0.114])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["clip.mp4", "clip.mpg", "%02d.png"])
 def test_any_frames_in_use_are_read_again(tmp_path, name):
     command = ["-v", "error", "-f", "lavfi", "-i", "testsrc=s=96x64:d=1.6,scroll=h=0.02", "-g", "6"]

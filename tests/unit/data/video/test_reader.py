@@ -188,6 +188,7 @@ def test_frames_leave_memory_and_come_again(tmp_path):
     video.close()
 
 
+@pytest.mark.slow
 def test_several_threads_read_at_once(tmp_path):
     path = encode(tmp_path / "a.mp4", moving(), *H264)
     frames, _ = read_frames(entry(path), FramesOptions())
@@ -220,6 +221,7 @@ def test_indices_are_those_of_a_sequence(tmp_path):
         video.close()
 
 
+@pytest.mark.slow
 def test_closing_ends_ffmpeg_and_whoever_waits(tmp_path):
     video = Reader(entry(encode(tmp_path / "a.mp4", moving(400), *H264)), FramesOptions(), SMALL)
     video[0]
@@ -252,6 +254,7 @@ def test_a_broken_image_is_raised_where_a_frame_is_asked_for(tmp_path):
         video[8]
 
 
+@pytest.mark.slow
 def test_importing_is_quick():
     code = "import sys, everypoint.data.video.reader; print(*{'torch', 'scipy'} & set(sys.modules))"
     assert subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout == "\n"

@@ -19,6 +19,7 @@ from tests.shared import ROOT
 from tests.unit.interfaces.viewer import made
 
 
+@pytest.mark.slow
 def test_the_page_answers_until_ctrl_c(tmp_path):
     video = made.make_video(tmp_path / "clip")
     command = [sys.executable, "-m", "everypoint", "view", str(video), "--no-browser"]

@@ -58,6 +58,7 @@ def pan(tmp_path, environment):
     return folder
 
 
+@pytest.mark.slow
 def test_clicks_get_the_tracks_of_the_plugin_and_code_that_repeats_them(pan):
     video = made.open_here(with_preset(find_videos(pan), NAME)[0])
     found = video.track(POINTS)
@@ -71,6 +72,7 @@ def test_clicks_get_the_tracks_of_the_plugin_and_code_that_repeats_them(pan):
         np.testing.assert_array_equal(getattr(found, name), getattr(names["tracks"], name))
 
 
+@pytest.mark.slow
 def test_each_preset_has_its_own_cached_tracks(pan):
     (default,) = find_videos(pan)
 

@@ -322,6 +322,7 @@ def test_tracks_of_a_preset_are_exported(results):
     assert len(table.splitlines()) == 1 + 2 * made.FRAMES
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("point", [POINT, CORRECTED])
 def test_the_python_code_gives_the_same_tracks(tmp_path, point, monkeypatch):
     """The code runs, with the cheap tracker in place of the real one."""

@@ -27,6 +27,7 @@ def round_trip_error(bijection: Bijection, points: torch.Tensor, frames: int) ->
     return max(float((back - points).abs().max()), float((there - points).abs().max()))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("wild", [0.0, 3.0, 30.0])
 @pytest.mark.parametrize("blocks", [1, 3, 6])
 def test_inverse_is_exact(wild, blocks):

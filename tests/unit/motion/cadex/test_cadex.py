@@ -132,6 +132,7 @@ def test_the_flow_moves_the_depth_of_its_own_cell_and_every_weight():
     assert all(parameter.grad.abs().max() > 0 for parameter in made.parameters())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("frames", [1, 2, 3])
 @pytest.mark.parametrize("size", [(1, 1), (2, 5), (17, 3), (33, 47)])
 def test_any_size_and_length(frames, size):

@@ -61,6 +61,7 @@ def test_float32_is_close_to_the_loop():
         torch.testing.assert_close(single, net.double()(x.double()), rtol=0, atol=5e-5)
 
 
+@pytest.mark.slow
 def test_gradients():
     """Also of the centres and of gamma, which are trained."""
     net = made(2, 4, 2, 3).double()

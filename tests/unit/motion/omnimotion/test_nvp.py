@@ -111,6 +111,7 @@ def test_is_the_published_map(changes):
     assert all(gradient.abs().max() > 0 for gradient in gradients[0])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("affine", AFFINES)
 def test_is_the_published_map_in_float32(affine):
     """As it is trained: the fast layers of a CPU, rays in chunks (the last one smaller), values and gradients."""
@@ -355,6 +356,7 @@ def step(bijection: NvpBijection, optimiser: torch.optim.Optimizer) -> None:
     optimiser.step()
 
 
+@pytest.mark.slow
 def test_frozen_codes_stay_and_all_else_is_trained():
     bijection = made(**SMALL)
     optimiser = torch.optim.Adam(bijection.parameters(), 1e-2)
@@ -375,6 +377,7 @@ def test_frozen_codes_stay_and_all_else_is_trained():
         assert torch.equal(value, kept[name]) == name.startswith("code_net."), name
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("code", ["gabor", "hash"])
 def test_a_frozen_state_goes_on_as_it_would_have(code):
     first, other = (made(seed=seed, code=code, **SMALL) for seed in (0, 1))

@@ -262,6 +262,7 @@ def test_gradcheck_of_points_and_depths():
     assert torch.autograd.gradcheck(results, (xy.double().requires_grad_(), jitter(3).double().requires_grad_()))
 
 
+@pytest.mark.slow
 def test_a_step_never_asks_the_device():
     """On the device that holds no values nothing can be read back, and no shape can depend on a value."""
     made = omnimotion().to("meta")

@@ -80,6 +80,7 @@ def test_an_optimiser_made_before_a_state_is_loaded_still_owns_the_depths():
 # ------------------------------------------------------------------------------------------------ transport
 
 
+@pytest.mark.slow
 @torch.no_grad()
 def test_transport_is_the_bijection_at_the_pixels_depth():
     made = pixels(wild=2.0)

@@ -31,6 +31,7 @@ def test_more_pairs_a_step_than_frames():
     assert np.bincount(first, minlength=FRAMES).tolist() == [3] * FRAMES
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step, window", [(0, 3), (1999, 3), (2000, 4), (8000, 7), (90_000, 7)])
 def test_id2_follows_the_valid_pixels_of_the_window_with_adjacent_frames_set(step, window):
     matches = video()
@@ -79,6 +80,7 @@ def test_a_short_run_grows_its_window_in_its_own_time():
 GAPS = [(i, j) for i, j in all_pairs(FRAMES) if abs(i - j) in (2, 4)]
 
 
+@pytest.mark.slow
 def test_only_pairs_of_the_table_are_drawn():
     matches = video(GAPS)
     first, second, _ = drawn(sampler(matches), range(200))

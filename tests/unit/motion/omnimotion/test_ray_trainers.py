@@ -195,6 +195,7 @@ def test_frozen_codes_stay_while_the_rest_learns():
     assert not torch.equal(made.model.bijection.conditioners[0].last.weight, last)
 
 
+@pytest.mark.slow
 def test_rates_are_halved_after_every_fifth():
     made = trainer(steps=100)
     rates = []
@@ -205,6 +206,7 @@ def test_rates_are_halved_after_every_fifth():
     assert np.allclose(rates, [base, base, base / 2, base / 4, base / 16])
 
 
+@pytest.mark.slow
 def test_a_sweep_measures_rows_that_were_not_drawn(monkeypatch):
     made = trainer()
     monkeypatch.setattr("everypoint.motion.omnimotion.training.SWEEP_COST", 1e-3)  # all of them
@@ -227,6 +229,7 @@ def test_a_sweep_costs_less_than_what_was_drawn():
     assert all(rows <= drawn // 4 + 1 for rows in swept)
 
 
+@pytest.mark.slow
 def test_without_mining_there_is_no_sweep():
     made = trainer(rays={"hard_share": 0})
     for step in range(6):
@@ -234,6 +237,7 @@ def test_without_mining_there_is_no_sweep():
     assert made.sampler.state() == {}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["field", "pixels"])
 def test_a_loss_that_is_not_a_number_stops_within_a_log_interval(tmp_path, kind):
     made = trainer(kind)
@@ -253,6 +257,7 @@ def test_subnormal_floats_are_zero_in_the_steps_alone(tmp_path, monkeypatch):
     assert smallest / 2 > 0
 
 
+@pytest.mark.slow
 def test_it_does_not_stop_early_without_held_out_matches(tmp_path, monkeypatch):
     made = trainer(steps=4, log_every=1, early_stop=1)
     monkeypatch.setattr(made, "held_out_errors", lambda: {"error": float("nan")})

@@ -28,6 +28,7 @@ def on_square(queries, margin=0):
     return np.maximum(abs(x - SPEED * t - SIDE / 2), abs(y - TOP - SIDE / 2)) < SIDE / 2 + margin
 
 
+@pytest.mark.slow
 def test_the_chosen_share_of_random_points_moves(tmp_path):
     clip = everypoint.open_clip(scene(16), "chain")
     found = {str(share): clip.track(random=400, moving=share) for share in (0, 0.5, 1)}

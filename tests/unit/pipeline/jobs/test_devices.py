@@ -81,6 +81,7 @@ def test_a_job_may_have_several(place):
         assert said(process) == ["0", "1"]
 
 
+@pytest.mark.slow
 def test_jobs_that_share_fill_the_devices_evenly(place):
     with job(place, 1, 2) as first, job(place, 1, 2) as second:
         assert {*said(first), *said(second)} == {"0", "1"}

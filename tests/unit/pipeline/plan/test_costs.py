@@ -55,6 +55,7 @@ def test_a_step_of_the_full_size_networks_costs_what_was_measured(name, measured
     assert model.step_cost(DAVIS).seconds / samples == pytest.approx(measured, rel=0.25)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["omnimotion", "omnimotion-lite"])
 def test_the_memory_of_a_step_is_what_autograd_keeps(name):
     def kept_and_estimated(points):

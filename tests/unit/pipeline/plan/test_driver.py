@@ -93,6 +93,7 @@ def test_results_that_cannot_be_made_or_written(videos, monkeypatch):
         open_results(checked_plan({}, "c.yaml"))
 
 
+@pytest.mark.slow
 def test_a_second_run_is_refused_and_a_dead_one_is_forgotten(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     lock = tmp_path / "deep" / "run.lock"

@@ -280,6 +280,7 @@ def test_every_stage_has_a_version():
     assert all(isinstance(version, int) and version > 0 for version in stage_versions().values())
 
 
+@pytest.mark.slow
 def test_planning_imports_nothing_heavy():
     code = (
         "import sys; from everypoint.pipeline.plan.plan import stage_versions; stage_versions();"

@@ -41,6 +41,7 @@ def test_a_sparse_array_is_written_as_numpy_writes_it(tmp_path):
     assert datasets.dump([sparse], tmp_path / "d.pkl").read_bytes() == pickle.dumps([array], datasets.PROTOCOL)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", PICKLES)
 def test_nobody_holds_more_than_a_few_frames_of_a_pickle(name, tmp_path):
     write, count, last, size = PICKLES[name]
@@ -61,6 +62,7 @@ def test_nobody_holds_more_than_a_few_frames_of_a_pickle(name, tmp_path):
     assert item.points.shape[1:] == (size.frames, 2)
 
 
+@pytest.mark.slow
 def test_davis_2017_has_ninety_videos_with_masks(tmp_path):
     archive = tmp_path / "davis-2017-480p" / "DAVIS-2017-trainval-480p.zip"
     archive.parent.mkdir()

@@ -85,6 +85,7 @@ def submitted_jobs(plan, preset: str, video: str = "cows"):
             yield name, Wildcards(fromdict={"video": video} | own | shard)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("device", ["auto", "cpu", "cuda"])
 def test_every_request_holds(device, dataset, partitions, tmp_path):
     keys = {"dataset": str(dataset), "videos": None, "results": str(tmp_path), "methods": preset_names()}

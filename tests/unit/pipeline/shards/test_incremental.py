@@ -113,6 +113,7 @@ def test_random_changes_cost_only_their_clips_and_move_none():
         assert all(shards.get(name, shard) == shard for name, shard in before.items())
 
 
+@pytest.mark.slow
 def test_a_kill_at_any_write_loses_at_most_one_clip(monkeypatch):
     write(a="a", b="b", c="c")
     run()
@@ -167,6 +168,7 @@ def test_unfinished_clips_fail_the_job_and_are_tried_again_but_failed_ones_only_
     assert run(shards={"size": 3, "retry_failed": True}) == ["b"]
 
 
+@pytest.mark.slow
 def test_an_option_affects_the_clips_that_depend_on_it(monkeypatch, caplog):
     write(a="a", b="b")
     Path("videos/b.queries.csv").write_text("t,x,y\n")
@@ -255,6 +257,7 @@ def test_tracks_stay_when_their_replacement_fails_and_the_reader_is_warned(caplo
     assert not caplog.text
 
 
+@pytest.mark.slow
 def test_one_generation_is_kept_until_it_is_cleaned():
     write(a="a", b="b", c="c", d="d")
     run()
@@ -269,6 +272,7 @@ def test_one_generation_is_kept_until_it_is_cleaned():
     assert (run(), len(run(seed=1))) == ([], 4)
 
 
+@pytest.mark.slow
 def test_names_and_tracks_survive_what_happens_to_paths():
     write(a="a", b="b", c="c")
     run()

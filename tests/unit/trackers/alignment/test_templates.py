@@ -108,6 +108,7 @@ def looked(frames, own):
     return found, at_full_resolution(found, queries, shapes, video), true
 
 
+@pytest.mark.slow
 def test_the_last_look_places_visible_points_and_knows_how_well():
     before, after, true = looked(moving(), np.arange(140) * 5 % 12)  # more than one group
     off = np.linalg.norm(after.tracks - true, axis=-1)[after.visible]

@@ -62,6 +62,7 @@ def test_is_better_than_chain_where_points_are_hidden_in_between(made, store, qu
     assert multi[1] > 0.9
 
 
+@pytest.mark.slow
 def test_sees_a_point_again_that_chain_has_lost(made, store, queries):
     tracks, visible = truth_of(made, queries)
     plain = chain_tracks(store, queries, FRAMES, OPTIONS.cycle_threshold)

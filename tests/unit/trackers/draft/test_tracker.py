@@ -51,6 +51,7 @@ def test_points_are_found_where_they_are(world):
     assert (found.visible == visible).mean() > 0.9
 
 
+@pytest.mark.slow
 def test_the_tracks_are_those_that_grow_outward(world):
     frames, queries, *_ = world
     found = track(PRESET, queries, TrackInputs(frames))

@@ -101,6 +101,7 @@ def test_what_nothing_measures_stays(truth, own):
     np.testing.assert_allclose(solve(start, own, measured, SCALE)[6], start[6], atol=1e-6)
 
 
+@pytest.mark.slow
 def test_parts_of_the_points_give_the_same(truth, own, monkeypatch, tmp_path):
     evidence = Evidence(constant_store(tmp_path / "flow", FRAMES, (64, 64), (0.5, -0.25)), CHAIN)
     queries = np.column_stack([own, np.full((POINTS, 2), 30.0)])
@@ -145,6 +146,7 @@ def test_a_disturbed_track_of_a_scene_comes_back(made, world):
     np.testing.assert_array_equal(result.tracks[~visible], moved[~visible])
 
 
+@pytest.mark.slow
 def test_hidden_frames_measure_nothing(made, world):
     queries = queries_of(made, 20)
     tracks, visible = truth_of(made, queries)
@@ -156,6 +158,7 @@ def test_hidden_frames_measure_nothing(made, world):
     assert np.isfinite(measured.motion).all()
 
 
+@pytest.mark.slow
 def test_no_points_no_flows(made, world, tmp_path):
     queries = queries_of(made, 4)
     tracks, visible = truth_of(made, queries)

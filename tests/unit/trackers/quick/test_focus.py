@@ -54,6 +54,7 @@ def test_one_point_is_tracked_in_a_region_with_the_details_of_the_video(scale):
     assert np.prod(size) < 0.31 * np.prod(SIZE)
 
 
+@pytest.mark.slow
 def test_all_calls_and_all_points_share_one_region():
     focused = (opened := Opened()).focused(TrackInputs(spots(PATH)))
     alone = focused(QUERY)
@@ -71,6 +72,7 @@ def test_points_outside_the_region_rest_and_need_no_tracker():
     np.testing.assert_allclose(found.tracks, np.broadcast_to(queries[:, 1:], (FRAMES, 2, 2)), atol=0.01)
 
 
+@pytest.mark.slow
 def test_the_region_contains_a_jump_that_a_template_would_miss():
     path, opened = PATH + (np.arange(FRAMES) >= 3)[:, None] * np.float32([110, 0]), Opened()
     np.testing.assert_allclose(opened.focused(TrackInputs(spots(path)))(QUERY).tracks[:, 0], path, atol=0.05)
@@ -84,6 +86,7 @@ def test_whole_frames_are_tracked_if_the_camera_may_move_or_the_region_is_large(
     assert opened == [SIZE]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("noise", [0, 2])
 def test_a_faint_spot_outside_the_region_is_not_taken_to_rest(noise):
     faint = spots(PATH * [4, 1] - [720, -150], landmark=0) // 32  # 7 levels bright, and 13 px per frame
@@ -99,12 +102,14 @@ def test_a_faint_spot_outside_the_region_is_not_taken_to_rest(noise):
         np.testing.assert_allclose(found.tracks[:, 0, 0], 80 + 13 * np.arange(FRAMES), atol=0.5)
 
 
+@pytest.mark.slow
 def test_a_point_that_reaches_the_edge_of_the_region_is_tracked_again_in_whole_frames():
     path, opened = PATH + (np.arange(FRAMES) >= 3)[:, None] * np.float32([0, 40]), Opened()
     opened.focused(TrackInputs(spots(path)))(QUERY + np.float32([0, 0, 70]))  # the mock moves it with the spot
     assert opened[1:] == [SIZE]
 
 
+@pytest.mark.slow
 def test_a_region_has_its_part_of_the_objects():
     frames, regions = spots(PATH), []
     labels = (frames[:, 1::4, 1::4, 0] > 100).astype(np.uint8)
@@ -115,6 +120,7 @@ def test_a_region_has_its_part_of_the_objects():
     np.testing.assert_allclose(in_labels, in_frames, atol=0.03)  # a cell of the labels
 
 
+@pytest.mark.slow
 def test_no_tracker_is_opened_for_points_of_which_templates_are_certain():
     opened, queries = Opened(), np.vstack([QUERY, [[0, 200, 185]]]).astype(np.float32)  # the second lies on black
     focused = opened.focused(TrackInputs(spots(PATH)), skip=True)
@@ -126,6 +132,7 @@ def test_no_tracker_is_opened_for_points_of_which_templates_are_certain():
     assert opened
 
 
+@pytest.mark.slow
 def test_a_region_is_cut_from_the_working_frames_if_the_video_is_gone(caplog):
     def gone(numbers):
         raise FileNotFoundError("clip.mp4")

@@ -63,6 +63,7 @@ def test_nothing_is_visible_outside_the_frame(store, queries, monkeypatch):
     assert not refine_tracks(evidence, None, Evidence(store, CHAIN), queries, READOUT).visible.any()
 
 
+@pytest.mark.slow
 def test_fills_the_hidden_part_from_the_model(fused, made, queries):
     evidence, result = fused
     tracks, visible = truth_of(made, queries)
@@ -74,6 +75,7 @@ def test_fills_the_hidden_part_from_the_model(fused, made, queries):
     assert after.mean() < before.mean()
 
 
+@pytest.mark.slow
 def test_keeps_what_is_seen(fused, made, queries):
     evidence, result = fused
     tracks, visible = truth_of(made, queries)
@@ -83,6 +85,7 @@ def test_keeps_what_is_seen(fused, made, queries):
     assert np.quantile(after, 0.95) <= np.quantile(before, 0.95) + 0.1
 
 
+@pytest.mark.slow
 def test_visibility_stays_as_good(fused, made, queries):
     evidence, result = fused
     _, visible = truth_of(made, queries)
@@ -90,6 +93,7 @@ def test_visibility_stays_as_good(fused, made, queries):
     assert (result.visible == visible).mean() > 0.9
 
 
+@pytest.mark.slow
 def test_the_result_is_of_plain_types(fused):
     _, result = fused
     assert (result.tracks.dtype, result.visible.dtype, result.confidence.dtype) == (np.float32, bool, np.float32)
@@ -192,6 +196,7 @@ def test_companions_bring_back_what_was_lost(made, store, queries, lost, feature
     assert result.visible[away].mean() > 0.9 if features else not result.visible[away].any()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("drift", "who"), [(0.0, "the model"), (3.0, "the companions")])
 def test_a_hidden_point_is_where_a_model_that_knows_it_says_else_where_companions_are(
     made, store, queries, lost, drift, who
@@ -207,6 +212,7 @@ def test_a_hidden_point_is_where_a_model_that_knows_it_says_else_where_companion
     assert (right.mean() > 0.9) if who == "the model" else (wrong.mean() > 3 * right.mean())
 
 
+@pytest.mark.slow
 def test_a_point_on_another_surface_is_put_right(made, store, queries, lost):
     found, companions, away = lost
     wrong = found._replace(visible=found.visible | away)  # seen, but 25 px away

@@ -91,6 +91,7 @@ def test_what_was_covered_is_not_found():
     assert np.isnan(find(views, [[128, 100]], [1])).all()
 
 
+@pytest.mark.slow
 def test_absences_are_long_runs_of_hidden_frames():
     rng = np.random.default_rng(1)
     visible = rng.random((90, 40)) < rng.choice([0.03, 0.1, 0.5], 40)

@@ -66,6 +66,7 @@ def test_a_measured_vibration_is_not_mistaken_for_rest():
     assert np.std(selected(xy, queries).tracks, axis=0).max() < 0.8 * np.std(xy, axis=0).max()  # these frames rest
 
 
+@pytest.mark.slow
 def test_batches_of_points_change_nothing(monkeypatch):
     xy, queries = np.hstack([dragged(), carried()]), np.vstack([ON_TABLE, ON_ARM])
     together = selected(xy, queries)

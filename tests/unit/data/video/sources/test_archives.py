@@ -27,6 +27,7 @@ def frames_of(clip, **options):
     return everypoint.open_clip(clip, "draft", **options).frames
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("write", containers.WRITERS)
 def test_a_run_reads_one_clip_per_episode_and_camera(tmp_path, write):
     write(tmp_path / "day1", EPISODES)

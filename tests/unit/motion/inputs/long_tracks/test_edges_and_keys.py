@@ -24,6 +24,7 @@ def dragged():
     return replace(tracks, appearance=tracks.appearance[..., :0], luma=np.stack(list(map(half_size_luma, images()))))
 
 
+@pytest.mark.slow
 def test_a_query_that_has_just_come_out_stays_on_its_surface(dragged):
     queries = np.float32([(t, 11.5 + 4 * t, y) for t in (1, 2, 3) for y in range(22, 40, 2)])
 

@@ -46,6 +46,7 @@ def resized(xy, size):
     return (xy + 0.5) / SIZE[::-1] * size[::-1] - 0.5 * (size != (1, 1))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("tracks", "message", "cure"),
     [
