@@ -17,6 +17,7 @@ MAX_REACH_PX = 48  # of a search, which grows with the speed
 TURNS = 4  # angles that are tried on each side of the expected one
 DETOUR_COST = 0.06  # of a place that is a whole reach from the expected one, which decides between twins
 RIVAL_PX, RIVAL_SHARE, RIVAL_COST = 2.5, 0.4, 0.03  # a place so far off must cost this share more, plus this much
+NO_RIVAL_COST = 0.6  # stands for the rival of a match that has none
 PATIENCE_FRAMES, MAX_PATIENCE_FRAMES = 2, 12  # of a search for a lost template; each correction earns one more
 
 
@@ -57,12 +58,12 @@ class _Follower:
         self._pose = np.column_stack([xy, np.zeros(len(xy))])  # of the last match
         self._velocity = np.zeros_like(self._pose)  # per frame
         self._lost_frames = np.zeros(len(xy), int)
-        self._patience = np.full(len(xy), PATIENCE_FRAMES)
+        self._corrections = np.zeros(len(xy), int)  # frames in which each has fitted far better than its track
 
     @property
     def active(self) -> np.ndarray:
         """Which templates are still searched, bool [M]."""
-        return self._lost_frames < np.minimum(self._patience, MAX_PATIENCE_FRAMES)
+        return self._lost_frames < np.minimum(PATIENCE_FRAMES + self._corrections, MAX_PATIENCE_FRAMES)
 
     def step(self, matcher: FrameMatcher, rows: np.ndarray, tracked: np.ndarray, visible: np.ndarray) -> Matches:
         """Match some templates in the next frame. Only those that do not confirm a visible track are searched."""
@@ -73,7 +74,7 @@ class _Follower:
         cost, margin = on_track.copy(), np.full(len(rows), np.nan)
         near = visible & (cost > CLEAR_COST) & (cost < MAX_COST)
         pose[near], cost[near] = matcher.refine(rows[near], pose[near], rounds=2)
-        has_corrected = self._patience[rows] > PATIENCE_FRAMES
+        has_corrected = self._corrections[rows] > 0
         confirms = visible & (cost < np.where(has_corrected, CLEAR_COST / 2, CONFIRMING_COST))
         unclear = ~confirms
         for turns in (0, TURNS):
@@ -84,7 +85,8 @@ class _Follower:
         found = confirms | ((cost < MAX_COST) & (margin > RIVAL_SHARE * cost + RIVAL_COST))
         self._pose[rows[found]], self._velocity[rows[found]] = pose[found], ((pose - last) / elapsed)[found]
         self._lost_frames[rows] = np.where(found, 0, elapsed[:, 0])
-        self._patience[rows] += found & (on_track > 2 * cost + CLEAR_COST) & (length(pose[:, :2] - tracked) > SAME_PX)
+        is_correction = found & (on_track > 2 * cost + CLEAR_COST) & (length(pose[:, :2] - tracked) > SAME_PX)
+        self._corrections[rows] += is_correction
         return Matches(np.where(found[:, None], pose[:, :2], np.nan), cost, margin, on_track)
 
 
@@ -93,7 +95,8 @@ def _best_match(
 ) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
     """The poses [n, 3], costs and margins of templates that are expected to make a ``motion`` from their ``last`` pose.
 
-    The search is centred halfway, so that it also covers a stop or a bounce.
+    The search is centred halfway, so that it also covers a stop or a bounce. Without ``turns``, it tries only the
+    expected angle.
     """
     grown = np.minimum(reach + length(motion[:, :2]) / 2, MAX_REACH_PX)
     peaks = matcher.search(rows, last + motion * [0.5, 0.5, 0.5 if turns else 1], grown, turns)
@@ -103,4 +106,4 @@ def _best_match(
     priced = costs + DETOUR_COST * np.fmin(detour / reach, 1)
     best = np.arange(len(rows)), priced.argmin(1)
     is_rival = length((poses - poses[best][:, None])[..., :2]) > RIVAL_PX
-    return poses[best], costs[best], priced.min(1, where=is_rival, initial=0.6) - priced[best]
+    return poses[best], costs[best], priced.min(1, where=is_rival, initial=NO_RIVAL_COST) - priced[best]

@@ -12,6 +12,7 @@ from everypoint.base.track_arrays import Follow, TrackArrays, TracksWithError, b
 from everypoint.config.cost import POINTS_AT_ONCE
 from everypoint.data.video.views import filtered, window
 from everypoint.geometry import length, scale_index
+from everypoint.trackers.confidence.regression import RIGHT_SHARE
 from everypoint.trackers.rigid.following import MAX_COST, SAME_PX, Matches, follow_templates
 from everypoint.trackers.rigid.templates import cut_templates, high_pass, spots, surfaces
 from everypoint.trackers.track_inputs import TrackInputs
@@ -25,15 +26,20 @@ UNBROKEN_SHARE, UNBROKEN_MARGIN = 0.93, 0.1  # a point that is matched in this s
 MIN_UNBROKEN_FRAMES = 15  # a shorter series of matches also arises by chance, in grass or fur
 LOST_COST = 0.55  # of a track that has left its thing altogether
 MAX_CONFIDENCE = 0.9  # even a perfect match may be a twin
+OVERRULED_CONFIDENCE = 0.2  # of a position that a match contradicts, but may not move
 ERROR_PX = 0.3, 3.0  # of a perfect match, and what a cost of 1 adds
 POSITIONS_AT_ONCE = 2**18
+ALONG_TIME = [[0, 1, 0]] * 3  # connects each position [T, N] with those of its point in the adjacent frames
 
 
 class MendedTracker:
-    """A ``tracker`` of frames of ``size`` (H, W), whose tracks are checked in ``inputs``, which are not enlarged."""
+    """A ``tracker`` of frames of ``size`` (H, W), whose tracks are checked in ``inputs``, which are not enlarged.
 
-    def __init__(self, tracker: Follow, size: tuple[int, int], inputs: TrackInputs) -> None:
-        self._tracker, self._size, self._inputs = tracker, size, inputs
+    Unless it ``moves`` them, wrong positions stay where they are, but get a larger error and lose their confidence.
+    """
+
+    def __init__(self, tracker: Follow, size: tuple[int, int], inputs: TrackInputs, *, moves: bool = True) -> None:
+        self._tracker, self._size, self._inputs, self._moves = tracker, size, inputs, moves
         if hasattr(tracker, "within"):
             self.within = functools.partial(self._within, tracker.within)
 
@@ -66,6 +72,12 @@ class MendedTracker:
         shrunk_by = np.clip(max(inputs.original_size or own_size) / max(own_size), 1, 2)
         wrong = _overruled(best, tracks, found.visible, is_spot, SAME_PX / shrunk_by)
         wrong &= in_shots_of(queries, inputs.cuts, len(frames))
+        if not self._moves:
+            apart = length(best.xy - tracks)
+            np.fmax(found.error, apart * enlarged_by, out=found.error, where=wrong)
+            is_far = wrong & (apart > max(SAME_PX, RIGHT_SHARE * max(own_size)))
+            np.minimum(found.confidence, OVERRULED_CONFIDENCE, out=found.confidence, where=is_far)
+            return
         found.tracks[wrong] = scale_index(best.xy[wrong], own_size, self._size)
         found.visible[wrong] = True
         found.confidence[wrong] = MAX_CONFIDENCE * (1 - best.cost[wrong])
@@ -86,13 +98,14 @@ def _all_matches(
 
 
 def _best_matches(matches: Matches, owners: np.ndarray, count: int) -> Matches:
-    """The matches [T, count] of each point's best template. Those of its others that agree with it fill its gaps."""
+    """The matches [T, count] of each point's best template. Its others fill the gaps, unless they disagree with it."""
     best = Matches(*(np.full((len(of), count, *of.shape[2:]), np.nan, np.float32) for of in matches))
     merit = 2 * MAX_COST - matches.cost + MARGIN_WEIGHT * np.nan_to_num(matches.margin, nan=SURE_MARGIN)
     for column in np.argsort(-np.nansum(merit, 0), kind="stable"):
         point = owners[column]
         apart = length(matches.xy[:, column] - best.xy[:, point])
-        if (apart < 2 * SAME_PX).sum() >= AGREEING_SHARE * np.isfinite(apart).sum():
+        common_frames = np.isfinite(apart).sum()  # none for the best template, which comes first
+        if (apart < 2 * SAME_PX).sum() >= AGREEING_SHARE * common_frames:
             gaps = np.isnan(best.cost[:, point])
             for chosen, values in zip(best, matches, strict=True):
                 chosen[gaps, point] = values[gaps, column]
@@ -103,8 +116,9 @@ def _overruled(
     matches: Matches, tracks: np.ndarray, visible: np.ndarray, is_spot: np.ndarray, same_px: float
 ) -> np.ndarray:
     """Where matches [T, N] replace tracks. Successive frames in which the two differ are judged together."""
-    differs = np.isfinite(matches.margin) & (~visible | (length(matches.xy - tracks) > same_px))
-    stretch = ndimage.label(differs, [[0, 1, 0]] * 3)[0][differs] - 1
+    was_searched = np.isfinite(matches.margin)
+    differs = was_searched & (~visible | (length(matches.xy - tracks) > same_px))
+    stretch = ndimage.label(differs, ALONG_TIME)[0][differs] - 1
 
     def mean(values: np.ndarray) -> np.ndarray:
         return (np.bincount(stretch, values[differs]) / np.bincount(stretch))[stretch]

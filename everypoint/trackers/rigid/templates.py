@@ -11,6 +11,7 @@ import numpy as np
 from everypoint.base.numerics import bilinear
 
 SAMPLES = 64  # of a template
+R2_STEPS = 0.7548777, 0.5698403  # of the low-discrepancy sequence R2, which spreads them over a disc
 RADII_PX = 2.2, 4.0, 8.0  # of the discs; the size of the thing is unknown
 MIN_CONTRAST_LEVELS = 8.0  # of a disc; like all levels here, a distance in RGB
 MIN_CENTRE_SHARE = 0.15  # of that contrast in the smallest disc; a plain point must not follow a thing beside it
@@ -22,6 +23,8 @@ SILHOUETTE_PX = 48  # from the query, within which a silhouette must be closed
 THRESHOLD_LEVELS = 10 * 1.4 ** np.arange(10)  # from the query's colour, at which silhouettes are tried
 MIN_AREA_PX = 5
 MAX_EDGE_PX = 1.2  # by which a silhouette's radius may grow from one threshold to the next
+EDGE_NOISE_PX = 0.2  # added to that growth, so that the higher threshold wins among sharp outlines
+FILLED = 2  # the value that marks its connected component in a mask
 RIM_PX = 2  # on either side of its outline, where the samples lie
 
 
@@ -100,7 +103,8 @@ def _spread(step: float) -> np.ndarray:
 
 def _discs(image: np.ndarray, xy: np.ndarray, radius: float) -> tuple[Templates, np.ndarray]:
     """Discs around points [n, 2], and their contrasts [n]."""
-    angle, distance = 2 * np.pi * _spread(0.7548777), radius * _spread(0.5698403) ** 0.6
+    angle = 2 * np.pi * _spread(R2_STEPS[0])
+    distance = radius * _spread(R2_STEPS[1]) ** 0.6  # a power above 0.5 puts more samples near the centre
     offsets = np.tile(distance[:, None] * np.column_stack([np.cos(angle), np.sin(angle)]), (len(xy), 1, 1))
     colours = bilinear.read(image, (xy[:, None] + offsets).astype(np.float32)).astype(np.float32)
     contrast = np.sqrt(colours.var(1).sum(-1))
@@ -141,14 +145,14 @@ def _stable_region(apart: np.ndarray) -> tuple[np.ndarray, tuple[float, float]] 
     for threshold in THRESHOLD_LEVELS:
         below = (apart < threshold).astype(np.uint8)
         below[SILHOUETTE_PX, SILHOUETTE_PX] = 1
-        area, _, _, (x, y, width, height) = cv2.floodFill(below, None, (SILHOUETTE_PX, SILHOUETTE_PX), (2,))
+        area, _, _, (x, y, width, height) = cv2.floodFill(below, None, (SILHOUETTE_PX, SILHOUETTE_PX), (FILLED,))
         if min(x, y) == 0 or max(x + width, y + height) == len(apart):
             break
-        regions.append(below >> 1)
+        regions.append((below == FILLED).astype(np.uint8))
         areas.append(area)
     growth = np.diff(np.sqrt(np.array(areas) / np.pi))
     sharp = np.flatnonzero((growth < MAX_EDGE_PX) & (np.array(areas[:-1]) >= MIN_AREA_PX))
     if not len(sharp):
         return None
-    best = sharp[((growth[sharp] + 0.2) / THRESHOLD_LEVELS[sharp]).argmin()]
+    best = sharp[((growth[sharp] + EDGE_NOISE_PX) / THRESHOLD_LEVELS[sharp]).argmin()]
     return regions[best], (THRESHOLD_LEVELS[best] / 2, THRESHOLD_LEVELS[best + 1])

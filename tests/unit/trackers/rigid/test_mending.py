@@ -63,6 +63,16 @@ def test_a_right_track_stays_exactly_as_it_is():
         np.testing.assert_array_equal(before, after)
 
 
+def test_a_track_that_may_not_move_loses_its_confidence_where_it_is_wrong():
+    xy = np.float32(PATH[np.minimum(np.arange(16), 7), None])  # it stays behind after frame 7
+    given = TrackArrays(xy, np.ones((16, 1), bool), np.ones((16, 1), np.float32))
+    found = MendedTracker(lambda _: given, SIZE, TrackInputs(ball_frames()), moves=False)(np.float32([[0, *PATH[0]]]))
+    np.testing.assert_array_equal(found.tracks, xy)
+    assert (found.confidence[:8] == 1).all()
+    assert (found.confidence[8:] < 0.3).all()
+    np.testing.assert_allclose(found.error[8:, 0], PATH[8:, 0] - PATH[7, 0], atol=0.5)
+
+
 @pytest.mark.parametrize(("frames", "margin", "overrules"), [(10, 0.12, False), (30, 0.12, True), (10, 0.3, True)])
 def test_an_ambiguous_match_overrules_a_track_only_in_a_long_series(frames, margin, overrules):
     tracks, ones = np.zeros((frames, 1, 2)), np.ones((frames, 1))
