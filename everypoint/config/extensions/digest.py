@@ -39,7 +39,7 @@ def source_digest(module: str, name: str = WHOLE, more_modules: Iterable[str] = 
 
 
 def _defined_names(statement: ast.stmt) -> set[str]:
-    """The names that a statement defines. Empty if it may have other effects, so that it always counts."""
+    """The names that a statement defines. Empty, so that it always counts, unless it is a plain definition."""
     if isinstance(statement, DEFINITIONS):
         return set() if statement.decorator_list else {statement.name}  # a decorator may register it
     if isinstance(statement, (ast.Import, ast.ImportFrom)):
@@ -82,6 +82,10 @@ class _Package:
         for alias in (alias for alias in statement.names if name in (WHOLE, _bound_name(alias))):
             if isinstance(statement, ast.Import):
                 yield alias.name, WHOLE
+                parent = "" if alias.asname else alias.name
+                while parent := parent.rpartition(".")[0]:  # `import a.b` also makes the names of a available
+                    if self.statements(parent):
+                        yield parent, WHOLE
                 continue
             source = statement.module or ""
             is_package = (file := self._file(module)) is not None and file.stem == "__init__"

@@ -40,3 +40,14 @@ def test_only_code_that_a_function_uses_counts(edit, tmp_path, monkeypatch):
         return source_digest("mine", "loss")
 
     assert (digest(tmp_path / "a", "", "") != digest(tmp_path / "b", *edit)) == (edit in RELEVANT)
+
+
+def test_the_import_of_a_module_also_reaches_its_package(tmp_path, monkeypatch):
+    (package := tmp_path / "mine").mkdir()
+    (package / "terms.py").write_text("import mine.tools\ndef loss(batch):\n    return mine.SCALE\n")
+    monkeypatch.setitem(sys.modules, "mine.terms", SimpleNamespace(__file__=str(package / "terms.py")))
+    digests = set()
+    for scale in (1, 2):
+        (package / "__init__.py").write_text(f"SCALE = {scale}\n")
+        digests.add(source_digest("mine.terms", "loss"))
+    assert len(digests) == 2
