@@ -167,7 +167,7 @@ def first_annotations(item: Item) -> dict[str, np.ndarray]:
 
 
 def scored_truth(item: Item) -> dict[str, np.ndarray]:
-    """The labels that are scored: all in the first frames, and in the last those of points that frame 0 shows."""
+    """All labels of the first ``ANNOTATED`` frames; in the last frame, only points that are visible in frame 0."""
     known = np.zeros_like(item.occluded)
     known[:, :ANNOTATED], known[:, -1] = True, ~item.occluded[:, 0]
     visible = known & ~item.occluded

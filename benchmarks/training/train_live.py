@@ -45,7 +45,6 @@ ROUNDS = (
     Round([*2 * videos.REAL, *videos.SIMULATED[::2], *videos.SLOW[:6]], 2000),
     Round([*4 * videos.REAL, *videos.SIMULATED[1::2], *videos.SLOW[6:]], 5000),
     Round([*2 * videos.REAL, *videos.SIMULATED[::5], *videos.SLOW[:1]], 10_000, ResNet(precision="float32")),
-    Round([*6 * videos.REAL, *videos.SIMULATED[::2], *videos.SLOW], 24_000),
 )
 
 

@@ -80,7 +80,7 @@ class FittedMap:
             return method(PixelMap(model, self._size, depth), points.to(device), *frames).to(points)
 
     def _window_with(self, frames: list[Tensor], chosen: int | None) -> int:
-        """The window that contains all frames. By default, that which tracks the first ones is preferred."""
+        """The window that contains all frames. By default, prefer the window of the earliest source frame."""
         first, last = min(int(given.min()) for given in frames), max(int(given.max()) for given in frames)
         able = [number for number, window in enumerate(self.windows) if first in window and last in window]
         if not able or chosen not in (None, *able):

@@ -17,6 +17,7 @@ from everypoint.base.numerics.vectors import LANES, WIDE_LANES, aligned, load, l
 
 KERNEL = np.array([(6, 0, 0), (-4, -4, -4), (-4, 4, -4), (1, 2, 4), (1, -2, 4), (0, 0, 24)]) / 24  # G
 TILES = 20  # that are transformed at a time, and stay in the processor's cache
+BIAS_PRODUCT = 7  # the element (1, 1) of 6x6
 COLUMNS = WIDE_LANES  # of a block of weights
 
 
@@ -76,7 +77,7 @@ def _products(tiles: np.ndarray, weight: np.ndarray, bias: np.ndarray, out: np.n
     for n in range(36):
         for column in range(0, channels, COLUMNS):
             for row in range(0, TILES, 5):
-                a = b = c = d = e = load_wide(bias, column) * (1 if n == 7 else 0)
+                a = b = c = d = e = load_wide(bias, column) * (1 if n == BIAS_PRODUCT else 0)
                 for k in range(channels):
                     weights = load_wide(weight, (n * channels + column) * channels + k * COLUMNS)
                     a = a + tiles[n, row, k] * weights

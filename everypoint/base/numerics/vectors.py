@@ -161,7 +161,10 @@ def gather(_: Any, image: Any, x: Any, y: Any) -> Any:
 
 @_intrinsic
 def gather_colours(_: Any, image: Any, x: Any, y: Any) -> Any:
-    """Per channel of an image uint8 [H, W, 3], its values at (x, y), (x + 1, y), (x, y + 1) and (x + 1, y + 1)."""
+    """Per channel of an image uint8 [H, W, 3], its values at (x, y), (x + 1, y), (x, y + 1) and (x + 1, y + 1).
+
+    Both are whole numbers, with 0 <= x <= W - 2 and 0 <= y <= H - 2.
+    """
 
     def lower(context: Any, builder: Any, signature: Any, values: Any) -> Any:
         array = context.make_array(image)(context, builder, values[0])
@@ -169,7 +172,7 @@ def gather_colours(_: Any, image: Any, x: Any, y: Any) -> Any:
         # A word has two bytes more than two pixels. In the lower row they come first, so that it ends in the image.
         row_bytes = builder.extract_value(array.strides, 0)
         lower_row = builder.gep(array.data, [builder.sub(row_bytes, row_bytes.type(2))])
-        quarters = []  # of the 16 bytes of both words
+        quarters = []  # of the 16 bytes of both words, RGBRGB.. and ..RGBRGB
         for start in (array.data, lower_row):
             words = builder.bitcast(_words(builder, start, offsets), ir.VectorType(ir.IntType(32), 2 * LANES))
             quarters += _even_and_odd(builder, words)

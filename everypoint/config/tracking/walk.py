@@ -80,7 +80,7 @@ class ReadoutOptions(Options):
 
 
 class PointOptions(Options):
-    """Options of a former recipe of `best`, which are still accepted."""
+    """Options that `best` accepts, but that have no effect."""
 
     weights: str = Field("raft-sintel", description="It has no effect.")
     resolution: int | None = Field(None, description="It has no effect.")

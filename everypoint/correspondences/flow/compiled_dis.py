@@ -24,7 +24,8 @@ def _patch_grid(size: tuple[int, int], stride: int, start_size: tuple[int, int])
     (height, width), (h, w) = size, start_size
     xs, ys = (np.append(np.arange(0, side - PATCH, stride), side - PATCH) for side in (width, height))
     cells = (ys[:, None] + PATCH // 2) * h // height * w + (xs + PATCH // 2) * w // width
-    return xs, ys, cells, np.full((len(xs), 2), (width / w, height / h), np.float32)
+    scale = np.full((len(xs), 2), (width / w, height / h), np.float32)  # a whole row: numpy broadcasts a pair slowly
+    return xs, ys, cells, scale
 
 
 class CompiledDis:

@@ -157,7 +157,7 @@ def _keeps_model(former: Recipe, footage: Footage, folder: Path, labels: Labels 
     else:
         place = _runner(footage, folder, objects=None, labels=labels).place(step)
     if is_kept := has_former_model(place, former.preset):
-        logger.warning("the stored model keeps the defaults of its kind. For the preset's values, delete %s.", place)
+        logger.warning("this model was fitted with its plug-in's defaults. For the preset's values, delete %s.", place)
     return is_kept
 
 

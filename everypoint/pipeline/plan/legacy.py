@@ -60,9 +60,9 @@ def former_recipe(config: Config, name: str, run: Run) -> Preset | None:
 
 
 def uninherited(preset: Preset, resolve: Callable[[], Preset]) -> ModelPreset | None:
-    """What ``resolve`` gave instead of ``preset`` while a plug-in's kind started from its own defaults.
+    """A preset as earlier releases resolved it: a plug-in's kind of model started from its own defaults.
 
-    None if the preset has no such kind, or if that makes no difference.
+    ``resolve`` is the call that has returned the preset. None without such a kind, or if nothing differs.
     """
     if plugin_kind(preset):
         with without_inheritance(), contextlib.suppress(ConfigError):
@@ -86,11 +86,17 @@ def has_former_model(folder: Path, recipe: Preset | None = None) -> bool:
     """
     if (folder / MARK).exists():
         return True
-    index = torch_index(path := folder / "model.pt")
-    if not (kind := plugin_kind(recipe).encode()):
-        return bool(index) and b"long_tracks" not in index
+    if kind := plugin_kind(recipe):
+        return _lacks_plugin_code(folder / "model.pt", kind.encode())
+    pickled = torch_index(folder / "model.pt")
+    return bool(pickled) and b"long_tracks" not in pickled
+
+
+def _lacks_plugin_code(path: Path, kind: bytes) -> bool:
+    """Whether a file has a model of this kind without a record of its code. Its pickle is searched, not loaded."""
+    pickled = torch_index(path)
     if has_windows(path):
         with contextlib.suppress(ArtifactError):
-            index = torch_index(read_window(path, load_index(path), 0))
+            pickled = torch_index(read_window(path, load_index(path), 0))
     pickled_kind = len(kind).to_bytes(4, "little") + kind
-    return pickled_kind in index and b"plugin_code" not in index
+    return pickled_kind in pickled and b"plugin_code" not in pickled

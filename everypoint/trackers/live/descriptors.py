@@ -77,6 +77,8 @@ class DescriptorMap:
     """Descriptors [h, w, C] whose cells tile a frame of ``size`` (H, W). Positions are its index points."""
 
     def __init__(self, cells: np.ndarray, size: tuple[int, int]) -> None:
+        if cells.shape[1] < LANES:
+            raise ValueError(f"a row of descriptors needs {LANES} cells")
         self._cells, self._size, self._grid = unit(cells), size, (cells.shape[0], cells.shape[1])
 
     def at(self, xy: np.ndarray) -> np.ndarray:

@@ -25,14 +25,14 @@ OUTLINE_Y = (60, 56, 92, 104, 125, 135, 175, 205, 222, 200, 262, 262, 190, 115, 
 
 
 def has_full_demo(folder: Path) -> bool:
-    """Whether the videos are those of ``--all``, whose models the short demo would replace."""
+    """Whether ``--all`` has prepared this folder. The short demo would replace its models."""
     return (folder / PAINT).exists()
 
 
 def prepare_demo(folder: Path, *, full: bool = True) -> None:
-    """Write the sample clip with its cyclist marked, and a rendered scene with exact truth. Existing files are kept.
+    """Write the sample clip with its cyclist marked, and a rendered scene with exact truth.
 
-    The ``full`` demo marks him as an object instead of by a mask, and adds a painted word.
+    The ``full`` demo marks him as an object instead, deletes the mask, and adds a painted word.
     """
     files = {CLIP: lambda: fetch("bikes").read_bytes()}
     files |= {PAINT: _painted_word} if full else {MASK: _cyclist_mask}

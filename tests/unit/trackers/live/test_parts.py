@@ -8,7 +8,7 @@ from scipy.ndimage import map_coordinates
 from benchmarks.training.live import augment, rollout
 from benchmarks.training.live.choice import Examples, TrainedChooser, train_chooser
 from benchmarks.training.live.descriptors import TrainedEncoder
-from everypoint.trackers.live import templates
+from everypoint.trackers.live import choice, support, templates
 from everypoint.trackers.live.choice import Chooser
 from everypoint.trackers.live.descriptors import DescriptorMap, Encoder, unit
 from everypoint.trackers.live.networks import load_networks
@@ -79,6 +79,36 @@ def test_starts_that_coincide_share_one_alignment(seen):
     found = templates.align(templates.cut(seen, xy, shape), seen, starts, shape).xy
     assert np.abs(found - xy[:, None]).max() < 0.1
     np.testing.assert_array_equal(found[:, 0], found[:, 2])
+
+
+def test_groups_and_agreement_follow_from_the_distances(random):
+    xy = 4 * random.random((5, 12, 2), np.float32)
+    apart = np.linalg.norm(xy[:, None] - xy[:, :, None], axis=-1)
+    rows, columns, groups = templates._distinct(xy, 1.0)
+    is_first = np.zeros((5, 12), bool)
+    for k in range(12):
+        is_first[:, k] = ~(is_first & (apart[:, k] < 1)).any(1)
+    np.testing.assert_array_equal([rows, columns], is_first.nonzero())
+    np.testing.assert_array_equal(columns[groups], (is_first[:, None] & (apart < 1)).argmax(2))
+    agreement = np.empty_like(apart)
+    choice._agree(xy, agreement)
+    np.testing.assert_allclose(agreement, 1 / (1 + (apart / choice.AGREEMENT_PX) ** 4), atol=1e-6)
+
+
+def test_the_similarity_is_that_of_reweighted_least_squares(random):
+    source, prior = support.SPIRAL, random.random(support.COUNT, np.float32)
+    target = np.complex64((1.1 + 0.2j) * source + 50 + random.standard_cauchy(support.COUNT))
+    matrix, wanted = np.vstack([np.vander(source, 2), [1, 0]]), np.append(target, 1)  # the last row resists a change
+    weight = prior
+    for _ in range(support.ROUNDS):
+        root = np.sqrt(np.append(weight / weight.sum(), support.RIGIDITY))
+        factor, shift = np.linalg.lstsq(root[:, None] * matrix, root * wanted)[0]
+        residual = np.abs(factor * source + shift - target)
+        weight = prior / (1 + (residual / support.OUTLIER_PX) ** 2) ** 2
+    out = *np.empty((2, 1), np.complex64), *np.array([[prior], [prior]])
+    support._fit_similarity(source[None], target[None], prior[None], out)
+    for found, expected in zip(out, (factor, shift, weight, residual), strict=True):
+        np.testing.assert_allclose(found[0], expected, atol=1e-4)  # positions of up to 140 px in float32
 
 
 def test_support_points_carry_a_point_whose_own_flow_is_wrong(seen):
