@@ -3,7 +3,7 @@
     python benchmarks/speed/live.py peers  # three sizes and four numbers of points; about an hour
     python benchmarks/speed/live.py peers --sizes 256 --points 25 100 --frames 24
     python benchmarks/speed/live.py scores --trackers live live+features  # whole clips and robots, query mode first
-    python benchmarks/speed/live.py memory --frames 100000
+    python benchmarks/speed/live.py memory --frames 100000  # over an hour; a quarter of that with --working-side 48
 
 "peers" tracks camel, whose frames of 480p are enlarged for 1080p. Its labelled points of the first frame come first
 and give the AJ, and random ones make up the number. Times are those of the processor, without loading and compiling.
@@ -31,6 +31,7 @@ from everypoint.evaluate.sampling import sample_queries
 from everypoint.evaluate.tapvid import SCORED_SIZE, tapvid_metrics
 from everypoint.geometry import length, scale_raster
 from everypoint.trackers.confidence.regression import RIGHT_SHARE
+from everypoint.trackers.live import frames as live_frames
 
 SIZES = {"256": (256, 256), "480p": (480, 854), "1080p": (1080, 1920)}
 TRACKERS = ("lucas-kanade", "draft", "live", "live+features", "quick")
@@ -128,7 +129,10 @@ def memory(given: argparse.Namespace) -> Iterator[list[str]]:
     """The rows of a stream that plays a clip back and forth, and replaces its oldest point in every frame."""
     yield ["frames", "points", "points so far", "MB"]
     clip, count = followers.read(DATA / "davis480_full" / "bmx-trees" / "color"), given.frames or 100_000
-    stream, random = everypoint.Stream(grid=4, refill=True), np.random.default_rng(0)
+    if given.working_side:
+        live_frames.WORKING_SIDE = given.working_side
+        clip = [resize_frame(frame, live_frames.working_size(frame.shape[:2])) for frame in clip]
+    stream, random = everypoint.Stream(threads=1, grid=4, refill=True), np.random.default_rng(0)
     for number, frame in enumerate(itertools.islice(itertools.cycle([*clip, *clip[::-1]]), count), 1):
         ids = stream.step(frame).ids
         stream.remove(ids[:1])
@@ -147,6 +151,7 @@ def main() -> None:
     parser.add_argument("--points", nargs="+", type=int, default=[1, 25, 100, 1000])
     parser.add_argument("--sources", nargs="+", choices=["whole", "robots"], default=["whole", "robots"])
     parser.add_argument("--frames", type=int)
+    parser.add_argument("--working-side", type=int, help="for memory: shrink the frames that the tracker works on")
     given = parser.parse_args()
     cv2.setNumThreads(1)
     torch.set_num_threads(1)
