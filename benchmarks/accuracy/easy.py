@@ -1,10 +1,10 @@
 """A sweep of easy scenes, in which a thing rolls, swings, bounces, vibrates or twitches. It reports the worst ones.
 
-    python benchmarks/accuracy/easy.py quick --seed 1 --scenes 200
+    python benchmarks/accuracy/easy.py quick --seed 2 --scenes 200
     python benchmarks/accuracy/easy.py rigid    # the rigid templates alone, which is much faster
 
 A scene's score is the percentage of its frames in which the point is visible and within 3 px. Scenes below 90 are also
-tracked with `draft` and with `every_frame`. Seed 0 was used for tuning. Photographed backgrounds need the shared data.
+tracked with `draft` and with `every_frame`. Seeds 0 and 1 were used for tuning. Photographs need the shared data.
 A stopped sweep resumes in benchmarks/out/easy; delete that folder after a change of the code.
 """
 
@@ -46,7 +46,7 @@ def main() -> None:
     """Print the worst scenes, and how many have passed."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("preset")
-    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--seed", type=int, default=2)
     parser.add_argument("--scenes", type=int, default=200)
     given = parser.parse_args()
     photos = sorted(SHARED.glob("data/davis480/*/color/*0.jpg"))

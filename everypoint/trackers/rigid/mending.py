@@ -22,7 +22,8 @@ MARGIN_WEIGHT = 0.2  # beside the cost, in the choice of a point's best template
 AGREEING_SHARE = 0.8  # of their common frames, in which a template must agree with the best one to fill its gaps
 BETTER_SHARE, BETTER_COST = 0.55, 0.03  # a match must cost less than this share of the track's cost, minus this
 SURE_COST, SURE_MARGIN = 0.22, 0.22  # means over a stretch of frames, with which templates overrule a tracker
-UNBROKEN_SHARE, UNBROKEN_MARGIN = 0.93, 0.1  # a point that is matched in this share of all frames needs less margin
+UNBROKEN_SHARE, UNBROKEN_MARGIN = 0.9, 0.1  # a point that is matched in this share of all frames needs less margin
+UNSURE_SHARE = 0.5  # of that margin, which suffices where the tracker has no confidence
 MIN_UNBROKEN_FRAMES = 15  # a shorter series of matches also arises by chance, in grass or fur
 LOST_COST = 0.55  # of a track that has left its thing altogether
 MAX_CONFIDENCE = 0.9  # even a perfect match may be a twin
@@ -70,7 +71,7 @@ class MendedTracker:
         best = _best_matches(matches, owners, len(queries))
         # Smaller differences matter in a larger original, down to the precision of a match.
         shrunk_by = np.clip(max(inputs.original_size or own_size) / max(own_size), 1, 2)
-        wrong = _overruled(best, tracks, found.visible, is_spot, SAME_PX / shrunk_by)
+        wrong = _overruled(best, TrackArrays(tracks, found.visible, found.confidence), is_spot, SAME_PX / shrunk_by)
         wrong &= in_shots_of(queries, inputs.cuts, len(frames))
         if not self._moves:
             apart = length(best.xy - tracks)
@@ -112,10 +113,9 @@ def _best_matches(matches: Matches, owners: np.ndarray, count: int) -> Matches:
     return best
 
 
-def _overruled(
-    matches: Matches, tracks: np.ndarray, visible: np.ndarray, is_spot: np.ndarray, same_px: float
-) -> np.ndarray:
+def _overruled(matches: Matches, given: TrackArrays, is_spot: np.ndarray, same_px: float) -> np.ndarray:
     """Where matches [T, N] replace tracks. Successive frames in which the two differ are judged together."""
+    tracks, visible, confidence = given
     was_searched = np.isfinite(matches.margin)
     differs = was_searched & (~visible | (length(matches.xy - tracks) > same_px))
     stretch = ndimage.label(differs, ALONG_TIME)[0][differs] - 1
@@ -126,7 +126,8 @@ def _overruled(
     cost, wrong = mean(matches.cost), np.zeros_like(differs)
     is_better = cost < BETTER_SHARE * mean(np.where(visible, matches.on_track, 1)) - BETTER_COST
     is_unbroken = np.isfinite(matches.cost).sum(0) >= max(UNBROKEN_SHARE * (len(tracks) - 1), MIN_UNBROKEN_FRAMES)
-    is_distinct = mean(matches.margin - np.where(is_unbroken, UNBROKEN_MARGIN, SURE_MARGIN)) > 0
+    lower_margin = UNBROKEN_MARGIN * np.interp(confidence, (0, 1), (UNSURE_SHARE, 1))
+    is_distinct = mean(matches.margin - np.where(is_unbroken, lower_margin, SURE_MARGIN)) > 0
     # A slow thing is better left to the flows, which also see it turn or disappear. But they cannot see a spot.
     steps = np.pad(np.nan_to_num(length(np.diff(matches.xy, axis=0))), ((1, 1), (0, 0)))
     is_hard_for_flows = is_spot | (np.maximum(steps[:-1], steps[1:]) > same_px)

@@ -73,11 +73,16 @@ def test_a_track_that_may_not_move_loses_its_confidence_where_it_is_wrong():
     np.testing.assert_allclose(found.error[8:, 0], PATH[8:, 0] - PATH[7, 0], atol=0.5)
 
 
-@pytest.mark.parametrize(("frames", "margin", "overrules"), [(10, 0.12, False), (30, 0.12, True), (10, 0.3, True)])
-def test_an_ambiguous_match_overrules_a_track_only_in_a_long_series(frames, margin, overrules):
+@pytest.mark.parametrize(
+    ("frames", "margin", "confidence", "overrules"),
+    [(10, 0.12, 0, False), (30, 0.12, 1, True), (10, 0.3, 1, True), (30, 0.08, 1, False), (30, 0.08, 0.1, True)],
+)
+def test_an_ambiguous_match_overrules_a_track_only_in_a_long_series(frames, margin, confidence, overrules):
     tracks, ones = np.zeros((frames, 1, 2)), np.ones((frames, 1))
     matches = Matches(tracks + 30, cost=0.05 * ones, margin=margin * ones, on_track=0.7 * ones)
-    wrong = _overruled(matches, tracks, visible=ones > 0, is_spot=np.array([False]), same_px=1.5)
+    wrong = _overruled(
+        matches, TrackArrays(tracks, ones > 0, confidence * ones), is_spot=np.array([False]), same_px=1.5
+    )
     assert (wrong == overrules).all()
 
 
