@@ -57,8 +57,8 @@ ORDERS = {
     ),
     "everypoint.trackers": (
         "alignment causal track_inputs",
-        "base chaining confidence resized rigid trained",
-        "chain corrections draft live redetection selection",
+        "base chaining confidence resized trained",
+        "chain corrections draft live redetection rigid selection",
         "averaged preview refill windows",
         "growing quick",
         "dense model_with_flows",

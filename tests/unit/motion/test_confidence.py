@@ -76,7 +76,7 @@ def test_the_fusion_overrules_a_source_that_is_off(model, source, monkeypatch):
 
 def without_rigid_templates(monkeypatch):
     """They would mend the faults that a test of the fusion plants."""
-    monkeypatch.setattr("everypoint.motion.inference.tracker.MendedTracker", lambda follow, *_: follow)
+    monkeypatch.setattr("everypoint.motion.inference.tracker.MendedTracker", lambda follow, *_, moves: follow)
 
 
 def with_ratings(monkeypatch, own, other, apart_px):
