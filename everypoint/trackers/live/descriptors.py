@@ -147,7 +147,7 @@ def _best_matches(cosines: np.ndarray, near: float, penalty: float, xy: np.ndarr
     """Replace the expected positions ``xy`` by the best matches in maps [N, h, w], and write their rivals' cosines."""
     for n in range(len(cosines)):
         best = -np.inf
-        column = row = np.int64(0)  # for a plain 0, numba would compile the callee twice
+        row, column = cosines.shape[1] // 2, cosines.shape[2] // 2  # for a literal, numba would compile callees twice
         for y in range(cosines.shape[1]):
             if not _exceeds(cosines, n, y, best):
                 continue
