@@ -3,7 +3,7 @@
     python benchmarks/speed/live.py peers  # three sizes and four numbers of points; about an hour
     python benchmarks/speed/live.py peers --sizes 256 --points 25 100 --frames 24
     python benchmarks/speed/live.py scores --trackers live live+features  # whole clips and robots, query mode first
-    python benchmarks/speed/live.py memory --frames 100000  # over an hour; half an hour with --working-side 48
+    python benchmarks/speed/live.py memory --frames 100000  # over an hour; 40 minutes with --working-side 48
 
 "peers" tracks camel, whose frames of 480p are enlarged for 1080p. Its labelled points of the first frame come first
 and give the AJ, and random ones make up the number. Times are those of the processor, without loading and compiling.
