@@ -75,7 +75,7 @@ def uninherited(preset: Preset, resolve: Callable[[], Preset]) -> ModelPreset | 
 def uninherited_jobs(config: Config, name: str, runs: Mapping[str, Run]) -> Recipe | None:
     """The jobs of a run with its :func:`uninherited` options, if it has any."""
     run = runs[name]
-    former = uninherited(run.preset, lambda: preset_of(config, run.method))
+    former = former_recipe(config, name, run) if plugin_kind(run.preset) else None
     return recipe_of(name, {**runs, name: run._replace(preset=former)}) if former else None
 
 
