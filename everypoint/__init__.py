@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from everypoint.pipeline.plan.lists.selection import list_clips
     from everypoint.stream import Positions, Stream
 
-__version__ = "0.3.1"
+__version__ = "0.3.2"
 __all__ = [
     "Clip",
     "Corrections",

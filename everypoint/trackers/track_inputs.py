@@ -29,6 +29,7 @@ class TrackInputs:
     rival: FlowStore | None = None  # flows of a second network
     features: np.ndarray | None = None  # float16 [T, h, w, C]
     model: Any = None  # the path of a file, or a motion model that is loaded
+    model_alone: bool = False  # whether the model's tracks are not checked in the frames, which may be blank
     at_once: bool = True  # whether what only some points need is computed when the tracker opens
     originals: Originals | None = None  # reads the frames at the video's own size, if they were shrunk
     threads: int = 1

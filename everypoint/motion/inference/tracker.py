@@ -46,8 +46,7 @@ def open_tracker(preset: ModelPreset, inputs: TrackInputs, device: torch.device 
         follow = at_size(first.frame_size, inputs, lambda resized: _in_windows(model, preset, resized, device))
     else:
         first, follow = model, _single(model, preset, inputs)
-    reads_frames = preset.refine or preset.windows.align  # `Clip.unrefined` disables both
-    if not (reads_frames and first.long_tracks is not None and first.calibrated):
+    if inputs.model_alone or first.long_tracks is None or not first.calibrated:
         return follow
     cuts = tuple(model.video.cuts) if model.video else inputs.cuts  # the same that the model's own rating uses
     return MendedTracker(follow, video[1:], replace(inputs, cuts=cuts), moves=preset.refine)

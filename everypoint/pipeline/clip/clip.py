@@ -204,8 +204,10 @@ class Clip:
     def unrefined(self) -> Clip:
         """The same clip without refinement, so that the model alone gives the tracks."""
         preset = cast(ModelPreset, self.preset)
-        alone = {"refine": False, "windows": preset.windows.model_copy(update={"align": False})}
-        return Clip.of(self.footage, self.name, preset.model_copy(update=alone), model=self.model)
+        windows, footage = preset.windows.model_copy(update={"align": False}), self.footage
+        preset = preset.model_copy(update={"refine": False, "windows": windows})
+        stored = TrackInputs(footage.frames, model=self.model, model_alone=True)
+        return Clip(footage.frames, footage.meta, preset, self.name, stored=stored, footage=footage)
 
     @default_modes()
     def prepare(self) -> None:

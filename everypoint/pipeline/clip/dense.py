@@ -26,7 +26,7 @@ def dense_tracks(tracker: ClipTracker, model: VideoModel | WindowedModel, frame:
     meta = tracker.meta
     cells = _cells(model, meta, frame, CELL)
     queries = np.insert(cell_centres(cells, meta.size).reshape(-1, 2).numpy(), 0, frame, axis=1)
-    found = track(tracker.preset, queries, TrackInputs(tracker.frames, model=model))
+    found = track(tracker.preset, queries, TrackInputs(tracker.frames, model=model, model_alone=True))
     places = tracker.to_original(found.tracks).reshape(-1, *cells, 2)
     made = describe(meta, tracker.name, tracker.preset, seed)
     return Dense.of(frame, meta.original_size, places - places[frame], found.visible.reshape(-1, *cells), made)

@@ -13,6 +13,7 @@ from everypoint.trackers.rigid.mending import MendedTracker, _overruled
 from everypoint.trackers.rigid.templates import cut_templates, surfaces
 from everypoint.trackers.track_inputs import TrackInputs
 from tests.shared import cached
+from tests.unit.motion.inputs.long_tracks.made import small
 
 SIZE = 128, 128
 Y, X = np.indices(SIZE)
@@ -71,6 +72,22 @@ def test_a_track_that_may_not_move_loses_its_confidence_where_it_is_wrong():
     assert (found.confidence[:8] == 1).all()
     assert (found.confidence[8:] < 0.3).all()
     np.testing.assert_allclose(found.error[8:, 0], PATH[8:, 0] - PATH[7, 0], atol=0.5)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("align", [True, False])
+def test_a_model_that_is_not_refined_is_checked_unless_the_caller_declines(align, tmp_path):
+    """The model learns that nothing moves, so it misses the ball."""
+    resting = np.tile(np.random.default_rng(0).uniform(5, 120, (80, 2)), (16, 1, 1))
+    np.savez(file := tmp_path / "tracks.npz", tracks=resting, visibility=np.ones((16, 80), bool))
+    changes = {"flow": None, "sparse": {"tracks": {"file": str(file), "check": False}}, "windows": {"align": align}}
+    model = everypoint.fit(ball_frames(), device="cpu", options=small("motion-model", 2, refine=False, **changes))
+    query = [(0, *PATH[0] + 0.5)]
+    checked, alone = model.track(query), model.track(query, refine=False)
+    np.testing.assert_array_equal(checked.xy, alone.xy)
+    true_error = np.linalg.norm(checked.xy[:, 0] - 0.5 - PATH, axis=1)
+    np.testing.assert_allclose(checked.error[8:, 0], true_error[8:], atol=1)
+    assert (alone.error[8:, 0] < true_error[8:] / 2).all()
 
 
 @pytest.mark.parametrize(
