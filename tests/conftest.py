@@ -53,11 +53,25 @@ def pytest_collection():
         gc.enable()
 
 
+@pytest.hookimpl(tryfirst=True)  # before the option -m selects tests
+def pytest_collection_modifyitems(items):
+    """Of a test that is marked ``slow_repeats``, only the first case that is not ``slow`` itself stays quick."""
+    seen = set()
+    for item in items:
+        if item.get_closest_marker("slow_repeats") and not item.get_closest_marker("slow"):
+            if item.function in seen:
+                item.add_marker(pytest.mark.slow)
+            seen.add(item.function)
+
+
 @pytest.fixture(autouse=True)
 def environment_restored():
     """Commands and jobs set variables for their child processes. One test's must not reach the next test's."""
-    with mock.patch.dict(os.environ):
-        yield
+    before = os.environ.copy()
+    yield
+    for name in os.environ.keys() - before.keys():
+        del os.environ[name]
+    os.environ.update({name: value for name, value in before.items() if os.environ.get(name) != value})
 
 
 @pytest.fixture(autouse=True)

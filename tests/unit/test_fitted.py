@@ -225,6 +225,7 @@ def test_the_default_presets_load_no_motion_model():
     assert subprocess.run([sys.executable, "-c", code]).returncode == 0
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("refine", [False, True])
 def test_some_frames_alone_give_the_tracks_of_all(model, refine):
     preset = model._clip.preset.model_copy(update={"refine": refine})

@@ -281,6 +281,7 @@ def check_sequence(mode, seed):
         assert (tracks.xy.tobytes(), tracks.meta) == (fresh.xy.tobytes(), fresh.meta), (name, story)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("seed", seeds(3))
 def test_with_shards(seed, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

@@ -6,6 +6,7 @@ from everypoint.config.presets import load_preset
 from everypoint.pipeline.clip.opening import preset_in_force
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("preset", ["draft", "chain", "quick", "best", "motion-model", "cadex"])
 @pytest.mark.parametrize(
     "given",

@@ -207,6 +207,7 @@ def test_the_queries_decide_the_order_of_square_shapes(tmp_path, capsys):
     assert "fits both orders" in evaluate(capsys, *arguments, "--size", "512x512")[2]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("mode", ["first", "strided"])
 def test_written_queries_let_another_tracker_be_scored(tmp_path, truth, capsys, mode):
     assert main(["queries", str(truth), str(tmp_path / "out"), "--size", "480x854", "--query-mode", mode]) == 0

@@ -145,6 +145,7 @@ def test_equals_the_slow_twin_on_random_cases(mode):
     assert 10 < nans < 150  # the cases without any scored visible point are among them
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("mode", MODES)
 def test_trackwise_and_per_frame_equal_the_metrics_of_one_track_or_frame(mode):
     for seed in range(30):

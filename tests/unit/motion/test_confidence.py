@@ -50,6 +50,7 @@ def test_occluded_points_are_hidden_and_errors_are_filled(model, refine):
     assert found.error[asked & ~visible.T].mean() > found.error[sure].mean()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("refine", [False, True])
 def test_nothing_is_visible_across_a_cut(model, refine, monkeypatch):
     monkeypatch.setattr(model, "video", VideoMeta("a", "", "", 24, FRAMES, *SIZE, *SIZE, cuts=[4]))
@@ -59,6 +60,7 @@ def test_nothing_is_visible_across_a_cut(model, refine, monkeypatch):
     assert not found.confidence[4:, 0].any()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("source", ["follow", "votes"])
 def test_the_fusion_overrules_a_source_that_is_off(model, source, monkeypatch):
     right, (xy, visible, _) = getattr(ConfidenceEstimator, source), made.truth(QUERIES)
@@ -146,6 +148,7 @@ def test_too_few_tracks_teach_nothing():
     )
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("name", ["cadex-fast", "omnimotion-fast", "omnimotion-depth"])
 @torch.no_grad()
 def test_a_subject_that_the_camera_follows_is_kept_from_the_first_step(name):

@@ -111,6 +111,7 @@ def test_an_interrupted_import_leaves_the_model_before(monkeypatch):
     assert [path.read_bytes() for path in IMPORTED.parent.iterdir()] == [before]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("suffix", ["pkl", "npy"])
 def test_the_figures_of_run_eval(suffix):
     vectors = np.load(shared("vectors/published_checkpoint_vectors.npz"))

@@ -51,6 +51,7 @@ def tracker(monkeypatch, windows, drift=0.0, align=True, **options):
     return model_tracker._in_windows(model, preset, TrackInputs(images), "cpu"), opened
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("drift", "options"), [(0.12, {"features": None}), (0.8, {"features": None}), (0.8, {})])
 def test_a_drift_is_undone_between_seams_without_a_jump(monkeypatch, drift, options):
     windows, queries = [range(first, first + 18) for first in (0, 10, 20, 30)], np.float32([[0, 70, 15], [47, 20, 45]])

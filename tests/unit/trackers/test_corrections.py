@@ -46,6 +46,7 @@ def shown(queries: np.ndarray, tracks: np.ndarray, t: int) -> Corrections:
     return Corrections(np.arange(count), places, np.ones(count, bool))
 
 
+@pytest.mark.slow
 def test_one_correction_repairs_the_frames_around_it():
     queries, truth, _ = example()
     found = slipping(queries)

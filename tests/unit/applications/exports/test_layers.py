@@ -36,6 +36,7 @@ def played(entry, folder, **options):
     return probe(folder / "video.mp4")
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("clip", ["dog", "india"])  # in grey, and with a palette
 def test_masks_of_davis_are_written_as_davis_has_them(clip, tmp_path):
     files = sorted(shared(f"data/davis480_masks/{clip}").iterdir())[2:9:3]
@@ -79,6 +80,7 @@ def beep(path):
     return np.flatnonzero(abs(samples) > 0.2)[[0, -1]] / 8000
 
 
+@pytest.mark.slow
 def test_the_video_has_the_sound_of_its_frames_and_their_pixels(film, tmp_path):
     video = played(film, tmp_path / "out", start=8, stride=2, max_frames=4)
     assert (video.fps, video.pixel_aspect) == pytest.approx((5, 4 / 3))
@@ -93,6 +95,7 @@ def test_the_overlay_has_the_sound_too(film, tmp_path):
     assert beep(files["overlay"]) == pytest.approx([0.4, 1.2], abs=0.025)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("interval", [600, 3600])
 def test_a_time_lapse_plays_like_any_images(interval, tmp_path):
     told = {"axes": "TYX", "finterval": interval}

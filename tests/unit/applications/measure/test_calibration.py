@@ -97,6 +97,7 @@ def test_a_time_lapse_is_played_like_other_images(tmp_path):
     assert "Units Per Second\t25\n" in (tmp_path / "a.txt").read_text()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("kind", ["array", "print", "damaged", "mjpeg"])
 def test_an_assumed_rate_is_never_silent(tmp_path, caplog, kind):
     if kind == "array":

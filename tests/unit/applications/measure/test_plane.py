@@ -25,6 +25,7 @@ def test_corners_stay_while_points_are_hidden_lost_and_replaced():
     assert np.linalg.norm(tracks.plane(truth[3], 3).corners - truth, axis=-1).max() < 0.3
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("count", [5, 6, 8])
 def test_one_of_few_points_may_be_lost(count):
     tracks = tracks_of(moved(np.vstack([CORNERS, GRID[[14, 29, 3, 36]]])[:count]))

@@ -60,6 +60,7 @@ def layers_of(image, *given, **options):
     return [image, *(of for of, _ in paint_of(image, *given, **options).layers(range(1, 10), [], competes=False))]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("scale", [1, 3])
 def test_light_hides_no_paint_and_the_square_does(scale):
     found = layers_of(painted(stripe(0)).repeat(scale, 0).repeat(scale, 1), relit(FRAMES), shading=False)
@@ -108,6 +109,7 @@ def test_a_dot_beside_a_large_piece_has_tracks_of_its_own():
         assert len(paint_of(painted(stripe(0) | ((x, 30) == PIXELS).all(-1))).pieces) == 2
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("scale", [0, 1, 1000])
 def test_tracks_that_collapse_or_scatter_still_give_a_warp(scale):
     xy = scale * np.random.default_rng(0).normal(size=PLANE[:4].shape)

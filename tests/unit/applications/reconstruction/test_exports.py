@@ -109,6 +109,7 @@ def test_colmap_s_binary_points_are_those_of_its_text(walk, tmp_path):
         assert not file.read()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("k1", [-0.2, 0, 0.1])
 def test_undistorted_images_are_those_of_a_central_pinhole(k1):
     camera = Camera((110, 121), (68.5, 42.5)).with_distortion((k1, k1**2, 0, 0))

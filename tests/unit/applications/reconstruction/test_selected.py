@@ -8,6 +8,7 @@ from everypoint.trackers.selection.candidates import Candidate, tracked
 from tests.unit.correspondences.flow.scenes import shifted_texture
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("frames_at_once", [5, 128])
 @pytest.mark.parametrize("drifts", ["track", "camera"])
 def test_the_source_that_does_not_drift_wins_in_every_block(monkeypatch, frames_at_once, drifts):

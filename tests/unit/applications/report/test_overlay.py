@@ -142,6 +142,7 @@ def test_a_trail_follows_the_track_and_fades() -> None:
     assert line[-6] > line[35] > line[5] > 0
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("trails", "stabilise", "stabilised"),
     [(True, None, True), (True, False, False), (False, None, False), (False, True, True)],

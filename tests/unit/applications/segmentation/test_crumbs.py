@@ -6,6 +6,7 @@ import pytest
 from everypoint.applications.segmentation.views import logits_of, without_crumbs
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("left", "stays"),
     [

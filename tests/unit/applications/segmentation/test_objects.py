@@ -95,6 +95,7 @@ def test_propagate_needs_no_model_for_masks_and_an_empty_one_ends_them(video, tm
     assert not np.any(found[4:])
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("error", [AssetError, MissingPackageError])
 def test_propagate_falls_back_with_a_hint(error, video, tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(ByColour, "encode", mock.Mock(side_effect=error("it is missing", cure="get it")))

@@ -88,6 +88,7 @@ def test_a_file_a_source_of_half_the_bytes_of_float32(tmp_path):
     assert (tmp_path / "s/00000.npy").stat().st_size == 128 + flows(3).nbytes // 2
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("flows_a_file", "names"), [(1, "01234"), (4, "024"), (6, "024"), (7, "03"), (100, "0")])
 def test_neighbouring_sources_share_a_file_up_to_a_size(tmp_path, file_size, flows_a_file, names):
     file_size(flows_a_file)

@@ -39,6 +39,7 @@ def test_only_plain_pointwise_convolutions_are_replaced():
     assert kinds == ["Pointwise", "Conv2d", "Conv2d", "Conv2d", "Pointwise"]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("bias", [True, False])
 @pytest.mark.parametrize("shape", [(5,), (3, 5), (2, 3, 4, 5), (0, 5)])
 def test_linear_layers_are_the_same_function(bias, shape):

@@ -12,6 +12,7 @@ def loaded(tmp_path, text):
     return load_config(tmp_path / "c.yaml")
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("written", ["2e3", "2E3", "2.0e3", "2e+3", "2.0e+3", "2_000"])
 def test_a_whole_number_may_have_an_exponent(tmp_path, written):
     config = loaded(tmp_path, f"variants:\n  long: {{preset: cadex-fast, optimize: {{steps: {written}}}}}\n")

@@ -40,6 +40,7 @@ def test_authors_layout_gives_the_flow_networks_encoder(tmp_path, small):
         assert torch.equal(tensor, wanted.reshape(tensor.shape)), key
 
 
+@pytest.mark.slow_repeats
 def test_a_map_is_the_flow_networks_encoding_normalised(weights):
     network, path = weights
     frames = shifted_texture(2, (128, 136))
@@ -53,6 +54,7 @@ def test_a_map_is_the_flow_networks_encoding_normalised(weights):
         assert np.abs(found - expected).max() < 1e-3
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("size", "cells"), [((100, 130), (13, 17)), ((20, 70), (8, 9)), ((128, 128), (16, 16))])
 def test_cells_tile_any_frame(weights, size, cells):
     maps = RaftFeatures(options_of.RaftEncoder(weights=str(weights[1]))).features(shifted_texture(1, size))
@@ -91,6 +93,7 @@ def written(weights, tmp_path):
     return path
 
 
+@pytest.mark.slow_repeats
 def test_file_round_trip(weights, written):
     expected = RaftFeatures(options_of.RaftEncoder(weights=str(weights[1]))).features(shifted_texture(2, (64, 72)))
     assert np.array_equal(load_features(written), expected)

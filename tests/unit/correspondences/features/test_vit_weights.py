@@ -30,6 +30,7 @@ def published_parameters(width, patch, side, registers, second) -> int:
     return 12 * block + embedding + (side**2 + 1 + 1 + registers + second) * width + 2 * width
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("model", "count", "about"),
     [
@@ -48,6 +49,7 @@ def test_parameters_are_as_many_as_published(model, count, about):
     assert sum(map(math.prod, shapes.values())) == published_parameters(*about) == count
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("model", ARCHITECTURES)
 def test_timm_builds_the_architecture(model):
     built, net = empty_network(model), ARCHITECTURES[model]
@@ -175,6 +177,7 @@ def test_a_file_with_one_tensor_missing_is_refused(tmp_path):
 # --------------------------------------------------------------------------------------------- table of positions
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("model", ["dino-vits16", "dinov2-vits14", "dinov2-vits14-reg"])
 @pytest.mark.parametrize("grid", [(30, 52), (9, 11), (50, 20)])
 def test_positions_are_resized_as_the_authors_do(model, grid):

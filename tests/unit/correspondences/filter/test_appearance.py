@@ -30,6 +30,7 @@ def plain(features: list[torch.Tensor], at: list[torch.Tensor]) -> torch.Tensor:
     return torch.nn.functional.cosine_similarity(a, b, dim=-1)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("products", [0, 10**9], ids=["by vectors", "by products"])
 @pytest.mark.parametrize("cells", [(5, 7), (1, 7), (5, 1), (1, 1)])
 def test_both_ways_are_the_plain_cosine(monkeypatch, products, cells):

@@ -172,6 +172,7 @@ def test_similarity_is_the_cosine_whatever_the_chunks(monkeypatch):
 # ------------------------------------------------------------------------------------------------------- loops
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("gap", [1, 2, 3])
 @pytest.mark.parametrize("seed", [0, 1, 2])
 def test_against_loops_in_float64(gap, seed):

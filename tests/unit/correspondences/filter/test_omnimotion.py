@@ -83,6 +83,7 @@ def test_the_fabricated_folder_holds_both_classes():
     assert (masks == OCCLUDED).mean() > 0.01
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("pattern", ["{:05d}.jpg", "frame {:d} of it.jpg", "IMG_{:d}_a.PNG", "{:02d}.color.bmp"])
 def test_every_match_of_the_flows_arrives(tmp_path, pattern):
     check_all(read_matches(omnimotion_folder.write(tmp_path / "color", MADE, names_of(pattern)), ALL))
@@ -94,6 +95,7 @@ def test_of_a_full_pair_an_even_part_is_drawn(written):
     assert np.array_equal(table.valid_count, whole.valid_count)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "change", [lambda m: m[..., 0], lambda m: m[..., [0, 0, 0]], lambda m: m[..., 0] > 0], ids=["2-D", "RGB", "1 bit"]
 )
@@ -103,6 +105,7 @@ def test_a_grey_mask_is_cycle(place, change):
     check_all(read_matches(place, ALL), lambda mask: (mask[..., 0] > 0) * CYCLE)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "change", [lambda m: m // 255, lambda m: np.ascontiguousarray(m[..., ::-1])], ids=["0 and 1", "BGR"]
 )

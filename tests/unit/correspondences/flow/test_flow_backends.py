@@ -83,6 +83,7 @@ def test_lean_follows_a_motion_that_its_search_at_full_size_could_not_reach():
     assert np.abs(medians(flow) - (20, 0)).max() < 0.1
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("quality", ["lean", "medium"])
 @pytest.mark.parametrize("size", [(1, 1), (7, 9), (16, 40), (33, 8), (40, 900)])
 def test_dis_takes_small_frames(size, quality):
@@ -246,6 +247,7 @@ def test_raft_warm_start_goes_outwards_from_the_source():
         assert (np.abs(warm[row] - cold[row]).max() > 0.1) == (before is not None)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("lookup", "gib", "first"), [("auto", 4, 0), ("auto", 0.1, 1), ("volume", 0.1, 0), ("sampled", 4, 4)]
 )
@@ -344,6 +346,7 @@ def test_description_names_all_that_the_flows_depend_on():
     assert Raft.model_fields.keys() - {"kind", "weights", "gaps"} == USED
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("quality", ["lean", "medium", "ultrafast"])
 def test_dis_follows_a_pan_of_a_sixth_of_the_frame_and_forgets_it_afterwards(quality):
     wall = cv2.GaussianBlur(np.random.default_rng(0).integers(0, 256, (128, 400, 3), np.uint8), (0, 0), 1.5)

@@ -54,6 +54,7 @@ def test_a_part_is_scanned_alone_with_the_same_result():
     assert KeyMotion(readable).times(range(50, 90)).tolist() == [t for t in keys_of(frames) if 50 <= t < 90]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("source", "target"), [(0, 3), (5, 2), (2, 0)])
 def test_flows_carry_points_between_chosen_key_frames(source, target):
     chosen = np.array([0, 5, 6, 14, 22, 25])

@@ -32,6 +32,7 @@ def plainly(field: np.ndarray, xy: np.ndarray, size: tuple[int, int]) -> np.ndar
     return np.stack([map_coordinates(field[..., axis], [y, x], order=1, mode="nearest") for axis in (0, 1)], -1)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("size", "quality"), [((64, 96), "medium"), ((67, 101), "fast"), ((9, 21), "medium")])
 def test_points_read_the_field_around_them(size, quality):
     """Of one pair, and of many at once: flows between neighbours have another grid than the others."""

@@ -26,6 +26,7 @@ PLANS = [
 ]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("frames", [0, 1, 2, 5, 9])
 @pytest.mark.parametrize(("gaps", "wanted"), PLANS)
 def test_plans_by_enumeration(frames, gaps, wanted):
@@ -47,6 +48,7 @@ def test_cost_is_linear_in_frames_at_a_fixed_window():
     assert [count_pairs(n, 4) for n in (100, 200)] == [2 * (4 * n - 10) for n in (100, 200)]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("count", [1, 2, 3, 7, 40])
 @pytest.mark.parametrize("gaps", [gaps for gaps, _ in PLANS])
 def test_shards_are_contiguous_balanced_and_a_partition(gaps, count):

@@ -56,6 +56,7 @@ def places(kind: str, batch: int, h: int, w: int) -> torch.Tensor:
     }[kind]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("kind", ["still", "near", "anywhere", "shifted", "outside"])
 def test_every_way_equals_the_plain_loop(kind):
     batch, h, w, radius = 2, 17, 19, 2
@@ -68,6 +69,7 @@ def test_every_way_equals_the_plain_loop(kind):
         assert np.abs(found.numpy() - expected).max() < 5e-5, name  # float32 positions of up to 60 cells
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("radius", [3, 4])
 @pytest.mark.parametrize("name", ["tiled", "gathered", "mixed"])
 def test_the_networks_radii(name, radius):

@@ -52,6 +52,7 @@ def test_hand_picked_names():
     assert dict(module_names(small=True))["update_block.gru.convr"] == "update_block.recurrent_block.convgru1.convr"
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("wrap", [None, "model", "state_dict"])
 @pytest.mark.parametrize("prefix", ["", "module."])
 def test_layouts_give_equal_weights(tmp_path, prefix, wrap):
@@ -92,6 +93,7 @@ def damaged(change: str) -> dict[str, torch.Tensor]:
     return state
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("change", "sentence"),
     [

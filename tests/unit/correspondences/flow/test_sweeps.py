@@ -16,6 +16,7 @@ PLANS = {
 }
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("warm", [False, True])
 @pytest.mark.parametrize("batch", [1, 3, 8])
 @pytest.mark.parametrize("name", PLANS)
@@ -46,6 +47,7 @@ def test_cold_calls_take_the_pairs_in_their_order():
     assert all(pair.before is None for call in found for pair in call)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("batch", [1, 2, 5, 8])
 @pytest.mark.parametrize("name", ["exhaustive", "intervals", "window"])
 def test_calls_are_as_few_as_the_chains_allow_at_the_borders_too(name, batch):

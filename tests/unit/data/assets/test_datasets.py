@@ -64,9 +64,9 @@ def official(server: Server, cache: Path, tmp_path: Path, monkeypatch: pytest.Mo
     """The registry's own entries, with the local server in place of the official hosts."""
     from everypoint.data.assets.registry import BUILT_IN
 
-    entries = {}
+    entries, built_in = {}, load_registry(BUILT_IN)
     for name, members in ARCHIVES.items():
-        entry = load_registry(BUILT_IN)[name].model_dump(mode="json", exclude={"name"})
+        entry = built_in[name].model_dump(mode="json", exclude={"name"})
         server.files[f"/{name}.zip"] = a_zip({**members, f"{name}/README.md": b"read me"})
         entries[name] = {**entry, "sources": [{"url": server.url(f"/{name}.zip")}]}
     (tmp_path / "registry.yaml").write_text(yaml.safe_dump(entries))

@@ -39,6 +39,7 @@ def test_the_name_of_an_image_of_the_video_overrides_its_number(clip, read):
     assert read(coco(BOX, file_name="00004.jpg", frame_index=120), "a.json", entry=clip) == [box("dog", 4)]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("folder", "videos", "warns"),
     [
@@ -86,6 +87,7 @@ def test_other_conventions_for_angles_are_named(read, caplog):
         read(coco({"bbox": [20, 10, 40, 30, 0.5]}), "a.json")
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "one",
     [

@@ -105,6 +105,7 @@ def test_through_calibrated_tables(tmp_path, program):
     assert np.abs(found[..., 1:3] - XY).max() < EXACT
 
 
+@pytest.mark.slow
 def test_the_flies_are_where_their_truth_is():
     truth = np.load(shared("data/footage/flies.truth.npz"))
     meta = VideoMeta("flies", "", "", 25.0, 30, 1024, 1024, 1024, 1024, stride=50)
@@ -335,6 +336,7 @@ def test_frames_from_1(read, caplog):
     assert "taken as the second frame" in caplog.text
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("text", [LABELLED, STACK, IN_UNITS[0][0], "id,frame (from 1),x,y\na,1,3,4\n"])
 def test_saving_a_point_moves_no_other_and_keeps_the_original(read, video, text):
     before = read(text, CALIBRATED)

@@ -73,6 +73,7 @@ def test_the_crop_of_results_without_metadata_comes_from_the_project(read, tmp_p
     assert ("crop" in caplog.text) == (x != 5.5)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("config", [CROPPING, VIDEO_SETS])
 @pytest.mark.parametrize("size, x, y", [((40, 30), 30.5, 34.5), ((48, 64), 20.5, 30.5), (None, 30.5, 34.5)])
 def test_labels_of_cropped_images_are_moved_into_the_frame(read, tmp_path, config, size, x, y):
@@ -93,6 +94,7 @@ def test_a_table_of_another_video_is_refused(read, tmp_path, name, text):
     assert read_labels(tmp_path / name, META)  # frames in memory have no name
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("text", [LABELLED, RESULTS])
 @pytest.mark.parametrize("config, warned", [(None, True), ("methods: [quick]", True), ("cropping: false", False)])
 def test_a_table_away_from_its_project_is_read_with_a_warning(read, tmp_path, caplog, text, config, warned):
@@ -239,6 +241,7 @@ MTRACKJ += "2\t7\t2\t{3}\t{4}\t{5}\t9\t2\n"
 SLICES = " ,Track n°,Slice n°,X,Y\n1,7,1,4,8\n2,7,3,30,30\n3,7,3,6,12\n"
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "text",
     [

@@ -175,6 +175,7 @@ def test_a_texel_lies_where_it_should():
 SQUARE = ((-1, -1), (1, -1), (1, 1), (-1, 1))
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "shape, area",
     [

@@ -47,6 +47,7 @@ def test_straight_alpha_is_exact_and_upright(suffix, mode, tmp_path):
     assert np.array_equal(read_stored(path).pixels, np.rot90(np.array(image.convert("RGBA")), -1))
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("alpha, dtype", KINDS)
 @pytest.mark.parametrize("kind", ["folder", "stack", "large stack"])
 def test_frames_are_multiplied_by_alpha_once(alpha, dtype, kind, tmp_path, monkeypatch):

@@ -25,6 +25,7 @@ def copied(path, suffix=".mp4"):
     return play(copy)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("suffix, codec", [(".mov", "prores (4444)"), (".webm", "vp9")])
 def test_straight_alpha_comes_back_at_an_odd_size(suffix, codec, tmp_path):
     frames = np.full((3, 33, 321, 4), (29, 200, 29, 0), np.uint8)
@@ -76,6 +77,7 @@ def hdr(path, colours, transfer, white_nits=203):
     return only_entry(encode(path, frames, "-vf", f"format=gbrp,{convert},format=yuv420p10le", "-c:v", "ffv1"))
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("transfer, name", [("arib-std-b67", "HLG"), ("smpte2084", "PQ")])
 def test_hdr_is_tone_mapped_with_a_note(transfer, name, tmp_path):
     colours = [(60, 190, 60), (180, 120, 100), (40, 40, 40), (0, 0, 0)]

@@ -118,6 +118,7 @@ NAMES = [
 ]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("name", NAMES)
 def test_hostile_names_are_read_as_what_they_are(tmp_path, monkeypatch, name):
     folder = tmp_path / "videos"
@@ -132,6 +133,7 @@ def test_hostile_names_are_read_as_what_they_are(tmp_path, monkeypatch, name):
     assert sorted(os.listdir(tmp_path)) == ["videos"]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("name", NAMES)
 def test_hostile_names_in_messages_stay_on_one_line(tmp_path, name):
     path = tmp_path / name

@@ -135,6 +135,7 @@ def test_a_broken_mask_is_named(tmp_path, sequence):
         read_mask(dataclasses.replace(sequence, mask=tmp_path / "m.png"), 0, (12, 16))
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("inside", [(255, 255, 255), (0, 0, 0), (0, 0, 128)])
 @pytest.mark.parametrize("outside", [(255, 255, 255), (0, 0, 0), (10, 200, 30)])
 def test_what_is_transparent_lies_outside(tmp_path, sequence, inside, outside):

@@ -83,6 +83,7 @@ def test_files_are_asked_once(tmp_path, monkeypatch):
     assert source_sizes(entries, cache)["a"] == Size(9, 24, 32)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "content", ["no json", "[1]", '{"a": {"stamp": [1, 2]}}', '{"a": {"stamp": [], "size": ["x"]}}']
 )

@@ -65,6 +65,7 @@ def test_without_the_token_there_is_nothing(results):
     assert browser.get("videos").status_code == 200
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("host", ["example.org", "example.org:1", "127.0.0.1.example.org", "0.0.0.0", ""])
 def test_another_host_is_refused(results, host):
     """A page elsewhere could point its own name at this machine."""
@@ -281,6 +282,7 @@ def test_points_without_a_source_cannot_be_saved(tmp_path):
 # ---------------------------------------------------------------------------------------------------- take away
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("kind", FORMATS)
 def test_every_format_is_exported(results, kind):
     answer = client(results).post("videos/0/export", json={"kind": kind, "preset": None, "points": [POINT]})

@@ -36,6 +36,7 @@ def test_inverse_is_exact(wild, blocks):
     assert round_trip_error(made.double().bijection, box_points().double(), 6) < 1e-12
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("blocks", [3, 6])
 def test_inverse_is_exact_for_saturated_couplings(blocks):
     """Raw parameters of +-20 at once in all blocks: the steepest and flattest pieces there are, in a chain."""

@@ -21,6 +21,7 @@ def round_trip(made, points: torch.Tensor, frames: int) -> float:
     return max(float((back - points).abs().max()), float((there - points).abs().max()))
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("frames", [100, 59, 20, 7, 2])
 def test_published_number_of_parameters(frames):
     made = bijection(frames, full=True)
@@ -31,6 +32,7 @@ def test_published_number_of_parameters(frames):
     assert "order" in made.state_dict()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("wild", [0.0, 0.3, 1.0, 3.0, 10.0])
 def test_round_trip_is_exact_whatever_the_weights(wild):
     """The networks in float32, the coordinates in float64. At 10 the map stretches by 1e5 in places."""
@@ -44,6 +46,7 @@ def test_coordinates_in_float32_are_exact_for_calm_weights_only():
     assert round_trip(bijection(25, wild=10.0, full=True), points, 25) > 1e-3
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("wild", [0.0, 1.0, 3.0])
 def test_from_i_over_j_to_k_is_from_i_to_k(wild):
     made, points = bijection(25, wild=wild, full=True), box_points(COUNT)

@@ -78,6 +78,7 @@ def test_frames_without_a_pair_are_left_out():
 # ------------------------------------------------------------------------------------------------------ pairs
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("sigma", "flat"), [(10.0, 4), (2.0, 1)])
 def test_id2_is_drawn_by_its_gap(sigma, flat):
     made = sampler(gap_sigma=sigma, gap_flat=flat, window=6)

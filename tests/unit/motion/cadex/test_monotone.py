@@ -78,6 +78,7 @@ def test_gradients_are_those_of_autograd_through_the_definition(inverse):
         torch.testing.assert_close(mine, other, rtol=1e-9, atol=1e-9)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("inverse", [False, True])
 def test_gradients_against_finite_differences(inverse):
     raw = torch.randn(COUNT, 12, generator=torch.Generator().manual_seed(2), dtype=torch.float64).requires_grad_()

@@ -50,6 +50,7 @@ def test_piecewise_equals_the_definition_pointwise():
     torch.testing.assert_close(ours, expected, rtol=0, atol=1e-12)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("interval", [(-3, 3), (-3, -2), (-1, 1), (2, 3)])
 def test_piecewise_inverse_is_exact(interval):
     """(-3, -2) is where tails that are evaluated from a far knot lose 1e-3."""

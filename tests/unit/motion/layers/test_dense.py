@@ -30,6 +30,7 @@ def with_gradients(function, given: list, slope: float | None, like: torch.Tenso
     return [out.detach(), *found]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("inputs, outputs", [(2, 1), (18, 40), (40, 2), (33, 33), (256, 256)])
 @pytest.mark.parametrize("bias, part", [(True, False), (False, True), (True, True), (False, False)])
 @pytest.mark.parametrize("slope", [None, 0.0, 0.01])
@@ -88,6 +89,7 @@ def test_gradient_of_a_weight_whichever_side_is_longer(outputs, inputs):
     torch.testing.assert_close(weight_gradient(grad, x), grad.t() @ x, atol=2e-5, rtol=1e-5)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("inputs, outputs", [(18, 256), (256, 256), (256, 2)])
 @needs_onednn
 def test_equal_bits_for_any_number_of_threads(inputs, outputs):

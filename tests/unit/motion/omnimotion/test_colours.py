@@ -28,6 +28,7 @@ def slow(frames, xy, frame):
     return torch.stack(out)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("size", [(5, 7), (1, 6), (4, 1), (1, 1), (2, 2)])
 def test_against_a_loop(size):
     frames = torch.randint(0, 256, (3, *size, 3), generator=GENERATOR, dtype=torch.uint8)

@@ -34,6 +34,7 @@ def errors_of(matches: Matches) -> np.ndarray:
     return error
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("share", [1.0, 0.5, 0.2])
 def test_hard_rows_are_drawn_by_their_clipped_error_within_their_pair(share):
     matches = video(rows=8)
@@ -132,6 +133,7 @@ def test_rows_never_measured_weigh_as_their_pair_or_as_all():
     np.testing.assert_allclose(frames, np.array([2, 6, 3]) / 6 + FLOOR, atol=1e-4)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("quantile", [0.1, 0.5, 0.77, 1.0])
 @pytest.mark.parametrize("stride", [1, 3])
 def test_the_clip_is_the_quantile_of_a_spread_sample_of_what_is_measured(monkeypatch, quantile, stride):
@@ -229,6 +231,7 @@ def test_without_a_hard_share_errors_cost_nothing():
     sampled.load_state({})
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("split", [3, 7, 8, 13])
 def test_a_run_that_was_saved_and_loaded_equals_one_that_was_not(split):
     """Bit for bit: 8 is where mining begins, 7 and 13 lie between two refreshes."""

@@ -83,6 +83,7 @@ def published(
 # --------------------------------------------------------------------------------------------------- the published map
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("changes", [{"affine": kind} for kind in AFFINES] + [{"layers": 2}, {"code": "hash"}])
 def test_is_the_published_map(changes):
     """Values and gradients in float64, both directions, of weights that move points a good way."""
@@ -419,6 +420,7 @@ class NoHostReads(TorchDispatchMode):
         return func(*args, **(kwargs or {}))
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("changes", [{"affine": "small"}, {"code": "hash"}])
 def test_a_step_reads_nothing_back(changes):
     bijection = made(**SMALL, **changes)

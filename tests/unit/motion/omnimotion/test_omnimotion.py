@@ -285,6 +285,7 @@ def test_equal_seeds_give_equal_models():
     assert any(not torch.equal(a, b) for a, b in zip(first.parameters(), other.parameters(), strict=True))
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("frozen", [False, True])
 @pytest.mark.parametrize("changes", [{}, {"nvp": {"code": "hash"}}], ids=["gabor", "hash"])
 def test_saved_and_loaded_model_traces_bit_for_bit(tmp_path, frozen, changes):

@@ -167,6 +167,7 @@ CASES = {
 }
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("name", CASES)
 def test_against_a_loop(name):
     term, loop, values = CASES[name]
@@ -185,6 +186,7 @@ def test_against_a_loop(name):
         assert (grad != 0).any()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("name", CASES)
 def test_gradients_by_finite_differences(name):
     """Of what the model makes: the first argument, and all samples of the acceleration."""
@@ -194,6 +196,7 @@ def test_gradients_by_finite_differences(name):
     assert torch.autograd.gradcheck(lambda *leaves: term(*leaves, *values[moved:]), leaves)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("name", CASES)
 def test_float32_agrees_with_float64(name):
     term, _, values = CASES[name]

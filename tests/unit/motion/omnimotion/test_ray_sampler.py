@@ -256,6 +256,7 @@ def test_a_draw_depends_on_seed_and_step_only():
     assert len({tuple(batch.rows.tolist()) for batch in ordered.values()}) == 12
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("hard_share", [0.0, 0.5, 1.0])
 def test_shapes_never_change(hard_share):
     sampled = sampler(pairs=8, points=16, hard_share=hard_share, hard_start=0.5, steps=20, refresh=2, swap=True)
@@ -300,6 +301,7 @@ def no_waiting(monkeypatch):
         yield
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "offence",
     [
@@ -323,6 +325,7 @@ def test_waiting_would_be_noticed(no_waiting, offence):
         offence(values)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("hard_share", [0.0, 0.5, 1.0])
 def test_no_step_waits_for_the_device(request, hard_share):
     """Draws, notes of errors, sweeps and refreshes: all of them."""
@@ -339,6 +342,7 @@ def test_no_step_waits_for_the_device(request, hard_share):
 # ------------------------------------------------------------------------------------------------ held-out rows
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("hard_share", [0.0, 1.0])
 def test_held_out_rows_are_never_drawn(hard_share):
     matches = video(rows=30)

@@ -168,6 +168,7 @@ def test_composite_against_a_loop_is_not_made_to_add_up_to_one():
     assert weights.sum(-1).max() < 0.5
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("count, empty", [(32, 6), (6, 1), (4, 0)])
 @pytest.mark.parametrize("on", [True, torch.tensor(True), torch.tensor(1.0)], ids=["flag", "bool", "number"])
 def test_near_mask_empties_the_nearest_fifth(count, empty, on):

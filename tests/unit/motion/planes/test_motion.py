@@ -27,6 +27,7 @@ def corners() -> torch.Tensor:
     return torch.tensor([[0, 0], [width - 1, 0], [0, height - 1], [width - 1, height - 1]], dtype=torch.float32)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("frames", [2, 5, 25, 100])
 def test_all_corners_of_all_frames_lie_in_the_unit_square_and_touch_it(frames):
     made = model(frames)
@@ -39,6 +40,7 @@ def test_all_corners_of_all_frames_lie_in_the_unit_square_and_touch_it(frames):
     torch.testing.assert_close(span.max(), torch.tensor(2.0), atol=1e-5, rtol=0)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("frames", [2, 5, 25, 100])
 def test_camera_map_and_its_inverse(frames):
     made = model(frames)
@@ -66,6 +68,7 @@ def test_camera_motion_alone_transports_like_the_affine_maps():
         np.testing.assert_allclose(moved[n], expected[:2], atol=1e-4)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("frames", [2, 5, 25])
 def test_transport_over_a_third_frame_is_the_direct_one(frames):
     made = model(frames, wild=3.0, blocks=6)

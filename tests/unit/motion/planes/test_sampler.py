@@ -62,6 +62,7 @@ ADJACENT = np.repeat([1, 1, 0, 0, 1], 8) / 24
 MOTION = clipped(np.linspace(0, 4, 40), 0.9)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "shares, expected",
     [
@@ -111,6 +112,7 @@ def test_a_row_without_motion_can_still_be_drawn():
     assert counts[5] > 0
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("shares", [{}, {"adjacent_share": 1.0}, {"motion_share": 1.0}])
 def test_held_out_rows_are_never_drawn(shares):
     matches = camera_matches()

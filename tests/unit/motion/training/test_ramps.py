@@ -62,6 +62,7 @@ def test_the_window_grows_by_one_frame_every_2000_steps():
     assert {step: window(step) for step in published} == published
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("steps", [100, 1000, 2000, 5000, 12_345, 50_000, 300_000])
 def test_a_run_of_another_length_passes_through_the_same_phases(steps):
     """At every share of the run the values are those of the published run at that share."""

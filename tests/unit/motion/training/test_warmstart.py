@@ -35,6 +35,7 @@ def known_matches(count: int, share: float, kind: str, seed: int = 0) -> tuple[n
     return a, b
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("kind, share", [("scattered", 0.0), ("scattered", 0.4), ("object", 0.4)])
 @pytest.mark.parametrize("count", [40, 500, 20000])
 def test_robust_affine_recovers_the_map_among_outliers(kind, share, count):

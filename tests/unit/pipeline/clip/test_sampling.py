@@ -91,6 +91,7 @@ def test_random_points_lie_on_a_thin_mask():
     assert set(queries[:, 1].astype(int)) == {201}
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("light", ["steady", "flicker", "fade", "offset"])
 @pytest.mark.parametrize("motion", ["slow", "vibration", "fast"])
 def test_random_points_find_any_motion_in_any_light(motion, light):

@@ -94,6 +94,7 @@ def same(one, other) -> bool:
     return all(torch.equal(one[name], other[name]) for name in one)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("accumulate", [1, 2])
 def test_resumed_equals_uninterrupted(tmp_path, accumulate, monkeypatch):
     chosen = options(steps=6, accumulate=accumulate)

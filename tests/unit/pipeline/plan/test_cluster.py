@@ -206,6 +206,7 @@ def test_a_driver_that_is_a_job_keeps_its_way_to_the_controller(site, monkeypatc
 # --------------------------------------------------------------------------------------------------- the queue
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("age", "pause"), [(30, 10), (300, 100), (3600, 180), (0, 100)])
 def test_the_driver_asks_less_often_in_time_but_before_slurm_forgets(site, age, pause):
     site.script(scontrol=f"echo MinJobAge = {age} sec")

@@ -40,6 +40,7 @@ def is_retried(snakemake, attempt: int = 1, message: str = "", session=None, **d
     return failed.restart_times > failed.attempt - 1  # Snakemake's own condition
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("error", "retried"),
     [

@@ -14,6 +14,7 @@ from everypoint.pipeline.stages import frames, tracks
 from tests.unit.motion.inputs.long_tracks import made
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("preset", ["draft", "motion-model"])
 def test_only_tracks_that_cross_a_cut_are_said_to(preset, tmp_path, caplog):
     (folder := tmp_path / "videos" / "clip").mkdir(parents=True)

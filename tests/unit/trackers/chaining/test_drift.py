@@ -81,6 +81,7 @@ def test_a_point_that_is_covered_is_called_hidden_instead_of_riding_on(made, ble
     assert found["asked"][1] > found["not asked"][1] - 0.02
 
 
+@pytest.mark.slow
 def test_looks_are_not_asked_of_a_querys_first_step(made, bleeding):
     """A query is like itself whatever it shows; features of noise fall in its first step as in all others."""
     frames = render(made)

@@ -35,6 +35,7 @@ def tracked(frames, shifts, hidden_from=99, originals=None, scanned=None):
     return keys.extend(exact, TrackInputs(frames, originals=originals))(QUERIES)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("shifts", [SWING, 2.0 * np.abs(TIMES % 6 - 3)], ids=["swing", "bounce"])
 def test_motion_that_no_key_frame_shows_is_measured(shifts):
     found = tracked(panned(shifts), shifts)
@@ -56,6 +57,7 @@ def test_steady_motion_is_measured_where_the_flows_have_failed():
     np.testing.assert_allclose(found.tracks[:, 0], truth(shifts, QUERIES)[:, 0], atol=0.06)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("noise", [0, 3])
 def test_the_flow_of_a_passing_thing_drags_no_point_across_a_plain_table(noise):
     table = np.random.default_rng(0).normal(120, noise, (25, 128, 160, 3)).astype(np.uint8)
@@ -99,6 +101,7 @@ def test_an_occlusion_of_one_frame_is_found():
     assert found.confidence[9, 0] == 0
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("first", [7, 11])
 def test_an_occlusion_begins_in_its_own_frame(first):
     frames = panned(SWING)

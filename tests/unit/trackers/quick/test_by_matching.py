@@ -27,6 +27,7 @@ def rescued(world, found: TrackArrays, matcher) -> TrackArrays:
     return redetect_by_matching(found, queries, matcher, evidence)
 
 
+@pytest.mark.slow
 def test_right_tracks_stay_as_they_are(world):
     _, truth, _ = world
     found = rescued(world, truth, TrueMatches(truth.tracks, truth.visible))

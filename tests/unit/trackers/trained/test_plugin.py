@@ -57,6 +57,7 @@ def installed(tmp_path, monkeypatch):
     return preset
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("size", [None, (80, 32)])
 @pytest.mark.parametrize(("direction", "calls"), [({}, 3), ({"causal": True}, 6), ({"first_frame_only": True}, 6)])
 def test_resizing_batches_and_the_backward_pass_give_the_true_tracks(installed, direction, calls, size):
@@ -152,6 +153,7 @@ def test_options_weights_and_the_device_reach_the_function(installed, tmp_path):
     assert not installed(with_blob).needs_device
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("traits", [{}, {"gradients": True}])
 @pytest.mark.parametrize("outside", [True, False])
 def test_gradients_are_off_unless_the_function_asks_for_them(installed, traits, outside):

@@ -25,6 +25,7 @@ def test_windows_cover_every_shot_and_each_is_fitted_once(length):
             assert cuts or jobs != len(windows) or {len(share) for share in shares} == {1}
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("size", [4, 7, 32])
 @pytest.mark.parametrize("divide", [sliding_windows, windows_around, lambda *given: windows_of(*given, [9, 50], 2)])
 def test_one_window_answers_for_each_frame_and_contains_it(divide, size):
@@ -37,6 +38,7 @@ def test_one_window_answers_for_each_frame_and_contains_it(divide, size):
         assert list(windows.covering(some)) == [k for k, window in enumerate(windows) if set(window) & set(some)]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("size", [4, 7, 32])
 def test_windows_are_as_long_as_their_users_need(size):
     for frames in range(1, 130):

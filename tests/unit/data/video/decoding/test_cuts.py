@@ -55,6 +55,7 @@ def test_every_pair_of_scenes_is_told_apart():
             assert find_cuts(np.concatenate([stills[first], stills[second]])) == expected
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("step", [1, 4, 8, 16])
 def test_pans_are_no_cuts(step):
     assert scores(pan(3, 12, step)).max() < 0.25
@@ -81,6 +82,7 @@ def test_frames_without_content():
     assert find_cuts(np.zeros((0, 4, 4, 3), np.uint8)) == find_cuts(np.zeros((1, 4, 4, 3), np.uint8)) == []
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("shape", [(1, 1), (2, 900), (900, 2), (7, 5)])
 def test_odd_shapes(shape):
     frames = np.random.default_rng(0).integers(0, 256, (4, *shape, 3)).astype(np.uint8)

@@ -52,6 +52,7 @@ def error(frames, reference):
 # ------------------------------------------------------------------------------------------------ whole files
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("name", EXACT)
 def test_lossless_codecs_give_the_frames_exactly(tmp_path, name):
     frames, meta = read(encode(tmp_path / name, FRAMES, *EXACT[name]))
@@ -90,6 +91,7 @@ def test_more_frames_asked_for_than_there_are(tmp_path):
     assert meta.warnings == []
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("shape", [(25, 33), (1, 7), (2, 2)])
 def test_odd_sizes(tmp_path, shape):
     reference = pattern(3, *shape)
@@ -100,6 +102,7 @@ def test_two_frames_are_enough(tmp_path):
     assert len(read(encode(tmp_path / "a.mp4", FRAMES[:2], *H264))[0]) == 2
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("turn", [90, -90, 180])
 def test_rotation_in_the_file_is_applied(tmp_path, turn):
     upright = encode(tmp_path / "a.mp4", smooth(3), *H264)
@@ -124,6 +127,7 @@ def test_time_stamps_of_a_variable_rate_are_kept(tmp_path):
     np.testing.assert_allclose(meta.timestamps, [0.1, 0.4, 1.033], atol=1e-6)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("rate", "fps"), [("30000/1001", 30000 / 1001), ("24000/1001", 24000 / 1001), ("25", 25), ("12.5", 12.5), ("1", 1)]
 )
@@ -131,6 +135,7 @@ def test_rates_are_exact(tmp_path, rate, fps):
     assert read(encode(tmp_path / "a.mp4", FRAMES, *H264, fps=rate))[1].fps == pytest.approx(fps, rel=1e-12)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "codec",
     [
@@ -193,6 +198,7 @@ def test_resizing_is_the_same_for_videos_and_images(tmp_path):
     assert read(path, FramesOptions(max_side=30, resize=(64, 50), on_cut="ignore"))[0].shape == (3, 64, 50, 3)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "codec", [H264, ("-c:v", "prores_ks"), (*H264, "-vf", "scale=out_range=pc", "-color_range", "pc")]
 )
@@ -247,6 +253,7 @@ def test_too_many_frames_are_refused(tmp_path, monkeypatch):
         read(path)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("claimed", [1e14, 4e9, 1.0])  # ms: 1e12 and 40 million frames, and fewer than there are
 def test_a_wrong_duration_in_the_header_changes_nothing(tmp_path, claimed):
     path = encode(tmp_path / "a.mkv", FRAMES)

@@ -42,6 +42,7 @@ def test_every_format(size):
     assert [image_size(data) for data in encoded] == [size] * len(encoded)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.filterwarnings("ignore::UserWarning:PIL")
 @pytest.mark.parametrize("suffix", [".png", ".bmp", ".jpg", ".webp", ".tiff"])
 def test_a_header_that_is_cut_off_is_none_or_right(suffix):

@@ -77,6 +77,7 @@ def test_jpegs_are_turned_upright(tmp_path):
     assert frame[:12].mean() > 200 > 60 > frame[20:].mean()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("orientation", range(1, 9))
 @pytest.mark.parametrize("kind", ["PNG", "WEBP", "TIFF"])
 def test_other_images_are_turned_upright_too(kind, orientation):

@@ -8,6 +8,7 @@ from everypoint.data.video.sources.beside import Beside
 from everypoint.data.video.sources.discover import discover, only_entry
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("video", "file", "kind"),
     [
@@ -46,6 +47,7 @@ def test_of_several_the_plain_name_counts_and_the_other_is_named(tmp_path, caplo
     assert caplog.messages == ["clip.mp4.queries.csv is not read, because there is clip.queries.csv"]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("name", "named"),
     [

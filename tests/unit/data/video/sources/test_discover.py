@@ -133,6 +133,7 @@ HOSTILE = [
 ]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("name", HOSTILE)
 def test_hostile_names_become_safe_ones(tmp_path, name):
     if name.startswith("."):

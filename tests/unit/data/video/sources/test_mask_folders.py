@@ -11,6 +11,7 @@ def layout(root, *places):
     return files(root, *(name if name.endswith(".mp4") else f"{name}/{t:05}.png" for name in places for t in range(3)))
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "video, masks",
     [

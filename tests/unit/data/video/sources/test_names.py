@@ -65,6 +65,7 @@ PAIRS = [
 ]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("first", "second"), PAIRS)
 @pytest.mark.parametrize("shot", ["", "-shot01"])
 def test_a_video_that_is_added_renames_none_with_results(place, first, second, shot, caplog):
@@ -85,6 +86,7 @@ def test_a_video_that_is_added_renames_none_with_results(place, first, second, s
     assert caplog.messages == []  # once
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("first", "second"), PAIRS)
 def test_it_holds_while_results_are_made_again(place, first, second):
     """Jobs plan again when Snakemake has deleted what they are about to write."""
@@ -97,6 +99,7 @@ def test_it_holds_while_results_are_made_again(place, first, second):
     assert place.names() == after
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("gone", [0, 1])
 @pytest.mark.parametrize("pair", PAIRS)
 def test_a_video_that_is_taken_away_renames_none(place, pair, gone):

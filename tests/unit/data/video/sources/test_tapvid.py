@@ -40,6 +40,7 @@ def png(frame):
     return cv2.imencode(".png", frame[..., ::-1])[1].tobytes()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("protocol", [2, 3, 4, 5])
 @pytest.mark.parametrize("form", ["array", "list", "object array"])
 def test_frames_are_exact_in_every_form(tmp_path, form, protocol):

@@ -62,6 +62,7 @@ def test_browsers_can_play_it(tmp_path):
     assert names.index("moov") < names.index("mdat")  # it starts before it is loaded
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("size", [(47, 63), (48, 63), (47, 64), (1, 1)])
 def test_odd_sizes_are_padded(tmp_path, size):
     frames = smooth(3)[:, : size[0], : size[1]]

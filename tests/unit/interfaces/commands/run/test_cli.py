@@ -93,6 +93,7 @@ def test_mistakes_are_told_of_the_file_or_of_the_command_line(started, capsys):
     assert started == []
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("cores", ["0", "-2", "two", "1.5", ""])
 @pytest.mark.parametrize("command", [["run", "videos"], ["demo"]])
 def test_cores_are_one_or_more(started, capsys, command, cores):
@@ -108,6 +109,7 @@ def test_results_of_the_home_folder(started, tmp_path, monkeypatch):
     assert started[0][0] == tmp_path / "home" / "out" / "config.yaml"
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("arguments", "file", "changes"),
     [

@@ -36,6 +36,7 @@ def test_a_query_that_has_just_come_out_stays_on_its_surface(dragged):
     assert share_right(dragged) > 0.85
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("place", "confused_until"), [((14, 30), 1), ((55, 5), 1), ((55, 5), 12), ((55, 5), 24)])
 def test_a_query_that_the_model_takes_for_its_occluder_enters_it_later(place, confused_until, monkeypatch):
     """In its first frames, the mock model moves all that lies left of x = 60 with the square, at any depth."""

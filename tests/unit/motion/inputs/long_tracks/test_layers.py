@@ -21,6 +21,7 @@ def labels_of(layers):
     return np.uint8([made.shown(PIXELS, t, layers) for t in range(made.FRAMES)])
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("layers", [(STILL, made.SQUARE, POLE), (STILL, POLE, made.SQUARE)])
 def test_the_occluder_comes_to_the_front_whatever_its_speed(layers):
     tracks = with_objects(made.exact_tracks(layers), labels := labels_of(layers))

@@ -90,6 +90,7 @@ def test_loaded_flows_are_those_of_their_files(tmp_path, monkeypatch, megabytes)
     np.testing.assert_allclose(found, store.sample(i + 2, j + 2, xy), atol=1e-4)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("name", ["motion-model", "best-model", "omnimotion-fast", "omnimotion", "cadex", "planes"])
 @pytest.mark.parametrize("where", ["all", None])
 def test_one_line_replaces_the_flows_by_checked_tracks_of_cotracker(name, where):

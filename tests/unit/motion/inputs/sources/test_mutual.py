@@ -108,6 +108,7 @@ def test_published_rules_on_shifted_textures_equal_the_loops():
     assert np.mean(right) > 0.9
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("seed", range(6))
 def test_random_maps_equal_the_loops(seed):
     rng = np.random.default_rng(seed)
@@ -185,6 +186,7 @@ def test_rule_3_lookalikes_in_either_frame(frame, cosine, gone):
     assert lost(features, LENIENT | {"lookalikes": 4}) == set()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("frame", [0, 1])
 @pytest.mark.parametrize(
     ("offset", "gone"),
@@ -258,6 +260,7 @@ def test_rule_6_centres_of_cells_in_index_coordinates():
     assert rows.frame_j.tolist() == [1] * 12
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("frame", [0, 1])
 @pytest.mark.parametrize(("beside", "gone"), [(0, True), (1, True), (2, False)])
 def test_rule_7_three_by_three_pixels_are_reliable(frame, beside, gone):

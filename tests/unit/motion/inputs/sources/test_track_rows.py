@@ -72,6 +72,7 @@ def test_a_cap_keeps_a_part_of_each_pair():
     assert (counts > 0).sum() == 15
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("block, pending", [(6 * 200, 1), (6 * 7, 1), (6 * 7, 500), (1, 10**9)])
 def test_blocks_change_nothing(monkeypatch, block, pending):
     arrays = made(6, 200, seed=1)

@@ -142,6 +142,7 @@ def moving_window(frames: int, step: tuple[int, int] = (0, 16)) -> np.ndarray:
     return np.stack([formula_image(128, 160, top=step[0] * t, left=step[1] * t) for t in range(frames)])
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("step", [(0, 16), (16, 0)])
 def test_a_moving_picture_matches_itself(tmp_path, step):
     frames = moving_window(4, step)
@@ -170,6 +171,7 @@ def test_same_bits_on_every_run_and_any_seed(tmp_path):
         assert np.array_equal(getattr(results[0], name), getattr(results[1], name)), name
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("size", [(1, 1), (5, 40), (33, 31)])
 def test_tiny_and_even_frames(size, tmp_path):
     source = source_of(weights=str(formula_file(tmp_path)))

@@ -86,6 +86,7 @@ def test_the_semi_dense_matcher_may_be_there_or_not(tmp_path):
     assert all(torch.equal(first[key], second[key]) for key in first)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("change", "sentence"),
     [

@@ -24,6 +24,7 @@ def test_positions_that_are_not_finite_become_unknown_zeros():
     assert tracks.xy.dtype == np.float32
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("point", "seen", "inner", "known"),
     [

@@ -59,6 +59,7 @@ def test_the_dots_are_found_before_any_transform():
     assert count > 50
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("size", [(75, 110), (97, 301), (300, 440), (90, 440)])
 def test_resize(size):
     frames, tracks = dotted()
@@ -90,6 +91,7 @@ def test_published_flips_are_one_pixel_off_and_published_resizes_half_a_step():
     np.testing.assert_allclose(right - published, np.broadcast_to([0.5, 1.0], right.shape), atol=1e-4)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("seed", range(8))
 def test_plain_crop(seed):
     frames, tracks = dotted(seed)
@@ -110,6 +112,7 @@ def test_plain_crop_crops_and_resizes_equally_often_and_never_crops_what_is_too_
         assert cropped[0].shape == (160, 128, 3)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("seed", range(25))
 def test_walk(seed):
     frames, tracks = dotted(seed)

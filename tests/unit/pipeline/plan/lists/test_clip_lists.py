@@ -159,6 +159,7 @@ def test_whole_decimal_numbers_are_seconds_if_the_video_is_that_long(caplog):
     assert caplog.text.count("set lists.unit") == 2
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("column", ["clip_start", "from", "t0", "segment", "Onset", "timestamps", "length"])
 def test_a_column_like_a_range_is_named(column, caplog):
     listings(f"path,start,{column},label\ndata/a.mp4,1,2,x\n")

@@ -22,6 +22,7 @@ def estimator_of(preset, *, here=False, **keys):
     return shard_estimate.Estimator(plan_shards(config, "c.yaml"), lambda: here)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("frames", [8, 100, 600, 2000])
 @pytest.mark.parametrize("steps", [300, 10**6])
 def test_motion_model_reserves_no_gpu_that_it_would_use_for_less_than_a_third(lengths, frames, steps):
