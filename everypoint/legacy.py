@@ -19,9 +19,11 @@ def _moves() -> dict[str, str]:
 
 def new_name(name: str) -> str | None:
     """Where a former module of everypoint is now; None if it has not moved."""
-    for old in sorted(moved := _moves(), key=len, reverse=True):
-        if f"{name}.".startswith(f"{PREFIX}{old}."):
-            return PREFIX + moved[old] + name.removeprefix(PREFIX + old)
+    old = name
+    while old.startswith(PREFIX):  # the module itself, then each package around it
+        if new := _moves().get(old.removeprefix(PREFIX)):
+            return PREFIX + new + name.removeprefix(old)
+        old = old.rpartition(".")[0]
     return None
 
 

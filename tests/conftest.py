@@ -6,6 +6,7 @@ The default preset's weights are fetched before the first test, and RAFT's come 
 import functools
 import gc
 import os
+import posixpath
 import subprocess
 import sys
 import threading
@@ -31,12 +32,12 @@ def pytest_configure(config):
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_xdist_make_scheduler(config, log):
-    """Of two workers, one gets all of tests/workflow. Else each would start a zygote and compile the same loops."""
+    """Each of two workers gets whole folders. Else both would start a zygote, compile a loop or build a fixture."""
     from xdist.scheduler import LoadFileScheduling
 
     class Scheduling(LoadFileScheduling):
         def _split_scope(self, nodeid):
-            return "workflow" if nodeid.startswith("tests/workflow/") else super()._split_scope(nodeid)
+            return posixpath.dirname(super()._split_scope(nodeid))
 
     return Scheduling(config, log) if (config.option.dist, len(config.option.tx)) == ("loadfile", 2) else None
 
