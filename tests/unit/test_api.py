@@ -97,6 +97,7 @@ def test_an_open_clip_still_tracks_when_its_source_is_gone(video, tmp_path, capl
     assert "only as exact as the shrunk frames" in caplog.text
 
 
+@pytest.mark.slow
 def test_an_array_gives_the_tracks_of_its_video(video, images):
     points = [(0, 30, 20), (4, 12.5, 30)]
     one, two = (everypoint.track(source, points, preset="chain") for source in (video, images))
@@ -106,12 +107,14 @@ def test_an_array_gives_the_tracks_of_its_video(video, images):
     assert everypoint.track(images, grid=2, preset="chain", fps=10, stride=2, max_frames=3).fps == 5
 
 
+@pytest.mark.slow
 def test_a_clip_held_open_gives_equal_tracks_in_every_call(images):
     clip = everypoint.open_clip(images, "chain")
     first, _, again = clip.track(grid=3), clip.track([(2, 5, 5)]), clip.track(grid=3)
     np.testing.assert_array_equal(first.xy, again.xy)
 
 
+@pytest.mark.slow
 def test_a_mask_keeps_the_points_inside_it(images, tmp_path):
     mask = np.zeros((24, 32), np.uint8)
     mask[:, 16:] = 1
@@ -197,6 +200,7 @@ def test_videos_that_cannot_be_read(images, video, tmp_path):
         everypoint.track(tmp_path)
 
 
+@pytest.mark.slow
 def test_tracks_of_a_file_have_no_frames_to_draw_on(images, tmp_path):
     everypoint.track(images, grid=2, preset="chain").save(tmp_path / "tracks.npz")
     with pytest.raises(EverypointError, match="without frames"):

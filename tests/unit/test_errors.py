@@ -31,12 +31,14 @@ def test_parts_stay_readable_for_reports():
     assert (error.what, error.why, error.cure) == ("what", "why", "cure")
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("kind", KINDS)
 def test_every_kind_is_caught_as_one(kind):
     with pytest.raises(EverypointError, match=r"^it failed\.$"):
         raise kind("it failed")
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("kind", KINDS)
 def test_every_kind_crosses_a_process_boundary(kind):
     """Workers send their errors back by pickle; the sentence must come back as it was, not wrapped once more."""

@@ -236,6 +236,7 @@ def test_some_frames_alone_give_the_tracks_of_all(model, refine):
     assert np.array_equal(part.visible, whole.visible[3:8])
 
 
+@pytest.mark.slow
 def test_depth_is_stored_with_the_tracks(model, tmp_path):
     (found := model.track(POINTS)).save(tmp_path / "tracks.npz")
     assert np.array_equal(everypoint.load_tracks(tmp_path / "tracks.npz").depth, found.depth)

@@ -96,6 +96,7 @@ def test_worked_example_of_the_documentation():
 # ---------------------------------------------------------------------------------------------------- sampling
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("border", [False, True])
 @pytest.mark.parametrize("size", SIZES[3:])
 def test_sampling_equals_the_loop_inside_and_outside(size, border):
@@ -108,6 +109,7 @@ def test_sampling_equals_the_loop_inside_and_outside(size, border):
     np.testing.assert_allclose(sampled.numpy(), wanted, atol=1e-12)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("size", SIZES)
 def test_pixel_centres_give_pixel_values(size):
     field = torch.arange(3.0 * size[0] * size[1]).reshape(3, *size)
@@ -189,6 +191,7 @@ def test_scaling_coordinates_needs_no_torch():
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("n", "out", "expected"),
     [(1, 3, [0, 0, 0]), (3, 3, [0, 1, 2]), (3, 6, [0, 0, 1, 1, 2, 2]), (3, 4, [0, 1, 1, 2]), (6, 2, [1, 4])],

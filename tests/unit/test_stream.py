@@ -35,6 +35,7 @@ def reference():
     return followed(started(), FRAMES[1:])
 
 
+@pytest.mark.slow
 def test_points_follow_a_pan(reference):
     xy, visible, confidence = reference
     assert np.abs(xy - POINTS - np.arange(1, 7)[:, None, None] * PAN).max() < 0.3
@@ -42,6 +43,7 @@ def test_points_follow_a_pan(reference):
     assert confidence.min() > 0.8
 
 
+@pytest.mark.slow
 def test_a_track_depends_neither_on_other_points_nor_on_the_threads(reference):
     alone = followed(started(points=POINTS[1], threads=1), FRAMES[1:4])
     np.testing.assert_equal(alone, [of[:3, 1:2] for of in reference])
@@ -51,6 +53,7 @@ def test_a_track_depends_neither_on_other_points_nor_on_the_threads(reference):
     np.testing.assert_equal([of[:, -3:] for of in followed(crowded, FRAMES[2:3])], [of[1:2] for of in reference])
 
 
+@pytest.mark.slow
 def test_a_late_click_gives_the_track_of_one_made_in_time(reference):
     stream = everypoint.Stream()
     followed(stream, FRAMES[:5])
@@ -135,6 +138,7 @@ def test_positions_are_in_each_frames_own_pixels_even_if_its_buffer_is_reused():
     assert np.abs(stream.positions.xy / 3 - np.tile(POINTS + 2 * PAN, (3, 1))).max() < 0.3
 
 
+@pytest.mark.slow
 def test_points_are_occluded_in_another_shot_and_return_with_their_own():
     other = texture(SIZE, 9) // np.uint8([1, 2, 3])
     xy, visible, confidence = followed(started(), [FRAMES[1], other, other, *FRAMES[2:5]])

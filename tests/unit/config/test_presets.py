@@ -60,6 +60,7 @@ def test_an_unknown_preset_names_the_nearest():
         load_preset("quik")
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("old", "new"), [("chain-multi", "quick"), ("cpu", "best"), ("fast", "best")])
 def test_a_former_name_runs_as_its_successor_with_one_warning(old, new, caplog):
     successor.cache_clear()

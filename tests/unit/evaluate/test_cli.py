@@ -64,6 +64,7 @@ def test_table_states_the_protocol(tmp_path, truth, capsys):
     assert [line.split() for line in out.splitlines() if line.split()[0] == "AJ"] == [["AJ", "100.00", "%"]]
 
 
+@pytest.mark.slow
 def test_both_orders_and_all_spellings(tmp_path, truth, capsys):
     _, arrays = predict(tmp_path)
     tracks, occluded = arrays["tracks"], arrays["occluded"]
@@ -195,6 +196,7 @@ def test_files_that_cannot_be_used(tmp_path, truth, capsys):
         assert said in err
 
 
+@pytest.mark.slow
 def test_the_queries_decide_the_order_of_square_shapes(tmp_path, capsys):
     rng = np.random.default_rng(0)
     points, occluded = rng.uniform(0, 1, (5, 5, 2)).astype(np.float32), np.zeros((5, 5), bool)

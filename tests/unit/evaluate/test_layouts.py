@@ -114,7 +114,6 @@ def test_every_file_gets_its_true_score_or_a_refusal_that_names_a_mistake(tmp_pa
     assert min(refused.values()) >= len(seeds) / 10
 
 
-@pytest.mark.slow_repeats
 @pytest.mark.parametrize("count", [1, 3, 12, pytest.param(200, marks=pytest.mark.slow)])
 def test_a_tracker_that_is_inexact_at_its_queries_is_still_scored(tmp_path, count):
     for seed in range(10):

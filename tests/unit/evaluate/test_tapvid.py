@@ -90,6 +90,7 @@ def test_temporal_coherence_of_the_examples(example, expected):
 # ------------------------------------------------------------------------------------- reference vectors
 
 
+@pytest.mark.slow
 def test_reference_vectors():
     """Exactly the reference's numbers, metrics and trackwise metrics; acceleration to rounding."""
     vectors = np.load(VECTORS / "tapvid_metric_vectors.npz")
@@ -145,7 +146,7 @@ def test_equals_the_slow_twin_on_random_cases(mode):
     assert 10 < nans < 150  # the cases without any scored visible point are among them
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", MODES)
 def test_trackwise_and_per_frame_equal_the_metrics_of_one_track_or_frame(mode):
     for seed in range(30):
@@ -199,6 +200,7 @@ def test_perfect_prediction(mode):
     assert temporal_coherence(gt, occluded, gt) == 0
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("mode", MODES)
 def test_permutation_shift_and_hidden_positions_change_nothing(mode):
     rng = np.random.default_rng(0)

@@ -35,6 +35,7 @@ def tracked(model, refine=False):
     return open_tracker(preset, TrackInputs(made.images(), model=model), "cpu")(QUERIES)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("refine", [False, True])
 def test_occluded_points_are_hidden_and_errors_are_filled(model, refine):
     found, (xy, visible, _) = tracked(model, refine), made.truth(QUERIES)
@@ -50,7 +51,7 @@ def test_occluded_points_are_hidden_and_errors_are_filled(model, refine):
     assert found.error[asked & ~visible.T].mean() > found.error[sure].mean()
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("refine", [False, True])
 def test_nothing_is_visible_across_a_cut(model, refine, monkeypatch):
     monkeypatch.setattr(model, "video", VideoMeta("a", "", "", 24, FRAMES, *SIZE, *SIZE, cuts=[4]))
@@ -60,7 +61,7 @@ def test_nothing_is_visible_across_a_cut(model, refine, monkeypatch):
     assert not found.confidence[4:, 0].any()
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("source", ["follow", "votes"])
 def test_the_fusion_overrules_a_source_that_is_off(model, source, monkeypatch):
     right, (xy, visible, _) = getattr(ConfidenceEstimator, source), made.truth(QUERIES)
@@ -97,6 +98,7 @@ def with_ratings(monkeypatch, own, other, apart_px):
     without_rigid_templates(monkeypatch)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("own", "other", "visible"), [(0.2, 0.8, True), (0.3, 0.1, False)])
 def test_model_and_selection_share_the_rating_where_they_agree(model, own, other, visible, monkeypatch):
     with_ratings(monkeypatch, own, other, apart_px=0.2)
@@ -106,6 +108,7 @@ def test_model_and_selection_share_the_rating_where_they_agree(model, own, other
     assert (on_square.visible == visible).all()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("apart_px", "visible"), [(5, True), (25, False)])
 def test_a_distant_choice_is_visible_only_on_the_surface_of_its_query(model, apart_px, visible, monkeypatch):
     with_ratings(monkeypatch, 0.9, 0.4, apart_px)
@@ -148,7 +151,7 @@ def test_too_few_tracks_teach_nothing():
     )
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["cadex-fast", "omnimotion-fast", "omnimotion-depth"])
 @torch.no_grad()
 def test_a_subject_that_the_camera_follows_is_kept_from_the_first_step(name):

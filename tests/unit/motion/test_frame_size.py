@@ -39,7 +39,6 @@ def test_a_model_has_the_same_size_for_all_usual_small_frames(name):
     assert {load_preset(name).fitted_size((side, side)) for side in (128, 224, 256, 512)} == {(512, 512)}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("factor", [1, pytest.param(3, marks=pytest.mark.slow)])
 def test_a_model_keeps_the_size_of_its_fit(factor, tmp_path, monkeypatch):
     with monkeypatch.context() as earlier:
@@ -50,6 +49,7 @@ def test_a_model_keeps_the_size_of_its_fit(factor, tmp_path, monkeypatch):
     np.testing.assert_array_equal(everypoint.load_model(tmp_path / "model.pt", images()).track(grid=4).xy, expected.xy)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("name", ["omnimotion", "omnimotion-lite", "omnimotion-depth", "cadex", "cadex-nomatch"])
 def test_the_published_presets_do_not_enlarge(name):
     assert load_preset(name).fitted_size((256, 256)) == (256, 256)

@@ -108,7 +108,7 @@ def test_no_queries(kind):
     assert model_tracks(MADE[kind](), np.empty((0, 3), np.float32)).tracks.shape == (FRAMES, 0, 2)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", MADE)
 def test_a_preset_that_optimises_reads_out_the_model_that_it_finds(kind, tmp_path):
     made, queries = MADE[kind](wild=2.0), spread()

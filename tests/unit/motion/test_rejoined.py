@@ -29,7 +29,7 @@ def broken(first=0, frames=40):
     return LongTracks(true * visible[..., None], visible, np.full(2 * COUNT, first), maps, (64, 384), maps), true
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("first", [0, 7])
 def test_both_pieces_continue_beyond_the_occlusion_and_stay_occluded_in_it(first, monkeypatch):
     monkeypatch.setattr(module, "AT_ONCE", 50)
@@ -56,6 +56,7 @@ def test_a_match_that_is_seen_beside_the_track_is_a_look_alike():
     np.testing.assert_equal(rejoined(tracks, COUNT).visible, tracks.visible)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("tracks", "count", "cuts"),
     [

@@ -37,6 +37,7 @@ def query(t: float, x: float, y: float) -> np.ndarray:
     return np.array([[t, x, y]], np.float32)
 
 
+@pytest.mark.slow
 def test_follows_the_true_tracks_while_they_are_seen(store):
     made = scene("two_planes")
     queries = queries_of(made)
@@ -98,6 +99,7 @@ def bilinear(field: np.ndarray, xy: np.ndarray) -> np.ndarray:
     return (top * (1 - fy) + low * fy).astype(np.float64)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("t0", [0, 3, 5])
 def test_goes_both_ways_from_any_frame(tmp_path, t0):
     found = chain_tracks(moving(tmp_path), query(t0, 14.25, 12.75), 6, THRESHOLD)
@@ -185,6 +187,7 @@ def test_a_missing_flow_is_one_sentence(tmp_path):
         chain_tracks(moving(tmp_path), query(0, 3.0, 4.0), 7, THRESHOLD)
 
 
+@pytest.mark.slow
 def test_the_result_is_of_plain_types(store):
     found = chain_tracks(store, queries_of(scene("two_planes")).astype(np.float64), FRAMES, THRESHOLD)
     assert (found.tracks.dtype, found.visible.dtype, found.confidence.dtype) == (np.float32, bool, np.float32)
@@ -204,6 +207,7 @@ def test_some_frames_of_a_track_are_those_of_the_whole_one():
         assert np.array_equal(part, whole[3:8])
 
 
+@pytest.mark.slow
 def test_many_corrections_of_a_clip_are_tracked_only_near_their_frames(monkeypatch):
     positions, within = [], Chain.within
     monkeypatch.setattr("everypoint.trackers.corrections.SHORT", 16)

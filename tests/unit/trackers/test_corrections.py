@@ -181,6 +181,7 @@ def test_queries_and_a_few_corrections_are_tracked_in_one_call():
     assert calls == [3]
 
 
+@pytest.mark.slow
 def test_with_fixed_ranges_the_labels_of_another_point_change_nothing():
     def follow(queries, frames=range(600)):  # like a model's, these tracks depend on the frames that are asked for
         found = walking(queries, frames)

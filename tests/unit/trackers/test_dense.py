@@ -73,6 +73,7 @@ def test_positions_are_those_of_the_original_frames():
     np.testing.assert_allclose(large, small * [3, 2], atol=0.05)
 
 
+@pytest.mark.slow
 def test_a_file_gives_the_same_tracks(tmp_path):
     save_dense(tmp_path / "dense.npz", tracked())
     again = load_dense(tmp_path / "dense.npz")

@@ -35,6 +35,7 @@ def grown(growing: GrowingPoints, looks, within: range = WHOLE) -> tuple[TracksW
     return out, final
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("seed", range(3))
 def test_the_order_of_parts_changes_nothing(seed):
     """Points are hidden for some frames, so they pass from part to part at different times."""
@@ -80,6 +81,7 @@ def test_corrected_points_are_joined_when_all_their_places_are_tracked():
     np.testing.assert_array_equal(found.visible, expected.visible)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("within", [WHOLE, range(20, 30)])
 def test_many_labels_are_tracked_only_to_their_neighbours(within):
     queries, places = some_queries([2, 20, 30, 48]), some_queries([*range(1, FRAMES, 6), 8, 9])

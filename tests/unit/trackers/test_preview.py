@@ -24,6 +24,7 @@ def constant(frames: int, points: int, value: float) -> TracksWithError:
     return TracksWithError(np.full((frames, points, 2), value), *np.ones((3, frames, points), bool))
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("order", list(itertools.permutations(range(3))))
 def test_the_best_rank_wins_in_any_order(order):
     writes = [

@@ -19,6 +19,7 @@ def clip():
     return everypoint.open_clip(made.images((PAN,), 20), "chain")
 
 
+@pytest.mark.slow
 def test_every_pixel_has_a_point_nearby_and_new_surface_gets_points_once(clip):
     plain, found = clip.track(grid=12, query_frame=3), clip.track(grid=12, query_frame=3, refill=True)
     assert plain.visible[-1].sum() < 10

@@ -88,6 +88,7 @@ def test_its_cost_is_added(cost_of, frames):
     assert both.megabytes > max(alone.megabytes, best.megabytes)
 
 
+@pytest.mark.slow
 def test_a_saved_model_can_get_one(tmp_path):
     save_model(tmp_path / "model.pt", trained("motion-model", 1))
     saved = open_model(tmp_path / "model.pt", "cpu", {"refine": True, "second_tracker": {}})

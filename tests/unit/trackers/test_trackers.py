@@ -71,6 +71,7 @@ def test_chain(flows):
     equal(run(ChainPreset(), flows=flows), chain_tracks(flows, QUERIES, FRAMES, 3.0))
 
 
+@pytest.mark.slow
 def test_walk_with_and_without_features(flows):
     features = np.random.default_rng(0).normal(size=(FRAMES, 6, 8, 4)).astype(np.float16)
     for given in (features, None):
@@ -182,6 +183,7 @@ def test_a_query_on_the_border_is_seen_in_its_own_frame():
     assert found.tracks[1, 0].tolist() == [-0.5, 23.5]
 
 
+@pytest.mark.slow
 def test_parts_of_the_queries_give_the_same_as_all_at_once(monkeypatch):
     made = PlanesModel(FRAMES, SIZE, SMALL, 3)
     queries = np.column_stack([np.arange(23) % FRAMES, np.linspace(0, 31, 23), np.linspace(0, 23, 23)]).astype("f4")

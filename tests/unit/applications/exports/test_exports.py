@@ -316,6 +316,7 @@ def file(tracks, tmp_path):
     return tmp_path / "tracks.npz"
 
 
+@pytest.mark.slow
 def test_the_command_writes_every_format(file, tracks, capsys):
     for kind in formats.FORMATS:
         out = file.parent / f"{kind}.out.npz"

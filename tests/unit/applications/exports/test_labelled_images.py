@@ -61,6 +61,7 @@ def test_another_video_of_the_same_name_gets_a_folder_of_its_own(days, tmp_path,
     assert len(export(MOUSE, days[1], "cam-day2")) == 4  # the next export finds it again
 
 
+@pytest.mark.slow
 def test_an_image_of_another_frame_gets_no_labels(days, tmp_path, caplog):
     for name, t in (("img2.png", 2), ("img4.png", 3)):
         cv2.imwrite(str(tmp_path / "project/labeled-data/cam" / name), arena(30)[t, ..., ::-1])

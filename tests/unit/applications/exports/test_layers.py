@@ -36,7 +36,7 @@ def played(entry, folder, **options):
     return probe(folder / "video.mp4")
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("clip", ["dog", "india"])  # in grey, and with a palette
 def test_masks_of_davis_are_written_as_davis_has_them(clip, tmp_path):
     files = sorted(shared(f"data/davis480_masks/{clip}").iterdir())[2:9:3]
@@ -95,7 +95,7 @@ def test_the_overlay_has_the_sound_too(film, tmp_path):
     assert beep(files["overlay"]) == pytest.approx([0.4, 1.2], abs=0.025)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("interval", [600, 3600])
 def test_a_time_lapse_plays_like_any_images(interval, tmp_path):
     told = {"axes": "TYX", "finterval": interval}
@@ -105,6 +105,7 @@ def test_a_time_lapse_plays_like_any_images(interval, tmp_path):
     assert played(only_entry(tmp_path / "a.tif"), tmp_path / "out").duration == pytest.approx(12 / 25)
 
 
+@pytest.mark.slow
 def test_frames_keep_their_times_however_uneven_or_slow(tmp_path):
     frames = np.uint8([0, 80, 160, 240])[:, None, None, None] + FRAMES[0]
     for times in ([0, 0.1, 0.2, 0.5], [0, 3600, 7200, 10800], [0, 0.004, 0.008, 7200]):

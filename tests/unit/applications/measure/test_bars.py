@@ -56,6 +56,7 @@ def test_the_picture_between_bars_is_stabilised_and_the_bars_stay(tmp_path, capl
     assert not caplog.text
 
 
+@pytest.mark.slow
 def test_points_that_do_not_move_together_cause_a_warning(caplog):
     xy = moved(GRID)
     xy[:, :4] = xy[0, :4]  # burnt-in text

@@ -57,6 +57,7 @@ def label(tmp_path):
     return run
 
 
+@pytest.mark.slow
 def test_a_new_project_takes_names_lines_and_the_video(label, tmp_path):
     (tmp_path / "config.yaml").write_text("# mine\nscorer: Ann\nbodyparts: [bodypart1, objectA]\nnumframes2pick: 3\n")
     mouse = MICE.group("a")

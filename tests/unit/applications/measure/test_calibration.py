@@ -134,6 +134,7 @@ def wide(tmp_path_factory):
     return only_entry(encode(tmp_path_factory.mktemp("wide") / "a.mkv", FRAMES, "-vf", "setsar=4/3", *LOSSLESS))
 
 
+@pytest.mark.slow
 def test_speeds_and_angles_are_those_of_the_picture_as_shown(wide):
     tracks = gliding(read_frames(wide, AS_IS)[1], (3, 4), [(0, 0), (6, 0), (6, 8)], "abc")  # (4, 4) as shown
     for line in ([(0, 0), (75, 0)], [(0, 0), (0, 100)]):
@@ -143,6 +144,7 @@ def test_speeds_and_angles_are_those_of_the_picture_as_shown(wide):
     np.testing.assert_allclose(tracks.measure().distance("a", "b").value, 8)
 
 
+@pytest.mark.slow
 def test_turning_a_video_upright_turns_its_pixels(tmp_path):
     stored = encode(tmp_path / "a.mp4", FRAMES, "-vf", "setsar=4/3", "-pix_fmt", "yuv420p")
     assert (

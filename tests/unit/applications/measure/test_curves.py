@@ -12,6 +12,7 @@ from everypoint.results import load_tracks
 from tests.unit.applications.measure.made import CORNERS, GRID, moved, tracks_of
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("window, order", [(9, 3), (5, 2), (11, 4)])
 def test_each_stretch_between_gaps_and_cuts_is_smoothed_as_by_scipy(window, order):
     tracks = tracks_of(np.random.default_rng(0).normal(size=(50, 1, 2)), cuts=[35])

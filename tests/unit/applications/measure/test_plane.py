@@ -89,6 +89,7 @@ def test_pins_of_after_effects_go_row_by_row(tmp_path):
         assert_allclose(keyframes(text, f"ADBE Corner Pin-000{pin}"), moved(CORNERS)[:, corner], atol=1e-3)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("what", ["transform", "stabilise"])
 def test_a_transform_of_nuke_turns_and_scales_around_its_centre(what, tmp_path):
     text, truth = exported(tmp_path, f"nuke-{what}", 0), moved(CORNERS, tilt=0) @ (1, -1j) + 360j
@@ -98,6 +99,7 @@ def test_a_transform_of_nuke_turns_and_scales_around_its_centre(what, tmp_path):
     assert ("invert_matrix true" in text) == (what == "stabilise")
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("what, way", [("transform", 1), ("stabilise", -1)])
 def test_a_layer_of_after_effects_turns_and_scales_around_its_anchor(what, way, tmp_path):
     text, truth = exported(tmp_path, f"after-effects-{what}", 0), moved(CORNERS, tilt=0) @ (1, 1j)

@@ -33,6 +33,7 @@ def saved(folder, stems):
     return folder
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("frames", "masks", "expected"),
     [
@@ -59,6 +60,7 @@ def test_a_mask_belongs_to_the_frame_of_its_name(frames, masks, expected, video,
     assert {t: file.stem for t, file in found.items()} == dict(zip(expected, masks, strict=True))
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("name", "frame"), [("00005", 1), ("8", 2), ("mask_0008", 2), ("frame5", 1), ("mask5", 0)])
 def test_a_single_image_may_name_its_frame(name, frame, tmp_path):
     assert list(in_use(by_name([tmp_path / f"{name}.png"], USING_2_5_8, None), USING_2_5_8)) == [frame]

@@ -27,12 +27,14 @@ def shaped(xy, warp="auto", under=True):
     return shape, np.array([shape.forth(t, HOME[None])[0] for t in range(len(xy))])
 
 
+@pytest.mark.slow
 def test_a_shaking_plane_stays_flat_although_a_fifth_of_its_tracks_follow_a_reflection():
     xy = PLANE + np.random.default_rng(0).normal(0, 0.3, PLANE.shape) * (np.arange(10) > 0)[:, None, None]
     xy[:, 40:64, 0] += 4 * np.arange(10)[:, None]
     assert abs(shaped(xy)[1] - PLANE).max() < 0.5
 
 
+@pytest.mark.slow
 def test_paint_stays_when_a_shadow_drags_most_of_its_tracks_and_goes_when_its_object_leaves():
     under, away = (abs(HOME - 50) < 25).all(1), np.multiply.outer(np.arange(10), [[5, 0]])
     dragged = PLANE + away * (under & (HOME[:, 0] < 55))[:, None]
@@ -70,6 +72,7 @@ def test_light_hides_no_paint_and_the_square_does(scale):
         assert (layer[layer[..., 3] > 127, 0] > 250).all()
 
 
+@pytest.mark.slow
 def test_paint_takes_a_shadow():
     frames = FRAMES.copy()
     frames[2, 30:] //= 2
@@ -95,6 +98,7 @@ def test_each_surface_has_its_own_piece_and_paint_across_both_has_none():
     assert len(paint_of(across, warp="planar").pieces) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("where", [np.s_[0, 0], np.s_[63, 95], np.s_[5, 50:90], np.s_[:0]])
 def test_a_dot_a_line_and_nothing_are_paint_too(where):
     image = np.zeros((64, 96, 4), np.uint8)

@@ -124,6 +124,7 @@ def test_a_small_video_is_enlarged_for_all_its_features():
     assert overlap(found[4] == 3, MASKS[4] == 3) > 0.8
 
 
+@pytest.mark.slow
 def test_nothing_crosses_a_cut(model, monkeypatch):
     monkeypatch.setattr(model._clip, "meta", replace(model.meta, cuts=[2, 7]))
     assert [mask.any() for mask in model.propagate(MASKS[4], 4)] == [False] * 2 + [True] * 5 + [False] * 3

@@ -89,6 +89,7 @@ def test_the_reduced_system_is_the_schur_complement_of_the_dense_one(freedom, st
     assert total == pytest.approx((residuals(bundle, weights, accelerations) ** 2).sum())
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("radial", [(-0.25, 1.7), (-0.15, 0.5), (-0.01, 1.8), (0.05, 1.8)])
 def test_opencv_s_lens_shows_the_rays_where_the_fitted_one_does(radial):
     bundle = Bundle(random_tracks(path(FRAMES)), Freedom.MOVE, 600.0)

@@ -61,6 +61,7 @@ def test_nerfstudio_s_cameras_look_along_minus_z_at_the_points(walk, tmp_path):
     assert all((tmp_path / frame[key]).is_file() for key in ("file_path", "mask_path"))
 
 
+@pytest.mark.slow
 def test_an_export_replaces_only_an_earlier_export(walk, tmp_path):
     for kind in ("colmap", "nerfstudio"):
         walk[2].export(kind, tmp_path)

@@ -58,6 +58,7 @@ def test_saved_geometry_comes_back_and_damage_is_named(walk, tmp_path):
         everypoint.load_geometry(tmp_path / "elsewhere")
 
 
+@pytest.mark.slow
 def test_a_still_camera_gives_no_depth_and_no_focal_length():
     video = render(path(6, turns=0, moves=0), card=CARD)
     geometry = everypoint.reconstruct(video.frames, on_cut="ignore")
@@ -75,6 +76,7 @@ def test_blank_or_very_short_videos_are_unsolved(frames):
     assert np.isnan(geometry.camera_to_world).all()
 
 
+@pytest.mark.slow
 def test_a_covered_lens_separates_two_shots():
     frames = render(path(11, turns=0, moves=0)).frames
     frames[4:7] = 0
@@ -153,6 +155,7 @@ def test_a_metric_network_gives_metres_to_a_camera_that_moves_forward(monkeypatc
     assert geometry.camera_to_world[-1, 2, 3] == pytest.approx(1.2, rel=0.06)
 
 
+@pytest.mark.slow
 def test_shots_share_no_track_and_keep_a_given_focal_length(monkeypatch):
     def weak_in_the_middle(tracks, *arguments, **options):
         weak = Solution("unsolved", reason="weak", weak_frames=(4,))
@@ -234,6 +237,7 @@ def test_a_track_with_geometry_depends_on_no_other(lost, walk):
     np.testing.assert_array_equal(alone.visible, found.visible[:, some])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "offsets", [0.25 * np.arange(FRAMES), 2.0 * (np.arange(FRAMES) - 9).clip(0)], ids=["slow", "late"]
 )
@@ -247,6 +251,7 @@ def test_a_slow_or_briefly_resting_thing_is_not_pinned(offsets):
     np.testing.assert_allclose(found.xy, tracks.xy, atol=1e-4)
 
 
+@pytest.mark.slow
 def test_corrected_points_stay_and_another_video_s_geometry_is_refused(walk):
     _, video, geometry = walk
     clip = everypoint.open_clip(video.frames, "draft", on_cut="ignore")
@@ -257,6 +262,7 @@ def test_corrected_points_stay_and_another_video_s_geometry_is_refused(walk):
         everypoint.track(video.frames[:5], [(0, 9, 9)], preset="draft", geometry=geometry)
 
 
+@pytest.mark.slow
 def test_a_vibration_of_faint_texture_is_kept():
     card = np.column_stack([20 + 0.4 * np.sin(np.arange(8)), np.full(8, 30.0)])
     frames = render(path(8, turns=0, moves=0), card=card).frames // 8

@@ -26,6 +26,7 @@ def test_a_moving_camera_is_found_among_things_that_move(seed):
     assert np.mean(bundle.trust < 0.1) == pytest.approx(1 / 3, abs=0.08)  # a few move as a point at rest could
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("noise", [0.02, 0.3])
 def test_a_still_camera_has_no_focal_length(noise):
     tracks = random_tracks(path(FRAMES, turns=0, moves=0), movers=40, noise=noise)
@@ -131,6 +132,7 @@ def test_a_moving_camera_that_zooms_is_unsolved():
     assert (solution.verdict, solution.reason) == ("unsolved", "the camera zooms while it moves")
 
 
+@pytest.mark.slow
 def test_halves_of_the_frame_that_disagree_are_named():
     tracks = random_tracks(poses := path(FRAMES), points=300, noise=0.4)
     assert not disagreement(adjusted(tracks, poses))

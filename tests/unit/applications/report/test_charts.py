@@ -70,6 +70,7 @@ def test_names_are_escaped_everywhere() -> None:
         assert name in tree.find("figure/svg").get("aria-label")
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("low", "high"), [(0, 1), (0, 0.003), (3, 1234567), (-5, 5), (0, 31), (99, 100)])
 def test_ticks_are_round_few_and_cover_the_range(low: float, high: float) -> None:
     ticks = _ticks(low, high)

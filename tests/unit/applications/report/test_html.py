@@ -93,6 +93,7 @@ def _full(folder: Path, name: str = "dog", preset: str = "best") -> VideoReport:
     return VideoReport(name, meta(name, cuts=[4]), results, stages, frames=frames)
 
 
+@pytest.mark.slow
 def test_all_parts_are_there(tmp_path: Path) -> None:
     page, text = _write(tmp_path, [_full(tmp_path)], title="My videos")
     assert "<title>My videos</title>" in text
@@ -135,6 +136,7 @@ def test_the_page_refers_to_nothing_outside(tmp_path: Path) -> None:
         assert not any(key.startswith("on") or key == "style" for key in attributes)
 
 
+@pytest.mark.slow
 def test_the_policy_allows_this_script_and_style_only(tmp_path: Path) -> None:
     page, text = _write(tmp_path, [_full(tmp_path)])
     policy = next(one["content"] for one in page.all("meta") if one.get("http-equiv") == "Content-Security-Policy")
@@ -153,6 +155,7 @@ def _players(text: str) -> list[dict[str, Any]]:
     return [json.loads(data) for data in re.findall(r'<script type="application/json">(.*?)</script>', text, re.DOTALL)]
 
 
+@pytest.mark.slow
 def test_the_page_contains_frames_and_tracks(tmp_path: Path) -> None:
     page, text = _write(tmp_path, [_full(tmp_path)])
     (player,) = _players(text)
@@ -163,6 +166,7 @@ def test_the_page_contains_frames_and_tracks(tmp_path: Path) -> None:
     assert [one["href"] for one in page.all("a")][-3:] == ["./dog/tracks.npz", "./dog/overlay.mp4", "./dog/trails.mp4"]
 
 
+@pytest.mark.slow
 def test_long_videos_show_fewer_frames_per_second(tmp_path: Path) -> None:
     (whole,) = _players(_write(tmp_path, [_full(tmp_path)])[1])
     size = sum(map(len, whole["images"])) / 1e6
@@ -172,6 +176,7 @@ def test_long_videos_show_fewer_frames_per_second(tmp_path: Path) -> None:
     assert part["tracks"]["best"]["frames"] == 3
 
 
+@pytest.mark.slow
 def test_a_full_page_plays_what_comes_after_from_its_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(player, "TOTAL_MB", 1e-3)
     page, text = _write(tmp_path, [_full(tmp_path), _full(tmp_path, "cat")])
@@ -224,6 +229,7 @@ def test_hostile_names_stay_text(tmp_path: Path) -> None:
     assert html.escape(HOSTILE.replace("\ud800", "?")) in text or "&lt;img src=x onerror=" in text
 
 
+@pytest.mark.slow
 def test_tables_can_be_sorted(tmp_path: Path) -> None:
     page, text = _write(tmp_path, [_full(tmp_path), video("b")])
     assert len([table for table in page.all("table") if "sortable" in table["class"]]) >= 6
@@ -253,6 +259,7 @@ def test_missing_and_nan_values_are_dashes_and_said(tmp_path: Path) -> None:
     assert "1 of 3 videos have no value" in text
 
 
+@pytest.mark.slow
 def test_presets_measured_on_different_videos_are_said(tmp_path: Path) -> None:
     page, _ = _write(tmp_path, [video("a"), video("b", ["chain"])])
     assert "Presets were measured on different videos (chain 2, best 1)" in page.text
@@ -260,6 +267,7 @@ def test_presets_measured_on_different_videos_are_said(tmp_path: Path) -> None:
     assert "different videos" not in page.text
 
 
+@pytest.mark.slow
 def test_mixed_protocols_are_said(tmp_path: Path) -> None:
     other = metrics(0.5)
     other["protocol"] |= {"frames": 99}
@@ -267,6 +275,7 @@ def test_mixed_protocols_are_said(tmp_path: Path) -> None:
     assert "mixed: frames" in page.text
 
 
+@pytest.mark.slow
 def test_the_best_preset_of_a_column_is_marked(tmp_path: Path) -> None:
     one = {
         "chain": PresetReport(metrics=metrics(0.3)),
@@ -280,12 +289,14 @@ def test_the_best_preset_of_a_column_is_marked(tmp_path: Path) -> None:
     assert "9.0" not in best
 
 
+@pytest.mark.slow
 def test_no_videos(tmp_path: Path) -> None:
     page, _ = _write(tmp_path, [])
     assert "There are no videos in this report" in page.text
     assert page.all("video") == []
 
 
+@pytest.mark.slow
 def test_no_ground_truth_anywhere(tmp_path: Path) -> None:
     results = {"chain": PresetReport(overlay=tmp_path / "o.mp4")}
     page, _ = _write(tmp_path, [VideoReport("a", meta("a"), results)])
@@ -304,6 +315,7 @@ def test_without_scores_the_first_of_many_videos_is_open(tmp_path: Path) -> None
     assert [one.get("type") for one in page.all("input")] == ["search"]
 
 
+@pytest.mark.slow
 def test_failures_are_told_with_their_sentence_and_log(tmp_path: Path) -> None:
     failed = VideoReport("text", failure=Failure("frames", "text.mp4 is not a video.", "results/text/logs/frames.log"))
     half = video("half", results={"best": PresetReport(failure=Failure("optimize", "The loss is not finite."))})
@@ -332,6 +344,7 @@ def test_many_videos_start_closed_and_can_be_searched(tmp_path: Path) -> None:
     assert sum("open" in one for one in few.all("details")) == 2
 
 
+@pytest.mark.slow
 def test_ids_are_unique_and_links_have_their_target(tmp_path: Path) -> None:
     page, _ = _write(tmp_path, [_full(tmp_path), video("b")])
     ids = [attributes["id"] for _, attributes in page.tags if "id" in attributes]
@@ -341,6 +354,7 @@ def test_ids_are_unique_and_links_have_their_target(tmp_path: Path) -> None:
     assert {link[1:] for link in links} <= set(ids)
 
 
+@pytest.mark.slow
 def test_equal_input_gives_an_equal_page(tmp_path: Path) -> None:
     _, first = _write(tmp_path, [_full(tmp_path)])
     _, second = _write(tmp_path, [_full(tmp_path)])

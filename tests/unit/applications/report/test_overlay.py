@@ -85,6 +85,7 @@ def test_equal_input_gives_equal_pictures_and_sizes_follow_the_frame() -> None:
     assert overlay.style_for((480, 854), 10).radius > overlay.style_for((480, 854), 2000).radius
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("size", "max_side", "expected"),
     [
@@ -157,6 +158,7 @@ def test_trails_are_free_of_the_cameras_motion(trails, stabilise, stabilised) ->
     assert (np.ptp(last[y - 2 : y + 3, x - 2 : x + 3], axis=-1).max() > 20) == stabilised  # the frames are grey
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("trails", [False, True])
 def test_the_file_decodes_to_the_right_count_and_size(tmp_path: Path, trails: bool) -> None:
     tracks = tracks_of(_moving(7, np.array([3.0, 1.0])), (75, 101))

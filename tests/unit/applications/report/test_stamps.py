@@ -16,6 +16,7 @@ def _centroid(weight: np.ndarray) -> np.ndarray:
     return np.array([(columns * weight).sum(), (rows * weight).sum()]) / weight.sum()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("radius", [1.2, 1.5, 2.7, 4.3, 6.0])
 def test_a_disc_lies_where_it_should_to_a_tenth_of_a_pixel_and_has_its_area(radius: float) -> None:
     worst, area = 0.0, []

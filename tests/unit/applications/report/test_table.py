@@ -74,6 +74,7 @@ def test_no_videos_is_a_table_without_rows() -> None:
     assert metrics_csv([]).startswith("kind,video,preset,mode")
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("text", ["=1+1", "+1", "-1", "@SUM(A1)", "\t=1", "\r=1", "  =1"])
 def test_formulas_are_quoted(text: str) -> None:
     assert spreadsheet_safe(text) == "'" + text.replace("\r", " ")

@@ -58,6 +58,7 @@ def worst_after_the_first(found, true):
     return min(overlap(found[t] > 0, true[t]) for t in range(1, len(true)))
 
 
+@pytest.mark.slow
 def test_a_part_is_added_and_removed_in_all_frames_without_marks():
     assert worst_after_the_first(followed([ON_BODY, door(5)], SHORT), car(TRUE)) > 0.85
     assert worst_after_the_first(followed([click(0), door(5, False)], SHORT), TRUE == BODY) > 0.85
@@ -75,6 +76,7 @@ def test_frames_with_marks_keep_their_masks_when_a_distant_thing_is_added(mark, 
     assert [t for t in range(9) if not after[t][40, 12]] == kept
 
 
+@pytest.mark.slow
 def test_the_larger_part_can_be_removed():
     assert worst_after_the_first(followed([door(0), click(5, 4, False)], SHORT), TRUE == DOOR) > 0.8
 
@@ -83,6 +85,7 @@ def test_a_change_stops_halfway_to_a_mark_that_contradicts_it():
     assert has_door(followed([click(0), door(0, False), door(7)], SHORT)) == [4, 5, 6, 7, 8]
 
 
+@pytest.mark.slow
 def test_a_change_stops_where_the_object_ends():
     assert has_door(followed([ON_BODY, Mark("car", 6, ends=True), door(3)], SHORT)) == [1, 2, 3, 4, 5]
 
@@ -115,6 +118,7 @@ def test_clicks_that_agree_with_stored_masks_cost_nothing(tmp_path):
     assert not sam.encoded
 
 
+@pytest.mark.slow
 def test_progress_rises_through_the_corrections():
     (marked,), shares = objects_of([ON_BODY, door(5)], {}, META, 9), []
     list(each_mask(ByColour(), SHORT, META, marked, progress=shares.append))

@@ -19,6 +19,7 @@ def contents(folder):
     return {path.relative_to(folder).as_posix(): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
 
+@pytest.mark.slow
 def test_each_export_is_a_part_of_what_is_saved(tmp_path):
     OBJECTS.save(tmp_path / "all")
     for name, kind in (("masks", "masks"), ("cutout", "cutout"), ("", "mattes"), ("objects.csv", None)):

@@ -29,6 +29,7 @@ def worst(found, true, name="car"):
     return min(overlap(found.mask(name, t), mask) for t, mask in enumerate(true))
 
 
+@pytest.mark.slow
 def test_a_click_gives_the_whole_thing_in_both_directions_from_few_crops():
     found = followed([click(7)], sam=(sam := ByColour()))
     assert worst(found, car(PARTS)) > 0.85  # the mask of the frame before has 0.78
@@ -36,6 +37,7 @@ def test_a_click_gives_the_whole_thing_in_both_directions_from_few_crops():
     assert np.median(np.prod(sam.encoded, 1)) < FRAMES[0, ..., 0].size / 4
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("marks", "part"),
     [
@@ -57,6 +59,7 @@ def test_key_frames_are_rare_while_nothing_changes():
     assert len(blinking.encoded) >= 3 + 12
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("drop", [(0,), (0, 1, 2)])
 def test_a_part_that_the_network_drops_is_kept(drop):
     (frames, parts), sam = scene([4] * 6), ByColour()
@@ -64,6 +67,7 @@ def test_a_part_that_the_network_drops_is_kept(drop):
     assert worst(followed([click(0)], frames, sam), car(parts)) > 0.9
 
 
+@pytest.mark.slow
 def test_an_occluded_object_has_no_mask_and_is_found_again_elsewhere():
     frames, parts = scene(LEFTS, hidden=range(4, 13))
     found = followed([click(0)], frames)
@@ -91,6 +95,7 @@ def test_a_second_box_holds_in_its_frame_and_reuses_what_is_far_from_it():
     assert overlap(followed(both)[18] > 0, PARTS[18] == BODY) == 1
 
 
+@pytest.mark.slow
 def test_the_next_prompt_takes_over_where_one_has_lost_the_object():
     frames = FRAMES[:12].copy()
     frames[3:] = np.where(car(PARTS[3:12])[..., None], np.uint8([0, 0, 100]) + frames[3:].min(-1, keepdims=True), 20)
@@ -98,6 +103,7 @@ def test_the_next_prompt_takes_over_where_one_has_lost_the_object():
     assert min(overlap(found[t] > 0, car(PARTS[t])) for t in range(3, 12)) > 0.8
 
 
+@pytest.mark.slow
 def test_an_object_added_later_leaves_the_others_alone(tmp_path):
     alone, ball = followed([click(0)], FRAMES[:5], folder=tmp_path), Mark("ball", 2, 12, 40)
     both = followed([click(0), ball], FRAMES[:5], sam := ByColour(), tmp_path)

@@ -3,6 +3,7 @@
 import json
 
 import numpy as np
+import pytest
 
 from everypoint.applications.segmentation.prompts import objects_of
 from everypoint.applications.segmentation.segment import segment
@@ -22,6 +23,7 @@ def followed(marks):
     return np.array(list(segment(sam, FRAMES, META, objects_of(marks, {}, META, 16)))) > 0, len(sam.encoded)
 
 
+@pytest.mark.slow
 def test_a_box_in_every_frame_encodes_no_more_frames_than_one():
     masks, encoded = followed(BOXES)
     assert encoded == followed(BOXES[:1])[1]

@@ -25,6 +25,7 @@ def _mock(monkeypatch):
     monkeypatch.setattr(sam2, "Sam2", ByColour)
 
 
+@pytest.mark.slow
 def test_results_have_the_size_and_the_frames_of_the_source(tmp_path):
     large = FRAMES.repeat(2, 1).repeat(2, 2)
     found = everypoint.segment(large, {"=car": [(0, 20, 36)], 5: [(0, 24, 80)]}, start=1, stride=2, max_side=64)

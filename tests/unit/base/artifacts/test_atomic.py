@@ -151,6 +151,7 @@ def test_json_is_the_same_bytes_whatever_the_order_of_keys(tmp_path):
     assert (tmp_path / "a.json").read_bytes() == (tmp_path / "b.json").read_bytes()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("content", [b"", b"{", b"{'a': 1}", b"\xff\xfe\x00", b"[" * 100_000])
 def test_damaged_json_is_one_sentence(tmp_path, content):
     (tmp_path / "a.json").write_bytes(content)
@@ -215,6 +216,7 @@ def test_an_array_filled_in_its_file_is_the_same_file_as_a_saved_one(tmp_path):
     assert leftovers(tmp_path) == []
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("rows", [1, 9, 10, 1234])
 def test_an_array_that_grows_in_its_file_is_the_same_file_as_a_saved_one(tmp_path, rows):
     values = np.random.default_rng(0).integers(0, 256, (rows, 2, 3), np.uint8)

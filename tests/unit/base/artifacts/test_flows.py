@@ -52,11 +52,13 @@ def test_encoding_errs_by_half_a_step_at_most():
     assert np.abs(decode_flow(encode_flow(values)) - values).max() <= 1 / 64
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("value", [np.nan, np.inf, -np.inf, 1024.0, -1024.0, 3e38])
 def test_what_cannot_be_stored_is_nan(value):
     assert np.isnan(decode_flow(encode_flow(np.array([value], np.float32)))).all()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("value", [0.0, 1 / 32, -1 / 32, 1023.96875, -1023.96875])
 def test_steps_are_exact_up_to_the_ends_of_the_range(value):
     assert decode_flow(encode_flow(np.array([value], np.float32)))[0] == value

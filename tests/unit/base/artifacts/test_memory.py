@@ -11,6 +11,7 @@ FULL = {"max": 8000, "current": 7900, "stat": "anon 900\nfile 7000\nshmem 500\ni
 OLD = {"limit_in_bytes": 8000, "usage_in_bytes": 7900, "stat": "inactive_file 1\ntotal_inactive_file 6000"}
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "own, groups, free",
     [

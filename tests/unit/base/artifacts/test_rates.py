@@ -58,6 +58,7 @@ def test_even_videos_stay_as_they_are():
     assert steady(tracks) is tracks
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("rate", [15, 24, 25, 30, 60, 120])
 def test_usual_rates_are_recognised(rate):
     steps = np.random.default_rng(1).choice([1, 1, 1, 2, 4], 200) / rate

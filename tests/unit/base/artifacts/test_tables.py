@@ -198,6 +198,7 @@ def test_numbers_are_written_as_python_writes_them(tmp_path, monkeypatch, larges
     assert (tmp_path / "t.csv").read_text() == "id,t,time_s,x,y,visible,confidence\n" + "".join(rows)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("name", ["=1+1", "+1", "-1", "@sum", "\tx", "\rx"])
 def test_a_cell_is_never_a_formula(tmp_path, name):
     save_tracks_csv(tmp_path / "t.csv", tracks(points=1, query_ids=np.array([name])))

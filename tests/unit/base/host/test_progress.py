@@ -53,6 +53,7 @@ def test_nothing_is_said_of_an_end_that_was_none(clock, caplog):
     assert caplog.messages == []
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("seconds", "text"),
     [(0.4, "0 s"), (59.4, "59 s"), (59.6, "1 min 00 s"), (200, "3 min 20 s"), (7500, "2 h 05 min")],

@@ -30,6 +30,7 @@ time.sleep(99)
 """
 
 
+@pytest.mark.slow
 def test_a_lock_is_held_once_and_ends_with_its_process(tmp_path):
     path = tmp_path / "ä.lock"
     with subprocess.Popen([sys.executable, "-c", HOLD, path], stdout=subprocess.PIPE) as holder:
@@ -110,6 +111,7 @@ def test_names_that_windows_refuses_are_one_sentence_there(name, tmp_path, monke
     assert os.listdir(tmp_path) == []
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("name", ["auxiliary", "com10", "a.nul", "..", ".hidden", "Jörg & Söhne (1)"])
 def test_other_names_pass(name):
     assert system.windows_refuses(name) == ""

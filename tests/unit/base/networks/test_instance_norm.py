@@ -14,6 +14,7 @@ def maps(*, channels_last: bool, size: tuple[int, int] = (70, 90)) -> torch.Tens
     return x.to(memory_format=torch.channels_last if channels_last else torch.contiguous_format)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("relu", [False, True])
 @pytest.mark.parametrize("channels_last", [False, True])
 def test_equals_torchs(channels_last, relu):

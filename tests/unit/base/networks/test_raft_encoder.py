@@ -35,7 +35,7 @@ def context_encoder(*, small: bool) -> ResidualEncoder:
     return ResidualEncoder(small=small, outputs=sizes.hidden + sizes.context, norm=None if small else nn.BatchNorm2d)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("channels_last", [False, True])
 @pytest.mark.parametrize("small", [False, True])
 def test_features_equal_torchvisions(small, channels_last):
@@ -59,7 +59,7 @@ def shaken(encoder: nn.Module) -> nn.Module:
     return encoder
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("folded", [False, True])
 @pytest.mark.parametrize("small", [False, True])
 def test_context_equals_torchvisions(small, folded):

@@ -22,6 +22,7 @@ from everypoint.base.numerics.reproducible import (
 )
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("stride", [1, 2])
 @pytest.mark.parametrize("bias", [True, False])
 def test_equals_the_convolution(stride, bias):
@@ -152,6 +153,7 @@ def setting(request):
     PRODUCTS.fp32_precision = found
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("precision", "within"), [("tf32", "tf32"), ("float32", "ieee")])
 def test_products_on_cuda_are_in_the_precision_of_the_block(setting, precision, within):
     with products_in(precision, "cuda:0"):

@@ -46,11 +46,13 @@ def test_every_key_has_its_description_above_it():
     assert all(lines[number - 1].lstrip().startswith("# ") for number in keys)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("word", ["off", "no", "null", "1e3", "a: b", "x-y", "", " "])
 def test_text_reads_back_as_itself(word):
     assert yaml.safe_load(generate._scalar(word)) == word
 
 
+@pytest.mark.slow
 def test_no_option_is_a_word_that_yaml_takes_for_a_truth_value():
     """``mask: off`` would arrive as False."""
     schemas = [Config.model_json_schema(), *(tracker.model_json_schema() for tracker in TRACKERS.values())]
@@ -73,6 +75,7 @@ def test_the_reference_names_every_key_and_preset():
         assert key in text
 
 
+@pytest.mark.slow
 def test_the_schema_describes_overrides():
     schema = json.loads(generate.schema_json())
     assert schema["additionalProperties"] is False

@@ -40,7 +40,7 @@ def test_authors_layout_gives_the_flow_networks_encoder(tmp_path, small):
         assert torch.equal(tensor, wanted.reshape(tensor.shape)), key
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 def test_a_map_is_the_flow_networks_encoding_normalised(weights):
     network, path = weights
     frames = shifted_texture(2, (128, 136))
@@ -93,7 +93,7 @@ def written(weights, tmp_path):
     return path
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 def test_file_round_trip(weights, written):
     expected = RaftFeatures(options_of.RaftEncoder(weights=str(weights[1]))).features(shifted_texture(2, (64, 72)))
     assert np.array_equal(load_features(written), expected)
@@ -102,6 +102,7 @@ def test_file_round_trip(weights, written):
     assert len(described["made_by"]["weights"]) == 64
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("damage", ["flip", "truncate", "replace", "no description"])
 def test_an_altered_file_is_refused(written, damage):
     if damage == "flip":

@@ -44,6 +44,7 @@ def test_bfloat16_gives_nearly_the_same_features(tmp_path):
     assert np.vecdot(full, half, dtype=float).min() > 0.999
 
 
+@pytest.mark.slow
 def test_another_network_is_refused(tmp_path):
     with pytest.raises(AssetError, match="ResNet-18"):
         ResNet(weights=random_resnet(tmp_path, "resnet10t")[1]).open().features(np.zeros((1, 16, 16, 3), np.uint8))

@@ -53,6 +53,7 @@ def in_float32(state, model, image):
     return tokens.reshape(image.shape[1] // network.patch, image.shape[2] // network.patch, -1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "model", [pytest.param(model, marks=() if model == SMALL[-1] else pytest.mark.slow) for model in ARCHITECTURES]
 )
@@ -92,6 +93,7 @@ def encoded_size(frame, model, resize) -> tuple[int, int]:
     return height * ARCHITECTURES[model].patch, width * ARCHITECTURES[model].patch
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("model", "frame", "size"),
     [
@@ -120,6 +122,7 @@ def test_sizes_of_omnitrackfast(model, frame, size):
     assert encoded_size(frame, model, "omnitrackfast") == size
 
 
+@pytest.mark.slow
 def test_frames_are_resized_as_opencv_does(files):
     backend = Vit(options(files))
     frame = shifted_texture(1, (150, 211))[0]

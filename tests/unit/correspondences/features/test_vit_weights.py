@@ -191,6 +191,7 @@ def test_positions_are_resized_as_the_authors_do(model, grid):
     assert np.abs(found[-len(expected) :].double().numpy() - expected).max() < 1e-4
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("model", ARCHITECTURES)
 def test_positions_of_the_grid_trained_on_are_left_alone(model):
     net = ARCHITECTURES[model]

@@ -8,6 +8,7 @@ from everypoint.base.networks.winograd import Winograd
 from everypoint.correspondences.features.resnet import _pooled
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("size", [(1, 1), (4, 8), (5, 3), (22, 31)])
 @torch.no_grad()
 def test_convolution_and_pooling(size):

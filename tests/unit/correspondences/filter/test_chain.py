@@ -120,6 +120,7 @@ def far_flows_broken(frames: int) -> MemoryStore:
     )
 
 
+@pytest.mark.slow
 def test_the_chain_replaces_far_flows_that_are_not_trusted():
     store, images = far_flows_broken(4), textured(4, (2, 1))
     plain, _ = build_matches(MatchVideo(store, None, MatchOptions(), images=images), 0)
@@ -174,6 +175,7 @@ def test_without_adjacent_flows_only_the_direct_ones_count():
     assert np.array_equal(plain.fixed_j, chained.fixed_j)
 
 
+@pytest.mark.slow
 def test_the_flows_are_not_changed():
     store, images = random_world(), textured(5)
     before = {pair: flow.copy() for pair, flow in store._flows.items()}

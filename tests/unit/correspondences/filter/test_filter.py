@@ -127,6 +127,7 @@ def halves(flip: bool) -> np.ndarray:
     return maps[..., ::-1].copy() if flip else maps
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("gap", "vetoed"), [(1, False), (2, False), (3, True), (7, True)])
 def test_another_appearance_vetoes_from_gap_three_on(gap, vetoed):
     still = constant(SIZE, (0, 0))

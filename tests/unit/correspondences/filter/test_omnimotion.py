@@ -83,19 +83,20 @@ def test_the_fabricated_folder_holds_both_classes():
     assert (masks == OCCLUDED).mean() > 0.01
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("pattern", ["{:05d}.jpg", "frame {:d} of it.jpg", "IMG_{:d}_a.PNG", "{:02d}.color.bmp"])
 def test_every_match_of_the_flows_arrives(tmp_path, pattern):
     check_all(read_matches(omnimotion_folder.write(tmp_path / "color", MADE, names_of(pattern)), ALL))
 
 
+@pytest.mark.slow
 def test_of_a_full_pair_an_even_part_is_drawn(written):
     table, whole = read_matches(written, MatchOptions(per_pair=50)), read_matches(written, ALL)
     assert np.array_equal(np.diff(table.offsets), np.minimum(whole.valid_count, 50))
     assert np.array_equal(table.valid_count, whole.valid_count)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "change", [lambda m: m[..., 0], lambda m: m[..., [0, 0, 0]], lambda m: m[..., 0] > 0], ids=["2-D", "RGB", "1 bit"]
 )
@@ -105,7 +106,7 @@ def test_a_grey_mask_is_cycle(place, change):
     check_all(read_matches(place, ALL), lambda mask: (mask[..., 0] > 0) * CYCLE)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "change", [lambda m: m // 255, lambda m: np.ascontiguousarray(m[..., ::-1])], ids=["0 and 1", "BGR"]
 )
@@ -130,6 +131,7 @@ def half(mask: np.ndarray) -> np.ndarray:
     return mask * (np.arange(SIZE[1]) < SIZE[1] // 2)[None, :, None].astype(np.uint8)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("alone", [False, True])
 def test_a_full_mask_cuts_both_classes_and_alone_is_cycle(place, alone):
     (place / "full_mask").mkdir()
@@ -228,6 +230,7 @@ def test_a_broken_folder_is_one_sentence_and_writes_nothing(place, tmp_path, cha
 # --------------------------------------------------------------------------------------------------------- command
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("depth", [False, True])
 def test_the_command_writes_a_video_and_prints_a_valid_configuration(place, tmp_path, capsys, caplog, depth):
     if depth:

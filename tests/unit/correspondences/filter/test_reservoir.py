@@ -60,6 +60,7 @@ def test_prefixes_are_reservoirs_too():
     assert p_value(np.array([draw(weights, 10, seed, (0, 1))[0] for seed in range(DRAWS)]), weights) > 1e-3
 
 
+@pytest.mark.slow
 def test_copies_are_the_expected_number_rounded():
     weights = WEIGHTS["steep"]
     for seed in range(200):

@@ -69,6 +69,7 @@ def test_a_pair_keeps_no_more_than_its_share_and_the_same_rows_both_ways():
     assert not np.array_equal(other.fixed_i, table.fixed_i)
 
 
+@pytest.mark.slow
 def test_what_is_kept_does_not_depend_on_the_place():
     """A fair draw: over many seeds every row of a full pair is kept equally often."""
     count, limit, seeds = 40, 10, 400

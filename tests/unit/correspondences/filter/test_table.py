@@ -46,6 +46,7 @@ def random_world(frames: int = 4) -> MemoryStore:
     return MemoryStore(flows)
 
 
+@pytest.mark.slow
 def test_rows_of_a_translation(tmp_path):
     store = written(translation(4, SIZE, (3, -2)), tmp_path / "flow")
     matches, _ = build_matches(MatchVideo(store, None, MatchOptions(per_pair=100)), 0)
@@ -152,6 +153,7 @@ def test_count_weights_prefer_pixels_with_few_matches(monkeypatch):
     assert shares[False] == pytest.approx(0.5, abs=0.03)
 
 
+@pytest.mark.slow
 def test_same_seed_same_table_other_seed_other_rows():
     store = random_world()
     first, again, other = (
@@ -162,6 +164,7 @@ def test_same_seed_same_table_other_seed_other_rows():
     assert np.array_equal(first.valid_count, other.valid_count)
 
 
+@pytest.mark.slow
 def test_the_order_of_the_shards_does_not_matter(tmp_path):
     from everypoint.base.artifacts.flows import FlowShardWriter, FlowStore
 

@@ -33,6 +33,7 @@ def test_true_tracks_are_confirmed_also_with_the_noise_of_a_tracker(clip):
     assert reference.compare(xy + np.random.default_rng(0).normal(0, 0.5, xy.shape), visible).confirmed
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "spoil",
     [lambda xy: xy[:1].repeat(len(xy), 0), lambda xy: xy[..., ::-1], lambda xy: xy[::-1], lambda xy: 0.3 * xy],
@@ -43,6 +44,7 @@ def test_wrong_tracks_are_contradicted(clip, spoil):
     assert reference.compare(spoil(xy), visible).contradicted
 
 
+@pytest.mark.slow
 def test_nothing_is_concluded_without_evidence(clip):
     frames, reference, xy, visible = clip
     still = xy[:1].repeat(len(xy), 0)

@@ -66,6 +66,7 @@ def test_a_resized_image_follows_the_raster_rule():
 # -------------------------------------------------------------------------------------------------------- DIS
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("quality", ["ultrafast", "fast", "lean", "medium"])
 def test_dis_finds_a_translation(quality):
     session = DisBackend(Dis(quality=quality)).open(shifted_texture(3, (96, 128)))
@@ -261,6 +262,7 @@ def test_raft_options_reach_the_network(lookup, gib, first, tmp_path):
     assert network.flow_head.conv1.weight.dtype == torch.bfloat16
 
 
+@pytest.mark.slow
 def test_raft_says_how_much_memory_a_call_takes(caplog):
     caplog.set_level("INFO")
     session = raft_session(shifted_texture(2, (240, 400)), batch=2)

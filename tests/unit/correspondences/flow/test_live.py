@@ -62,6 +62,7 @@ def test_a_coarse_flow_is_enlarged_like_a_picture(longest, error):
     assert np.abs(enlarge(pack(flow), (24, 40)) - expected).max() <= error + 1e-6 * longest
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["chain", "quick"])
 def test_tracks_are_those_of_stored_flows(tmp_path, method):
     own = {"flow": {"gaps": [1, 2, 4]}} | ({"points": None} if method == "quick" else {})
@@ -156,6 +157,7 @@ def test_kept_flows_are_not_computed_again(tmp_path):
     assert whole.computed == made.computed
 
 
+@pytest.mark.slow
 def test_no_more_flows_are_kept_than_there_is_room(tmp_path):
     made = live_flows(shifted_texture(FRAMES, (64, 96)), Dis(gaps=(1, 2)))
     made.prepare(1)

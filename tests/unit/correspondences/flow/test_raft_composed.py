@@ -69,7 +69,7 @@ def test_a_composed_flow_follows_what_a_search_from_nothing_loses():
     assert abs(middle[0] - 24) > 10
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("threads", [1, 2, 3])
 def test_prepared_flows_are_those_that_are_computed_when_they_are_read(threads):
     options = Dis(composed=4, gaps=(1, 2, 4))

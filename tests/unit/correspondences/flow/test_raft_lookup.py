@@ -56,7 +56,7 @@ def places(kind: str, batch: int, h: int, w: int) -> torch.Tensor:
     }[kind]
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["still", "near", "anywhere", "shifted", "outside"])
 def test_every_way_equals_the_plain_loop(kind):
     batch, h, w, radius = 2, 17, 19, 2
@@ -79,6 +79,7 @@ def test_the_networks_radii(name, radius):
     assert (found - build_lookup(f1, f2, LEVELS, radius, 0, gathered=False).windows(centres)).abs().max() < 5e-5
 
 
+@pytest.mark.slow
 def test_pieces_do_not_change_what_is_gathered(monkeypatch):
     (f1, f2), centres = features(2, 16, 20), places("near", 2, 16, 20)
     lookup = build_lookup(f1, f2, LEVELS, 4, LEVELS, gathered=True)

@@ -24,6 +24,7 @@ def frames() -> np.ndarray:
     return np.random.default_rng(0).integers(0, 256, (3, 8 * CELLS[0], 8 * CELLS[1], 3), np.uint8)
 
 
+@pytest.mark.slow
 def test_features_are_those_of_the_network_and_are_encoded_once_when_they_are_read(frames, network):
     encoded, calls = EncodedFrames(frames, "not read"), []
     encoded.network = network

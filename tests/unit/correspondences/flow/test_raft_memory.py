@@ -76,6 +76,7 @@ def test_halves_equal_calls_of_that_size_bit_for_bit():
     assert np.array_equal(halved.flows(0, plan[0]), session_of(2).flows(0, plan[0]))
 
 
+@pytest.mark.slow
 def test_three_halvings_are_the_end():
     session = session_of(16)
     device = Device(session, 1)
@@ -97,6 +98,7 @@ def test_one_pair_that_does_not_fit_is_one_sentence_with_an_estimate():
     assert "GPU 0" not in text
 
 
+@pytest.mark.slow
 def test_other_errors_are_not_tried_again():
     session = session_of(2)
     calls = []

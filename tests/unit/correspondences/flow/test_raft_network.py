@@ -185,6 +185,7 @@ def test_half_precision_on_a_real_pair(precision, size):
     assert flows[0].norm(dim=1).median() > 1
 
 
+@pytest.mark.slow
 def test_volumes_beyond_what_a_call_takes_are_looked_up_in_parts(monkeypatch):
     network, _ = random_network(small=True)
     codes = frame_codes(network, 2)
@@ -213,6 +214,7 @@ def test_equals_torchvision_forward(small):
     assert expected[0].abs().max() > 100 * EQUAL
 
 
+@pytest.mark.slow
 def test_a_target_needs_no_context():
     network, _ = random_network(small=True)
     image = torch.rand(3, 128, 128, generator=torch.Generator().manual_seed(0)) * 2 - 1

@@ -30,6 +30,7 @@ def test_number_of_tensors_is_that_of_the_authors_files(small):
     assert len(princeton_shapes(small)) + blocks * each == TENSORS[small]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("small", [False, True])
 def test_every_key_is_mapped_and_none_left(small):
     state = formula_weights(small)
@@ -52,7 +53,7 @@ def test_hand_picked_names():
     assert dict(module_names(small=True))["update_block.gru.convr"] == "update_block.recurrent_block.convgru1.convr"
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("wrap", [None, "model", "state_dict"])
 @pytest.mark.parametrize("prefix", ["", "module."])
 def test_layouts_give_equal_weights(tmp_path, prefix, wrap):
@@ -65,6 +66,7 @@ def test_layouts_give_equal_weights(tmp_path, prefix, wrap):
     assert all(torch.equal(loaded[key], expected[key]) for key in expected)
 
 
+@pytest.mark.slow
 def test_torchvisions_own_files_load_as_they_are(tmp_path):
     _, state = random_network(small=False)
     torch.save(state, tmp_path / "w.pth")
@@ -93,7 +95,7 @@ def damaged(change: str) -> dict[str, torch.Tensor]:
     return state
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "sentence"),
     [
@@ -132,6 +134,7 @@ def test_foreign_and_hostile_files_are_refused_unrun(tmp_path, content):
     assert "weights_only=False" not in str(caught.value)
 
 
+@pytest.mark.slow
 def test_the_published_file_fits():
     state, small = load_weights(things())
     assert not small

@@ -39,7 +39,7 @@ def test_flows_arrive_in_the_store(tmp_path):
     assert np.abs(np.median(interior(store.flow(2, 4)), axis=0) - 2 * np.array(SHIFT)).max() < 0.3
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [2, 3, 9])
 def test_shards_hold_together_what_one_job_computes(tmp_path, count):
     compute(tmp_path / "whole")
@@ -139,7 +139,7 @@ def test_what_goes_through_a_network_together_does_not_depend_on_what_was_finish
     assert [list(group) for group in seen] == [[0, 1, 2], [3, 4, 5], [6]]
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "change",
     [

@@ -44,6 +44,7 @@ def test_list_shows_every_asset_and_what_is_cached(thing: Path, capsys: pytest.C
     assert row(capsys.readouterr().out, "thing")[-1] == "yes"
 
 
+@pytest.mark.slow
 def test_fetch_says_where_and_under_which_licence(thing: Path, capsys: pytest.CaptureFixture) -> None:
     assert main(["assets", "fetch", "thing"]) == 0
     assert f"thing: {thing} (3.0 MB, MIT)" in capsys.readouterr().out
@@ -59,6 +60,7 @@ def test_fetch_goes_on_after_a_failure_and_fails_in_the_end(thing: Path, capsys:
     assert main(["assets", "fetch", "--accept-licence", "limited"]) == 0
 
 
+@pytest.mark.slow
 def test_fetch_into_another_folder(thing: Path, tmp_path: Path) -> None:
     assert main(["assets", "fetch", "--folder", str(tmp_path / "other"), "thing"]) == 0
     assert (tmp_path / "other" / "thing" / "thing.bin").read_bytes() == DATA

@@ -74,6 +74,7 @@ def official(server: Server, cache: Path, tmp_path: Path, monkeypatch: pytest.Mo
     return server
 
 
+@pytest.mark.slow
 def test_a_dict_of_videos_reads_back(official: Server, cache: Path) -> None:
     path = dataset_path("tapvid-davis")
     assert path == cache / "tapvid-davis" / "unpacked" / "tapvid_davis.pkl"
@@ -84,6 +85,7 @@ def test_a_dict_of_videos_reads_back(official: Server, cache: Path) -> None:
     assert [entry.name for entry in discover(None, path)] == ["goat", "dog"]
 
 
+@pytest.mark.slow
 def test_a_list_of_videos_reads_back(official: Server, cache: Path) -> None:
     path = dataset_path("tapvid-rgb-stacking")
     loaded = load_arrays_pickle(path)
@@ -91,6 +93,7 @@ def test_a_list_of_videos_reads_back(official: Server, cache: Path) -> None:
     assert [entry.key for entry in discover(None, path)] == ["0", "1"]
 
 
+@pytest.mark.slow
 def test_several_pickles_are_a_folder_of_shards(official: Server, cache: Path) -> None:
     path = dataset_path("robotap")
     assert path.is_dir()
@@ -100,6 +103,7 @@ def test_several_pickles_are_a_folder_of_shards(official: Server, cache: Path) -
     assert [entry.name for entry in discover(None, path)] == ["arm-a", "arm-b"]
 
 
+@pytest.mark.slow
 def test_davis_becomes_folders_of_images_with_masks(official: Server, cache: Path) -> None:
     path = dataset_path("davis-2017-480p")
     assert sorted(item.name for item in path.iterdir()) == ["bear", "goat"]
@@ -116,6 +120,7 @@ def test_kinetics_has_a_table_and_says_how_to_use_it(official: Server, cache: Pa
         dataset_path("tapvid-kinetics")
 
 
+@pytest.mark.slow
 def test_the_second_time_nothing_is_fetched_and_the_zip_is_not_needed(
     official: Server, cache: Path, request: pytest.FixtureRequest
 ) -> None:
@@ -126,6 +131,7 @@ def test_the_second_time_nothing_is_fetched_and_the_zip_is_not_needed(
     assert dataset_path("tapvid-davis") == path
 
 
+@pytest.mark.slow
 def test_a_damaged_unpacked_file_is_unpacked_again(official: Server, cache: Path) -> None:
     path = dataset_path("tapvid-davis")
     good = path.read_bytes()
@@ -134,6 +140,7 @@ def test_a_damaged_unpacked_file_is_unpacked_again(official: Server, cache: Path
     assert len(official.seen) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("damage", ["flip", "truncate"])
 def test_a_damaged_archive_of_unknown_hash_is_refused(official: Server, cache: Path, damage: str) -> None:
     good = official.files["/tapvid-davis.zip"]
@@ -143,6 +150,7 @@ def test_a_damaged_archive_of_unknown_hash_is_refused(official: Server, cache: P
     assert not list(cache.rglob("*.pkl"))
 
 
+@pytest.mark.slow
 def test_an_archive_that_leads_out_is_refused(official: Server, cache: Path, tmp_path: Path) -> None:
     official.files["/tapvid-davis.zip"] = a_zip({"a.pkl": b"x", "../../../../evil.pkl": b"evil"})
     with pytest.raises(AssetError, match="would leave the folder"):

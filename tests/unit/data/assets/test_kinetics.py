@@ -171,7 +171,7 @@ def test_the_command_prints_the_counts(
     assert "1 of 4 clips found, 3 missing, 0 unusable. Use `videos: " in capsys.readouterr().out
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("label", ["riding a bike", "val/riding a bike"])
 def test_clips_in_the_folders_of_their_labels(table, tmp_path, label):
     (tmp_path / "root" / label).mkdir(parents=True)

@@ -37,6 +37,7 @@ def test_wanted_members_are_published_with_a_manifest(tmp_path: Path) -> None:
     assert unpacked_files(folder) is None
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "name, place",
     [
@@ -57,6 +58,7 @@ def test_the_layout_of_tables() -> None:
     assert csv_layout(PurePosixPath("a/b.txt")) is None
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "name", ["../evil.pkl", "a/../../evil.pkl", "/evil.pkl", "..\\evil.pkl", "C:/evil.pkl", "a/..", "../evil.txt"]
 )
@@ -82,6 +84,7 @@ def test_links_and_encrypted_members_are_refused(tmp_path: Path) -> None:
         unpack(tmp_path / "z.zip", tmp_path / "out", pickles_layout)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("name", ["a b.pkl", "$(touch x).pkl", "-i.pkl", "ä.pkl", "x" * 80 + ".pkl"])
 def test_names_that_could_be_misread_are_refused(tmp_path: Path, name: str) -> None:
     with pytest.raises(AssetError, match="unsafe or appears twice"):

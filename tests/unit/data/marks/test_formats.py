@@ -56,6 +56,7 @@ def test_mot_counts_frames_and_pixels_from_1(text, name, read):
     assert read(text, "gt.txt") == [box(name)]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("rest", "name"), [("", "class0"), (" 0.9", "class0"), (" 7", "7"), (" 0.9 1", "1")])
 def test_yolo_rows_may_end_with_a_confidence_and_an_id(rest, name, read):
     assert read(f"0 0.2 0.25 0.2 0.3{rest}\n", "labels/clip_3.txt") == [box(name)]

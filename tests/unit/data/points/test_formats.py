@@ -260,6 +260,7 @@ def test_manual_tracking_is_in_pixels_also_on_a_calibrated_video(read):
     assert read(text.encode("cp1252"), CALIBRATED) == {"track-1": [(0, 5.5, 6.5), (1, 7.5, 8.5)]}
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("head", [",Frame,X,Y\n0,", "Area,Frame,X,Y,Name\n", "n,t,X,Y,Slice\n"])
 def test_our_tables_that_look_like_imagejs_keep_their_meaning(read, head):
     row = "3,4,5" if head.endswith(",") else "7,3,4,5,2"

@@ -46,6 +46,7 @@ def test_a_scorer_may_be_called_scorer(read):
     assert read(LABELLED.replace("ann", "Scorer")) == read(LABELLED)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("protocol", [2, 5])
 @pytest.mark.parametrize("ending", ["", "_el_filtered"])
 def test_the_crop_of_results_comes_from_their_metadata(read, tmp_path, protocol, ending):
@@ -60,6 +61,7 @@ def test_the_crop_of_results_comes_from_their_metadata(read, tmp_path, protocol,
     assert read(table) == {"nose": [(3, 15.5, 10.5)]}
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "config, scorer, x",
     [(CROPPING, "DLC_net", 15.5), (CROPPING.replace("true", "false"), "DLC_net", 5.5), (CROPPING, "everypoint", 5.5)],
@@ -126,6 +128,7 @@ def labels_of(video, *frames):
     return sleap_io.Labels(made)
 
 
+@pytest.mark.slow
 def test_labels_of_images_are_matched_by_name(read, tmp_path, video):
     names = sorted(map(str, video.iterdir()))
     sleap_io.save_slp(labels_of(names[:4:-2], (1, [("a", 3, True)])), str(file := tmp_path / "a.slp"))
@@ -192,6 +195,7 @@ def test_measurements_of_imagej_in_other_images_are_left_out(read):
 # ------------------------------------------------------------------------------------------------------ units
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "resolution, unit, pixel",
     [(96, "INCH", 1 / 96), (72, "INCH", 1), (40, "CENTIMETER", 1 / 40), (5e3, "CENTIMETER", 2)],
@@ -226,6 +230,7 @@ def test_tables_of_tracker_are_refused(read, text):
         read(text, CALIBRATED)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("columns, values", [("Perim.", "12.5"), ("Min,Max", "3,200"), ("StdDev", "4.5")])
 def test_centroids_are_known_without_their_area(read, caplog, columns, values):
     assert read(f" ,{columns},X,Y,Slice\n1,{values},10.5,20.25,1\n") == {"point-1": [(0, 10.5, 20.25)]}
@@ -306,6 +311,7 @@ def test_an_xls_is_read_if_it_is_text_and_saved_as_csv(read, tmp_path, video):
         read(file)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("name", ["=1+2", "-x", "@a", "'=1", "'tis"])
 def test_names_stay_text_in_a_spreadsheet_and_read_back_the_same(tmp_path, name):
     file, roles = tmp_path / "a.csv", {name: Role(name), "b": Role("", (name,))}
@@ -315,6 +321,7 @@ def test_names_stay_text_in_a_spreadsheet_and_read_back_the_same(tmp_path, name)
     assert (read_labels(file, META).rows.ids, read_labels(file, META).roles) == ([name, "b"], roles)
 
 
+@pytest.mark.slow
 def test_import_reads_xml_and_does_not_call_its_file_unread(tmp_path, caplog, capsys):
     clip = encode(tmp_path / "clip.mkv", pattern(4))
     for file in (written(tmp_path / "clipDLC_net.csv", RESULTS), written(tmp_path / "a.xml", EXPORTED)):

@@ -39,6 +39,7 @@ def test_queries_become_indices_of_used_frames(tmp_path, sequence, caplog):
     assert "1 of 4 rows" in caplog.text
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "text",
     [
@@ -186,6 +187,7 @@ def test_wrong_rows_are_named(tmp_path, sequence, text, says):
     assert "walk.queries.csv" in str(caught.value)
 
 
+@pytest.mark.slow
 def test_the_last_frame_of_a_video_file_is_checked_with_a_margin(tmp_path):
     entry = Entry("v", "video", encode(tmp_path / "v.mkv", pattern(20)))
     meta = dataclasses.replace(META, frames=3, start=0, stride=1)

@@ -30,6 +30,7 @@ def disc_scene(x=0.0, y=0.0, size=(48, 64), radius=0.5, frames=1):
     return Scene((disc, wall), Camera(focal=1.0), size, frames)
 
 
+@pytest.mark.slow
 def test_a_disc_has_its_area_and_centre():
     for x, y in ((0.0, 0.0), (0.11, -0.07), (0.3, 0.21)):
         share = render(disc_scene(x, y), samples=8)[0, ..., 0] / 255
@@ -136,6 +137,7 @@ def test_noise_of_the_camera_differs_between_frames_and_has_its_strength():
     assert abs(np.corrcoef(noise[0].ravel(), noise[1].ravel())[0, 1]) < 0.05
 
 
+@pytest.mark.slow
 def test_textures_tile_and_have_levels():
     texture = make_texture(5, 2.0, hue=0.4)
     image = texture.image
@@ -151,6 +153,7 @@ def test_textures_tile_and_have_levels():
     assert coarse.std() < 0.85 * texture.sample(u, v, step).std()
 
 
+@pytest.mark.slow
 def test_levels_are_blended_without_a_jump():
     texture = make_texture(5, 2.0, hue=0.4)
     u, v = np.meshgrid(np.linspace(0, 1, 40, dtype=np.float32), np.linspace(0, 1, 40, dtype=np.float32))

@@ -76,7 +76,7 @@ def test_a_box_is_what_a_ray_meets_of_it():
     assert 50 < hit < 350
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("name", PRESETS)
 def test_flow_is_the_track_of_every_pixel(scenes, name):
     scene = scenes[name]

@@ -37,6 +37,7 @@ def test_soft_paint_in_a_tiff_keeps_its_colour(alpha, dtype, tmp_path):
     assert abs(over_black(paint) - over_black(SOFT)).max() <= 1  # rounding
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("suffix", [".png", ".webp", ".tif"])
 @pytest.mark.parametrize("mode", ["RGBA", "LA"])
 def test_straight_alpha_is_exact_and_upright(suffix, mode, tmp_path):

@@ -77,7 +77,7 @@ def hdr(path, colours, transfer, white_nits=203):
     return only_entry(encode(path, frames, "-vf", f"format=gbrp,{convert},format=yuv420p10le", "-c:v", "ffv1"))
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("transfer, name", [("arib-std-b67", "HLG"), ("smpte2084", "PQ")])
 def test_hdr_is_tone_mapped_with_a_note(transfer, name, tmp_path):
     colours = [(60, 190, 60), (180, 120, 100), (40, 40, 40), (0, 0, 0)]
@@ -91,6 +91,7 @@ def test_hdr_is_tone_mapped_with_a_note(transfer, name, tmp_path):
     assert reader.meta.warnings == [note]
 
 
+@pytest.mark.slow
 def test_highlights_keep_their_order(tmp_path):
     entry = hdr(tmp_path / "a.mkv", [(grey,) * 3 for grey in (130, 160, 200, 255)], "smpte2084", white_nits=1000)
     greys = read_frames(entry, FramesOptions())[0][0, 8, 8::16, 1].astype(int)
@@ -98,6 +99,7 @@ def test_highlights_keep_their_order(tmp_path):
     assert greys[-1] >= 253
 
 
+@pytest.mark.slow
 def test_an_ffmpeg_that_cannot_tone_map_keeps_the_tags(tmp_path, monkeypatch):
     entry = hdr(tmp_path / "a.mkv", [(60, 190, 60)], "arib-std-b67")
     monkeypatch.setattr(ffmpeg, "available", lambda kind: frozenset())

@@ -69,6 +69,7 @@ def numbers(frames):
     return [round(frame[len(frame) // 2, frame.shape[1] // 2, 0] / 10) for frame in frames]
 
 
+@pytest.mark.slow
 def test_frames_of_another_size_keep_their_shape_and_are_no_damage(changing):
     frames, meta = read(changing)
     assert (frames.shape, numbers(frames)) == ((15, 64, 96, 3), list(range(15)))

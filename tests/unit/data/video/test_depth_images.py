@@ -22,6 +22,7 @@ def series(root, pattern, pixels):
     return root
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("frame", "suffix", "depth"),
     [
@@ -76,6 +77,7 @@ def test_the_files_beside_a_folder_belong_to_its_colours(tmp_path, caplog):
     assert "look like depth maps" in caplog.text
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("one", "other"),
     [

@@ -30,6 +30,7 @@ class Counted:
         pass
 
 
+@pytest.mark.slow
 def test_reading_backwards_jumps_once_per_chunk():
     source, back = Counted(), range(4000, 2000, -1)
     with contextlib.closing(FrameCache(META, source, np.zeros((8 * CHUNK, 1, 1, 3), np.uint8))) as held:

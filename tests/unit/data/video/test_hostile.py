@@ -177,6 +177,7 @@ def huge_picture(folder):
     return path
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("side", [65535, 20000])
 def test_a_gif_that_claims_to_be_huge(tmp_path, side):
     with pytest.raises(InputError, match=f"{side}x{side} pixels, more than the limit of 65 million"):
@@ -256,6 +257,7 @@ def test_a_decoder_that_does_not_end_is_ended(tmp_path, monkeypatch):
     assert time.monotonic() - before < 20
 
 
+@pytest.mark.slow
 def test_leaving_early_ends_the_child_and_its_threads(tmp_path):
     stream = ffmpeg.probe(encode(tmp_path / "a.mkv", pattern(200, 64, 64)))
     threads = threading.active_count()
@@ -280,6 +282,7 @@ def test_the_child_cannot_write_files_or_take_all_memory(tmp_path):
         assert child.finish() != 0
 
 
+@pytest.mark.slow
 def test_a_talkative_file_does_not_fill_memory():
     log = process.Log()
     log._take("[info]   Duration: N/A, bitrate: N/A")

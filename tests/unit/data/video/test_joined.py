@@ -54,7 +54,7 @@ def test_a_jump_stays_in_its_recording(tmp_path, suffix, codec, start):
     assert_jumps_are_right(joined(tmp_path, suffix, codec, start), (15, 55, 75))
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("suffix", "codec", "second"),
     [

@@ -98,6 +98,7 @@ def test_what_is_left_out_is_named_with_the_reason(tmp_path, caplog):
 # ------------------------------------------------------------------------------------------------ which stream
 
 
+@pytest.mark.slow
 def test_a_timecode_track_is_no_obstacle(tmp_path):
     """GoPro cameras, cameras for film and editing programs write one; ffmpeg then lists the streams as a group."""
     path = encode(tmp_path / "a.mov", pattern(6), "-timecode", "01:00:00:00", *EXACT["png.mov"])
@@ -106,6 +107,7 @@ def test_a_timecode_track_is_no_obstacle(tmp_path):
     np.testing.assert_array_equal(read(path)[0], pattern(6))
 
 
+@pytest.mark.slow
 def test_a_preview_before_the_film_is_not_taken_for_it(tmp_path):
     small = encode(tmp_path / "small.mkv", pattern(6, 12, 16, seed=1))
     film = encode(tmp_path / "film.mkv", pattern(6))
@@ -116,6 +118,7 @@ def test_a_preview_before_the_film_is_not_taken_for_it(tmp_path):
     video.close()
 
 
+@pytest.mark.slow
 def test_of_two_equal_cameras_the_first_one_is_read(tmp_path):
     left, right = (encode(tmp_path / f"{seed}.mkv", pattern(4, seed=seed)) for seed in range(2))
     both = run(tmp_path / "a.mkv", "-i", str(left), "-i", str(right), "-map", "0", "-map", "1", "-c", "copy")
@@ -192,6 +195,7 @@ def test_nearly_square_pixels_are_square(tmp_path):
     assert read(path)[1].warnings == []
 
 
+@pytest.mark.slow
 def test_two_thousand_frames_per_second(tmp_path):
     for count in (7, 12, 30):
         path = encode(tmp_path / f"{count}.mp4", pattern(count), *H264, fps="2000")
@@ -199,6 +203,7 @@ def test_two_thousand_frames_per_second(tmp_path):
         assert (meta.frames, meta.fps, meta.warnings) == (count, 2000.0, [])
 
 
+@pytest.mark.slow
 def test_a_stored_size_is_planned_as_it_is_shown(tmp_path):
     upright = encode(tmp_path / "a.mp4", smooth(3), *H264)
     turned = run(tmp_path / "b.mp4", "-display_rotation:v:0", "90", "-i", str(upright), "-c", "copy")

@@ -69,6 +69,7 @@ def test_every_kind_of_index_gives_the_frames_of_the_array(tmp_path, name):
         lazy[len(frames)]
 
 
+@pytest.mark.slow
 def test_stepping_forwards_starts_one_decoder_even_with_overlapping_windows(clip, started):
     entry, frames, meta = clip
     lazy = LazyFrames(entry, meta, FORTY)

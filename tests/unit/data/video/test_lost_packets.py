@@ -26,7 +26,7 @@ def whole(tmp_path_factory):
     return run(tmp_path_factory.mktemp("ts") / "a.ts", *PICTURE, "-c:v", "libx264", "-g", "10", "-bf", "0")
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("chosen", [{}, {"start": 2, "stride": 2}])
 def test_the_warning_names_the_frames(whole, chosen):
     entry = without(whole, [13, 14, 15, 24])

@@ -144,6 +144,7 @@ def test_a_rotated_video(tmp_path):
     assert_same(entry(turned), FramesOptions(max_side=40), 100)
 
 
+@pytest.mark.slow
 def test_images_and_entries_of_tapvid(tmp_path):
     import pickle
 
@@ -173,6 +174,7 @@ def test_the_frame_that_is_looked_at_comes_first(tmp_path, monkeypatch):
     video.close()
 
 
+@pytest.mark.slow
 def test_frames_leave_memory_and_come_again(tmp_path):
     path = encode(tmp_path / "a.mp4", moving(), *H264)
     video = Reader(entry(path), FramesOptions(), SMALL)
@@ -207,6 +209,7 @@ def test_several_threads_read_at_once(tmp_path):
     video.close()
 
 
+@pytest.mark.slow
 def test_indices_are_those_of_a_sequence(tmp_path):
     path = encode(tmp_path / "a.mp4", moving(12), *H264)
     for megabytes in (SMALL, 100):

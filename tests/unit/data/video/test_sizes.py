@@ -44,6 +44,7 @@ def videos(tmp_path):
     return discover(folder, tmp_path / "set.pkl")
 
 
+@pytest.mark.slow
 def test_every_kind_is_as_it_is_decoded(videos):
     found = source_sizes(videos)
     assert found["broken"] is None
@@ -69,6 +70,7 @@ def test_what_cannot_be_read_has_no_size(tmp_path):
     assert source_sizes(discover(tmp_path)) == {"empty": None, "pictures": None, "text": None}
 
 
+@pytest.mark.slow
 def test_files_are_asked_once(tmp_path, monkeypatch):
     path = film(tmp_path / "videos" / "a.mkv", 4)
     (tmp_path / "videos" / "bad.mp4").write_bytes(b"bad")
@@ -102,6 +104,7 @@ def test_a_cache_that_cannot_be_written_stops_nothing(tmp_path):
     assert source_sizes(discover(tmp_path / "videos"), tmp_path / "cache") == {"a": Size(4, 24, 32)}
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("size", "options", "expected"),
     [

@@ -40,6 +40,7 @@ def test_a_mask_number_must_be_a_whole_number(tmp_path):
         read_marks(file)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("drawn", [(), ("2",)])
 def test_random_edits_change_the_number_of_no_other_object(start, tmp_path, drawn):
     (file := tmp_path / "clip.objects.csv").write_text("object,t,x,y\na,0,1,1\n4,1,1,1\nb,2,1,1\nc,3,1,1\nb,4,1,1\n")

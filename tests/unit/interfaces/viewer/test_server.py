@@ -178,6 +178,7 @@ def test_dense_tracks_of_results_are_kept(results, monkeypatch):
         written = file.stat().st_mtime_ns
 
 
+@pytest.mark.slow
 def test_dense_tracks_are_shown_where_they_cannot_be_kept(results, tmp_path):
     (results / "clip" / "dense").write_text("no folder")
     assert client(results).get("videos/0/dense/3").status_code == 200
@@ -212,6 +213,7 @@ def test_a_point_is_tracked_through_its_corrections(results):
     assert np.abs(positions(corrected)[5, 0] - [40, 12]).max() < 0.002
 
 
+@pytest.mark.slow
 def test_points_are_written_only_when_they_are_saved(results, tmp_path):
     browser, file = client(results), tmp_path / "videos" / "clip.queries.csv"
     browser.post("videos/0/track", json=[CORRECTED])
@@ -235,6 +237,7 @@ def test_points_are_written_only_when_they_are_saved(results, tmp_path):
     assert not file.exists()
 
 
+@pytest.mark.slow
 def test_points_that_the_workflow_has_tracked_as_they_are_are_named(results):
     hidden = {"id": "a", "places": [*POINT["places"], {"t": 4, "x": None, "y": None, "visible": False}]}
     client(results).post("videos/0/save", json=[CORRECTED, hidden])
@@ -282,7 +285,7 @@ def test_points_without_a_source_cannot_be_saved(tmp_path):
 # ---------------------------------------------------------------------------------------------------- take away
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", FORMATS)
 def test_every_format_is_exported(results, kind):
     answer = client(results).post("videos/0/export", json={"kind": kind, "preset": None, "points": [POINT]})
@@ -319,6 +322,7 @@ def test_stmaps_of_a_frame_are_exported(results, monkeypatch):
     assert (refused.status_code, "OpenEXR" in refused.json()["error"]) == (400, True)
 
 
+@pytest.mark.slow
 def test_tracks_of_a_preset_are_exported(results):
     table = client(results).post("videos/0/export", json={"kind": "csv", "preset": "quick", "points": []}).text
     assert len(table.splitlines()) == 1 + 2 * made.FRAMES

@@ -34,6 +34,7 @@ def naive_cell(x: float, y: float, size: tuple[int, int] = CELLS) -> tuple[int, 
     return min(max(row, 0), size[0] - 1), min(max(column, 0), size[1] - 1)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("size", [CELLS, (1, 1), (1, 5), SIZE])
 def test_depth_is_that_of_the_cell_a_point_lies_in(size):
     made = cells_of(size)
@@ -123,6 +124,7 @@ def test_a_pixel_stays_where_it_is_in_its_own_frame():
     assert torch.allclose(found.z, made.depth(xy, i), rtol=1e-6)
 
 
+@pytest.mark.slow
 def test_the_flow_moves_the_depth_of_its_own_cell_and_every_weight():
     made = model(wild=1.0)
     xy, i, j = pixels(200, FRAMES)

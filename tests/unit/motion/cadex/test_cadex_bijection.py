@@ -32,13 +32,14 @@ def test_published_number_of_parameters(frames):
     assert "order" in made.state_dict()
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("wild", [0.0, 0.3, 1.0, 3.0, 10.0])
 def test_round_trip_is_exact_whatever_the_weights(wild):
     """The networks in float32, the coordinates in float64. At 10 the map stretches by 1e5 in places."""
     assert round_trip(bijection(25, wild=wild, full=True), box_points(COUNT), 25) < 1e-6
 
 
+@pytest.mark.slow
 def test_coordinates_in_float32_are_exact_for_calm_weights_only():
     """Why the coordinates are float64: slopes multiply along the chain, and with them the rounding of each block."""
     points = box_points(COUNT).float()
@@ -46,7 +47,7 @@ def test_coordinates_in_float32_are_exact_for_calm_weights_only():
     assert round_trip(bijection(25, wild=10.0, full=True), points, 25) > 1e-3
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("wild", [0.0, 1.0, 3.0])
 def test_from_i_over_j_to_k_is_from_i_to_k(wild):
     made, points = bijection(25, wild=wild, full=True), box_points(COUNT)
@@ -59,6 +60,7 @@ def test_from_i_over_j_to_k_is_from_i_to_k(wild):
     assert wild == 0 or (direct - points).abs().mean() > 0.01
 
 
+@pytest.mark.slow
 def test_it_starts_near_the_identity_in_every_frame():
     made, points = bijection(25, full=True), box_points(COUNT)
     i, j = torch.zeros(COUNT, dtype=torch.long), torch.full((COUNT,), 24)
@@ -82,6 +84,7 @@ def test_the_order_of_the_blocks_is_that_of_the_checkpoint():
 # ------------------------------------------------------------------------------------------------ time grids
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("frames", [1, 2, 3, 19, 20, 41, 1000])
 def test_time_grids_have_the_published_sizes_for_any_number_of_frames(frames):
     made = FractionGrid(frames, 3, torch.Generator())

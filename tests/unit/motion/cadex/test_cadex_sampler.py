@@ -40,11 +40,13 @@ def with_long(share: int = 3) -> Matches:
 # --------------------------------------------------------------------------------------------------- frames
 
 
+@pytest.mark.slow
 def test_id1_takes_all_frames_evenly_once_all_are_active():
     first, _, _ = drawn(sampler(), range(100))
     assert agrees(np.bincount(first, minlength=FRAMES), np.full(FRAMES, 1 / FRAMES))
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("step", "active"), [(0, 4), (99, 4), (100, 6), (199, 6), (200, 8), (21_999, 8)])
 def test_the_set_of_frames_grows_from_the_middle(step, active):
     made = sampler(start_frames=4, grow_frames=2, grow_every=100)
@@ -78,7 +80,7 @@ def test_frames_without_a_pair_are_left_out():
 # ------------------------------------------------------------------------------------------------------ pairs
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize(("sigma", "flat"), [(10.0, 4), (2.0, 1)])
 def test_id2_is_drawn_by_its_gap(sigma, flat):
     made = sampler(gap_sigma=sigma, gap_flat=flat, window=6)
@@ -92,6 +94,7 @@ def test_id2_is_drawn_by_its_gap(sigma, flat):
         assert agrees(np.bincount(second[first == i], minlength=FRAMES), weight / weight.sum())
 
 
+@pytest.mark.slow
 def test_matches_of_a_pair_are_drawn_evenly():
     made = sampler()
     first, second, rows = drawn(made, range(300))
@@ -193,6 +196,7 @@ def test_a_draw_depends_on_seed_and_step_only():
     assert one.state() == {}
 
 
+@pytest.mark.slow
 def test_held_out_rows_are_never_drawn():
     made = sampler(holdout=0.3)
     rows = torch.cat([made.draw(step).rows for step in range(100)]).unique()

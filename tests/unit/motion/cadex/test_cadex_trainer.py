@@ -83,6 +83,7 @@ def trained(made: CadexTrainer, folder, steps: int = STEPS):
 # --------------------------------------------------------------------------------------------------- terms
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("step", [0, 15])
 def test_terms_are_the_losses_at_their_weights(step):
     made = moved(trainer())
@@ -187,6 +188,7 @@ def test_resumed_equals_uninterrupted(tmp_path, stop):
     assert same_state(whole.optimizer.state_dict(), second.optimizer.state_dict())
 
 
+@pytest.mark.slow
 def test_the_prior_of_a_resumed_run_is_that_of_the_file():
     """It is no part of the checkpoint, which holds depths that have moved."""
     first, second = trainer(), trainer()
@@ -197,6 +199,7 @@ def test_the_prior_of_a_resumed_run_is_that_of_the_file():
     assert not torch.equal(second.prior, second.model.depth.map)
 
 
+@pytest.mark.slow
 def test_rates_fall_to_a_third_after_5000_of_22000_steps():
     made = trainer(steps=22)
     rates = []
@@ -299,6 +302,7 @@ def test_with_a_median_depth_the_unit_of_the_prior_does_not_matter():
     assert near.median() == pytest.approx(1, abs=0.1)
 
 
+@pytest.mark.slow
 def test_one_huge_gradient_does_not_stall_the_bijection():
     """Adam divides all later steps by the root of its second moment."""
     made = trainer()

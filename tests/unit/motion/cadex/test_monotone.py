@@ -66,6 +66,7 @@ def test_every_piece_and_tail_is_met(inverse):
     assert place.bincount(minlength=5).min() > 1000
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("inverse", [False, True])
 def test_gradients_are_those_of_autograd_through_the_definition(inverse):
     value, raw = given(30000)
@@ -78,7 +79,7 @@ def test_gradients_are_those_of_autograd_through_the_definition(inverse):
         torch.testing.assert_close(mine, other, rtol=1e-9, atol=1e-9)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("inverse", [False, True])
 def test_gradients_against_finite_differences(inverse):
     raw = torch.randn(COUNT, 12, generator=torch.Generator().manual_seed(2), dtype=torch.float64).requires_grad_()
@@ -86,6 +87,7 @@ def test_gradients_against_finite_differences(inverse):
     assert torch.autograd.gradcheck(lambda v, r: monotone(v, r, GUARD, inverse=inverse), (value, raw))
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("interval", [(-3, 3), (-3, -2), (-1, 1), (2, 3)])
 def test_inverse_in_float32_is_exact_where_no_piece_is_flat(interval):
     """Raw parameters of +-1.5: slopes of 0.2 to 5. A tail from a far knot would err by 1e-3 in (-3, -2)."""

@@ -116,6 +116,7 @@ def depth_grid(frames: int, size: tuple[int, int], frame_size: tuple[int, int]) 
     return grid
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("size", [(2, 2), (4, 6), (5, 3), (16, 20)])
 def test_depth_follows_the_raster_rule(size):
     """The same numbers as geometry.sample_resized, values and gradients, inside, on the border and outside."""
@@ -155,6 +156,7 @@ def test_depth_of_one_frame_never_reads_another():
 # ------------------------------------------------------------------------------------------------ time grids
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("frames", [2, 5, 19, 20, 25, 100])
 def test_time_grids_have_the_published_sizes_within_2_and_the_number_of_frames(frames):
     grid = TimeGrid(frames, 3, generator())

@@ -69,6 +69,7 @@ def test_piecewise_inverse_stays_relative_far_outside():
         assert error.max() < 2e-6 * size
 
 
+@pytest.mark.slow
 def test_piecewise_is_strictly_increasing():
     raw = raw_parameters(300, 10)
     steps = torch.linspace(-3, 3, 241, dtype=torch.float64)

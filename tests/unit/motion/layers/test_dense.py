@@ -124,6 +124,7 @@ def test_rays_of_a_part_fit_the_cache(shape, device, sizes):
     assert found == sizes
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("rays", [0, 1, 64, 65, 150])
 def test_rays_in_turn_are_the_rays_at_once(rays):
     sizes = []

@@ -39,6 +39,7 @@ def test_width_of_what_the_network_sees(encoding, width):
     assert parameters(made) == filters + linears + last
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("changes", [{}, {"encoding": "periodic-63"}])
 @pytest.mark.parametrize("shape", [(7,), (5, 6)])
 def test_colour_and_opacity_lie_between_0_and_1(changes, shape):
@@ -49,6 +50,7 @@ def test_colour_and_opacity_lie_between_0_and_1(changes, shape):
         assert values.std() > 0
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("encoding", ["none", "periodic-63"])
 @torch.no_grad()
 def test_field_is_its_network_at_the_contracted_point(encoding):

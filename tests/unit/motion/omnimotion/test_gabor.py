@@ -83,6 +83,7 @@ def test_published_numbers_of_parameters(sizes, alpha, parameters):
     assert count(GaborNet(*sizes, alpha, torch.Generator())) == parameters
 
 
+@pytest.mark.slow
 def test_filters_of_encoded_points_begin_alive():
     """With 63 inputs the plain initial values leave little of a signal; the others as much as with three."""
     points = 2 * torch.rand(2048, 3, generator=torch.Generator().manual_seed(2)) - 1
@@ -97,6 +98,7 @@ def test_filters_of_encoded_points_begin_alive():
     assert 0.5 * plain < signal(encoded, encoded=True) < 4 * plain
 
 
+@pytest.mark.slow
 def test_initial_values_have_the_published_distributions():
     """Kolmogorov-Smirnov against each law; p > 1e-3 for a fixed seed."""
     inputs, hidden, layers, alpha = 3, 512, 3, 3.0

@@ -63,6 +63,7 @@ def net_by_loop(net: HashNet, widths: list[int], x: list[float]) -> list[float]:
     return hidden[: net.outputs]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("inputs", [1, 2, 3, 4])
 def test_is_the_loop(inputs):
     net = made(inputs, **SMALL).double()

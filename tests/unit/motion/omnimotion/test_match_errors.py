@@ -34,7 +34,7 @@ def errors_of(matches: Matches) -> np.ndarray:
     return error
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("share", [1.0, 0.5, 0.2])
 def test_hard_rows_are_drawn_by_their_clipped_error_within_their_pair(share):
     matches = video(rows=8)
@@ -54,6 +54,7 @@ def test_hard_rows_are_drawn_by_their_clipped_error_within_their_pair(share):
     assert tested > 6  # even draws would have been noticed
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("points, share", [(256, 0.5), (256, 1.0), (10, 0.25), (7, 0.5), (1, 0.5)])
 def test_the_share_of_hard_points_is_exact_and_spread_over_the_pair(points, share):
     hard = sampler(points=points, hard_share=share)._hard_points
@@ -63,6 +64,7 @@ def test_the_share_of_hard_points_is_exact_and_spread_over_the_pair(points, shar
         assert 0 <= taken * int(hard.sum()) / points - int(hard[:taken].sum()) < 1
 
 
+@pytest.mark.slow
 def test_id1_is_drawn_by_the_mean_error_of_the_frames_matches():
     matches = video()
     error = errors_of(matches)
@@ -85,6 +87,7 @@ def test_while_mining_too_a_frame_waits_for_its_first_candidate():
     assert set(drawn(sampled, range(20, 35))[0].tolist()) == {0, 1, 2, 3, 7}
 
 
+@pytest.mark.slow
 def test_mining_starts_at_its_share_of_the_run():
     matches = video()
     sampled = sampler(matches, hard_share=1.0, hard_start=0.2, steps=50, refresh=1000, points=5, pairs=16)

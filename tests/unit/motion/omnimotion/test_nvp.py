@@ -83,7 +83,7 @@ def published(
 # --------------------------------------------------------------------------------------------------- the published map
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("changes", [{"affine": kind} for kind in AFFINES] + [{"layers": 2}, {"code": "hash"}])
 def test_is_the_published_map(changes):
     """Values and gradients in float64, both directions, of weights that move points a good way."""
@@ -261,6 +261,7 @@ def test_float32_coordinates_would_not_do():
         assert not (detour - direct)[..., :2].abs().max() * (853 / 2) < 1e-3
 
 
+@pytest.mark.slow
 def test_large_weights_are_large():
     """The exactness tests would be easy for a map close to the identity, or for one that ignores the frame."""
     bijection = enlarged(made(), 100, "all")
@@ -312,6 +313,7 @@ def test_a_block_changes_its_own_coordinate_only():
     assert changed == bijection.order.tolist()
 
 
+@pytest.mark.slow
 def test_every_three_blocks_change_every_coordinate_once():
     orders = {tuple(made(seed=seed, **SMALL).order.tolist()) for seed in range(8)}
     assert len(orders) > 1
@@ -330,6 +332,7 @@ def mapped(bijection: NvpBijection) -> torch.Tensor:
         return bijection.canonical(box_points(), frames_of(), bijection.frame_parts())
 
 
+@pytest.mark.slow
 def test_the_state_holds_all_of_the_map():
     first = made(seed=0, **SMALL)
     other = next(
@@ -398,6 +401,7 @@ def test_a_frozen_state_goes_on_as_it_would_have(code):
     assert torch.equal(mapped(other), mapped(first))
 
 
+@pytest.mark.slow
 def test_an_unfrozen_state_thaws():
     """A frozen bijection that is given an earlier state trains its code net again."""
     bijection = made(**SMALL)
@@ -420,7 +424,7 @@ class NoHostReads(TorchDispatchMode):
         return func(*args, **(kwargs or {}))
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("changes", [{"affine": "small"}, {"code": "hash"}])
 def test_a_step_reads_nothing_back(changes):
     bijection = made(**SMALL, **changes)

@@ -202,6 +202,7 @@ def test_carried_by_the_largest_weight():
         assert math.isclose(float(got.z[n]), z, abs_tol=1e-4)
 
 
+@pytest.mark.slow
 @torch.no_grad()
 def test_one_anchor_serves_all_frames():
     made = omnimotion(wild=2.0)
@@ -285,7 +286,7 @@ def test_equal_seeds_give_equal_models():
     assert any(not torch.equal(a, b) for a, b in zip(first.parameters(), other.parameters(), strict=True))
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("frozen", [False, True])
 @pytest.mark.parametrize("changes", [{}, {"nvp": {"code": "hash"}}], ids=["gabor", "hash"])
 def test_saved_and_loaded_model_traces_bit_for_bit(tmp_path, frozen, changes):

@@ -132,6 +132,7 @@ def test_what_is_nearer_hides_what_parallax_puts_behind_it():
     assert (made.visibility(there.xy, there.z, j, parts) >= 0.5).tolist() == [False, True, True]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("near, far", [(0.0, 2.0), (0.0, 20.0), (-1.0, 3.0)])
 @torch.no_grad()
 def test_occlusion_is_relative_to_the_range_of_depths(near, far):
@@ -144,6 +145,7 @@ def test_occlusion_is_relative_to_the_range_of_depths(near, far):
     assert got[2] > got[0] > got[1]
 
 
+@pytest.mark.slow
 def test_gradcheck_of_the_trace():
     made = pixels(frames=2, wild=1.0).double()
     xy, i, j = points(3, 2)

@@ -46,6 +46,7 @@ def test_id2_follows_the_valid_pixels_of_the_window_with_adjacent_frames_set(ste
         assert agrees(counts, second_weights(matches, frame, window)), frame
 
 
+@pytest.mark.slow
 def test_adjacent_frames_get_half_of_the_draws_and_a_third_at_the_ends():
     first, second, _ = drawn(sampler(), range(200))
     adjacent = np.abs(first - second) == 1
@@ -54,6 +55,7 @@ def test_adjacent_frames_get_half_of_the_draws_and_a_third_at_the_ends():
     assert shares[1:-1].min() > 1 / 2 - 0.03
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("floor", [0.1, 1.0])
 def test_adjacent_frames_have_a_weight_of_their_own(floor):
     matches = video()
@@ -62,6 +64,7 @@ def test_adjacent_frames_have_a_weight_of_their_own(floor):
         assert agrees(np.bincount(second[first == frame], minlength=FRAMES), second_weights(matches, frame, 3, floor))
 
 
+@pytest.mark.slow
 def test_the_test_of_frequencies_would_notice_another_floor_or_window():
     matches = video()
     first, second, _ = drawn(sampler(matches), range(200))
@@ -92,11 +95,13 @@ def test_only_pairs_of_the_table_are_drawn():
         assert agrees(counts, candidates) if np.count_nonzero(candidates) > 1 else counts[candidates > 0].sum() > 0
 
 
+@pytest.mark.slow
 def test_a_pair_in_one_direction_only_is_drawn_in_that_direction():
     first, second, _ = drawn(sampler(video([(0, 1), (1, 2), (2, 1)], 3)), range(50))
     assert set(zip(first.tolist(), second.tolist())) == {(0, 1), (1, 2), (2, 1)}
 
 
+@pytest.mark.slow
 def test_pairs_without_rows_are_no_candidates():
     pairs = all_pairs(5, 2)
     empty = {(0, 1), (2, 3), (2, 1), (4, 3), (4, 2)}
@@ -116,6 +121,7 @@ def test_a_pair_with_rows_and_no_count_of_valid_pixels_is_a_rare_candidate():
     assert agrees(np.bincount(second[first == 0], minlength=4), np.array([0, 0, 1, 2]) / 3)
 
 
+@pytest.mark.slow
 def test_pairs_whose_rows_are_all_held_out_are_no_candidates():
     matches = video(all_pairs(5), 5, rows=1)
     sampled = sampler(matches, holdout=0.5)
@@ -149,6 +155,7 @@ def test_a_pair_of_a_frame_with_itself_is_never_drawn():
     assert (first != second).all()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "matches",
     [join_tables([], (32, 48), 2), video([(0, 1)], 2, rows=0), video([(0, 0)], 2)],
@@ -175,6 +182,7 @@ def test_a_table_that_names_a_pair_twice_is_refused():
 # ------------------------------------------------------------------------------------------------ matches
 
 
+@pytest.mark.slow
 def test_rows_of_a_pair_are_drawn_evenly():
     matches = video(rows=10)
     _, _, rows = drawn(sampler(matches, points=20), range(60))
@@ -342,7 +350,7 @@ def test_no_step_waits_for_the_device(request, hard_share):
 # ------------------------------------------------------------------------------------------------ held-out rows
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("hard_share", [0.0, 1.0])
 def test_held_out_rows_are_never_drawn(hard_share):
     matches = video(rows=30)
@@ -357,6 +365,7 @@ def test_held_out_rows_are_never_drawn(hard_share):
     assert shares.max() < 0.2
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("parts", [1, 3, 7, 10_000])
 def test_the_parts_of_a_sweep_hold_every_trainable_row(parts):
     sampled = sampler(holdout=0.1)

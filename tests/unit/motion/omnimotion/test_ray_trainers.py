@@ -247,6 +247,7 @@ def test_a_loss_that_is_not_a_number_stops_within_a_log_interval(tmp_path, kind)
         trained(made, tmp_path)
 
 
+@pytest.mark.slow
 def test_subnormal_floats_are_zero_in_the_steps_alone(tmp_path, monkeypatch):
     if not torch.set_flush_denormal(False):
         pytest.skip("this processor cannot flush subnormal floats")

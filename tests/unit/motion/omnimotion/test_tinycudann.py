@@ -79,6 +79,7 @@ def test_if_it_is_demanded_the_sentence_says_what_is_missing(monkeypatch):
         on_both(lambda device: codes_and_gradient("torch" if str(device) == "cpu" else "tinycudann", device))
 
 
+@pytest.mark.slow
 def test_its_model_opens_without_it(tmp_path):
     options = RayField(nvp={"code": "hash", "hash_grid": "tinycudann", "hidden": 8}, field={"hidden": 8})
     save_model(tmp_path / "model.pt", options.build(3, (8, 8), 0))

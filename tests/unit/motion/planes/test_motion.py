@@ -68,7 +68,7 @@ def test_camera_motion_alone_transports_like_the_affine_maps():
         np.testing.assert_allclose(moved[n], expected[:2], atol=1e-4)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("frames", [2, 5, 25])
 def test_transport_over_a_third_frame_is_the_direct_one(frames):
     made = model(frames, wild=3.0, blocks=6)
@@ -116,6 +116,7 @@ def test_making_a_model_leaves_the_global_generator_where_only_it_was():
 # ------------------------------------------------------------------------------------------------ the file
 
 
+@pytest.mark.slow
 def test_saved_and_loaded_model_transports_bit_for_bit(tmp_path):
     made = model(6, wild=10.0, seed=11, blocks=6)
     made.set_camera(camera_path(6))
@@ -145,6 +146,7 @@ def test_missing_model_is_one_sentence(tmp_path):
     one_sentence(error, "model.pt")
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("share", [0.0, 0.01, 0.5, 0.99])
 def test_truncated_model_is_refused(tmp_path, share):
     path = tmp_path / "model.pt"

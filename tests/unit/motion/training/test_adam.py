@@ -54,6 +54,7 @@ def test_equals_torchs_bit_for_bit():
     assert not any(torch.equal(a, b) for a, b in zip(first, parameters(), strict=True))
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("begins", [ours, theirs])
 @pytest.mark.parametrize("ends", [ours, theirs])
 def test_each_goes_on_from_the_others_state(begins, ends):
@@ -121,6 +122,7 @@ def test_jobs_of_the_default_presets_import_no_compiler():
     assert done.stdout.strip() == ""
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("usual", "last", "kept"), [(2, 5, 5), (2, 1e6, 6), (2, 0, 0), (0, 7, 7)])
 def test_only_a_spike_is_clipped(usual, last, kept):
     made = parameters()

@@ -253,6 +253,7 @@ def test_where_graphs_are_required_a_failure_is_an_error():
 # ------------------------------------------------------------------------------------------------ the option
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("choice", "device", "expected"),
     [

@@ -17,6 +17,7 @@ def rows_of(errors, key="error", **more):
     return [{"step": 100 * k, "error": 0.1, key: error, **more} for k, error in enumerate(errors, 1)]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("errors", [[], [30, 5, 2], [0.1, 1.5], [5, 12, 5], [None, float("nan")]])
 def test_noise_is_no_collapse(errors):
     assert collapse(rows_of(errors)) == ""

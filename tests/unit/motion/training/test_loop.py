@@ -134,6 +134,7 @@ def test_a_resumed_run_takes_exactly_the_planned_steps(tmp_path, undisturbed, sh
     assert same_state(resumed.state(), undisturbed[0])
 
 
+@pytest.mark.slow
 def test_the_signal_handlers_before_come_back(tmp_path):
     def mine(*_: object) -> None:
         raise AssertionError

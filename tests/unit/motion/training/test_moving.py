@@ -19,6 +19,7 @@ def knowing_the_camera(made, step):
     return made
 
 
+@pytest.mark.slow
 def test_a_model_of_the_camera_alone_is_noticed_on_long_tracks(tmp_path, caplog):
     made = knowing_the_camera(on_tracks.trainer("motion-model", steps=1), on_tracks.BACKGROUND[4:])
     made.step = lambda _: {"loss": torch.ones(())}

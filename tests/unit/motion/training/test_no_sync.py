@@ -134,7 +134,7 @@ READING = {
 }
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("read", READING)
 def test_a_read_in_the_step_is_noticed(read):
     """Of each kind, in the middle of a step."""

@@ -116,6 +116,7 @@ def test_they_reach_tensorboard_at_the_end_of_a_short_fit(tmp_path):
     assert events.Images("depth/0")[0].step == 5
 
 
+@pytest.mark.slow
 def test_without_tensorboard_nothing_is_drawn(tmp_path, monkeypatch):
     class Never(Pictures):
         def make(self, model):

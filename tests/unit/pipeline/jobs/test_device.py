@@ -124,6 +124,7 @@ def test_the_terminal_shows_the_warning_of_all_jobs_once(tmp_path, monkeypatch, 
     assert capfd.readouterr().out.count("on the CPU") == 1
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("machine", "capability", "allowed", "used"),
     [

@@ -74,6 +74,7 @@ def test_a_watched_job_tells_how_far_it_is(snakemake, tmp_path, monkeypatch):
     assert (told["event"], told["job"], told["share"]) == ("progress", snakemake.log[0], 0.25)
 
 
+@pytest.mark.slow
 def test_a_killed_job_has_its_explanation_already(snakemake):
     child = os.fork()
     if child == 0:
@@ -296,6 +297,7 @@ def test_a_job_on_another_node_leaves_the_files_of_the_first(snakemake, nodes, m
     assert os.listdir(logs) == ["frames.log"]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("end", "wait", "expected"), [("finishes", 200, []), ("dies", 259, ["again"])])
 def test_under_slurm_it_waits_for_another_node(snakemake, nodes, monkeypatch, capfd, end, wait, expected):
     monkeypatch.setenv("SLURM_JOB_ID", "7")

@@ -46,6 +46,7 @@ def test_real_shortages_of_the_machine(library):
     assert "frames.max_side" in str(error)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "error",
     [
@@ -80,6 +81,7 @@ def test_a_shortage_behind_another_error_is_found():
     assert shortage(error, "matches")
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "error",
     [
@@ -119,6 +121,7 @@ def test_nothing_heavy_is_imported_for_it():
     assert done.stdout.strip() == "[]"
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("groups", "limits", "expected"),
     [

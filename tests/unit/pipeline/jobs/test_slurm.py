@@ -99,6 +99,7 @@ def test_outside_of_slurm_signals_are_left_alone(monkeypatch):
     assert slurm.describe() == ""
 
 
+@pytest.mark.slow
 def test_a_forked_worker_dies_of_the_signal(asked):
     asked(PREEMPTED)
     with slurm.back_into_the_queue():

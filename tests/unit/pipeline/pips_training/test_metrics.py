@@ -29,6 +29,7 @@ TABLE = [  # errors a track, valid a track, size, scale of the errors, d_1..d_16
 ]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("errors, valid, size, scale, each, average, survival, median", TABLE)
 def test_examples_worked_by_hand(errors, valid, size, scale, each, average, survival, median):
     mask = np.array([[letter == "1" for letter in row] for row in valid]).T

@@ -58,6 +58,7 @@ def test_an_epoch_has_every_clip_once_and_drops_the_rest():
     assert [index for index, _ in first] != [index for index, _ in second]
 
 
+@pytest.mark.slow
 def test_half_of_the_batches_are_transposed_as_a_whole():
     samples = Samples(Sliding(count=40, size=(128, 136)), 4, 0, transpose=True)
     shapes = [samples[number][0].shape[-2:] for number in range(160)]
@@ -256,6 +257,7 @@ def test_pools_forget_the_oldest():
     assert len(pools.state()["t/loss"]) == 1000
 
 
+@pytest.mark.slow
 def test_parameter_table():
     text = parameter_table(PipsNetwork())
     assert text.endswith("total params: 17.57 M")

@@ -119,6 +119,7 @@ def test_a_refused_group_fails_with_the_cause_and_the_setting(site, resources, c
     assert setting in site.state.refusals[job]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("message", "setting"),
     [
@@ -143,6 +144,7 @@ def test_sbatch_judges_an_account_that_cannot_be_looked_up_and_none_is_guessed(s
     assert [" -A " in call for call in site.calls("sbatch")] == [True, False]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("accepted", [False, True])
 def test_many_refusals_end_the_run_only_if_no_job_was_accepted(site, monkeypatch, accepted):
     monkeypatch.setattr(submitter, "MAX_FIRST_REFUSALS", 2)
@@ -219,6 +221,7 @@ def test_the_driver_asks_less_often_in_time_but_before_slurm_forgets(site, age, 
     assert not site.calls("sacct")
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("program", "message", "setting"),
     [
@@ -257,6 +260,7 @@ def test_default_filters_hide_no_job(site, monkeypatch):
     assert site.poll() == ["1"]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("scontrol", "active"),
     [("echo JobState=PENDING", ["1"]), (failing(AWAY), ["1"]), (failing("Invalid job id specified"), [])],

@@ -38,6 +38,7 @@ MEASURED = [  # CPU seconds and MB of jobs (2 cores, no GPU, 2026-11-20, tracks 
 ]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("cost", "seconds", "megabytes"), MEASURED)
 def test_what_is_asked_for_holds_what_was_measured(cost, seconds, megabytes):
     estimate = cost()
@@ -116,6 +117,7 @@ def test_memory_of_flows_is_bounded_by_its_option():
     assert more - bounded == pytest.approx(3 * 1024)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("seconds", "count"), [(0, 1), (600, 1), (601, 2), (2401, 8), (1e9, 1024)])
 def test_work_is_split_into_powers_of_two(seconds, count):
     assert costs.pieces(seconds, 10.0) == count

@@ -59,6 +59,7 @@ def videos(tmp_path, monkeypatch):
 BRACES = "{ } < > have another meaning in Snakemake's paths; choose another name"
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("keys", "why"),
     [

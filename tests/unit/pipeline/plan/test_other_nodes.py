@@ -47,6 +47,7 @@ def signs(folder):
     return [path.name.partition("@")[2] for path in folder.glob("*@*")]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("who", ["7@node2", f"{os.getppid()}@{socket.gethostname()}"], ids=["there", "here"])
 def test_a_living_run_is_named(folder, monkeypatch, who):
     sign(folder, who, age=3)
@@ -59,6 +60,7 @@ def test_a_living_run_is_named(folder, monkeypatch, who):
     assert len(signs(folder)) == 1
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("age", "wait"), [(20, 40), (3600, 0), (-3600, 60)])
 def test_a_killed_run_of_another_node_delays_the_next_by_a_minute_at_most(folder, slept, age, wait):
     sign(folder, "7@node2", age)

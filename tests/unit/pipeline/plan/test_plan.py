@@ -54,6 +54,7 @@ def test_chain_reads_flows_only(videos):
     }
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("method", ["chain", "quick"])
 def test_cheap_flows_are_computed_by_the_job_that_tracks(videos, method):
     plan = plan_of(methods=[method, "planes"], overrides={"planes": {"flow": {"kind": "dis"}, "rival": None}})

@@ -10,6 +10,7 @@ from everypoint.pipeline.plan.patches.origins import Made
 from everypoint.pipeline.plan.patches.previous import PreviousResults
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("trouble", ["no record", "discarded", "killed", "no log"])
 def test_a_model_that_no_run_can_restore_is_never_pruned(tmp_path, trouble):
     model, log = tmp_path / "model.pt", tmp_path / "train.jsonl"

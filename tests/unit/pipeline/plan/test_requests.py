@@ -173,6 +173,7 @@ def test_only_jobs_that_need_a_gpu_request_the_one_in_a_list_of_resources(gpus, 
     assert gpu_arguments(job) == argument
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("name", "minutes"), [("debug", 30), ("debug,gpu", 1440), ("gpu", 1440), ("endless", 9000), ("unknown", 9000)]
 )

@@ -186,6 +186,7 @@ def test_an_option_affects_the_clips_that_depend_on_it(monkeypatch, caplog):
     assert (run(forced={"flow"}), run(forced={"queries"}), run()) == ([], ["a", "b"], [])
 
 
+@pytest.mark.slow
 def test_moved_clips_and_lost_files():
     write(a="a", b="b", c="c", d="d")
     run()

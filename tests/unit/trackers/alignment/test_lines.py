@@ -72,6 +72,7 @@ def test_a_point_stops_before_the_end_of_its_cable_and_one_on_paint_stays():
     np.testing.assert_array_equal(found[1], start[1])
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("own", [0, 3], ids=["fixed", "moves across"])
 def test_points_that_slide_along_a_cable_go_back(own):
     """The camera pans past a picture and a cable. The flows carry the points along the cable by 9 px per frame."""

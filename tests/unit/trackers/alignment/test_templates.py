@@ -117,6 +117,7 @@ def test_the_last_look_places_visible_points_and_knows_how_well():
     np.testing.assert_array_equal(after.tracks[3, 0], before.tracks[3, 0])
 
 
+@pytest.mark.slow
 def test_neighbouring_frames_calm_a_track_whose_query_no_longer_fits():
     before, after, true = looked(moving(turn=0.14), np.zeros(12, int))  # the last frames are unrelated to the first
     trembles = [np.diff(of.tracks - true, axis=0)[7:].std() for of in (before, after)]

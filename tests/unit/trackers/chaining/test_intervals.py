@@ -170,6 +170,7 @@ def test_flows_that_are_no_numbers_leave_finite_tracks(tmp_path):
     assert found.visible[:, 0].tolist() == [False, True, False, False]
 
 
+@pytest.mark.slow
 def test_no_queries(store):
     found = walk_tracks(Evidence(store, OPTIONS), np.empty((0, 3), np.float32), FRAMES)
     assert (found.tracks.shape, found.visible.shape) == ((FRAMES, 0, 2), (FRAMES, 0))

@@ -42,6 +42,7 @@ def world() -> tuple[np.ndarray, np.ndarray, np.ndarray, np.ndarray]:
     return render(made), queries, *truth_of(made, queries)
 
 
+@pytest.mark.slow
 def test_points_are_found_where_they_are(world):
     frames, queries, truth, visible = world
     found = track(PRESET, queries, TrackInputs(frames))
@@ -88,6 +89,7 @@ def test_it_loads_without_heavy_libraries():
     assert found.stdout.strip() == ""
 
 
+@pytest.mark.slow
 def test_a_page_gets_the_same_tracks_without_the_compiler(world):
     frames, queries, *_ = world
     asked = queries[queries[:, 0] == 0][:8]
@@ -95,6 +97,7 @@ def test_a_page_gets_the_same_tracks_without_the_compiler(world):
     assert np.quantile(np.abs(np.subtract(plain, compiled)), 0.9) < 0.01
 
 
+@pytest.mark.slow
 def test_points_stay_on_a_thing_that_turns_all_the_way_round():
     turns = [cv2.getRotationMatrix2D((80, 60), degrees, 1.0) for degrees in range(0, 361, 9)]
     frames = np.stack([cv2.warpAffine(IMAGE, turn, (160, 120), flags=cv2.INTER_CUBIC) for turn in turns])

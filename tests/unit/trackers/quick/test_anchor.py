@@ -51,6 +51,7 @@ def plainly(found: TrackArrays, proposal: TrackArrays, agreement: float) -> tupl
     return xy, sure, usable
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("columns", [1, 3, 256])
 def test_is_what_a_loop_finds(columns, monkeypatch):
     monkeypatch.setattr(module, "COLUMNS_AT_ONCE", columns)

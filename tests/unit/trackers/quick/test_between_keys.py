@@ -35,7 +35,7 @@ def tracked(frames, shifts, hidden_from=99, originals=None, scanned=None):
     return keys.extend(exact, TrackInputs(frames, originals=originals))(QUERIES)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("shifts", [SWING, 2.0 * np.abs(TIMES % 6 - 3)], ids=["swing", "bounce"])
 def test_motion_that_no_key_frame_shows_is_measured(shifts):
     found = tracked(panned(shifts), shifts)
@@ -43,6 +43,7 @@ def test_motion_that_no_key_frame_shows_is_measured(shifts):
     assert found.visible.all()
 
 
+@pytest.mark.slow
 def test_repeated_frames_are_no_reason_for_a_key_frame_and_repeat_their_positions():
     shifts = (0.1 * np.arange(49)).repeat(2)[:-1]
     assert KeyMotion(panned(shifts)).times(range(97)).tolist() == list(range(0, 97, 16))
@@ -50,6 +51,7 @@ def test_repeated_frames_are_no_reason_for_a_key_frame_and_repeat_their_position
     np.testing.assert_allclose(tracked(panned(shifts), shifts).tracks, truth(shifts, QUERIES), atol=0.06)
 
 
+@pytest.mark.slow
 def test_steady_motion_is_measured_where_the_flows_have_failed():
     shifts = 4.0 * (TIMES - 12).clip(-6, 6)
     jump = panned(np.where(TIMES % 6, 0.0, 20.0))  # whose flows and progress are of no use
@@ -57,7 +59,7 @@ def test_steady_motion_is_measured_where_the_flows_have_failed():
     np.testing.assert_allclose(found.tracks[:, 0], truth(shifts, QUERIES)[:, 0], atol=0.06)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("noise", [0, 3])
 def test_the_flow_of_a_passing_thing_drags_no_point_across_a_plain_table(noise):
     table = np.random.default_rng(0).normal(120, noise, (25, 128, 160, 3)).astype(np.uint8)
@@ -66,11 +68,13 @@ def test_the_flow_of_a_passing_thing_drags_no_point_across_a_plain_table(noise):
     assert found.visible.all()
 
 
+@pytest.mark.slow
 def test_a_swing_is_measured_although_the_flows_follow_a_passing_thing():
     found = tracked(panned(SWING), SWING, scanned=panned(1.0 * TIMES))
     np.testing.assert_allclose(found.tracks, truth(SWING, QUERIES), atol=0.06)
 
 
+@pytest.mark.slow
 def test_a_bounce_that_is_lost_at_its_query_leaves_the_key_frames_as_they_are():
     still, shifts = panned(0.0 * TIMES), 5 * (3 - np.abs(TIMES % 6 - 3))
     frames = still.copy()
@@ -93,6 +97,7 @@ def test_the_original_frames_are_measured_if_there_are_any():
     np.testing.assert_allclose(found.tracks, truth(SWING, QUERIES), atol=0.06)
 
 
+@pytest.mark.slow
 def test_an_occlusion_of_one_frame_is_found():
     frames = panned(SWING)
     frames[9, 30:50, 30:50] = (200, 40, 40)
@@ -101,7 +106,7 @@ def test_an_occlusion_of_one_frame_is_found():
     assert found.confidence[9, 0] == 0
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("first", [7, 11])
 def test_an_occlusion_begins_in_its_own_frame(first):
     frames = panned(SWING)

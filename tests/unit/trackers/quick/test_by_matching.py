@@ -35,6 +35,7 @@ def test_right_tracks_stay_as_they_are(world):
     assert np.abs(found.tracks - truth.tracks)[truth.visible].max() < 1e-3
 
 
+@pytest.mark.slow
 def test_lost_points_are_found_again(world):
     queries, truth, _ = world
     shown = np.zeros_like(truth.visible)
@@ -46,6 +47,7 @@ def test_lost_points_are_found_again(world):
     assert np.linalg.norm(found.tracks - truth.tracks, axis=-1)[both].max() < 1.0
 
 
+@pytest.mark.slow
 def test_a_match_replaces_a_predicted_position_that_is_less_similar(world):
     queries, truth, evidence = world
     predicted = truth.visible & (np.arange(len(truth.visible))[:, None] != queries[:, 0])

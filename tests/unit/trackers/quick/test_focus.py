@@ -79,6 +79,7 @@ def test_the_region_contains_a_jump_that_a_template_would_miss():
     assert np.prod(opened[0]) < 0.31 * np.prod(SIZE)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("last", "landmark"), [(PATH[-1], 0), ([560, 380], 200)], ids=["blank wall", "large"])
 def test_whole_frames_are_tracked_if_the_camera_may_move_or_the_region_is_large(last, landmark):
     opened = Opened()

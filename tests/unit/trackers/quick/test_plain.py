@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import cv2
 import numpy as np
+import pytest
 
 from everypoint.base.track_arrays import TrackArrays
 from everypoint.trackers.alignment.texture import noise_of, texture
@@ -60,6 +61,7 @@ def corrected(
     return found.tracks, after.tracks, truth, inner
 
 
+@pytest.mark.slow
 def test_points_on_a_plain_wall_return_to_the_truth():
     before, after, truth, inner = corrected(DRIFT, noise=1.0)
     error = [np.linalg.norm(tracks - truth, axis=-1)[1:, inner] for tracks in (before, after)]
@@ -68,6 +70,7 @@ def test_points_on_a_plain_wall_return_to_the_truth():
     assert error[1].max() < 1.0
 
 
+@pytest.mark.slow
 def test_where_all_flows_on_the_wall_slip_its_edges_hold_it():
     before, after, truth, inner = corrected(DRIFT, noise=1.0, slip=9.0)
     error = [np.linalg.norm(tracks - truth, axis=-1)[1:, inner] for tracks in (before, after)]
@@ -75,6 +78,7 @@ def test_where_all_flows_on_the_wall_slip_its_edges_hold_it():
     assert np.median(error[1]) < 0.5
 
 
+@pytest.mark.slow
 def test_textured_points_do_not_change():
     before, after, _, _ = corrected(DRIFT, noise=1.0)
     start = before[0]
@@ -82,6 +86,7 @@ def test_textured_points_do_not_change():
     np.testing.assert_array_equal(after[:, textured], before[:, textured])
 
 
+@pytest.mark.slow
 def test_a_plain_thing_keeps_its_own_motion():
     _, after, truth, inner = corrected(OWN, noise=0.0)
     # Edges of the moving thing disturb the shading by about 1 px; its surroundings are 6 to 41 px away.

@@ -251,6 +251,7 @@ def test_what_rides_on_its_cover_is_hidden_by_a_model_that_knows_the_track(off, 
     np.testing.assert_array_equal(covered(found, model), expected)
 
 
+@pytest.mark.slow
 def test_a_covered_point_is_placed_by_the_model_that_found_it(made, store, queries):
     tracks, visible = truth_of(made, queries)
     hidden = ~visible & (tracks >= 0).all(-1) & (tracks <= made.size[0] - 1).all(-1)

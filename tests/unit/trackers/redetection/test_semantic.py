@@ -68,6 +68,7 @@ def search_in(frames, weights="dinov2-vits14", **more):
     return SemanticSearch(frames, LiveKeyFrames(frames, SemanticOptions(weights=weights), "cpu"), **more)
 
 
+@pytest.mark.slow
 def test_a_lost_point_is_found_in_all_frames_and_rated_as_coarse(encoded):
     old = left_behind()
     found = search_in(video()).redetect(old, QUERY)
@@ -79,6 +80,7 @@ def test_a_lost_point_is_found_in_all_frames_and_rated_as_coarse(encoded):
         np.testing.assert_array_equal(new[:LOST], before[:LOST])
 
 
+@pytest.mark.slow
 def test_the_network_runs_only_for_lost_points_and_once_per_key_frame(encoded):
     search = search_in(video())
     search.redetect(left_behind(lost=FRAMES), QUERY)
@@ -90,6 +92,7 @@ def test_the_network_runs_only_for_lost_points_and_once_per_key_frame(encoded):
     assert len(encoded) == 6
 
 
+@pytest.mark.slow
 def test_a_point_stays_on_its_leg_while_the_other_one_is_more_alike(encoded):
     frames = video((FOOT, RED, range(FRAMES)), (OTHER, RED, range(FRAMES)), (FOOT, DARKER, range(8, 11)))
     assert (length(search_in(frames).redetect(left_behind(), QUERY).tracks[:, 0] - FOOT) < RADIUS).all()
@@ -109,12 +112,14 @@ def test_neighbours_tell_how_far_a_body_has_jumped_although_its_feet_are_twins()
     np.testing.assert_allclose(shifts[0], 0, atol=2)
 
 
+@pytest.mark.slow
 def test_a_point_that_is_shown_without_confidence_is_searched(encoded):
     old = left_behind()
     old = old._replace(visible=np.ones_like(old.visible), confidence=np.maximum(old.confidence, 0.2))
     assert (length(search_in(video()).redetect(old, QUERY).tracks[6:, 0] - FOOT[6:]) < RADIUS).all()
 
 
+@pytest.mark.slow
 def test_an_occluded_point_stays_occluded(encoded):
     frames = video((FOOT, RED, range(LOST)), (OTHER, (0, 0, 250), range(FRAMES)))
     found = search_in(frames).redetect(left_behind(), QUERY)
@@ -122,12 +127,14 @@ def test_an_occluded_point_stays_occluded(encoded):
     np.testing.assert_array_equal(found.tracks, left_behind().tracks)
 
 
+@pytest.mark.slow
 def test_the_ground_is_not_searched(encoded):
     old = left_behind(np.tile(np.float32([200, 110]), (FRAMES, 1)))
     found = search_in(video()).redetect(old, np.float32([[0, 200, 110]]))
     np.testing.assert_array_equal(found.visible, old.visible)
 
 
+@pytest.mark.slow
 def test_a_point_crosses_no_cut(encoded):
     found = search_in(video(), cuts=[10]).redetect(left_behind(), QUERY)
     assert found.visible[9, 0]
@@ -156,6 +163,7 @@ def test_long_tracks_are_mended_and_store_their_key_frames(encoded, tmp_path):
     np.testing.assert_equal(stored_key_frames(new).known, keys.known)
 
 
+@pytest.mark.slow
 def test_long_tracks_store_their_key_frames_also_if_none_is_lost(encoded):
     """Otherwise their model would count as fitted without DINOv2."""
     appearance = np.zeros((FRAMES, 1, 1, 0), np.int8)

@@ -90,6 +90,7 @@ def test_a_model_that_is_not_refined_is_checked_unless_the_caller_declines(align
     assert (alone.error[8:, 0] < true_error[8:] / 2).all()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("frames", "margin", "confidence", "overrules"),
     [(10, 0.12, 0, False), (30, 0.12, 1, True), (10, 0.3, 1, True), (30, 0.08, 1, False), (30, 0.08, 0.1, True)],

@@ -28,6 +28,7 @@ def plate(noise=2.0):
     return np.random.default_rng(0).normal(frames, noise).clip(0, 255).astype(np.uint8)
 
 
+@pytest.mark.slow
 def test_the_edges_lie_on_the_rim_and_their_normals_point_outwards():
     outlines = Outlines.around(plate(), QUERIES[:1])
     edges, normals = (of[0] for of in outlines.edges_at(outlines.poses(QUERIES[:1, 1:], np.eye(2))))
@@ -37,12 +38,14 @@ def test_the_edges_lie_on_the_rim_and_their_normals_point_outwards():
     assert np.vecdot(normals, expected).min() > 0.9
 
 
+@pytest.mark.slow
 def test_points_follow_the_plate_in_both_directions_although_the_flows_miss_it():
     found = by_outline(plate(), NO_MOTION, QUERIES)
     assert length(found.xy - TRUTH).max() < 1  # of 27 px
     np.testing.assert_allclose(found.shape[:, 0], MOTION[..., :2], atol=0.05)
 
 
+@pytest.mark.slow
 def test_flows_carry_an_outline_beyond_the_reach_of_its_search():
     frames, truth = plate()[::12], TRUTH[::12, :1]
     flows = SimpleNamespace(sample=lambda i, j, xy: np.float32(xy @ MOTION[12, :, :2].T + MOTION[12, :, 2] - xy + 2))
@@ -52,6 +55,7 @@ def test_flows_carry_an_outline_beyond_the_reach_of_its_search():
     assert lost.cues["found"][1, 0] < 0 < found.cues["found"][1, 0]
 
 
+@pytest.mark.slow
 def test_a_resting_occluder_does_not_hold_the_plate_back():
     frames = plate()
     frames[:, 95:, 112:124] = 20
@@ -67,6 +71,7 @@ def test_edges_tell_rest_from_the_true_place_where_the_colour_at_the_point_canno
     assert resting < 0.3
 
 
+@pytest.mark.slow
 def test_a_point_alone_gets_the_same_track():
     together, alone = (by_outline(plate(), NO_MOTION, queries) for queries in (QUERIES, QUERIES[1:2]))
     np.testing.assert_allclose(alone.xy, together.xy[:, 1:2], atol=1e-4)

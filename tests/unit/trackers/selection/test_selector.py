@@ -46,6 +46,7 @@ def carried():
     return ON_ARM[:, 1:] + np.float32((ARM_PX - ARM_PX[0])[:, None, None] * [1, 0])
 
 
+@pytest.mark.slow
 def test_points_that_an_arm_has_dragged_stay_on_the_table_and_are_occluded_under_it():
     found, apart = selected(dragged(), ON_TABLE), np.abs(ARM_PX[:, None] - ON_TABLE[:, 1])
     assert np.abs(found.tracks - ON_TABLE[:, 1:])[apart > 24].max() < 1
@@ -53,12 +54,14 @@ def test_points_that_an_arm_has_dragged_stay_on_the_table_and_are_occluded_under
     assert found.visible[apart < 16].mean() < 0.25  # the dragged track also shows the table's colour
 
 
+@pytest.mark.slow
 def test_points_on_the_arm_are_not_left_behind():
     found = selected(carried(), ON_ARM)
     assert np.abs(found.tracks - carried()).max() < 1
     assert found.visible.all()
 
 
+@pytest.mark.slow
 def test_a_measured_vibration_is_not_mistaken_for_rest():
     queries = np.float32([(0, 200, 25)])
     xy = queries[:, 1:] + np.float32(0.4 * np.sin(2.0 * np.arange(FRAMES)))[:, None, None]
@@ -75,6 +78,7 @@ def test_batches_of_points_change_nothing(monkeypatch):
         np.testing.assert_allclose(found, expected, atol=1e-3)
 
 
+@pytest.mark.slow
 def test_the_weights_know_exactly_the_cues_that_the_code_computes():
     """A cue that is renamed without a new training would silently count as missing."""
     frames, xy = arm_over_a_table(), carried()

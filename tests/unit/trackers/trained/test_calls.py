@@ -58,7 +58,7 @@ def test_the_calls_for_labels_are_counted_before_and_after_the_stage_queries(len
     assert planned_seconds() == sum(lengths)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 def test_the_calls_for_random_points_are_about_right(lengths):
     everypoint.track(FRAMES, random=12, preset="mine")
     assert 0.6 < planned_seconds(random=12) / sum(lengths) < 1.5  # their frames are not known yet

@@ -124,6 +124,7 @@ def test_the_support_points_are_the_predictors(fake):
     assert (support_points(9)[:, 0] == 9).all()
 
 
+@pytest.mark.slow
 def test_frames_of_other_shapes(fake, tmp_path):
     wide = Zoom(5, (30, 101), zoom=1.02, shift=(1.0, 0.5))
     queries = np.array([[0, 0.0, 29.0], [4, 100.0, 0.0], [2, 50.5, 14.5]], np.float32)
@@ -200,6 +201,7 @@ def test_one_frame_or_no_query_asks_no_network(tmp_path, zoom):
     assert made.track(zoom.frames, np.empty((0, 3))).xy.shape == (8, 0, 2)
 
 
+@pytest.mark.slow
 def test_what_is_no_number_is_unknown(fake, tmp_path, zoom):
     made = runner(tmp_path)
 
@@ -242,6 +244,7 @@ def sentence(error: pytest.ExceptionInfo) -> str:
     return text
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("module", ["cotracker", "cotracker.predictor"])
 def test_a_missing_package_says_what_it_is_its_licence_and_how_to_install_it(fake, tmp_path, zoom, monkeypatch, module):
     monkeypatch.setitem(sys.modules, module, None)  # None: the import fails
@@ -267,6 +270,7 @@ def test_the_licence_of_the_weights_must_be_accepted(fake, tmp_path, zoom, monke
         assert f"assets fetch {model.replace('cotracker2-online', 'cotracker2')} --accept-licence" in text
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("name", ["cotracker3-offline-baseline", "cotracker3-online-baseline"])
 def test_the_baseline_weights_are_known_and_limited_too(fake, tmp_path, zoom, monkeypatch, name):
     monkeypatch.setenv("EVERYPOINT_ASSETS", str(tmp_path))
@@ -283,6 +287,7 @@ def test_weights_of_another_model_are_refused(fake, tmp_path, zoom):
         assert "does not fit cotracker3-offline" in sentence(error)
 
 
+@pytest.mark.slow
 def test_a_file_that_would_run_code_never_reaches_the_predictor(fake, tmp_path, zoom, monkeypatch):
     class Trap:
         def __reduce__(self):

@@ -63,6 +63,7 @@ def test_the_threshold_of_visibility(preset, zoom, model, score, threshold):
     assert found.visible[:, 0].tolist() == [t != 5 or score >= threshold for t in range(8)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("threshold", [0.6, 1.0])
 def test_a_query_is_visible_whatever_the_threshold_and_the_place(preset, zoom, threshold):
     outside = np.array([[2, -0.5, 47.5], [2, 70, 20]], np.float32)
@@ -71,6 +72,7 @@ def test_a_query_is_visible_whatever_the_threshold_and_the_place(preset, zoom, t
     np.testing.assert_array_equal(found.tracks[2], outside[:, 1:])
 
 
+@pytest.mark.slow
 def test_what_lies_outside_is_not_visible_though_the_network_says_so(preset, zoom, monkeypatch):
     network = sys.modules["cotracker.predictor"].Network
     monkeypatch.setattr(network, "fault", lambda self, tracks, visibility, queries: (tracks, 0.99 + 0 * visibility))

@@ -55,6 +55,7 @@ def run(monkeypatch, weights, driver, **changes):
     return pips_tracks(FRAMES, QUERIES[1:2], options)
 
 
+@pytest.mark.slow
 def test_coordinates_are_those_of_the_frame(monkeypatch, weights):
     """A move of 1 px at the network's 80 x 128 is half of a pixel of the 40 x 64 frame."""
     found = run(monkeypatch, weights, Shifting(), size=(80, 128))

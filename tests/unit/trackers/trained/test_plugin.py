@@ -177,6 +177,7 @@ def test_variants_inherit_options_but_not_those_of_another_tracker(installed):
     assert preset_of(config, "quick").tracker == "walk"
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("model", ["cadex-fast", "omnimotion"])
 def test_a_version_changes_the_keys_and_a_cost_only_the_requests(installed, model):
     def planned(**traits):

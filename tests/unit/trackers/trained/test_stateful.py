@@ -60,6 +60,7 @@ class FramesOnDemand:
         return frame
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("traits", [{}, {"first_frame_only": True}, {"size": (80, 32), "points_at_once": 2}], ids=str)
 def test_a_video_is_tracked_both_ways_with_one_frame_in_memory(installed, traits):
     preset, meta = installed(stateful(**traits)), frames_and_meta(6, (40, 64))[1]

@@ -42,11 +42,13 @@ def find_cuts(frames, threshold=0.5):
     return detected(frames).cuts(threshold)
 
 
+@pytest.mark.slow
 def test_cuts_between_moving_shots():
     shots = [pan(seed, 8, 3) for seed in range(5)]
     assert find_cuts(np.concatenate(shots)) == [8, 16, 24, 32]
 
 
+@pytest.mark.slow
 def test_every_pair_of_scenes_is_told_apart():
     stills = [np.repeat(scene(seed)[None], 4, axis=0) for seed in range(4)]
     for first in range(4):
@@ -61,6 +63,7 @@ def test_pans_are_no_cuts(step):
     assert scores(pan(3, 12, step)).max() < 0.25
 
 
+@pytest.mark.slow
 def test_light_and_damage_are_no_cuts():
     shot = pan(5, 16, 2)
     flash = shot.copy()
@@ -76,6 +79,7 @@ def test_light_and_damage_are_no_cuts():
         assert find_cuts(frames, 0.3) == []
 
 
+@pytest.mark.slow
 def test_frames_without_content():
     assert find_cuts(np.zeros((6, 40, 40, 3), np.uint8)) == []
     assert find_cuts(np.random.default_rng(0).integers(0, 256, (8, 40, 40, 3)).astype(np.uint8)) == []
@@ -109,6 +113,7 @@ def test_threshold_is_monotone():
     assert counts[-1] == 0
 
 
+@pytest.mark.slow
 def test_the_number_of_threads_changes_nothing():
     frames = np.concatenate([pan(seed, 6, 5) for seed in range(2)])
     before = cv2.getNumThreads()
@@ -189,6 +194,7 @@ def in_bars(frame, kind):
     return np.pad(frame[rows : height - rows, columns : width - columns], ((rows,) * 2, (columns,) * 2, (0, 0)))
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("kind", ["letterbox", "pillarbox"])
 def test_a_cut_is_found_between_black_bars(kind):
     frames = np.concatenate([pan(seed, 4, 2, 180, 320) for seed in (1, 2)])

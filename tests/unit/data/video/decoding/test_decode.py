@@ -52,7 +52,7 @@ def error(frames, reference):
 # ------------------------------------------------------------------------------------------------ whole files
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("name", EXACT)
 def test_lossless_codecs_give_the_frames_exactly(tmp_path, name):
     frames, meta = read(encode(tmp_path / name, FRAMES, *EXACT[name]))
@@ -75,6 +75,7 @@ def test_gif_gives_its_colours_exactly(tmp_path):
     assert meta.fps == 10.0
 
 
+@pytest.mark.slow
 def test_start_stride_and_number_choose_frames(tmp_path):
     path = encode(tmp_path / "a.mkv", pattern(12))
     frames, meta = read(path, FramesOptions(start=2, stride=3, max_frames=3, max_side=None, on_cut="ignore"))
@@ -85,6 +86,7 @@ def test_start_stride_and_number_choose_frames(tmp_path):
     assert meta.source_hash == read(path)[1].source_hash
 
 
+@pytest.mark.slow
 def test_more_frames_asked_for_than_there_are(tmp_path):
     frames, meta = read(encode(tmp_path / "a.mkv", FRAMES), FramesOptions(start=5, max_frames=100, on_cut="ignore"))
     np.testing.assert_array_equal(frames, FRAMES[5:])
@@ -98,11 +100,12 @@ def test_odd_sizes(tmp_path, shape):
     np.testing.assert_array_equal(read(encode(tmp_path / "a.mkv", reference))[0], reference)
 
 
+@pytest.mark.slow
 def test_two_frames_are_enough(tmp_path):
     assert len(read(encode(tmp_path / "a.mp4", FRAMES[:2], *H264))[0]) == 2
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("turn", [90, -90, 180])
 def test_rotation_in_the_file_is_applied(tmp_path, turn):
     upright = encode(tmp_path / "a.mp4", smooth(3), *H264)
@@ -112,6 +115,7 @@ def test_rotation_in_the_file_is_applied(tmp_path, turn):
     assert meta.original_size == meta.size == ((48, 64) if turn == 180 else (64, 48))
 
 
+@pytest.mark.slow
 def test_time_stamps_of_a_variable_rate_are_kept(tmp_path):
     at = [0, 100, 150, 400, 1000, 1033]
     steps = "".join(f"if(eq(N,{n}),{ms}," for n, ms in enumerate(at)) + "0" + ")" * len(at)
@@ -127,7 +131,7 @@ def test_time_stamps_of_a_variable_rate_are_kept(tmp_path):
     np.testing.assert_allclose(meta.timestamps, [0.1, 0.4, 1.033], atol=1e-6)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("rate", "fps"), [("30000/1001", 30000 / 1001), ("24000/1001", 24000 / 1001), ("25", 25), ("12.5", 12.5), ("1", 1)]
 )
@@ -135,7 +139,7 @@ def test_rates_are_exact(tmp_path, rate, fps):
     assert read(encode(tmp_path / "a.mp4", FRAMES, *H264, fps=rate))[1].fps == pytest.approx(fps, rel=1e-12)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "codec",
     [
@@ -148,6 +152,7 @@ def test_ten_bits_become_eight(tmp_path, codec):
     assert error(read(encode(tmp_path / codec[0], smooth(3), *codec[1:]))[0], smooth(3)) < 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("codec", "tolerance"),
     [
@@ -170,12 +175,14 @@ def test_alpha_is_composited_over_black(tmp_path, codec, tolerance):
     assert error(frames[:, 2:14], expected[:, 2:14]) <= tolerance / 4  # what is transparent is black
 
 
+@pytest.mark.slow
 def test_pixels_that_are_not_square_stay_as_stored(tmp_path):
     frames, meta = read(encode(tmp_path / "a.mkv", FRAMES, "-vf", "setsar=4/3", *EXACT["ffv1.mkv"]))
     np.testing.assert_array_equal(frames, FRAMES)
     assert "not square" in meta.warnings[0]
 
 
+@pytest.mark.slow
 def test_the_picture_is_used_and_the_sound_is_not(tmp_path):
     sound = ("-f", "lavfi", "-i", "sine=duration=3")
     path = encode(tmp_path / "a.mkv", FRAMES, "-c:v", "ffv1", "-pix_fmt", "bgr0", "-c:a", "flac", before=sound)
@@ -187,6 +194,7 @@ def test_the_picture_is_used_and_the_sound_is_not(tmp_path):
 # ------------------------------------------------------------------------------------------------ sizes
 
 
+@pytest.mark.slow
 def test_resizing_is_the_same_for_videos_and_images(tmp_path):
     from everypoint.data.video.decoding.pixels import resize_frame
 
@@ -198,7 +206,7 @@ def test_resizing_is_the_same_for_videos_and_images(tmp_path):
     assert read(path, FramesOptions(max_side=30, resize=(64, 50), on_cut="ignore"))[0].shape == (3, 64, 50, 3)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "codec", [H264, ("-c:v", "prores_ks"), (*H264, "-vf", "scale=out_range=pc", "-color_range", "pc")]
 )
@@ -237,6 +245,7 @@ def test_frames_that_do_not_fit_in_memory_are_refused(tmp_path, monkeypatch):
     assert len(read(path, FramesOptions(max_frames=3, on_cut="ignore"))[0]) == 3
 
 
+@pytest.mark.slow
 def test_a_stream_of_frames_needs_no_memory_for_them(tmp_path, monkeypatch):
     path, got = encode(tmp_path / "a.mkv", FRAMES), []
     monkeypatch.setattr(memory, "free_memory", lambda: 0)
@@ -253,7 +262,7 @@ def test_too_many_frames_are_refused(tmp_path, monkeypatch):
         read(path)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("claimed", [1e14, 4e9, 1.0])  # ms: 1e12 and 40 million frames, and fewer than there are
 def test_a_wrong_duration_in_the_header_changes_nothing(tmp_path, claimed):
     path = encode(tmp_path / "a.mkv", FRAMES)
@@ -313,6 +322,7 @@ def test_one_frame_is_not_enough(tmp_path):
     assert_one_sentence(path, "it has one frame and needs at least 2")
 
 
+@pytest.mark.slow
 def test_options_that_leave_too_little(tmp_path):
     path = encode(tmp_path / "a.mkv", FRAMES)
     assert_one_sentence(path, "start 100", FramesOptions(start=100))
@@ -320,6 +330,7 @@ def test_options_that_leave_too_little(tmp_path):
     assert_one_sentence(path, "max_frames 1", FramesOptions(max_frames=1))
 
 
+@pytest.mark.slow
 def test_sound_without_a_picture(tmp_path):
     path = run(tmp_path / "a.mp4", "-f", "lavfi", "-i", "sine=duration=1", "-c:a", "aac")
     assert_one_sentence(path, "no video stream")
@@ -369,6 +380,7 @@ def test_a_file_that_is_cut_off_gives_its_whole_frames(tmp_path, name):
     assert 17 <= used[2] < 24
 
 
+@pytest.mark.slow
 def test_an_mp4_without_its_index_is_one_sentence(tmp_path):
     path = encode(tmp_path / "a.mp4", pattern(24, 48, 64), *H264)
     data = path.read_bytes()
@@ -377,6 +389,7 @@ def test_an_mp4_without_its_index_is_one_sentence(tmp_path):
         assert_one_sentence(path, "no video stream" if percent == 90 else "moov atom not found")
 
 
+@pytest.mark.slow
 def test_damage_inside_a_file_is_said(tmp_path):
     path = encode(tmp_path / "a.mkv", pattern(24, 48, 64), *EXACT["ffv1.mkv"])
     data = bytearray(path.read_bytes())
@@ -388,6 +401,7 @@ def test_damage_inside_a_file_is_said(tmp_path):
     assert "damaged" in meta.warnings[0]
 
 
+@pytest.mark.slow
 def test_cuts_are_found_and_said(tmp_path):
     two = np.concatenate([np.repeat(pattern(1, 48, 64, seed)[:1], 6, axis=0) for seed in (1, 2)])
     two[6:, ..., 0] //= 4

@@ -24,6 +24,7 @@ def pillow(kind, size, **options):
     return file.getvalue()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("size", SIZES)
 def test_every_format(size):
     encoded = [

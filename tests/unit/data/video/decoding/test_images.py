@@ -35,6 +35,7 @@ def read(folder, options=AS_IS):
     return read_frames(Entry("v", "images", folder), options)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("suffix", [".png", ".bmp", ".tif", ".tiff", ".webp"])
 def test_lossless_formats_are_exact(tmp_path, suffix):
     flags = [cv2.IMWRITE_WEBP_QUALITY, 101] if suffix == ".webp" else []
@@ -243,6 +244,7 @@ def test_shrinking_by_whole_factors_is_the_mean():
     assert np.abs(resize_frame(frame, (12, 12)).astype(float) - blocks).max() <= 0.51
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("size", [(24, 64), (12, 64), (48, 16), (48, 64), (24, 16), (7, 45)])
 def test_resizing_keeps_raster_coordinates(size):
     """The centroid of a blob lies at the scaled raster position, along axes that grow and that shrink."""

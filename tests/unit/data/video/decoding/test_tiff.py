@@ -101,6 +101,7 @@ def test_images_that_only_imagej_finds_are_refused(tmp_path):
         read_frames(entry(tmp_path / "a.tif"), AS_IS)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("described", "chosen"),
     [

@@ -160,6 +160,7 @@ def test_earlier_runs_keep_their_clips_and_names(tmp_path):
     assert (clip.entry.name, clip.entry.is_part) == ("former", False)
 
 
+@pytest.mark.slow
 def test_ranges_count_within_an_episode(tmp_path):
     containers.lerobot_v3(tmp_path / "robot", TOP)
     (tmp_path / "list.csv").write_text("path,episode,start,end\nrobot,1,2,5\nrobot,1,,\nrobot,1,2,9\nrobot,7,,\n")
@@ -185,6 +186,7 @@ def test_linked_observations_fail_their_episode(tmp_path):
         frames_of(linked)
 
 
+@pytest.mark.slow
 def test_a_padded_episode_and_times_within_its_listed_range(tmp_path):
     containers.lerobot_v3(tmp_path / "robot", TOP)
     (tmp_path / "list.csv").write_text("path,episode,start,end\nrobot,000002,2,7\n")

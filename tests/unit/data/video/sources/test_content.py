@@ -43,6 +43,7 @@ def read(monkeypatch):
     return names
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("changed", [LONG_AGO, LONG_AGO - 10**12, None], ids=["equal", "earlier", "now"])
 def test_another_file_of_equal_size_is_noticed_whatever_its_time(clip, cache, changed):
     """``cp -p`` brings the old time of modification along."""
@@ -88,6 +89,7 @@ def test_a_file_of_this_very_moment_is_read_again(clip, cache, read):
     assert read
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("place", [0, -1], ids=["first", "last"])
 def test_a_large_file_is_known_by_pieces_all_over_it(tmp_path, place):
     data = bytearray(PIECE * PIECES + 12345)
@@ -109,6 +111,7 @@ def test_pipes_and_links_that_lead_nowhere_are_left_out(clip, cache):
     assert content_of([clip / "3.bmp"], cache) == content_of([clip / "4.bmp"], cache)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("damage", [b"", b"[]", b"{}", b'{"stamp": 1, "content": ""}'])
 def test_a_damaged_record_is_made_again(clip, cache, damage):
     before = content_of([clip], cache)

@@ -272,6 +272,7 @@ def test_videos_and_data_set_together(tmp_path):
     assert entries[2].name == "dog"
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("value", [{}, [], 3, {1: 2}, "text"])
 def test_other_pickles_are_refused(tmp_path, value):
     with pytest.raises(InputError, match="not a TAP-Vid file"):

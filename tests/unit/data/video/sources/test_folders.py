@@ -109,6 +109,7 @@ def test_series_side_by_side(pattern, kinds, labels):
     assert labels_of(list(series)) == labels.split()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "stems",
     [
@@ -155,6 +156,7 @@ def test_names_that_may_or_may_not_be_series_cause_a_warning(tmp_path):
 # ----------------------------------------------------------------------------------------------- decimal times
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "stems",
     [

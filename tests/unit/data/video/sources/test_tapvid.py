@@ -134,6 +134,7 @@ class Gadget:
         return self.call
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("function", [os.system, eval])
 @pytest.mark.parametrize("place", ["top", "nested"])
 def test_a_pickle_that_would_run_code_is_refused(tmp_path, function, place):

@@ -42,6 +42,7 @@ def boxes(path):
     return names
 
 
+@pytest.mark.slow
 def test_frames_come_back(tmp_path):
     frames = smooth(6)
     write_mp4(tmp_path / "a.mp4", iter(frames), 30000 / 1001, (48, 64), crf=1)
@@ -62,7 +63,7 @@ def test_browsers_can_play_it(tmp_path):
     assert names.index("moov") < names.index("mdat")  # it starts before it is loaded
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [(47, 63), (48, 63), (47, 64), (1, 1)])
 def test_odd_sizes_are_padded(tmp_path, size):
     frames = smooth(3)[:, : size[0], : size[1]]

@@ -138,6 +138,7 @@ def test_a_plan_never_asks_the_machine(started, monkeypatch):
     assert (list(plan.videos.entries), list(plan.presets)) == (["clip"], ["quick"])
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("extra", "way"), [((), "watch"), (("--verbose",), "run"), (("-n",), "run")])
 def test_snakemake_is_watched_unless_everything_is_to_be_seen(tmp_path, monkeypatch, capsys, extra, way):
     """Both ways return 130 after Ctrl-C; then people learn how to go on."""

@@ -41,6 +41,7 @@ def read(folder: Path, count: int = 1, *, place: Path | None = None, start=0, st
 VALUES = np.arange(1, 13, dtype=np.float64).reshape(3, 4) / 4
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("kind", ["float16", "float32", "float64"])
 @pytest.mark.parametrize("suffix", [".npy", ".npz"])
 def test_arrays_hold_metres(tmp_path, kind, suffix):
@@ -209,6 +210,7 @@ def test_inverse_chooses_between_depth_and_disparity(tmp_path):
         assert np.array_equal(read(path, inverse=True)[0], 2 * VALUES)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "values", [np.ones((2, 2, 3, 4)), np.ones(5), np.ones((0, 4)), np.ones((2, 2), complex), np.ones((2, 2), bool)]
 )

@@ -56,7 +56,7 @@ def plain_inliers(points: np.ndarray, neighbours: int, sigma: float) -> list[boo
     return [m <= mean + sigma * std for m in means]
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize(("neighbours", "sigma"), [(20, 2.0), (5, 1.0), (1, 0.5), (500, 1.0)])
 def test_inliers_are_those_of_a_plain_loop(neighbours, sigma):
     points = np.random.default_rng(neighbours).standard_normal((200, 3)) ** 3  # dense in the middle, with far points

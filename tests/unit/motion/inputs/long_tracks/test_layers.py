@@ -21,7 +21,7 @@ def labels_of(layers):
     return np.uint8([made.shown(PIXELS, t, layers) for t in range(made.FRAMES)])
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("layers", [(STILL, made.SQUARE, POLE), (STILL, POLE, made.SQUARE)])
 def test_the_occluder_comes_to_the_front_whatever_its_speed(layers):
     tracks = with_objects(made.exact_tracks(layers), labels := labels_of(layers))
@@ -30,6 +30,7 @@ def test_the_occluder_comes_to_the_front_whatever_its_speed(layers):
     assert front[1] + 0.2 < middle[0] <= middle[1] < back[0] - 0.2
 
 
+@pytest.mark.slow
 def test_so_does_a_part_of_the_scene_that_nobody_has_marked():
     labels = labels_of(layers := (STILL, made.SQUARE, POLE))
     tracks = with_objects(made.exact_tracks(layers), labels % 2)

@@ -24,7 +24,6 @@ from tests.unit.motion.training.made import same_state
 QUERIES = np.float32([[0, 27, 31], [9, 63, 30], [0, 56, 28], [4, 60, 5], [6, 10, 58]])  # the third gets occluded
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "name, steps, error",
     [

@@ -72,6 +72,7 @@ def test_the_networks_run_on_a_gpu(all_networks, tmp_path):
     np.testing.assert_allclose(found.astype(int), Networks(*all_networks, 0, "cpu").resnet(), atol=1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("megabytes", [0.0, 0.003, 1.0])
 def test_loaded_flows_are_those_of_their_files(tmp_path, monkeypatch, megabytes):
     monkeypatch.setattr(loaded, "HELD_MB", megabytes)

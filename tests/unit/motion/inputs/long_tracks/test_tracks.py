@@ -109,6 +109,7 @@ def test_the_compiled_consensus_is_its_definition():
         np.testing.assert_allclose(found.similarity[n][support > 0], similarity[support > 0], atol=1e-3)
 
 
+@pytest.mark.slow
 def test_neighbours_find_a_lost_track_and_leave_an_occluded_one():
     true, start = exact_tracks(), made.random_queries(2500)[:, 0].astype(int)
     lost = (np.arange(2500)[:, None] % 4 == 0) & (np.arange(FRAMES) > start[:, None]) & true.visible
@@ -125,6 +126,7 @@ def test_the_camera_is_the_background_although_most_tracks_lie_on_the_square():
     np.testing.assert_allclose(camera[:, :2, 2], np.outer(FRAMES // 2 - np.arange(FRAMES), BACKGROUND[4:]), atol=0.01)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "layers",
     [(BACKGROUND, SQUARE), (BACKGROUND, (0, 10, 50, 40, 5.0, 0.0), (70, -99, 12, 999, -5.0, 0.5))],

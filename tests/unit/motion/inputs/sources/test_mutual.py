@@ -108,7 +108,7 @@ def test_published_rules_on_shifted_textures_equal_the_loops():
     assert np.mean(right) > 0.9
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(6))
 def test_random_maps_equal_the_loops(seed):
     rng = np.random.default_rng(seed)
@@ -121,6 +121,7 @@ def test_random_maps_equal_the_loops(seed):
     assert compare(features.astype(np.float16), options, mask if seed % 3 else None)[0]
 
 
+@pytest.mark.slow
 def test_random_maps_meet_every_rule():
     totals = Counter()
     for seed in range(3):
@@ -176,6 +177,7 @@ def test_rule_2_similarity(cosine, gone):
     assert lost(features, LENIENT) == gone
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("frame", [0, 1])
 @pytest.mark.parametrize(("cosine", "gone"), [(0.6, {(6, 6)}), (0.5, set())])
 def test_rule_3_lookalikes_in_either_frame(frame, cosine, gone):
@@ -333,6 +335,7 @@ def test_inside_mask_reads_the_pixel_under_the_centre():
     assert inside_mask(np.ones((1, 1), bool), (4, 5)).all()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("some", [False, True])
 @pytest.mark.parametrize("seed", range(3))
 def test_mutual_nearest_equals_loops(seed, some, monkeypatch):
@@ -361,6 +364,7 @@ def test_equally_near_vectors_the_first_wins():
     assert (a.tolist(), b.tolist()) == ([0, 2, 4], [0, 2, 4])
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("frames", "gap", "stride", "pairs"),
     [
@@ -379,6 +383,7 @@ def test_pairs_apart(frames, gap, stride, pairs):
 # ------------------------------------------------------------------------------------------- the source
 
 
+@pytest.mark.slow
 def test_blocks_and_parts_change_nothing(monkeypatch):
     features = shifted_textures(5, (14, 16), 24, smooth=2.6, noise=0.35)
     whole = cells_of(rows_of(features, PUBLISHED), (14, 16))
@@ -390,6 +395,7 @@ def test_blocks_and_parts_change_nothing(monkeypatch):
     np.testing.assert_allclose([parts[key] for key in whole], list(whole.values()), atol=1e-6)
 
 
+@pytest.mark.slow
 def test_same_bits_on_every_run_and_any_seed():
     features = shifted_textures(4, (14, 16), 24, smooth=2.6, noise=0.35)
     results = []

@@ -120,6 +120,7 @@ def test_rows_are_all_pairs_of_visible_frames(layouts):
     assert (rows.score == 1).all()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("gap, expected", [(1, {1, 2, 3, 4, 5}), (3, {3, 4, 5}), (9, set())])
 def test_gaps(layouts, gap, expected):
     rows = rows_of(layouts["tapir"], coordinates="raster", gap=gap)
@@ -188,6 +189,7 @@ def test_frames_in_use_win_over_a_source_that_may_be_longer(tmp_path):
     assert read(saved(tmp_path / "a.npz", tracks=positions(), visibility=visibility())).xy.shape == (T, N, 2)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("shape", [(6, 6), (11, 6), (6, 12), (40, 50)])
 def test_ambiguous_axes_are_refused(tmp_path, shape):
     path = saved(tmp_path / "a.npz", tracks=np.zeros((*shape, 2), np.float32), visibility=np.ones(shape))
@@ -206,6 +208,7 @@ def test_too_few_frames_are_refused(tmp_path, shape):
         read(path, meta(stride=2))
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("video", [meta(5), meta(start=1), meta(stride=2)])
 def test_own_tracks_of_other_frames_are_refused(layouts, video):
     with pytest.raises(InputError, match="does not fit the video"):

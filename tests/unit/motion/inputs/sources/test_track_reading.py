@@ -75,6 +75,7 @@ def test_the_flow_finds_the_frames_of_a_longer_source(by_point):
     np.testing.assert_allclose(found.xy, exact(range(6)), atol=1e-3)
 
 
+@pytest.mark.slow
 def test_the_file_may_state_its_size():
     found = fitted(resized(exact(), (48, 80)), arrays={"frame_size": np.array([48, 80])})
     np.testing.assert_allclose(found.xy, exact(), atol=1e-3)

@@ -122,6 +122,7 @@ def test_the_draw_depends_on_the_seed_only():
     assert rows(0) != rows(1)
 
 
+@pytest.mark.slow
 def test_memory_is_bounded_by_the_budget(monkeypatch):
     monkeypatch.setattr(track_rows, "PENDING", 100)
     monkeypatch.setattr(track_rows, "BLOCK", 20 * 10)

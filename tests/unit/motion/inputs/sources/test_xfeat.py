@@ -74,6 +74,7 @@ def test_network_size(size, expected):
     assert network_image(np.zeros((*size, 3), np.uint8)).shape == (1, 1, *expected)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("size", [(64, 96), (70, 101), (95, 127), (40, 20)])
 def test_key_points_lie_in_index_coordinates_of_the_frame(size):
     fake = OnePoint(10, 20)
@@ -100,6 +101,7 @@ def test_offsets_equal_loops():
         np.testing.assert_allclose([x + offset[0], y + offset[1]], mean, atol=1e-6)
 
 
+@pytest.mark.slow
 def test_key_points_equal_loops(network):
     """Places and order from the network's maps, one pixel at a time."""
     frame = formula_image(64, 96)
@@ -142,7 +144,7 @@ def moving_window(frames: int, step: tuple[int, int] = (0, 16)) -> np.ndarray:
     return np.stack([formula_image(128, 160, top=step[0] * t, left=step[1] * t) for t in range(frames)])
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("step", [(0, 16), (16, 0)])
 def test_a_moving_picture_matches_itself(tmp_path, step):
     frames = moving_window(4, step)
@@ -171,7 +173,7 @@ def test_same_bits_on_every_run_and_any_seed(tmp_path):
         assert np.array_equal(getattr(results[0], name), getattr(results[1], name)), name
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [(1, 1), (5, 40), (33, 31)])
 def test_tiny_and_even_frames(size, tmp_path):
     source = source_of(weights=str(formula_file(tmp_path)))

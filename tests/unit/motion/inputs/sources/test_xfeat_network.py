@@ -58,6 +58,7 @@ def test_number_of_weights():
     assert sum(parameter.numel() for parameter in XFeatNetwork().parameters()) == 657_910
 
 
+@pytest.mark.slow
 def test_heatmap_puts_every_channel_on_its_pixel():
     logits = torch.randn(1, 65, 2, 3, generator=torch.Generator().manual_seed(0))
     found = heatmap(logits)
@@ -69,6 +70,7 @@ def test_heatmap_puts_every_channel_on_its_pixel():
             assert found[0, 0, y, x] == pytest.approx(float(expected), rel=1e-5)
 
 
+@pytest.mark.slow
 def test_brightness_and_contrast_change_nothing():
     network = XFeatNetwork().eval()
     network.load_state_dict(formula_weights())
@@ -78,6 +80,7 @@ def test_brightness_and_contrast_change_nothing():
             torch.testing.assert_close(one, other, rtol=1e-3, atol=2e-3)
 
 
+@pytest.mark.slow
 def test_the_semi_dense_matcher_may_be_there_or_not(tmp_path):
     state = formula_weights()
     torch.save(state | {"fine_matcher.0.weight": torch.zeros(3)}, tmp_path / "with.pt")
@@ -86,7 +89,7 @@ def test_the_semi_dense_matcher_may_be_there_or_not(tmp_path):
     assert all(torch.equal(first[key], second[key]) for key in first)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "sentence"),
     [

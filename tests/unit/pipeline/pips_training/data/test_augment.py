@@ -25,6 +25,7 @@ def draw(frames: list[np.ndarray], seed: int) -> list[np.ndarray]:
     return augment.augment_colours(frames, np.random.default_rng(seed))
 
 
+@pytest.mark.slow
 def test_one_draw_covers_all_frames(picture):
     for seed in range(25):
         first, second, third = draw([picture] * 3, seed)

@@ -45,6 +45,7 @@ def dataset(folder, *, frames=S, points=N, size=SIZE, augment=False, seed=0) -> 
     return ClipDataset(ExportOptions(root=str(folder), frames=frames, points=points, size=size, augment=augment), seed)
 
 
+@pytest.mark.slow
 def test_a_clip_comes_back(folder):
     clips = dataset(folder)
     assert clips.names == ["000000", "000007", "000014"]
@@ -67,6 +68,7 @@ def test_tracks_are_drawn_by_seed_index_and_epoch_known_ones_first(folder):
     assert all(dataset(folder, points=6, seed=seed).sample(2).valids.all() for seed in range(8))
 
 
+@pytest.mark.slow
 def test_colours_are_augmented_alike_in_all_frames(folder):
     pytest.importorskip("albumentations", reason="the extra `all` is not installed")
     plain, changed = dataset(folder).sample(0), [dataset(folder, augment=True, seed=s).sample(0) for s in range(4)]
@@ -149,6 +151,7 @@ def test_a_folder_without_clips_is_refused(tmp_path):
         dataset(tmp_path / "nowhere")
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not hasattr(os, "sched_setaffinity"), reason="no affinity on this system")
 def test_bytes_do_not_depend_on_the_number_of_processors(tmp_path):
     before = os.sched_getaffinity(0)

@@ -69,6 +69,7 @@ def test_resize(size):
     assert count > 20
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("axis", [0, 1])
 def test_flip(axis):
     frames, tracks = dotted()

@@ -206,6 +206,7 @@ def test_a_range_in_two_units_fails_its_row(header):
     assert "the same unit" in listings(f"path,{header}\ndata/a.mp4,2,30\ndata/c.mp4,,\n")[0].problem
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("column", ["stops", "send", "tot", "Starts"])
 def test_an_ordinary_word_is_no_range(column):
     assert listings(f"path,{column}\ndata/a.mp4,2\n") == [Listing(columns={column: 2})]

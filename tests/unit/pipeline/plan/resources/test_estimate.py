@@ -136,6 +136,7 @@ def test_with_shards_it_has_the_same_work_in_a_few_lines(videos, capsys):
     assert 0.8 * expected < 3600 * float(text.partition("in all")[2].split()[0]) < 1.05 * expected  # no starts
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("number", "shown"), [(0, "0.0 MB"), (423e6, "423 MB"), (9.96e6, "10 MB"), (1.76e9, "1.76 GB"), (2.3e14, "230 TB")]
 )

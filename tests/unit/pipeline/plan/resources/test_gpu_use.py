@@ -42,6 +42,7 @@ def test_a_shard_without_its_gpu_requests_the_time_of_a_cpu(lengths):
     assert cuda.cost.elapsed(1) < cpu.cost.elapsed(1)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("preset", "frames"), [("motion-model", 300), ("motion-model", 2000), ("best", 300)])
 def test_a_gpu_hardly_shortens_the_refinement_of_many_points(lengths, preset, frames):
     lengths["a"] = frames
@@ -66,6 +67,7 @@ def test_a_dry_run_warns_of_an_idle_gpu_with_and_without_shards(lengths, preset,
         assert ("would mostly idle" in "".join(lines)) == warns
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("cores", "threads"), [(2, 1), (8, 2), (64, 4)])
 def test_shards_leave_cores_for_the_other_gpus(monkeypatch, cores, threads):
     monkeypatch.setattr(devices, "present", lambda: list("0123"))

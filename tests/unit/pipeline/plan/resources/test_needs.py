@@ -67,13 +67,14 @@ def test_a_long_video_is_split_into_jobs_and_a_short_one_is_not(videos):
     assert gpus(of(plan, "long", "features", shard="1of2")) == gpus(of(plan, "short", "features")) == 1
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("keys", [{"device": "cpu"}, {"device": "cuda"}, {"jobs": {"speed": 3.0, "memory": 2.0}}])
 def test_the_machine_does_not_change_the_number_of_jobs(videos, keys):
     one, other = plan_of(jobs={"minutes": 0.5}), plan_of(**{**keys, "jobs": {"minutes": 0.5, **keys.get("jobs", {})}})
     assert one.inputs_of("tracks", of(one, "long")) == other.inputs_of("tracks", of(other, "long"))
 
 
+@pytest.mark.slow
 def test_every_try_requests_more_and_a_gpu_less_time_than_cores(videos):
     gpu, cpu = Needs(plan_of()), Needs(plan_of(device="cpu"))
     for stage in ("frames", "shots", "flow", "features", "optimize", "tracks", "overlay"):

@@ -56,12 +56,14 @@ def test_some_runs_have_no_groups(keys):
     assert grouped(*on_cluster(**keys)) == ()
 
 
+@pytest.mark.slow
 def test_after_a_failure_each_job_of_that_video_runs_alone():
     atomic.write_json("results/short/logs/overlay.motion-model.error.json", {})
     assert grouped(*on_cluster()) == ()
     assert grouped(*on_cluster(), "long") == AFTER
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("preset", "apart"), [("motion-model", False), ("best-model", True)])
 def test_no_gpu_waits_for_the_chaining(preset, apart):
     _, needs = on_cluster(preset)
@@ -70,6 +72,7 @@ def test_no_gpu_waits_for_the_chaining(preset, apart):
     assert needs.of("long_tracks")["gpu"](job) == 0
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("preset", "gpus"), [("motion-model", 0), ("best-model", 1)])
 def test_the_tracks_of_a_model_request_a_gpu_only_for_raft(preset, gpus):
     _, needs = on_cluster(preset)
@@ -96,6 +99,7 @@ def test_only_the_jobs_that_import_a_package_get_its_environment(monkeypatch):
     ]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("package", [COTRACKER, TINY_CUDA_NN])
 def test_environments_and_docs_have_the_commit_of_the_messages(package):
     root = workflow_folder()

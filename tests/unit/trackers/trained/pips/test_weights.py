@@ -32,7 +32,7 @@ def test_prefix_of_data_parallel(tmp_path):
     assert torch.equal(network.delta_block.dense.weight, formula_network().delta_block.dense.weight)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "complaint"),
     [
