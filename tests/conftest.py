@@ -14,6 +14,7 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
+from filelock import FileLock
 
 from everypoint.data.assets.cache import cached_file
 from everypoint.data.assets.registry import asset
@@ -52,6 +53,16 @@ def pytest_collection():
         gc.freeze()
         gc.set_threshold(20_000)  # objects between two collections; with 700, they take half the time of parsing
         gc.enable()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report(collector):
+    """Workers take turns at each file, so only the first rewrites its assertions, and the others load the bytecode."""
+    if not (isinstance(collector, pytest.Module) and hasattr(collector.config, "workerinput")):
+        return (yield)
+    shared_by_workers = Path(collector.config.option.basetemp).parent
+    with FileLock(shared_by_workers / "collecting" / f"{collector.nodeid}.lock"):
+        return (yield)
 
 
 @pytest.hookimpl(tryfirst=True)  # before the option -m selects tests

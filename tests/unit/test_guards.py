@@ -60,6 +60,14 @@ def tree_of(name: str) -> ast.Module:
     return ast.parse(text_of(name), name)
 
 
+@pytest.fixture(scope="module", autouse=True)
+def trees_released():
+    """The garbage collector would visit their millions of nodes in all later tests."""
+    yield
+    tree_of.cache_clear()
+    layers._imports.cache_clear()
+
+
 def modules(*folders: str) -> list[str]:
     return [name for name in tracked() if name.endswith(".py") and name.startswith(folders)]
 

@@ -51,6 +51,7 @@ def test_a_dry_run_says_it_once(workflow, plan):
     assert "matches.per_pair has no effect" in warning
 
 
+@pytest.mark.slow
 def test_a_dry_run_for_a_cluster_ends_with_its_gpu_hours(workflow):
     methods = ("--config", "methods=[omnimotion]", "device=auto")
     run = workflow.finished("-n", "--workflow-profile", str(ROOT / "profiles" / "slurm"), *methods)

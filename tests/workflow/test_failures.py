@@ -89,6 +89,7 @@ def sentence_of(run) -> str:
     return lines[0]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("extra", [(), ("-n",)])
 def test_an_empty_folder(workspace, extra):
     run = workspace().run(*extra)
@@ -116,6 +117,7 @@ def test_a_key_that_is_written_twice(workspace):
     assert "key 'seed' is written twice" in sentence_of(folder.run("-n"))
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("results", ["file/results", "a{b}"])
 def test_results_that_cannot_be(workspace, results):
     folder = workspace(results=results)

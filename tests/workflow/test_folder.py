@@ -93,6 +93,7 @@ def test_a_video_that_comes_and_goes(workflow):
     assert "late" not in json.loads((workflow.results / "report" / "summary.json").read_text())["videos"]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("change", "rules"),
     [

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 from dataclasses import replace
 
 import cv2
@@ -25,13 +26,14 @@ WALL = Layer("wall", Plane(), FLAT, Pose(at(0, 0, 4)))
 
 @pytest.fixture(scope="module")
 def scenes():
-    return {name: preset(name, (128, 160), 9, seed=3) for name in PRESETS}
+    """A function that makes the scene of a preset once."""
+    return functools.cache(lambda name: preset(name, (128, 160), 9, seed=3))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", PRESETS)
 def test_tracks_equal_rays_cast_in_the_world(scenes, name):
-    scene = scenes[name]
+    scene = scenes(name)
     rng = np.random.default_rng(0)
     queries = np.column_stack([rng.integers(0, 9, 30), rng.uniform(0, 160, 30), rng.uniform(0, 128, 30)])
     tracks, visible = ground_truth(scene, queries)
@@ -46,10 +48,10 @@ def test_tracks_equal_rays_cast_in_the_world(scenes, name):
 @pytest.mark.slow
 def test_scenes_hide_and_show_points_again(scenes):
     for name, least in (("two_planes", 0.02), ("occluder", 0.05), ("parallax", 0.02), ("rotation", 0.01)):
-        points, occluded = annotations(scenes[name], 100, seed=0)
+        points, occluded = annotations(scenes(name), 100, seed=0)
         inside = ((points >= 0) & (points <= 1)).all(axis=-1)
         assert (occluded & inside).mean() > least, name  # hidden by a surface, not by the border
-    _, occluded = annotations(scenes["occluder"], 100, seed=0)
+    _, occluded = annotations(scenes("occluder"), 100, seed=0)
     shown_again = [("".join("01"[int(hidden)] for hidden in row).strip("1")).count("10") for row in occluded]
     assert sum(count > 0 for count in shown_again) >= 10
 
@@ -79,7 +81,7 @@ def test_a_box_is_what_a_ray_meets_of_it():
 @pytest.mark.slow
 @pytest.mark.parametrize("name", PRESETS)
 def test_flow_is_the_track_of_every_pixel(scenes, name):
-    scene = scenes[name]
+    scene = scenes(name)
     field, occluded = flow(scene, 2, 6)
     assert (field.shape, field.dtype, occluded.shape) == ((128, 160, 2), np.float32, (128, 160))
     rng = np.random.default_rng(1)
@@ -96,7 +98,7 @@ def test_flow_is_the_track_of_every_pixel(scenes, name):
 @pytest.mark.parametrize("name", PRESETS)
 def test_flow_there_and_back(scenes, name):
     """A point that is seen in both frames comes back to its pixel."""
-    scene = scenes[name]
+    scene = scenes(name)
     field, occluded = flow(scene, 1, 7)
     y, x = np.nonzero(~occluded)
     landed = np.column_stack([x, y]) + 0.5 + field[y, x].astype(np.float64)
@@ -184,7 +186,7 @@ def test_the_border_of_the_frame_belongs_to_it():
 
 @pytest.mark.slow
 def test_resolution_only_scales(scenes):
-    for scene in scenes.values():
+    for scene in map(scenes, PRESETS):
         queries = sample_points(scene, 12, seed=1)
         tracks, visible = ground_truth(scene, queries)
         large, large_visible = ground_truth(replace(scene, size=(384, 480)), queries * [1, 3, 3])
@@ -194,7 +196,7 @@ def test_resolution_only_scales(scenes):
 
 @pytest.mark.slow
 def test_annotations(scenes):
-    scene = scenes["occluder"]
+    scene = scenes("occluder")
     points, occluded = annotations(scene, 40, seed=5)
     assert (points.shape, points.dtype, occluded.shape, occluded.dtype) == ((40, 9, 2), np.float32, (40, 9), bool)
     assert (~occluded).any(axis=1).all()
