@@ -229,6 +229,7 @@ SLOW = {
     (Raft, "large"),
     (Raft, "sampled"),
     (Vit, "dino-vits16"),
+    (DepthAnything, ""),
     (AllTrackerMatches, ""),
     (CotrackerMatches, "cotracker2-online"),
 }

@@ -73,6 +73,7 @@ def cases(seeds, quick=(), sizes=()):
     return pytest.mark.parametrize(("seed", "size"), drawn_sizes + [pytest.param(0, of, marks=slow) for of in sizes])
 
 
+@pytest.mark.slow_repeats
 @cases(range(9), quick=(0, 4), sizes=COMMON)
 def test_draft(seed, size):
     frames, options = drawn(seed, size)

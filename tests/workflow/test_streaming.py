@@ -2,8 +2,10 @@
 
 import re
 
+import numpy as np
 import pytest
 
+import everypoint
 from everypoint.base.artifacts.stored_tracks import load_tracks
 from everypoint.interfaces.viewer.frames import open_frames
 from everypoint.interfaces.viewer.videos import find_videos
@@ -18,6 +20,15 @@ def products(work):
     return sha256(work.tracks("clip", "draft")), sha256(work.results / "clip/overlay/draft/overlay.mp4"), images
 
 
+def test_the_frames_of_a_long_video_are_extracted_on_request(workspace):
+    work = workspace(**LONG)
+    add_mp4(work.videos, "clip", frames_of("two_planes", 8))
+    assert work.finished("--", "results/clip/frames/frames.npy").rules == ["extract"]
+    decoded = everypoint.open_clip(work.videos / "clip.mp4", "chain").frames
+    np.testing.assert_array_equal(np.load(work.results / "clip/frames/frames.npy"), decoded)
+
+
+@pytest.mark.slow
 def test_a_streamed_video_gives_the_results_of_a_stored_one(workspace):
     stored, streamed = workspace(**KEYS), workspace(**KEYS, **LONG)
     for work in (stored, streamed):

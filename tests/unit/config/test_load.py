@@ -186,6 +186,7 @@ def test_numbers_and_names_mean_what_they_look_like(tmp_path):
         load_config(tmp_path / "c.yaml")
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le", "windows-1252"])
 def test_other_encodings(tmp_path, encoding):
     (tmp_path / "c.yaml").write_bytes("# Größe\r\nvideos: Übung\r\n".encode(encoding))

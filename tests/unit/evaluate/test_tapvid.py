@@ -173,6 +173,7 @@ def test_median_error_of_a_frame():
 # ------------------------------------------------------------------------------------- policy and properties
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("mode", MODES)
 @pytest.mark.parametrize("queries", [0, 3])
 def test_nothing_to_score_is_nan(mode, queries):
@@ -200,7 +201,7 @@ def test_perfect_prediction(mode):
     assert temporal_coherence(gt, occluded, gt) == 0
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", MODES)
 def test_permutation_shift_and_hidden_positions_change_nothing(mode):
     rng = np.random.default_rng(0)
@@ -219,6 +220,7 @@ def test_permutation_shift_and_hidden_positions_change_nothing(mode):
         assert temporal_coherence(gt, occluded, pred + drift) == pytest.approx(coherence, abs=1e-9)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("mode", MODES)
 def test_the_query_frame_is_never_scored(mode):
     for seed in range(20):

@@ -108,7 +108,7 @@ def test_model_and_selection_share_the_rating_where_they_agree(model, own, other
     assert (on_square.visible == visible).all()
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize(("apart_px", "visible"), [(5, True), (25, False)])
 def test_a_distant_choice_is_visible_only_on_the_surface_of_its_query(model, apart_px, visible, monkeypatch):
     with_ratings(monkeypatch, 0.9, 0.4, apart_px)
@@ -129,6 +129,7 @@ def test_a_file_keeps_the_rule_that_its_model_was_fitted_with(model, tmp_path):
     assert np.median(np.abs(found.tracks - xy.swapaxes(0, 1))[visible.T]) < 0.1
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("at_once", [32, 4])
 def test_taught_features_ignore_what_changes_along_tracks(at_once, monkeypatch, tmp_path):
     monkeypatch.setattr(taught, "FRAMES", at_once)

@@ -103,6 +103,7 @@ def test_a_query_on_the_border_is_seen_in_its_own_frame(kind):
     assert found.tracks[1, 0].tolist() == [-0.5, 22.0]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("kind", MADE)
 def test_no_queries(kind):
     assert model_tracks(MADE[kind](), np.empty((0, 3), np.float32)).tracks.shape == (FRAMES, 0, 2)

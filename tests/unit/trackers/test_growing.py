@@ -69,6 +69,7 @@ def test_the_part_on_screen_comes_first():
     assert before[0].first < 25 < after[0].first
 
 
+@pytest.mark.slow
 def test_corrected_points_are_joined_when_all_their_places_are_tracked():
     queries = some_queries([2, 20, 30, 48])
     places = some_queries([45, 5])
@@ -81,7 +82,7 @@ def test_corrected_points_are_joined_when_all_their_places_are_tracked():
     np.testing.assert_array_equal(found.visible, expected.visible)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("within", [WHOLE, range(20, 30)])
 def test_many_labels_are_tracked_only_to_their_neighbours(within):
     queries, places = some_queries([2, 20, 30, 48]), some_queries([*range(1, FRAMES, 6), 8, 9])

@@ -30,6 +30,7 @@ def test_every_pixel_has_a_point_nearby_and_new_surface_gets_points_once(clip):
     assert found.visible[15, found.queries[:, 0] == 19].any()  # backwards too
 
 
+@pytest.mark.slow
 def test_masks_limit_each_frame(clip):
     masks = np.zeros((20, *made.SIZE), bool)
     masks[:10, :24], masks[10:, 40:] = True, True

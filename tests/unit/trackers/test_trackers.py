@@ -79,6 +79,7 @@ def test_walk_with_and_without_features(flows):
         equal(run(WalkPreset(), flows=flows, features=given), expected)
 
 
+@pytest.mark.slow
 def test_a_model_alone_needs_no_flows(model):
     equal(run(ModelPreset(refine=False), model=model), model_tracks(still_model(), QUERIES))
 

@@ -296,6 +296,7 @@ def test_tracks_that_are_never_visible_are_no_export(tmp_path):
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.slow
 def test_equal_tracks_give_equal_bytes(tracks, tmp_path):
     for kind in formats.FORMATS:
         for name in ("one", "two"):

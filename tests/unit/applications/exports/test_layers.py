@@ -51,6 +51,7 @@ def test_masks_of_davis_are_written_as_davis_has_them(clip, tmp_path):
             )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("largest", "suffix", "mode"), [(254, "png", "P"), (255, "png", "I;16"), (70000, "tif", "I")])
 def test_every_id_is_written_under_the_name_of_its_frame(largest, suffix, mode, tmp_path):
     for t in range(1001, 1010):

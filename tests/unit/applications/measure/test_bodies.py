@@ -40,6 +40,7 @@ def test_one_id_in_two_groups_stays_one_track_with_a_warning(tmp_path, caplog):
     assert "write the id 'b/nose'" in caplog.text
 
 
+@pytest.mark.slow
 def test_several_animals_have_the_same_columns(tmp_path):
     MICE.export("deeplabcut", tmp_path / "a.h5")
     row = pd.read_hdf(tmp_path / "a.h5")["everypoint"].iloc[2]

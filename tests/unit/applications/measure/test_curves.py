@@ -26,6 +26,7 @@ def test_each_stretch_between_gaps_and_cuts_is_smoothed_as_by_scipy(window, orde
     assert np.isnan(found["speed"].value[15:19]).all()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("stride, dropped", [(1, []), (3, []), (1, [4, 5, 17])])
 def test_slow_motion_gives_g_also_with_dropped_frames_and_after_saving(stride, dropped, tmp_path):
     frames = np.delete(np.arange(0, 90, stride), dropped)

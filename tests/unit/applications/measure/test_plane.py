@@ -16,6 +16,7 @@ from everypoint.errors import InputError
 from tests.unit.applications.measure.made import CORNERS, GRID, moved, tracks_of
 
 
+@pytest.mark.slow
 def test_corners_stay_while_points_are_hidden_lost_and_replaced():
     rng, truth = np.random.default_rng(0), moved(CORNERS)
     tracks = tracks_of(moved(GRID) + rng.normal(0, 0.03, (12, 42, 2)))
@@ -99,7 +100,7 @@ def test_a_transform_of_nuke_turns_and_scales_around_its_centre(what, tmp_path):
     assert ("invert_matrix true" in text) == (what == "stabilise")
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("what, way", [("transform", 1), ("stabilise", -1)])
 def test_a_layer_of_after_effects_turns_and_scales_around_its_anchor(what, way, tmp_path):
     text, truth = exported(tmp_path, f"after-effects-{what}", 0), moved(CORNERS, tilt=0) @ (1, 1j)

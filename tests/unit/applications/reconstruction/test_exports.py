@@ -99,6 +99,7 @@ def test_tapvid3d_s_positions_project_onto_the_tracks(walk, tmp_path):
         replace(tracks, xyz=None).export("tapvid3d", tmp_path / "other.npz")
 
 
+@pytest.mark.slow
 def test_colmap_s_binary_points_are_those_of_its_text(walk, tmp_path):
     walk[2].export("colmap", tmp_path)
     rows = rows_of(tmp_path / "sparse/0/points3D.txt")

@@ -219,6 +219,7 @@ def lost(walk):
     return xy, z, in_sight, tracks, with_geometry(tracks, geometry, video.frames, np.ones(xy.shape[1], bool))
 
 
+@pytest.mark.slow
 def test_lost_points_at_rest_follow_the_cameras_and_are_found_again(lost):
     xy, z, in_sight, tracks, found = lost
     assert found.at_rest[in_sight[:5].all(0)].mean() > 0.85

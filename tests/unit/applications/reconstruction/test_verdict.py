@@ -116,6 +116,7 @@ def adjusted(tracks, poses):
     return refined(grown(tracks, Freedom.MOVE, 400.0, known=Poses(inverse[:, :3, :3], inverse[:, :3, 3] / 4)))
 
 
+@pytest.mark.slow
 def test_starts_that_agree_on_a_mirror_image_are_overruled(monkeypatch):
     poses = path(FRAMES)
     poses[:, 2, 3] = 0

@@ -46,6 +46,7 @@ def test_log_axis_leaves_out_what_it_cannot_show() -> None:
     _parsed(line_chart("t", [Series("a", range(3), [2.0, 2.0, 2.0])], "x", "y", log_y=True))
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("values", [[], [None, None], [math.nan], [math.inf]])
 def test_no_values_no_chart(values: list[float | None]) -> None:
     assert line_chart("t", [Series("a", range(len(values)), values)], "x", "y") == ""

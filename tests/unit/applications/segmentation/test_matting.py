@@ -58,6 +58,7 @@ def test_a_part_that_is_thinner_than_the_band_stays():
     assert abs(matte_of(logits_of(alpha), composite(alpha)) / 255 - alpha).max() < 0.1
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("mask", [np.zeros((4, 5)), np.ones((4, 5)), np.eye(2), np.eye(1, 9)])
 def test_masks_without_an_edge_or_a_window_stay_as_they_are(mask):
     frame = composite(mask)

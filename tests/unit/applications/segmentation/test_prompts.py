@@ -12,6 +12,7 @@ MARKS = [Mark("Bär", 0, 16.5, 12), Mark("Bär", 0, 8, 6, False), Mark("2", 5, 3
 CLEAN = "object,t,x,y,inside,x2,y2\nBär,0,16.5,12,1,,\nBär,0,8,6,0,,\n2,5,32,24,,16,12\n"
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     "data",
     [

@@ -1,5 +1,7 @@
 """The temporal filter, on exact masks of a moving car to which faults are added."""
 
+import pytest
+
 from everypoint.applications.segmentation.steady import steadied
 from everypoint.applications.segmentation.views import logits_of
 from tests.unit.applications.segmentation.made import BODY, ByColour, car, overlap, scene
@@ -38,6 +40,7 @@ def test_an_absent_object_stays_absent():
     assert not any(mask.any() for mask in filtered(TRUE & False).values())
 
 
+@pytest.mark.slow
 def test_followed_masks_lose_the_pinholes_of_the_network():
     class Holed(ByColour):
         def decode(self, image, points=None, prior=None):

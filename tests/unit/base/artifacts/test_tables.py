@@ -181,6 +181,7 @@ def test_uneven_times_are_kept(tmp_path):
     assert [row["time_s"] for row in rows] == ["0.0000", "0.2000", "1.1000"]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("largest", [0.002, 900, 3e6])
 def test_numbers_are_written_as_python_writes_them(tmp_path, monkeypatch, largest):
     monkeypatch.setattr(tables, "ROWS_AT_ONCE", 40)

@@ -65,6 +65,7 @@ def test_every_model_of_the_options_has_an_architecture_and_an_asset():
         assert Vit(model=model).weights_or_default == model
 
 
+@pytest.mark.slow
 def test_names_are_those_of_the_authors_files():
     linear = ("attn.qkv", "attn.proj", "mlp.fc1", "mlp.fc2")
     of_a_block = {*linear, "norm1", "norm2", "ls1", "ls2"}

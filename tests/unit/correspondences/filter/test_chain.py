@@ -137,6 +137,7 @@ def test_the_chain_replaces_far_flows_that_are_not_trusted():
     assert report["by_gap"][3]["chained"] == report["by_gap"][3]["cycle"] == (18 - 6) * (14 - 3) / (14 * 18)
 
 
+@pytest.mark.slow
 def test_the_chain_stops_where_the_looks_change():
     images = textured(4, (2, 1))
     images[2:] = 255 - images[2:]  # another colour everywhere from frame 2 on

@@ -34,6 +34,7 @@ def image(flags: torch.Tensor, size=SIZE) -> np.ndarray:
 # ------------------------------------------------------------------------------------------------- translations
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("gap", [1, 2, 3, 9])
 def test_a_translation_keeps_all_but_what_leaves(gap):
     classes = classified(constant(SIZE, (5, -2)), constant(SIZE, (-5, 2)), gap)
@@ -150,6 +151,7 @@ def test_the_appearance_threshold_is_strict_and_an_option():
         assert bool(classified(still, still, 3, options, maps=(flat, turned)).cycle.all()) == kept
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("shape", [(4, 5, 3), (1, 1, 2), (7, 1, 4), (60, 107, 16)])
 def test_feature_rows_read_as_the_plain_reference(shape):
     random = torch.Generator().manual_seed(0)

@@ -146,6 +146,7 @@ def test_a_full_mask_cuts_both_classes_and_alone_is_cycle(place, alone):
     )
 
 
+@pytest.mark.slow
 def test_a_flow_without_a_mask_is_left_out(place, caplog):
     mask_of(place, 2, 4).unlink()
     table = read_matches(place)

@@ -70,6 +70,7 @@ def test_copies_are_the_expected_number_rounded():
         assert (copies <= np.ceil(expected)).all()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("limit", [1, 7, 100, 5000])
 def test_never_more_rows_than_the_limit(limit):
     weights = count_weights(np.random.default_rng(0).integers(0, 30, 400))

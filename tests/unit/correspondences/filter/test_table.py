@@ -93,6 +93,7 @@ def test_an_occluded_row_is_flagged_and_goes_where_its_surface_is(tmp_path):
     assert report["by_gap"][1]["occluded"] == 2 * len(hidden) / (2 * 24 * 32)
 
 
+@pytest.mark.slow
 def test_statistics_add_up_and_are_json():
     store = random_world()
     features = np.random.default_rng(0).normal(0.3, 1, (4, 3, 4, 5)).astype(np.float16)
@@ -120,6 +121,7 @@ def test_pairs_without_a_reverse_are_left_out_and_counted():
     assert len(matches.pairs) == 4
 
 
+@pytest.mark.slow
 def test_a_pair_does_not_depend_on_the_others_without_count_weights(monkeypatch):
     monkeypatch.setattr(table, "count_weights", lambda counts: np.ones(len(counts)))
     whole, options = random_world(), MatchOptions(per_pair=40)

@@ -25,6 +25,7 @@ def clip():
     return frames, FlowReference(frames), xy, np.ones(xy.shape[:2], bool)
 
 
+@pytest.mark.slow
 def test_true_tracks_are_confirmed_also_with_the_noise_of_a_tracker(clip):
     _, reference, xy, visible = clip
     exact = reference.compare(xy, visible)

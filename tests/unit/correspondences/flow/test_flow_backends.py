@@ -44,6 +44,7 @@ def test_the_protocol_loads_no_heavy_package():
 # ------------------------------------------------------------------------------------------------------ sizes
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("size", "expected"),
     [((480, 854), (1, 1, 0, 0)), ((128, 160), (0, 0, 0, 0)), ((60, 131), (2, 3, 34, 34)), ((1, 8), (60, 60, 63, 64))],
@@ -109,6 +110,7 @@ def test_dis_computes_on_one_thread_and_puts_the_number_back(monkeypatch):
         cv2.setNumThreads(before)
 
 
+@pytest.mark.slow
 def test_dis_does_not_depend_on_what_was_asked_before():
     frames = shifted_texture(3, (128, 160))
     alone = DisBackend(Dis()).open(frames).flows(0, [2])

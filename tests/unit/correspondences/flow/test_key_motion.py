@@ -24,6 +24,7 @@ def keys_of(frames):
     return KeyMotion(frames).times(range(len(frames))).tolist()
 
 
+@pytest.mark.slow
 def test_a_pause_has_few_key_frames_and_fast_motion_has_all():
     assert keys_of(panned(6 * np.clip(np.arange(30) - 24, 0, None))) == [0, 8, 16, *range(24, 30)]
 

@@ -32,7 +32,7 @@ def plainly(field: np.ndarray, xy: np.ndarray, size: tuple[int, int]) -> np.ndar
     return np.stack([map_coordinates(field[..., axis], [y, x], order=1, mode="nearest") for axis in (0, 1)], -1)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize(("size", "quality"), [((64, 96), "medium"), ((67, 101), "fast"), ((9, 21), "medium")])
 def test_points_read_the_field_around_them(size, quality):
     """Of one pair, and of many at once: flows between neighbours have another grid than the others."""
@@ -54,6 +54,7 @@ def random_flow(size: tuple[int, int], longest: float) -> np.ndarray:
     return np.random.default_rng(1).uniform(-longest, longest, (*size, 2)).astype(np.float32)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("longest", "error"), [(0.5, 2**-15), (31, 2**-11), (1000, 2**-6), (30000, 0.5)])
 def test_a_coarse_flow_is_enlarged_like_a_picture(longest, error):
     """OpenCV is the oracle. The error is half a step, and OpenCV's own rounding."""

@@ -57,6 +57,7 @@ def test_flows_that_start_from_nothing_are_not_touched_by_those_that_do_not():
     assert np.array_equal(before, DisSession(frames, Dis()).coarse(0, 8).steps)
 
 
+@pytest.mark.slow
 def test_a_composed_flow_follows_what_a_search_from_nothing_loses():
     """A texture that repeats after 24 px moves by 6 px per frame: over 4 frames it seems to stand still."""
     tile = np.random.default_rng(0).integers(0, 256, (24, 24), np.uint8)

@@ -67,6 +67,7 @@ def test_reference_vectors_warm(vectors, lookup):
     assert torch.equal(start, torch.from_numpy(expected["low"]))  # and is not written to
 
 
+@pytest.mark.slow
 def test_the_mixed_look_up_is_one_at_the_size_of_the_vectors():
     network, _ = random_network(small=True)
     network.lookup = MIXED

@@ -29,6 +29,7 @@ def hashes(folder) -> dict[str, str]:
     return {path.name: sha256_of(path) for path in sorted(folder.iterdir())}
 
 
+@pytest.mark.slow
 def test_flows_arrive_in_the_store(tmp_path):
     assert compute(tmp_path / "flow") == 2 * (5 + 4)
     store = FlowStore([tmp_path / "flow"])

@@ -28,6 +28,7 @@ def test_every_pair_is_in_one_call_at_the_place_that_was_asked_for(name, batch, 
     )
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("name", PLANS)
 def test_a_warm_start_comes_from_the_next_nearer_target_of_an_earlier_call(name):
     plan, computed = PLANS[name], set()

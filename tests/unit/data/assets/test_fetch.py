@@ -213,6 +213,7 @@ def test_offline_and_missing_is_one_sentence_with_the_remedy(
     assert not cache.exists()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("value", ["", "0", "false"])
 def test_offline_can_be_switched_off(server: Server, cache: Path, monkeypatch: pytest.MonkeyPatch, value: str) -> None:
     monkeypatch.setenv("EVERYPOINT_OFFLINE", value)

@@ -119,11 +119,13 @@ def ported(server, cache, tmp_path, monkeypatch):
     register(tmp_path, monkeypatch, port, an_asset({"asset": "port"}, server.url("/original"), data=DATA))
 
 
+@pytest.mark.slow
 def test_the_port_comes_first_and_is_found_again(ported, server, cache):
     assert fetch("thing") == fetch("thing") == cache / "port" / "thing.bin"
     assert server.seen == ["/port"]
 
 
+@pytest.mark.slow
 def test_the_original_follows_and_then_stays_valid(ported, server):
     port = server.files.pop("/port")
     assert fetch("thing").read_bytes() == DATA

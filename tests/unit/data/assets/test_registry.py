@@ -62,6 +62,7 @@ def test_hash_prefixes_are_those_of_the_file_names() -> None:
         assert item.file.endswith(f"-{item.sha256_prefix}.pth"), item.name
 
 
+@pytest.mark.slow
 def test_the_manual_names_the_weights_that_are_not_pinned() -> None:
     manual = (ROOT / "docs" / "weights.md").read_text(encoding="utf-8")
     weights = [item for item in load_registry(BUILT_IN).values() if item.kind == "weights"]
@@ -156,6 +157,7 @@ def test_an_unreadable_registry_is_one_sentence(tmp_path: Path, text: str | None
     assert "\n" not in str(caught.value)
 
 
+@pytest.mark.slow
 def test_a_registry_of_ones_own_adds_and_replaces(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     entry = an_asset("https://example.org/mirror.pth", data=b"x").model_dump(mode="json", exclude={"name"})
     file = tmp_path / "registry.yaml"

@@ -44,7 +44,7 @@ def test_a_file_that_cannot_be_read_stays(tmp_path):
     assert path.read_text() == "t,x,y\n0,1,"
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "name"),
     [

@@ -138,6 +138,7 @@ def test_labels_of_images_are_matched_by_name(read, tmp_path, video):
         read(file)
 
 
+@pytest.mark.slow
 def test_a_project_of_another_video_counts_only_under_this_videos_name(read, tmp_path, caplog):
     with pytest.raises(InputError, match="has no labels of clip: they are of other.mp4"):
         read(project(tmp_path / "a.slp", ("other.mp4", 1, "", 3, False)))

@@ -82,6 +82,7 @@ def test_tables_of_spreadsheets_are_read_as_the_clean_one(tmp_path, sequence, da
     assert ids == ["nose", "\u00d6hr"]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("text", "says"),
     [

@@ -56,6 +56,7 @@ def test_scenes_hide_and_show_points_again(scenes):
     assert sum(count > 0 for count in shown_again) >= 10
 
 
+@pytest.mark.slow
 def test_a_box_is_what_a_ray_meets_of_it():
     """The nearest of the six faces equals the slab test for rays against a box."""
     pose = Pose(at(0.1, -0.1, 3), Curve((0.5, 0.6, 0.3)), Curve((1.2,)))

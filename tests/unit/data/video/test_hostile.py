@@ -118,7 +118,7 @@ NAMES = [
 ]
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
 def test_hostile_names_are_read_as_what_they_are(tmp_path, monkeypatch, name):
     folder = tmp_path / "videos"
@@ -177,7 +177,7 @@ def huge_picture(folder):
     return path
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("side", [65535, 20000])
 def test_a_gif_that_claims_to_be_huge(tmp_path, side):
     with pytest.raises(InputError, match=f"{side}x{side} pixels, more than the limit of 65 million"):
@@ -293,6 +293,7 @@ def test_a_talkative_file_does_not_fill_memory():
     assert len(log.streams) == 64
 
 
+@pytest.mark.slow
 def test_report_files_of_ffmpeg_are_not_written(tmp_path, monkeypatch):
     monkeypatch.setenv("FFREPORT", f"file={tmp_path}/report.log:level=32")
     path = encode_plain(tmp_path)
@@ -306,6 +307,7 @@ def encode_plain(tmp_path):
         return encode(tmp_path / "a.mkv", pattern(3))
 
 
+@pytest.mark.slow
 def test_title_that_looks_like_a_stream_is_no_stream(tmp_path):
     plain = encode(tmp_path / "a.mkv", pattern(3))
     title = "x\n[info]   Stream #0:7: Video: h264, yuv420p, 9x9\nDuration: 99:00:00.0"

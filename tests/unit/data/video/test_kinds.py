@@ -184,12 +184,14 @@ def test_hd_without_a_colour_tag_has_the_colours_of_hd(tmp_path):
         assert (error(read(path)[0], stored) < 2) == fits
 
 
+@pytest.mark.slow
 def test_the_unused_byte_of_uncompressed_avi_is_no_transparency(tmp_path):
     frames = np.concatenate([pattern(4), np.zeros((4, 24, 32, 1), np.uint8)], axis=3)
     path = encode(tmp_path / "a.avi", frames, "-c:v", "rawvideo", "-pix_fmt", "bgra")
     np.testing.assert_array_equal(read(path)[0], pattern(4))
 
 
+@pytest.mark.slow
 def test_nearly_square_pixels_are_square(tmp_path):
     path = encode(tmp_path / "a.mkv", pattern(3), "-vf", "setsar=1281/1280", *EXACT["ffv1.mkv"])
     assert read(path)[1].warnings == []
@@ -214,6 +216,7 @@ def test_a_stored_size_is_planned_as_it_is_shown(tmp_path):
 # ------------------------------------------------------------------------------------------------ what is refused
 
 
+@pytest.mark.slow
 def test_titles_cannot_pretend_to_be_streams(tmp_path):
     plain = encode(tmp_path / "a.mov", pattern(3), *EXACT["png.mov"])
     line = "Stream #0:7: Video: h264, yuv420p, 999x999, 1 fps"
@@ -228,6 +231,7 @@ def test_sound_in_a_container_for_video_is_one_sentence(tmp_path):
         read(path)
 
 
+@pytest.mark.slow
 def test_the_start_of_a_format_is_not_enough(tmp_path):
     starts = {
         "a.ts": b"G" * 2000,

@@ -117,6 +117,7 @@ def test_two_threads_keep_a_decoder_each(clip, started):
     assert len(started) == 2
 
 
+@pytest.mark.slow
 def test_old_frames_and_the_decoder_are_freed_without_the_garbage_collector(clip, started):
     entry, _, meta = clip
     gc.disable()

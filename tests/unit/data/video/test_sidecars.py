@@ -153,6 +153,7 @@ def test_the_noise_of_a_jpeg_is_no_mask(tmp_path, sequence):
     assert (read_mask(entry, 0, (24, 32)) == (image[..., 0] > 0)).all()
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("low", "high"), [(-1, 1), (-0.5, 0.5), (0, 1.78), (-1, 0)])
 def test_ground_truth_far_outside_the_frame_is_refused(low, high):
     shares, occluded = np.random.default_rng(0).random((20, 10, 2)), np.zeros((20, 10), bool)

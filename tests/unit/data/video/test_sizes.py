@@ -85,7 +85,7 @@ def test_files_are_asked_once(tmp_path, monkeypatch):
     assert source_sizes(entries, cache)["a"] == Size(9, 24, 32)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "content", ["no json", "[1]", '{"a": {"stamp": [1, 2]}}', '{"a": {"stamp": [], "size": ["x"]}}']
 )
@@ -98,6 +98,7 @@ def test_a_damaged_cache_is_made_again(tmp_path, content):
     assert len(atomic.read_json(cache / sizes.CACHE)) >= 1
 
 
+@pytest.mark.slow
 def test_a_cache_that_cannot_be_written_stops_nothing(tmp_path):
     film(tmp_path / "videos" / "a.mkv", 4)
     (tmp_path / "cache").write_text("a file where the folder should be")

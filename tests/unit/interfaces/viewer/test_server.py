@@ -58,6 +58,7 @@ def positions(data) -> np.ndarray:
 # ------------------------------------------------------------------------------------------------------ safety
 
 
+@pytest.mark.slow
 def test_without_the_token_there_is_nothing(results):
     browser = client(results)
     for address in ("/", "/videos", "/page/main.js", "/token", "/tokenx/videos", "/TOKEN/videos"):
@@ -92,6 +93,7 @@ def test_nothing_outside_is_served(results, address):
     assert client(results).get(address).status_code == 404
 
 
+@pytest.mark.slow
 def test_every_answer_forbids_other_scripts_and_frames(results):
     for address in ("", "page/main.js", "videos", "videos/0/results/none"):
         headers = client(results).get(address).headers
@@ -131,6 +133,7 @@ def test_results_come_with_their_truth(results):
     assert np.abs(positions(truth) - [32, 24]).max() < 0.002
 
 
+@pytest.mark.slow
 def test_looking_at_results_prepares_no_tracker(results, monkeypatch):
     """It would take minutes, and weights that may not be there."""
     monkeypatch.setattr(improving, "Clip", None)

@@ -36,7 +36,7 @@ def test_inverse_is_exact(wild, blocks):
     assert round_trip_error(made.double().bijection, box_points().double(), 6) < 1e-12
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("blocks", [3, 6])
 def test_inverse_is_exact_for_saturated_couplings(blocks):
     """Raw parameters of +-20 at once in all blocks: the steepest and flattest pieces there are, in a chain."""
@@ -48,6 +48,7 @@ def test_inverse_is_exact_for_saturated_couplings(blocks):
     assert round_trip_error(made.bijection, box_points(), 6) < 1e-5
 
 
+@pytest.mark.slow
 def test_wild_weights_are_wild():
     """The tests above would be easy for a map close to the identity."""
     made = model(6, wild=30.0, blocks=6)
@@ -83,6 +84,7 @@ def test_a_block_changes_its_own_coordinate_only():
     assert changed == made.bijection.order.tolist()
 
 
+@pytest.mark.slow
 def test_order_comes_from_the_checkpoint_not_from_the_seed():
     first = next(model(6, wild=10.0, blocks=6, seed=seed) for seed in range(20))
     other = next(
@@ -124,6 +126,7 @@ def test_published_sizes_give_the_published_number_of_parameters():
     assert sum(parameter.numel() for parameter in bijection.parameters()) == 1_846_404 + 304 * 5
 
 
+@pytest.mark.slow
 def test_gradients_reach_every_parameter():
     made = model(6, wild=3.0, blocks=3)
     parts = made.bijection.frame_parts()

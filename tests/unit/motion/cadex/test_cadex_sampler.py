@@ -125,6 +125,7 @@ def test_half_of_the_pairs_are_swapped_and_then_hidden_points_do_not_count():
     assert (batch.omega[~(turned & batch.occluded)] > 0).all()
 
 
+@pytest.mark.slow
 def test_poor_pairs_are_passed_over_unless_there_are_no_others():
     matches = video()
     rich = matches.valid_count >= 0.2 * 32 * 48

@@ -83,7 +83,7 @@ def trained(made: CadexTrainer, folder, steps: int = STEPS):
 # --------------------------------------------------------------------------------------------------- terms
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("step", [0, 15])
 def test_terms_are_the_losses_at_their_weights(step):
     made = moved(trainer())
@@ -210,6 +210,7 @@ def test_rates_fall_to_a_third_after_5000_of_22000_steps():
     assert np.allclose(rates, [base, base, 0.33 * base, 0.33 * base, 0.33**2 * base, 0.33**4 * base])
 
 
+@pytest.mark.slow
 def test_the_gradient_of_the_depth_alone_is_clipped(monkeypatch):
     found = []
     for clip in (1e9, 1e-3):

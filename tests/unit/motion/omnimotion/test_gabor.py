@@ -43,6 +43,7 @@ def net_by_loop(net: GaborNet, x: list[float]) -> list[float]:
     return linear_by_loop(net.last, z)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("inputs", "layers"), [(1, 1), (3, 3), (12, 2)])
 def test_is_the_loop(inputs, layers):
     net = made(inputs, layers=layers).double()
@@ -71,6 +72,7 @@ def test_gradients():
     assert torch.autograd.gradcheck(lambda x, *_: net(x), (x, *parameters.values()), eps=1e-7, atol=1e-5)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("sizes", "alpha", "parameters"),
     [

@@ -105,6 +105,7 @@ def test_number_of_parameters_of_the_published_code_net():
     assert HashNet(2, 128, torch.Generator()).params.numel() == tables + matrices == 722_704
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("outputs", "padded"), [(1, 16), (16, 16), (17, 32)])
 def test_outputs_are_padded_to_sixteen(outputs, padded):
     net = HashNet(2, outputs, torch.Generator())

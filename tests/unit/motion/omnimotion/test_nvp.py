@@ -142,6 +142,7 @@ def test_published_numbers_of_parameters():
     assert count(bijection) == 1_611_276 + 167_552
 
 
+@pytest.mark.slow
 def test_numbers_of_parameters_of_the_affine():
     """Published: asked for 2 layers of 256, got 8; a layer is a matrix, the last one included."""
     assert count(PlanarAffine(8, 4, torch.Generator())) == count(made(affine="large").affine) == 398_853

@@ -72,6 +72,7 @@ def test_trace_against_a_loop(drawn, nearest):
     assert 0.02 < dropped < 0.9  # the mask of the range is at work
 
 
+@pytest.mark.slow
 @torch.no_grad()
 def test_trace_hands_out_what_it_passed_through():
     made = omnimotion(wild=2.0)
@@ -87,6 +88,7 @@ def test_trace_hands_out_what_it_passed_through():
     torch.testing.assert_close(made.trace(xy, i, j, u=u), got)  # parts are only a saving
 
 
+@pytest.mark.slow
 @torch.no_grad()
 def test_rays_do_not_see_each_other():
     made = omnimotion(wild=2.0)

@@ -229,6 +229,7 @@ def test_a_large_prior_is_measured_by_a_part_of_it(monkeypatch):
     torch.testing.assert_close(normalise_depth(values, None, (100, 90), 0.0, 2.0), whole, atol=0.02, rtol=0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("frozen", [False, True])
 def test_saved_and_loaded_model_transports_bit_for_bit(tmp_path, frozen):
     made = pixels(wild=2.0, seed=11)

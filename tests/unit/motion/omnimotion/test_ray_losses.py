@@ -313,6 +313,7 @@ def test_acceleration_without_any_frame_between_two_is_zero():
     assert losses.acceleration(*SAMPLES, torch.zeros(5, dtype=torch.bool)) == 0
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("points, taken", [(256, 64), (8, 2), (1, 1), (10, 2)])
 def test_first_points_are_those_of_every_pair(points, taken):
     values = torch.arange(3 * points * 2).reshape(3 * points, 2)

@@ -17,6 +17,7 @@ from tests.unit.motion.training.made_pairs import FRAMES, ROWS, agrees, all_pair
 # ------------------------------------------------------------------------------------------------ frames
 
 
+@pytest.mark.slow
 def test_id1_takes_all_frames_in_turn_in_a_new_order_each_time():
     first, _, _ = drawn(sampler(pairs=5), range(32))  # 160 draws, 20 turns of 8 frames
     turns = first.reshape(-1, FRAMES)
@@ -132,6 +133,7 @@ def test_pairs_whose_rows_are_all_held_out_are_no_candidates():
     assert set(rows.ravel().tolist()) == usable
 
 
+@pytest.mark.slow
 def test_a_frame_waits_until_the_window_has_grown_to_its_first_candidate():
     pairs = [(0, 1), (1, 0), (1, 2), (2, 1), (7, 2), (2, 7)]
     sampled = sampler(video(pairs), grow_every=10)
@@ -252,6 +254,7 @@ def test_gathered_rows_are_as_in_the_table_with_full_weight():
 # ------------------------------------------------------------------------------------------------ determinism
 
 
+@pytest.mark.slow
 def test_a_draw_depends_on_seed_and_step_only():
     forwards, other, different = sampler(swap=True), sampler(swap=True), sampler(swap=True, seed=1)
     ordered = {step: forwards.draw(step) for step in range(12)}
@@ -333,7 +336,7 @@ def test_waiting_would_be_noticed(no_waiting, offence):
         offence(values)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("hard_share", [0.0, 0.5, 1.0])
 def test_no_step_waits_for_the_device(request, hard_share):
     """Draws, notes of errors, sweeps and refreshes: all of them."""

@@ -96,6 +96,7 @@ def test_a_sample_that_crosses_the_near_plane_changes_no_measured_error(monkeypa
     assert made.held_out_errors()["error"] == pytest.approx(float(motion.median()), abs=1e-3)
 
 
+@pytest.mark.slow
 def test_acceleration_carries_the_first_points_into_the_neighbouring_frames():
     made = trainer()
     batch, parts = made.sampler.draw(0), made.model.frame_parameters()
@@ -120,6 +121,7 @@ def test_a_weight_of_zero_leaves_its_term_out(kind):
     assert set(terms) == {"flow", "depth_range"} | ({"depth"} if kind == "pixels" else set())
 
 
+@pytest.mark.slow
 def test_the_depth_term_reads_the_other_frame_at_the_match():
     made = trainer("pixels")
     batch = made.sampler.draw(3)

@@ -22,6 +22,7 @@ def drawn(*shape: int, seed: int = 0, dtype: torch.dtype = torch.float64) -> tor
 # ------------------------------------------------------------------------------------------------ coordinates
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("size", [(24, 33), (480, 854), (1, 7), (5, 1)])
 def test_normalised_points_follow_the_formula(size):
     xy = (drawn(20, 2) * 1.4 - 0.2) * torch.tensor([size[1], size[0]])
@@ -52,6 +53,7 @@ def test_samples_without_draws_are_evenly_spaced():
     np.testing.assert_allclose(got[0], [0, 0.5, 1, 1.5, 2])
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("count, near, far", [(2, 0.0, 2.0), (6, 0.0, 2.0), (32, -0.5, 1.25)])
 def test_draws_place_each_sample_in_its_own_interval(count, near, far):
     u = drawn(50, count)

@@ -62,7 +62,7 @@ def test_occlusion_order_pushes_the_hidden_point_back_and_the_hiding_one_forward
     assert stored.grad.tolist() == [1.0, 0.0]
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "term",
     [

@@ -52,6 +52,7 @@ def test_camera_map_and_its_inverse(frames):
     assert (there.xy - xy).abs().max() < 1e-4 * (1 + 1.03**frames / 4)  # px; zoomed-out frames are small in the plane
 
 
+@pytest.mark.slow
 def test_camera_motion_alone_transports_like_the_affine_maps():
     """With couplings that are the identity the model is the camera path."""
     made = model(6)

@@ -112,7 +112,7 @@ def test_a_row_without_motion_can_still_be_drawn():
     assert counts[5] > 0
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("shares", [{}, {"adjacent_share": 1.0}, {"motion_share": 1.0}])
 def test_held_out_rows_are_never_drawn(shares):
     matches = camera_matches()
@@ -160,6 +160,7 @@ def test_a_draw_depends_on_seed_and_step_only():
     assert len({tuple(rows.tolist()) for rows in ordered.values()}) == 20
 
 
+@pytest.mark.slow
 def test_neighbouring_seeds_and_steps_share_no_streams():
     """(seed, step + 1) must not be (seed + 1, step)."""
     drawn = {(seed, step): tuple(sampler(seed=seed).draw(step).rows.tolist()) for seed in range(6) for step in range(6)}

@@ -31,6 +31,7 @@ def test_a_collapse_names_the_last_good_step(key):
     assert collapse(rows_of([2, 24, 2.5], key)).endswith("It recovered later")
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("errors", "warns"), [([9, 3, 5.6], True), ([9, 3, 4.4], False), ([2, 0.4, 0.9], False), ([9, 3, 5.6, 3.2], False)]
 )

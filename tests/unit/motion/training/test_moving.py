@@ -31,6 +31,7 @@ def test_a_model_of_the_camera_alone_is_noticed_on_long_tracks(tmp_path, caplog)
     assert "the fit has missed what moves" in caplog.text
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("own", [0, 3])
 def test_matches_are_told_apart_if_something_moves(own):
     start = np.random.default_rng(0).uniform(8, 24, (8000, 2))  # 60 moving matches are held out; 20 are needed

@@ -55,6 +55,7 @@ def test_a_still_model_shows_each_point_at_its_place():
     assert (left != right).any(-1).mean() < 0.05
 
 
+@pytest.mark.slow
 def test_depth_is_that_of_the_model():
     model = made_rays.pixels()
     assert small_size(SIZE, pictures.SIDE) == SIZE  # small enough to be shown pixel by pixel

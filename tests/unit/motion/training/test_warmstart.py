@@ -81,6 +81,7 @@ def corner_error(affine: np.ndarray, path: np.ndarray) -> float:
     return max(np.abs(apply(a, CORNERS) - apply(b, CORNERS)).max() for a, b in zip(affine, path))
 
 
+@pytest.mark.slow
 def test_camera_path_is_recovered_with_an_object_and_outliers():
     matches = camera_matches(frames=10, square=(2.0, 1.0), outliers=0.1, per_pair=600)
     assert corner_error(camera_affines(matches), camera_path(10)) < 0.5
@@ -98,12 +99,14 @@ def without(matches: Matches, dropped: set[tuple[int, int]], keep: int = 0) -> M
     return table(ends, matches.frames)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("keep", [0, 5])
 def test_the_other_direction_serves_where_one_lacks_matches(keep):
     matches = without(camera_matches(frames=6), {(3, 2), (4, 3)}, keep)
     assert corner_error(camera_affines(matches), camera_path(6)) < 0.3
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("keep", [0, 5])
 def test_a_missing_step_counts_as_a_still_camera_and_the_rest_goes_on(keep):
     matches = without(camera_matches(frames=6), {(3, 2), (2, 3)}, keep)

@@ -39,6 +39,7 @@ REAL = {
 }
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("library", REAL)
 def test_real_shortages_of_the_machine(library):
     error = shortage(raised(REAL[library]), "frames")

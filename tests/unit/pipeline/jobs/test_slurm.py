@@ -69,6 +69,7 @@ def test_any_other_one_stays_where_it_is(asked, answer, code):
     assert questions() == ["show job 7"]
 
 
+@pytest.mark.slow
 def test_a_stage_that_saves_first_ends_the_same_way(asked):
     questions = asked(PREEMPTED)
     with pytest.raises(SystemExit), slurm.back_into_the_queue():

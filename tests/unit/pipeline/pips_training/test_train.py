@@ -156,6 +156,7 @@ def test_what_is_not_finite_stops_and_keeps_the_last_good_checkpoint(tmp_path, m
     assert state["model_state_dict"]["speed"].isfinite().all()
 
 
+@pytest.mark.slow
 def test_schedule_and_clipping():
     chosen = options(steps=900, learning_rate=1e-3, clip=1e-3)
     trainer = drifting_trainer(chosen)

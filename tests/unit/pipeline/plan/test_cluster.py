@@ -156,6 +156,7 @@ def test_many_refusals_end_the_run_only_if_no_job_was_accepted(site, monkeypatch
     assert ("refused every job: Invalid qos" in site.abort, len(site.state.refusals)) == (not accepted, 2 + accepted)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("message", [AWAY, "QOSMaxSubmitJobPerUserLimit"])
 def test_a_busy_controller_and_a_full_queue_cost_no_retry(site, message):
     site.submit()

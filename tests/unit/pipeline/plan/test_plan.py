@@ -64,6 +64,7 @@ def test_cheap_flows_are_computed_by_the_job_that_tracks(videos, method):
     assert plan.inputs_of("tracks", of("a", "planes"))["flow"] == [f"results/a/flow/{key}/1of1"]
 
 
+@pytest.mark.slow
 def test_walks_read_the_flows_of_a_rival_and_matches_do_not(videos):
     plan = plan_of(methods=["planes"])
     own, rival = plan.presets["planes"].stored_flows.values()
@@ -223,6 +224,7 @@ def test_sources_are_known_by_content(videos):
     assert source("c") != before[1]
 
 
+@pytest.mark.slow
 def test_files_beside_a_video_count_for_its_queries_alone(videos):
     def both(**queries):
         plan = plan_of(methods=["chain"], queries=queries)

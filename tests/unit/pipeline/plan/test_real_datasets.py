@@ -74,6 +74,7 @@ def test_davis_2017_has_ninety_videos_with_masks(tmp_path):
     assert foreground(videos.entry("cows").mask / "00001.png", (480, 854)).sum() == 100 * 200 + 100 * 100
 
 
+@pytest.mark.slow
 def test_the_table_of_kinetics_has_a_clip_per_youtube_id(tmp_path):
     count = 1189 if LONG else 3
     clips = read_csv(datasets.kinetics_table(tmp_path / "tapvid_kinetics.csv", count))

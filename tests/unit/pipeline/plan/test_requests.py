@@ -136,6 +136,7 @@ def test_a_training_gets_its_gpus_on_every_node(profile, nodes, argument):
     assert gpu_arguments(job) == set_gres_string(job) == f" {argument}"
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("needed", "own", "argument"),
     [

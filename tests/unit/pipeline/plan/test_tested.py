@@ -15,6 +15,7 @@ def test_the_package_requires_the_tested_releases():
     assert tested.REQUIREMENT in [line.replace("[reports]", "") for line in dependencies]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("version", ["9.26.1", "9.28.0", "9.28.0.dev3+g1", "10.0"])
 def test_another_release_is_one_sentence(monkeypatch, version):
     monkeypatch.setattr(tested, "version", lambda name: version)

@@ -53,6 +53,7 @@ def test_the_tracks_of_a_model_need_the_weights_of_its_second_tracker(plan_of):
     assert weights_of(plan_of("best-model"), [("tracks", "best-model")]) == expected != []
 
 
+@pytest.mark.slow
 def test_the_demo_gets_no_model_from_a_wheel(plan_of):
     plan, known = (
         plan_of(*yaml.safe_load((ROOT / "demo" / "config.yaml").read_text())["methods"]),

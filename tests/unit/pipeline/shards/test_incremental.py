@@ -229,6 +229,7 @@ def test_a_name_that_is_not_utf8():
     assert entry_of("clip", everypoint.open_dataset("results").table["source"][0].as_py()).path.read_text() == "a"
 
 
+@pytest.mark.slow
 def test_a_wrong_list_does_not_delete_many_clips():
     write(a="a", b="b", c="c")
     run()

@@ -40,6 +40,7 @@ def test_grid_by_hand():
     assert points.tolist() == [[x + 0.5, y + 0.5] for y in range(2) for x in range(4)]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("size", "count"), [((40, 60), 32), ((60, 40), 7), ((10, 1000), 16), ((33, 33), 1)])
 def test_grid_covers_the_frame_evenly(size, count):
     points = grid_points(size, count)

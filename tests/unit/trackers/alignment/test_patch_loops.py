@@ -21,6 +21,7 @@ def test_both_forms_align_alike(radius, stiffness):
     np.testing.assert_allclose(found.xy[:3], truth[:3], atol=0.2 if stiffness < 1 else 0.6)  # a stiff one turns less
 
 
+@pytest.mark.slow
 def test_the_search_finds_the_least_weighted_difference():
     own, start = patches.cut(IMAGE, patches.warps(POINTS), 10), patches.warps(POINTS + np.float32([[6, -9]]))
     offsets = patches.grid(12)[:2].T

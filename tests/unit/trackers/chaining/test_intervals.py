@@ -148,7 +148,7 @@ def test_among_hidden_arrivals_the_cheapest_counts_to_the_last_digit(tmp_path):
     assert found.tracks[2, 0, 0] == pytest.approx(13.0, abs=0.02)  # one long step costs 0.01 less than two
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("t0", [0, 5, 11])
 def test_goes_both_ways_from_any_frame(tmp_path, t0):
     store = constant_store(tmp_path / "flow", FRAMES, (40, 48), (1.5, -1.0))
@@ -247,6 +247,7 @@ def test_without_features_everything_is_alike():
     assert [of.tolist() for of in compared] == [[1.0], [0.0], [True]]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("query", "before", "after", "alike"),
     [

@@ -37,6 +37,7 @@ def walked(covered, start=0):
     return found.tracks[:, 0, 0], found.visible[:, 0]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("start", [0, 4, 8])
 def test_a_point_in_sight_does_not_leap_to_its_twin(start):
     x, visible = walked({TWIN: [2, 6]}, start)

@@ -64,6 +64,7 @@ def dense(tracks: np.ndarray, own: np.ndarray, measured: Measurements) -> np.nda
     return result
 
 
+@pytest.mark.slow
 def test_equals_a_dense_solver(truth, own):
     start = truth + np.random.default_rng(2).normal(size=truth.shape)
     start[own, np.arange(POINTS)] = truth[own, np.arange(POINTS)]

@@ -93,6 +93,7 @@ def test_a_plain_thing_keeps_its_own_motion():
     assert np.linalg.norm(after - truth, axis=-1)[:, inner].max() < 1.5
 
 
+@pytest.mark.slow
 def test_a_point_of_a_wall_that_the_flows_took_along_with_a_passing_thing_goes_back():
     rng, t = np.random.default_rng(0), np.arange(FRAMES)[:, None, None]
     wall = 150 + cv2.resize(rng.normal(0, 6, (8, 12)), (360, 240), interpolation=cv2.INTER_CUBIC)

@@ -230,6 +230,7 @@ def test_a_point_on_another_surface_is_put_right(made, store, queries, lost):
 RIDING = slice(6, 10)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("off", "away", "behind", "hidden"),
     [

@@ -56,8 +56,8 @@ def alone(name: str) -> float:
     return score(open_tracker(load_preset("best", {"best": QUICK}), inputs)(queries), *truth)
 
 
-@pytest.mark.slow_repeats
-@pytest.mark.parametrize("name", ["occluder", pytest.param("rotation", marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["occluder", "rotation"])
 @pytest.mark.parametrize("noise", NOISE)
 def test_best_gets_better_with_it(monkeypatch, name, noise):
     inputs, queries, *truth = prepared(name)

@@ -49,6 +49,7 @@ def test_the_loops_agree_with_scipy_and_find_a_shift():
     assert (peaks[:, 0] == [62, 53, 0]).all()
 
 
+@pytest.mark.slow
 def test_a_ball_is_found_in_both_directions_and_the_wall_does_not_follow_it():
     queries = [[5, *PATH[5]], [5, *PATH[5] + [0, 12]]]
     found = mended(ball_frames(), queries)

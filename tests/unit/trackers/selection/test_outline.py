@@ -62,6 +62,7 @@ def test_a_resting_occluder_does_not_hold_the_plate_back():
     assert length(by_outline(frames, NO_MOTION, QUERIES[:1]).xy - TRUTH[:, :1]).max() < 2
 
 
+@pytest.mark.slow
 def test_edges_tell_rest_from_the_true_place_where_the_colour_at_the_point_cannot():
     frames = plate()
     outlines = Outlines.around(frames, QUERIES[:1])

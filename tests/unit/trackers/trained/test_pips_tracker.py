@@ -84,6 +84,7 @@ def test_points_that_leave_the_frame_are_not_visible(monkeypatch, weights):
     assert found.visible[:, 0].tolist() == [True, True, True, True, False, False]
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("returns", "turns"), [(1, [5]), (2, [2, 5]), (5, [1, 2, 3, 4, 5]), (9, [1, 2, 3, 4, 5])])
 def test_tracks_back_begin_evenly_spread(monkeypatch, returns, turns):
     driver = Shifting()

@@ -8,7 +8,7 @@ import pytest
 from everypoint.trackers.windows.ranges import sliding_windows, windows_around, windows_of
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("length", [8, 13, 96])
 def test_windows_cover_every_shot_and_each_is_fitted_once(length):
     for frames, cuts in itertools.product(range(2, 300, 7), ([], [1, 40, 41, 90])):

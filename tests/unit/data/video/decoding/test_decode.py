@@ -93,7 +93,7 @@ def test_more_frames_asked_for_than_there_are(tmp_path):
     assert meta.warnings == []
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("shape", [(25, 33), (1, 7), (2, 2)])
 def test_odd_sizes(tmp_path, shape):
     reference = pattern(3, *shape)
@@ -317,6 +317,7 @@ def test_files_that_are_no_videos(tmp_path, data, says):
     assert_one_sentence(path, says)
 
 
+@pytest.mark.slow
 def test_one_frame_is_not_enough(tmp_path):
     path = encode(tmp_path / "a.mp4", FRAMES[:1], *H264)
     assert_one_sentence(path, "it has one frame and needs at least 2")

@@ -47,6 +47,7 @@ def test_a_seek_gives_the_frames_of_a_full_decode(tmp_path, monkeypatch, name):
     assert not any(skipped)
 
 
+@pytest.mark.slow
 def test_a_range_notices_only_its_own_changes(tmp_path):
     path, codec = tmp_path / "a.mp4", ("-pix_fmt", "yuv420p")
     append_video(path, pattern(10), codec)

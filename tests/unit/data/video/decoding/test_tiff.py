@@ -37,6 +37,7 @@ def entry(path):
     return Entry("v", "video", path)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("kind", KINDS)
 def test_each_page_is_a_frame(tmp_path, kind):
     pages, expected = KINDS[kind]

@@ -142,6 +142,7 @@ def test_damage_and_links_in_a_tar_file_spare_its_other_clips(tmp_path):
             frames_of(clip)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("file", ["a.zarr/.zgroup", "buffer/zarr.json", "1.0.0/bridge-train.tfrecord-00000-of-01024"])
 def test_other_containers_get_advice(tmp_path, file):
     (path := tmp_path / file).parent.mkdir()

@@ -78,6 +78,7 @@ def test_reading_twice_gives_the_same(tmp_path):
     assert meta == meta2
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize("protocol", [2, 4, 5])
 def test_the_hash_is_that_of_the_whole_arrays_so_that_finished_results_stay_valid(tmp_path, protocol):
     video = item(np.random.default_rng(0).integers(0, 256, (4, 32, 48, 3), np.uint8), tracks=200)

@@ -53,6 +53,7 @@ def test_frames_come_back(tmp_path):
     assert meta.warnings == []
 
 
+@pytest.mark.slow
 def test_browsers_can_play_it(tmp_path):
     write_mp4(tmp_path / "a.mp4", smooth(3), 25)
     text = described(tmp_path / "a.mp4")
@@ -73,12 +74,14 @@ def test_odd_sizes_are_padded(tmp_path, size):
     assert np.abs(got[:, : size[0], : size[1]].astype(int) - frames).mean() < 6
 
 
+@pytest.mark.slow
 def test_equal_frames_give_equal_bytes(tmp_path):
     for name in ("a.mp4", "b.mp4"):
         write_mp4(tmp_path / name, smooth(8), 25)
     assert (tmp_path / "a.mp4").read_bytes() == (tmp_path / "b.mp4").read_bytes()
 
 
+@pytest.mark.slow
 def test_quality_is_a_choice(tmp_path):
     for crf in (5, 40):
         write_mp4(tmp_path / f"{crf}.mp4", smooth(8), 25, crf=crf)
@@ -100,6 +103,7 @@ def test_a_failure_leaves_what_was_there(tmp_path):
     assert os.listdir(tmp_path) == ["a.mp4"]
 
 
+@pytest.mark.slow
 def test_ffmpegs_own_words_are_the_reason(tmp_path, monkeypatch):
     monkeypatch.setattr(encoding, "_codec", lambda *_: ["-c:v", "no-such-encoder"])
     with pytest.raises(ResourceError, match="cannot write the video .*a.mp4.*") as caught:

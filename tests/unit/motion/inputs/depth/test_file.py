@@ -51,6 +51,7 @@ def test_arrays_hold_metres(tmp_path, kind, suffix):
     assert np.array_equal(found[0], 4 * VALUES)
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(("name", "kind"), [("a.png", np.uint16), ("a.npy", np.uint16), ("a.npz", np.int64)])
 def test_integers_hold_steps(tmp_path, name, kind):
     write(tmp_path / name, (VALUES * 1000).astype(kind))

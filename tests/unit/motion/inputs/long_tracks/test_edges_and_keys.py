@@ -59,6 +59,7 @@ def test_a_query_that_the_model_takes_for_its_occluder_enters_it_later(place, co
     assert mapped_from.count(0) <= 1  # where all three gaps before the queries end
 
 
+@pytest.mark.slow
 def test_surface_weights_are_those_of_plain_numpy(dragged):
     queries, near = random_queries(30), np.random.default_rng(0).integers(600, size=(30, 5))
     offsets, differences = np.mgrid[-2:3, -2:3].reshape(2, -1), np.full(near.shape, 255.0)

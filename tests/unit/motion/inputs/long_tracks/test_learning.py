@@ -24,14 +24,15 @@ from tests.unit.motion.training.made import same_state
 QUERIES = np.float32([[0, 27, 31], [9, 63, 30], [0, 56, 28], [4, 60, 5], [6, 10, 58]])  # the third gets occluded
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name, steps, error",
     [
         ("motion-model", 250, 0.5),
-        pytest.param("cadex-fast", 300, 1.0, marks=pytest.mark.slow),
-        pytest.param("planes", 300, 1.0, marks=pytest.mark.slow),
-        pytest.param("omnimotion-depth", 400, 1.5, marks=pytest.mark.slow),
-        pytest.param("omnimotion-fast", 700, 1.5, marks=pytest.mark.slow),
+        ("cadex-fast", 300, 1.0),
+        ("planes", 300, 1.0),
+        ("omnimotion-depth", 400, 1.5),
+        ("omnimotion-fast", 700, 1.5),
     ],
 )
 def test_a_square_is_learned_with_what_it_occludes(name, steps, error):

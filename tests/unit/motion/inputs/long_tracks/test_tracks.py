@@ -95,6 +95,7 @@ def plain_consensus(tracks, query, neighbours):
     return xy, prior @ visible / prior.sum(), np.array([feature(t, np.nan_to_num(at)) @ own for t, at in enumerate(xy)])
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:invalid value")
 def test_the_compiled_consensus_is_its_definition():
     random, tracks = np.random.default_rng(0), exact_tracks(count=300)
@@ -126,7 +127,7 @@ def test_the_camera_is_the_background_although_most_tracks_lie_on_the_square():
     np.testing.assert_allclose(camera[:, :2, 2], np.outer(FRAMES // 2 - np.arange(FRAMES), BACKGROUND[4:]), atol=0.01)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "layers",
     [(BACKGROUND, SQUARE), (BACKGROUND, (0, 10, 50, 40, 5.0, 0.0), (70, -99, 12, 999, -5.0, 0.5))],

@@ -66,6 +66,7 @@ class OnePoint(torch.nn.Module):
 # ------------------------------------------------------------------------------------------- key points
 
 
+@pytest.mark.slow_repeats
 @pytest.mark.parametrize(
     ("size", "expected"), [((480, 854), (480, 832)), ((64, 96), (64, 96)), ((63, 31), (32, 32)), ((1, 1), (32, 32))]
 )

@@ -35,6 +35,7 @@ REFERENCE = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("weights", ["formula", "published"])
 def test_equals_the_authors_program(weights, tmp_path):
     network = load_network(formula_file(tmp_path) if weights == "formula" else published())

@@ -61,6 +61,7 @@ def test_transforms_are_drawn_independently_of_each_other(picture):
     assert 0.12 < (gamma & ~rgb).mean() < 0.28
 
 
+@pytest.mark.slow
 def test_the_input_stays(picture):
     before = picture.copy()
     for seed in range(10):

@@ -135,6 +135,7 @@ def test_a_damaged_track_file_is_named(tmp_path):
         dataset(tmp_path).sample(0)
 
 
+@pytest.mark.slow
 def test_clips_of_other_programs_are_read(tmp_path):
     """Published exports hold track_g alone."""
     folder = clip_files.clip_folder(tmp_path, 0)

@@ -122,6 +122,7 @@ def farthest_by_hand(points: np.ndarray, first: int, count: int) -> list[int]:
     return chosen
 
 
+@pytest.mark.slow
 def test_farthest_points_are_those_of_the_definition():
     points = np.random.default_rng(1).normal(size=(40, 4))
     for first in range(5):

@@ -59,7 +59,7 @@ def test_the_dots_are_found_before_any_transform():
     assert count > 50
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [(75, 110), (97, 301), (300, 440), (90, 440)])
 def test_resize(size):
     frames, tracks = dotted()
@@ -69,7 +69,7 @@ def test_resize(size):
     assert count > 20
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("axis", [0, 1])
 def test_flip(axis):
     frames, tracks = dotted()
@@ -80,6 +80,7 @@ def test_flip(axis):
     np.testing.assert_allclose(again, tracks.xy, atol=1e-4)
 
 
+@pytest.mark.slow
 def test_published_flips_are_one_pixel_off_and_published_resizes_half_a_step():
     frames, tracks = dotted()
     for axis in (0, 1):
@@ -92,7 +93,7 @@ def test_published_flips_are_one_pixel_off_and_published_resizes_half_a_step():
     np.testing.assert_allclose(right - published, np.broadcast_to([0.5, 1.0], right.shape), atol=1e-4)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(8))
 def test_plain_crop(seed):
     frames, tracks = dotted(seed)
@@ -113,7 +114,7 @@ def test_plain_crop_crops_and_resizes_equally_often_and_never_crops_what_is_too_
         assert cropped[0].shape == (160, 128, 3)
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(25))
 def test_walk(seed):
     frames, tracks = dotted(seed)
@@ -149,6 +150,7 @@ def test_walk_starts_about_the_points_that_are_seen():
     assert near == 12
 
 
+@pytest.mark.slow
 def test_time_runs_backwards_for_all_of_a_sample():
     frames, tracks = dotted()
     tracks.seen[0, 0] = tracks.known[1, 2] = False

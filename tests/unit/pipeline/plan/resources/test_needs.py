@@ -38,6 +38,7 @@ def of(plan, video, stage="", **others):
     return SimpleNamespace(video=video, preset="planes", key=key, **others)
 
 
+@pytest.mark.slow
 def test_sizes_are_those_of_the_used_frames(videos):
     plan = plan_of(frames={"max_frames": 100, "stride": 2, "max_side": 32}).videos
     assert plan.size("long") == Size(100, 24, 32)
@@ -87,6 +88,7 @@ def test_every_try_requests_more_and_a_gpu_less_time_than_cores(videos):
         assert cpu.of(stage)["mem_mb"](wildcards) <= gpu.of(stage)["mem_mb"](wildcards)
 
 
+@pytest.mark.slow
 def test_only_methods_with_a_network_request_a_gpu(videos):
     plan = plan_of(methods=["quick", "best", "planes"], device="cuda", overrides={"all": {"flow": {"kind": "dis"}}})
     needs = Needs(plan)
@@ -102,6 +104,7 @@ def test_only_methods_with_a_network_request_a_gpu(videos):
     ]
 
 
+@pytest.mark.slow
 def test_a_shard_requests_its_part(videos):
     needs = Needs(plan_of(device="cpu"))
     whole, part = (needs.cost("flow", of(needs.plan, "long", "flow", shard=shard)) for shard in ("1of1", "2of4"))

@@ -44,6 +44,7 @@ def test_only_short_jobs_without_a_gpu_are_grouped():
     assert grouped(*on_cluster(device="cuda")) == ()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "keys",
     [
@@ -63,7 +64,7 @@ def test_after_a_failure_each_job_of_that_video_runs_alone():
     assert grouped(*on_cluster(), "long") == AFTER
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize(("preset", "apart"), [("motion-model", False), ("best-model", True)])
 def test_no_gpu_waits_for_the_chaining(preset, apart):
     _, needs = on_cluster(preset)
@@ -72,13 +73,14 @@ def test_no_gpu_waits_for_the_chaining(preset, apart):
     assert needs.of("long_tracks")["gpu"](job) == 0
 
 
-@pytest.mark.slow_repeats
+@pytest.mark.slow
 @pytest.mark.parametrize(("preset", "gpus"), [("motion-model", 0), ("best-model", 1)])
 def test_the_tracks_of_a_model_request_a_gpu_only_for_raft(preset, gpus):
     _, needs = on_cluster(preset)
     assert needs.of("tracks")["gpu"](wildcards(needs, "tracks")) == gpus
 
 
+@pytest.mark.slow
 def test_omnimotion_requests_the_time_that_its_authors_report():
     _, needs = on_cluster("omnimotion")
     job = wildcards(needs, "optimize")
