@@ -33,7 +33,7 @@ def pytest_configure(config):
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_xdist_make_scheduler(config, log):
-    """Each of two workers gets whole folders. Else both would start a zygote, compile a loop or build a fixture."""
+    """Each of two workers gets whole folders, whose tests share fixtures, numba's code and workflow/zygote.py."""
     from xdist.scheduler import LoadFileScheduling
 
     class Scheduling(LoadFileScheduling):
@@ -51,7 +51,7 @@ def pytest_collection():
         return (yield)
     finally:
         gc.freeze()
-        gc.set_threshold(20_000)  # objects between two collections; with 700, they take half the time of parsing
+        gc.set_threshold(20_000)  # new objects between two garbage collections; the default of 700 slows the tests
         gc.enable()
 
 

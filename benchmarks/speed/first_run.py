@@ -3,9 +3,9 @@
     python benchmarks/speed/first_run.py demo
     python benchmarks/speed/first_run.py test COMMIT
 
-The clones compile their bytecode and their loops, but use this environment and the cached weights. They start at the
-same time, so both meet the same load; measure elapsed times without a second commit. Like a newcomer's checkout, they
-have no shared data unless EVERYPOINT_SHARED is set. Their output goes to benchmarks/out/first-run.
+The clones lack uncommitted changes. They compile their bytecode and numba's loops, but use this environment and the
+cached weights. Both start at the same time, so they meet the same load; measure elapsed times without a second commit.
+Like a newcomer, they have no shared data unless EVERYPOINT_SHARED is set. Their logs go to benchmarks/out/first-run.
 """
 
 from __future__ import annotations
@@ -84,6 +84,8 @@ def main() -> None:
     ]
     header = ["commit", "exit status", "processor seconds", "elapsed seconds", "first tracks after"]
     print(heading, markdown(header, rows), sep="\n\n")
+    if any(timing.status for timing in timings):
+        sys.exit(f"make {given.target} has failed, so these times do not count; see {LOGS}")
     if given.other:
         print(f"\nHEAD takes {timings[0].processor / timings[1].processor:.2f} of the other's processor time.")
 

@@ -31,13 +31,17 @@ from everypoint.trackers.windows.tracker import WindowedTracker
 
 
 def open_tracker(preset: ModelPreset, inputs: TrackInputs, device: torch.device | str) -> Follow:
-    """See :func:`everypoint.trackers.base.open_tracker`. The read-out has the arithmetic of the training."""
+    """The tracker of a fitted model, whole or in temporal windows; see :func:`everypoint.trackers.base.open_tracker`.
+
+    Rigid templates check its tracks if it has a calibrated confidence, unless the caller wants the model alone.
+    """
     model = needed(inputs.model, "the optimised model")
     model = model if isinstance(model, (VideoModel, WindowedModel)) else load_model(model, device)
     video = inputs.frames.shape[:3]
     if not covers(model.frames, model.frame_size, video):
+        name = "this" if inputs.model is model else inputs.model  # a loaded model has no path
         raise ArtifactError(
-            f"{inputs.model} is the model of another video",
+            f"{name} is the model of another video",
             f"it has {model.frames} frames of {model.frame_size}, the video {video[0]} of {video[1:]}",
             "delete it and run again",
         )

@@ -22,7 +22,7 @@ RAY_CELL = 8  # px per cell of dense tracks and depth maps where each costs a wh
 
 
 def dense_tracks(tracker: ClipTracker, model: VideoModel | WindowedModel, frame: int, seed: int) -> Dense:
-    """The tracks of every pixel of a frame, with the frames and options of a tracker that does not refine."""
+    """The tracks of a frame's pixels in cells of a few px, by the model alone. ``seed`` is only recorded with them."""
     meta = tracker.meta
     cells = _cells(model, meta, frame, CELL)
     queries = np.insert(cell_centres(cells, meta.size).reshape(-1, 2).numpy(), 0, frame, axis=1)

@@ -147,8 +147,10 @@ def test_a_model_file_that_is_not_there(tmp_path):
 @pytest.mark.parametrize("frames, size", [(FRAMES + 1, SIZE), (FRAMES, (24, 30))])
 def test_the_model_of_another_video_is_refused(tmp_path, frames, size):
     save_model(tmp_path / "model.pt", PlanesModel(frames, size, SMALL, 0))
-    with pytest.raises(ArtifactError, match="another video"):
+    with pytest.raises(ArtifactError, match="model.pt is the model of another video"):
         run(ModelPreset(refine=False), model=tmp_path / "model.pt")
+    with pytest.raises(ArtifactError, match="^this is the model of another video"):
+        run(ModelPreset(refine=False), model=PlanesModel(frames, size, SMALL, 0))
 
 
 # ------------------------------------------------------------------------------------------------ model alone

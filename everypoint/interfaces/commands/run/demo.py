@@ -32,7 +32,8 @@ def has_full_demo(folder: Path) -> bool:
 def prepare_demo(folder: Path, *, full: bool = True) -> None:
     """Write the sample clip with its cyclist marked, and a rendered scene with exact truth.
 
-    The ``full`` demo marks him as an object instead, deletes the mask, and adds a painted word.
+    The ``full`` demo marks him as an object instead, deletes the mask, and adds a painted word. Without the
+    package transformers, it only adds the word.
     """
     files = {CLIP: lambda: fetch("bikes").read_bytes()}
     files |= {PAINT: _painted_word} if full else {MASK: _cyclist_mask}
@@ -50,7 +51,7 @@ def prepare_demo(folder: Path, *, full: bool = True) -> None:
 def draw_first_tracks(folder: Path, config: Path, output: Path) -> None:
     """Draw a grid on the configured frames of the clip, unless ``output`` exists.
 
-    ``draft`` downloads nothing, and the workflow needs the loops that it compiles anyway.
+    ``draft`` downloads nothing, and the workflow later reuses the loops that numba compiles for it.
     """
     if not output.exists():
         frames = read_yaml(config)["per_video"]["bikes"]["frames"]
