@@ -29,7 +29,6 @@ class TrackInputs:
     rival: FlowStore | None = None  # flows of a second network
     features: np.ndarray | None = None  # float16 [T, h, w, C]
     model: Any = None  # the path of a file, or a motion model that is loaded
-    model_alone: bool = False  # whether the model's tracks are not checked in the frames, which may be blank
     at_once: bool = True  # whether what only some points need is computed when the tracker opens
     originals: Originals | None = None  # reads the frames at the video's own size, if they were shrunk
     threads: int = 1
@@ -37,6 +36,7 @@ class TrackInputs:
     labels: Labels | None = None  # of objects
     cuts: tuple[int, ...] = ()  # the frames with which shots begin
     key_frames: KeyFrames | None = None  # of the semantic search; a motion model has its own
+    model_alone: bool = False  # whether the model's tracks are not checked in the frames, which may be blank
 
     def of_frames(self, frames: np.ndarray, first: int) -> TrackInputs:
         """The inputs with successive ``frames`` from the number ``first`` on, whose originals are counted from 0."""
