@@ -38,6 +38,7 @@ from everypoint.trackers.selection.candidates import Candidate
 SCENES, GRID = (*PRESETS, "covered"), 32
 NO_ALTERNATIVES = Alternatives(np.zeros(0, int), np.zeros((0, 2), np.float32), np.zeros(0, np.float32))
 QUICK, REFINEMENT = "everypoint.trackers.quick.quick_and_best", "everypoint.trackers.quick.refinement.steps"
+SOURCES = "everypoint.trackers.quick.sources"
 
 Measure = Callable[[], list[float]]  # tracks an open clip, and returns the scores from 0 to 1 that a column averages
 
@@ -48,6 +49,11 @@ OPTIONS: dict[str, Any] = {}  # of quick, from the command line
 def unchanged(found: TrackArrays, *_: Any) -> TrackArrays:
     """Replaces a step that takes tracks and returns better ones."""
     return found
+
+
+def unfollowed(live: Any, _: np.ndarray, track: Candidate, __: np.ndarray) -> Candidate:
+    """Replaces a pass of the live tracker by one that has followed no point."""
+    return Candidate(live.kind, track.xy)
 
 
 def unselected(_: Any, proposed: list[Candidate], *__: Any, exact: np.ndarray) -> TracksWithError:
@@ -69,17 +75,20 @@ STEPS: dict[str, tuple[str, Callable[..., Any]]] = {
     "least-squares adjustment": (f"{REFINEMENT}.adjust", unchanged),
     "textureless surfaces": (f"{REFINEMENT}.steady", unchanged),
     "squeeze check": (f"{REFINEMENT}.dragged_by_occluder", lambda found, *_: np.zeros_like(found.visible)),
-    "search in whole frames": (f"{QUICK}.redetect", lambda search, _: search.found),
-    "placing by templates": (f"{QUICK}.placed", lambda _, found, *__: (found, np.zeros_like(found.visible))),
+    "search in whole frames": (f"{SOURCES}.flows.redetect", lambda search, _: search.found),
+    "placing by templates": (f"{SOURCES}.flows.placed", lambda _, found, *__: (found, np.zeros_like(found.visible))),
+    "passes of live": (f"{SOURCES}.live_passes.LivePass.candidate", unfollowed),
     "selection": ("everypoint.trackers.selection.selector.Selector.select", unselected),
     "search with DINOv2": (f"{QUICK}.SemanticSearch.redetect", lambda _, found, __: found),
+    "small moving things": (f"{SOURCES}.moving.Flights.things_at", lambda *_: {}),
 }
 # What several steps read, so that it cannot be left out alone.
 INPUTS = {
     "flows": "everypoint.correspondences.flow.live.LiveFlows.prepare",
     "ResNet": "everypoint.correspondences.features.base.FeatureBackend.features",
     "support points": "everypoint.trackers.quick.flow_chains.track_support_points",
-    "template alignment": f"{QUICK}.align_templates",
+    "template alignment": f"{SOURCES}.flows.align_templates",
+    "paths of moving things": f"{SOURCES}.moving.Flights.follow",
 }
 
 

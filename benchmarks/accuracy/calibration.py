@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import argparse
 from typing import NamedTuple
-from unittest import mock
 
 import numpy as np
 
@@ -21,7 +20,7 @@ from everypoint.base.track_arrays import empty_tracks
 from everypoint.config.tracking.draft import DraftOptions
 from everypoint.geometry import index_to_raster, inside_index, length, queries_to_index
 from everypoint.trackers.confidence.regression import RIGHT_SHARE, Predictors, Weights
-from everypoint.trackers.draft import Draft, tracker
+from everypoint.trackers.draft import Draft
 
 
 class Observed(NamedTuple):
@@ -44,12 +43,11 @@ def observe(case: cases.Case) -> Observed:
     size, noted = case.frames.shape[1:3], {}
     queries = queries_to_index(case.queries, size, size)
     xy, draft = empty_tracks(len(case.frames), queries).tracks, Draft(case.frames, DraftOptions(), True)
-    with mock.patch.object(tracker, "predicted", lambda predictors, _: (predictors, None)):
-        for direction in (1, -1):
-            for (t, there, _, predictors, _), rows in draft.sweep(queries, direction):
-                xy[t, rows] = there
-                for name, values in predictors.items():
-                    noted.setdefault(name, np.zeros(xy.shape[:2], np.float32))[t, rows] = values
+    for direction in (1, -1):
+        for t, points, rows in draft.states(queries, direction):
+            xy[t, rows] = points.xy[rows]
+            for name, values in points.predictors(rows).items():
+                noted.setdefault(name, np.zeros(xy.shape[:2], np.float32))[t, rows] = values
     counts, xy = case.asked & inside_index(xy, *size), index_to_raster(xy)
     return Observed(noted, counts, case.visible, length(xy - case.xy), is_right(case, xy))
 

@@ -46,10 +46,10 @@ def easy_scene(seed: int, number: int, photos: Sequence[Path] = (), size: tuple[
     ground = random.choice(["plain", "rendered", "photographed" if photos else "rendered"])
     radius, speed = 5 * 6 ** random.random(), random.uniform(2, 15)
     noise, crf = random.uniform(0, 4), random.choice([0, 18, 23, 28])
-    path = _path(motion, speed, np.array(size[::-1]) / 2 - radius - 3, random) + np.array(size[::-1]) / 2
+    path = easy_path(motion, speed, np.array(size[::-1]) / 2 - radius - 3, random) + np.array(size[::-1]) / 2
     background = _background(ground, size, photos, random)
     behind = background[path[:, 1].astype(int), path[:, 0].astype(int)]
-    thing = _thing(surface, 2 * int(radius) + 6, behind, random)
+    thing = skin(surface, 2 * int(radius) + 6, behind, random)
     spins = motion == "roll" and surface == "textured"
     angles = spins * (path[:, 0] - path[0, 0]) * min(1 / radius, MAX_SPIN_RAD / speed)
     grain = noise * random.standard_normal((size[0] + 64, size[1] + 64, 3), np.float32)
@@ -82,7 +82,7 @@ def rigid_track(scene: EasyScene) -> tuple[np.ndarray, np.ndarray]:
     return tracks_to_original(found.tracks, size, original)[:, 0], found.visible[:, 0]
 
 
-def _path(motion: str, speed: float, bounds: np.ndarray, random: np.random.Generator) -> np.ndarray:
+def easy_path(motion: str, speed: float, bounds: np.ndarray, random: np.random.Generator) -> np.ndarray:
     """Offsets [T, 2] from the centre, at up to ``speed`` px per frame. They rebound from walls at +-``bounds`` [2]."""
     t, phase = np.arange(FRAMES), random.uniform(0, 2 * np.pi)
     heading = np.array([np.cos(phase), np.sin(phase)])
@@ -102,7 +102,7 @@ def _path(motion: str, speed: float, bounds: np.ndarray, random: np.random.Gener
     return np.abs((path - bounds) % (4 * bounds) - 2 * bounds) - bounds
 
 
-def _texture(size: tuple[int, int], random: np.random.Generator) -> np.ndarray:
+def texture(size: tuple[int, int], random: np.random.Generator) -> np.ndarray:
     """Noise float32 [H, W, 3] of two scales, grey or in colour."""
     blur, channels = random.uniform(1, 2.5), random.choice([1, 3])
     layers = [
@@ -117,15 +117,15 @@ def _background(kind: str, size: tuple[int, int], photos: Sequence[Path], random
     if kind == "plain":
         return np.full((*size, 3), random.uniform(20, 235, 3), np.float32)
     if kind == "rendered":
-        return _texture(size, random)
+        return texture(size, random)
     photo = cv2.imdecode(np.fromfile(photos[random.integers(len(photos))], np.uint8), cv2.IMREAD_COLOR_RGB)
     return cv2.resize(photo, size[::-1], interpolation=cv2.INTER_AREA).astype(np.float32)
 
 
-def _thing(surface: str, side: int, behind: np.ndarray, random: np.random.Generator) -> np.ndarray:
+def skin(surface: str, side: int, behind: np.ndarray, random: np.random.Generator) -> np.ndarray:
     """The square from which the thing is cut. A plain one is slightly shaded, and unlike the colours ``behind`` it."""
     if surface == "textured":
-        return _texture((side, side), random)
+        return texture((side, side), random)
     colours = random.uniform(10, 245, (64, 3))
     contrast = np.quantile(np.linalg.norm(colours[:, None] - behind, axis=-1), 0.1, axis=1)
     shading = random.uniform(0, 12) * np.linspace(1, -1, side)[:, None, None]

@@ -12,28 +12,28 @@ from __future__ import annotations
 import argparse
 from collections.abc import Iterator
 from pathlib import Path
-from unittest import mock
+from typing import NamedTuple
 
 import numpy as np
 import torch
 
-import everypoint
 from benchmarks.accuracy.tracking import NAMES
 from benchmarks.common import cases, splits
 from benchmarks.common.data_folder import provide_data
 from benchmarks.common.runs import ROOT, markdown, percent, provenance
 from benchmarks.training.fitting import (
-    WITHOUT_SEARCH,
     Workspace,
     gamma_regression,
     logistic_regression,
     pooled,
     pooled_predictors,
 )
-from everypoint.geometry import inside_index, length
-from everypoint.motion.inference import fusion
+from everypoint.data.video.views import enlarged
+from everypoint.geometry import index_to_raster, inside_index, length, queries_to_index, scale_raster
 from everypoint.motion.inference.confidence import ConfidenceEstimator
+from everypoint.motion.inference.fusion import RefinedModelTracker
 from everypoint.trackers.confidence.regression import Predictors, Weights
+from everypoint.trackers.track_inputs import TrackInputs
 
 PRESETS = ("motion-model", "cadex-fast", "omnimotion-fast")
 TUNING = splits.TRAINS["models"]
@@ -48,17 +48,32 @@ PER_CASE = 1500  # positions that each clip counts as, however many it has
 Seen = tuple[cases.Case, np.ndarray, Predictors]  # with index positions [T, N, 2]
 
 
-def model_of(name: str, preset: str, workspace: Workspace, *, refine: bool) -> tuple[cases.Case, everypoint.Clip]:
-    """A clip or scene, and its model without the semantic search."""
+class Fitted(NamedTuple):
+    """A case in the pixels of its model, which enlarges small frames, with the model's trackers."""
+
+    case: cases.Case
+    queries: np.ndarray  # [N, 3] (t, x, y index)
+    alone: ConfidenceEstimator
+    refined: RefinedModelTracker
+
+
+def model_of(name: str, preset: str, workspace: Workspace) -> Fitted:
+    """A clip or scene with its model."""
     case = workspace.case(name)
-    return case, workspace.open(name, case.frames, preset, WITHOUT_SEARCH | {"refine": refine})
+    model = workspace.open(name, case.frames, preset, {}).model
+    sizes, alone = (case.frames.shape[1:3], model.frame_size), ConfidenceEstimator(model, model.long_tracks)
+    frames, queries = enlarged(case.frames, model.frame_size)[:], queries_to_index(case.queries, *sizes)
+    in_raster = np.column_stack([queries[:, 0], index_to_raster(queries[:, 1:])])
+    case = cases.Case(frames, in_raster, scale_raster(case.xy, *sizes), case.visible)
+    return Fitted(case, queries, alone, RefinedModelTracker(alone, model.long_tracks, TrackInputs(frames)))
 
 
-def observed(case: cases.Case, model: everypoint.Clip) -> Seen:
-    """Track a case, and note the predictors."""
-    with mock.patch.object(ConfidenceEstimator, "rated", autospec=True, side_effect=ConfidenceEstimator.rated) as rated:
-        model.track(case.queries)
-    return case, *rated.call_args_list[0].args[2:4]  # later calls follow what was found again
+def observed(fitted: Fitted, kind: str) -> Seen:
+    """The tracks of the "model" or the "refined model", with their predictors."""
+    if kind == "model":
+        return fitted.case, *fitted.alone.observe(fitted.queries)
+    blend = fitted.refined.blend(fitted.queries)
+    return fitted.case, blend.xy, blend.predictors
 
 
 def fit(seen: list[Seen], without: tuple[str, ...] = ()) -> Weights:
@@ -73,13 +88,12 @@ def fit(seen: list[Seen], without: tuple[str, ...] = ()) -> Weights:
     return {"right": logistic_regression(predictors, visible & (off < RIGHT), counts), "error": error}
 
 
-def sources(lattices: list[tuple[cases.Case, everypoint.Clip]], without: tuple[str, ...] = ()) -> dict[str, float]:
+def sources(lattices: list[Fitted], without: tuple[str, ...] = ()) -> dict[str, float]:
     """The weights by which the fusion puts visible points nearest to their true places."""
     tables, errors, counts = [], [], []
-    for case, model in lattices:
-        with mock.patch.object(fusion, "fused", wraps=fusion.fused) as fused:
-            model.track(case.queries)
-        (places, signs, _), some = fused.call_args_list[1].args, case.asked & case.visible
+    for case, queries, _, refined in lattices:
+        blend, some = refined.blend(queries), case.asked & case.visible
+        places, signs = blend.sources, blend.source_predictors
         names = [name for name in signs[0] | signs[2] if name not in without]
         tables.append(np.array([[own.get(name, 0 * some)[some] for name in names] for own in signs]))
         errors.append((np.array(places) + 0.5 - case.xy)[:, some])
@@ -107,10 +121,10 @@ def refit(workspace: Workspace) -> Iterator[tuple[str, Weights]]:
     lattices = [(name, "motion-model") for name in (*workspace.select(TUNING), *workspace.select(SCENES))]
     others = [(name, "cadex-fast") for name in workspace.select(TUNING)]
     for suffix, without in VARIANTS.items():
-        models = [model_of(*pair, workspace, refine=True) for pair in lattices]
+        models = [model_of(*pair, workspace) for pair in lattices]
         yield f"refined model{suffix}", {"source": sources(models, without)}
     for kind, pairs in (("refined model", lattices), ("model", lattices + others)):
-        seen = [observed(*model_of(*pair, workspace, refine=kind == "refined model")) for pair in pairs]
+        seen = [observed(model_of(*pair, workspace), kind) for pair in pairs]
         for suffix, without in VARIANTS.items():
             yield kind + suffix, fit(seen, without)
 

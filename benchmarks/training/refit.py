@@ -2,11 +2,11 @@
 
     python benchmarks/training/refit.py                              # everything; hours on a CPU
     python benchmarks/training/refit.py semantic models              # some steps; they always run in the order below
-    python benchmarks/training/refit.py --tiny --output dry-run.json # tests this command in minutes; useless weights
+    python benchmarks/training/refit.py --tiny --output weights.json # tests this command in minutes; useless weights
 
     step      fits                                                            tracks with the weights of
     draft     confidence and error
-    semantic  the rating of DINOv2's matches                                  the selection (train_selection.py)
+    semantic  the rating of DINOv2's matches                                  the selection (train_quick.py)
     models    the fast models' fusion, confidence and error, then visibility  semantic, which mends their long tracks
 
 After a change to tracks or predictors, run its step and those that depend on it. The file is saved after each fit, so
@@ -22,13 +22,14 @@ import tempfile
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 from pathlib import Path
-from unittest import mock
 
 from benchmarks.accuracy import calibration
 from benchmarks.common.data_folder import provide_data
 from benchmarks.training import model_calibration, semantic_calibration, visibility
 from benchmarks.training.fitting import Workspace
+from benchmarks.training.jobs import Job
 from everypoint.base.artifacts import atomic
+from everypoint.trackers import bundled
 from everypoint.trackers.confidence import regression
 from everypoint.trackers.confidence.regression import WEIGHTS, Weights
 
@@ -39,7 +40,8 @@ def fits(step: str, workspace: Workspace) -> Iterator[tuple[str, Weights]]:
     """The fits of a step, each with its key in weights.json. The caller stores each before the next one is computed."""
     whole_clips = replace(workspace, folder=workspace.folder / "whole")  # their names are those of the short clips
     if step == "semantic":
-        yield "semantic", semantic_calibration.refit(workspace)
+        for kind in ("semantic", "semantic of quick"):
+            yield kind, semantic_calibration.refit(workspace, kind)
     elif step == "models":
         yield from model_calibration.refit(workspace)
         yield "model", visibility.refit(whole_clips)
@@ -56,7 +58,7 @@ def refit(steps: Collection[str], output: Path, workspace: Workspace) -> None:
         regression.weights_of.cache_clear()
 
     try:
-        with mock.patch.object(regression, "WEIGHTS", output):  # later fits track with the weights of earlier ones
+        with bundled.replaced_from(output.parent):  # later fits track with the weights of earlier ones
             save()
             for step in (step for step in STEPS if step in steps):
                 for kind, weights in fits(step, workspace):
@@ -65,6 +67,11 @@ def refit(steps: Collection[str], output: Path, workspace: Workspace) -> None:
                     print(f"{step}: fitted {', '.join(weights)} of '{kind}'", flush=True)
     finally:
         regression.weights_of.cache_clear()
+
+
+def refit_all(job: Job) -> None:
+    """The last rule of the Snakefile."""
+    refit(STEPS, job.output, Workspace(job.work, tiny=job.share < 1))
 
 
 def main() -> None:
@@ -76,6 +83,8 @@ def main() -> None:
     arguments = parser.parse_args()
     if unknown := set(arguments.steps) - set(STEPS):
         parser.error(f"there is no step {min(unknown)}; the steps are {', '.join(STEPS)}")
+    if arguments.output.name != WEIGHTS.name:
+        parser.error(f"the file of --output must be named {WEIGHTS.name}")
     if arguments.tiny and arguments.output.resolve() == WEIGHTS.resolve():
         parser.error("--tiny needs --output, so that its weights do not replace those of the package")
     provide_data()

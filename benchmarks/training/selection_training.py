@@ -15,10 +15,11 @@ from everypoint.trackers.selection.selector import blended, of_chosen
 
 VIDEOS_PER_STEP, POINTS_PER_VIDEO = 6, 10
 MUON_RATE, ADAM_RATE, WEIGHT_DECAY, WARM_UP_STEPS = 8e-3, 4e-3, 0.25, 25
+FURTHER_RATE = 0.4  # of those rates, for a network that is already trained
 OCCLUDED_WEIGHT = 0.15  # of the position of an occluded point, where it is known
-DROPOUT = {"track": 0.0, "trained": 0.88}  # of a candidate, by its kind
+DROPOUT = {"track": 0.0, "trained": 0.88, "rigid": 0.0, "moving": 0.0}  # of a candidate, by its kind
 OTHER_DROPOUT, CUE_DROPOUT = 0.06, 0.08
-# Cues that some users of the network lack, by parts of their names. Each group is left out as a whole.
+# Cues that some users of the network lack, by the starts of words in their names. Each group is left out as a whole.
 OPTIONAL_CUES = {"flows": ("flow",), "features": ("has features", "like ", "stands out"), "support": ("support ",)}
 # Sets of few candidates, like those of a motion model and of the geometry, with the groups of cues that they lack.
 SMALL_SETS = (
@@ -45,25 +46,45 @@ class Example(NamedTuple):
     is_real: np.ndarray  # then occluded points have no position
 
 
-def train(examples: Sequence[Example], steps: int, seed: int = 0) -> SelectionNetwork:
-    """A network for all cues of these examples. One that is listed twice is drawn twice as often."""
-    names = sorted({name for example in examples for name in example.names.tolist()})
+def train(
+    examples: Sequence[Example], steps: int, seed: int = 0, start: SelectionNetwork | None = None
+) -> SelectionNetwork:
+    """A network for all cues of these examples. One that is listed twice is drawn twice as often.
+
+    It may ``start`` from a network that knows only some of the cues, and then learns more slowly.
+    """
+    names = sorted(
+        {name for example in examples for name in example.names.tolist()}.union(start.names if start else ())
+    )
     torch.manual_seed(seed)
     network, random = SelectionNetwork(names), np.random.default_rng(seed)
+    if start is not None:
+        take_over(network, start)
+    rate = 1.0 if start is None else FURTHER_RATE
     schedules = [
-        torch.optim.lr_scheduler.LambdaLR(optimizer, lambda step: min((step + 1) / WARM_UP_STEPS, 1 - step / steps))
+        torch.optim.lr_scheduler.LambdaLR(
+            optimizer, lambda step: rate * min((step + 1) / WARM_UP_STEPS, 1 - step / steps)
+        )
         for optimizer in optimizers_of(network)
     ]
     for _ in range(steps):
         network.zero_grad()
         for number in random.integers(len(examples), size=VIDEOS_PER_STEP):
-            batch = augmented(drawn(examples[number], names, random), random)
+            batch = augmented(drawn(examples[number], names, random), random, for_models=start is None)
             loss_of(network(*map(torch.from_numpy, (batch.cues, batch.xy, batch.own))), batch).backward()
         torch.nn.utils.clip_grad_norm_(network.parameters(), VIDEOS_PER_STEP)
         for schedule in schedules:
             schedule.optimizer.step()
             schedule.step()
     return network.requires_grad_(False)
+
+
+def take_over(network: SelectionNetwork, start: SelectionNetwork) -> None:
+    """Copy the weights of ``start``. Those of the cues that it does not know are 0."""
+    state, inputs = start.state_dict(), torch.zeros_like(network.embed[0].weight)
+    columns = [*map(network.names.index, start.names), *range(len(network.names), inputs.shape[1])]
+    inputs[:, columns] = state["embed.0.weight"]
+    network.load_state_dict(state | {"embed.0.weight": inputs})
 
 
 def optimizers_of(network: SelectionNetwork) -> list[torch.optim.Optimizer]:
@@ -87,15 +108,15 @@ def drawn(example: Example, names: list[str], random: np.random.Generator) -> Ex
     return example._replace(names=np.array(names), cues=cues, xy=example.xy[:, :, rows], **points)
 
 
-def augmented(example: Example, random: np.random.Generator) -> Example:
+def augmented(example: Example, random: np.random.Generator, *, for_models: bool = True) -> Example:
     """An example without some of its candidates and optional cues, and with random offsets of the ``SHIFTED_CUES``."""
 
     def named(words: Sequence[str]) -> np.ndarray:
-        return np.array([any(word in name for word in words) for name in example.names.tolist()])
+        return np.array([any(f" {word}" in f" {name}" for word in words) for name in example.names.tolist()])
 
     kept = random.random(len(example.kinds)) >= [DROPOUT.get(kind, OTHER_DROPOUT) for kind in example.kinds]
     lacks_group = random.random((len(example.own), len(OPTIONAL_CUES))) < CUE_DROPOUT
-    if (number := np.searchsorted(np.cumsum(SMALL_SET_SHARES), random.random())) < len(SMALL_SETS):
+    if for_models and (number := np.searchsorted(np.cumsum(SMALL_SET_SHARES), random.random())) < len(SMALL_SETS):
         kinds, groups = SMALL_SETS[number]
         kept = np.isin(example.kinds, kinds)
         lacks_group |= np.isin(list(OPTIONAL_CUES), groups)

@@ -57,10 +57,10 @@ def fit(observed: list[Predictors]) -> Weights:
     }
 
 
-def refit(workspace: Workspace) -> Weights:
-    """The weights from its training clips."""
+def refit(workspace: Workspace, kind: str) -> Weights:
+    """The weights with one key of weights.json, from their training clips."""
     count = TINY_FRAMES if workspace.tiny else None
-    observed = [observe(workspace.case(name)) for name in workspace.select(splits.TRAINS["semantic"])]
-    animals = workspace.select(splits.TRAINS["semantic joints"])
+    observed = [observe(workspace.case(name)) for name in workspace.select(splits.TRAINS[kind])]
+    animals = workspace.select(splits.TRAINS[f"joints for {kind}"])
     observed += [observe(workspace.reduced(badja.clip(name, count)[0])) for name in animals]
     return fit(observed)

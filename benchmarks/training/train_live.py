@@ -1,17 +1,12 @@
 """Train the networks of the live tracker (trackers/live/*.safetensors). Needs the shared data and OSMesa.
 
-    python benchmarks/training/train_live.py  # all parts, in about 45 minutes on one core
-    python benchmarks/training/train_live.py --parts choice  # after a change to the candidates or the cues
-
 The descriptors learn from simulated videos, and from real footage with model-labelled tracks. The choice learns from
 the tracker's own runs on simulated videos and on twelve clips of TAP-Vid-DAVIS.
-Videos and examples are cached in benchmarks/out/live, so a stopped training resumes. Delete its examples-* after any
-change.
+The Snakefile runs both. Videos are cached in benchmarks/out/live.
 """
 
 from __future__ import annotations
 
-import argparse
 from pathlib import Path
 from typing import NamedTuple
 
@@ -19,7 +14,7 @@ import cv2
 import numpy as np
 import safetensors.numpy
 
-from benchmarks.common.data_folder import provide_data
+from benchmarks.training.jobs import Job
 from benchmarks.training.live import rollout, videos
 from benchmarks.training.live.choice import Examples, train_chooser
 from benchmarks.training.live.descriptors import train_encoder
@@ -27,9 +22,8 @@ from everypoint.base.artifacts import atomic
 from everypoint.config.features import ResNet
 from everypoint.trackers.live.choice import Chooser
 from everypoint.trackers.live.frames import working_size
-from everypoint.trackers.live.networks import CHOICE, DESCRIPTORS, FOLDER, Networks, load_describer
+from everypoint.trackers.live.networks import Networks, load_describer
 
-PARTS = ("descriptors", "choice")
 DESCRIPTOR_STEPS = 4000
 
 
@@ -49,17 +43,17 @@ ROUNDS = (
 )
 
 
-def train_descriptors(output: Path) -> None:
+def train_descriptors(job: Job) -> None:
     """Write the weights of the descriptors. Real and simulated videos are drawn equally often."""
-    footage = [videos.video_of(name) for name in videos.FOOTAGE]
-    simulated = [video.resized(working_size(video.size)) for video in map(videos.video_of, videos.SIMULATED)]
-    weights = train_encoder(2 * footage + simulated, DESCRIPTOR_STEPS)
-    atomic.write_bytes(output / DESCRIPTORS, safetensors.numpy.save(weights))
+    footage = [videos.video_of(name) for name in job.some(videos.FOOTAGE)]
+    simulated = [video.resized(working_size(video.size)) for video in map(videos.video_of, job.some(videos.SIMULATED))]
+    weights = train_encoder(2 * footage + simulated, job.scaled(DESCRIPTOR_STEPS))
+    atomic.write_bytes(job.output, safetensors.numpy.save(weights))
 
 
-def examples_of_round(number: int, names: list[str], networks: Networks) -> Examples:
+def examples_of_round(number: int, names: list[str], networks: Networks, work: Path) -> Examples:
     """What the tracker meets with these networks in new variations of some videos."""
-    if not (path := videos.WORK / f"examples-{number}.npz").exists():
+    if not (path := work / f"examples-{number}.npz").exists():
         random, parts = np.random.default_rng(number), []
         for name in names:
             parts += rollout.examples_of(rollout.varied(name, random), name in videos.REAL, networks, random)
@@ -67,33 +61,14 @@ def examples_of_round(number: int, names: list[str], networks: Networks) -> Exam
     return Examples(**atomic.load_npz(path))
 
 
-def train_choice(output: Path) -> None:
-    """Write the weights of the chooser after each round."""
-    folder = output if (output / DESCRIPTORS).exists() else FOLDER
+def train_choice(job: Job) -> None:
+    """Write the weights of the chooser, for the descriptors beside them."""
+    cv2.setNumThreads(1)
     choose, examples = rollout.by_descriptors, []
     for number, (names, steps, features) in enumerate(ROUNDS):
-        networks = Networks(load_describer(folder, features), choose, fine_flows=features is not None)
-        examples.append(examples_of_round(number, names, networks))
-        weights = train_chooser(Examples.joined(examples[1:] or examples), steps)  # the first round had no network
-        atomic.write_bytes(output / CHOICE, safetensors.numpy.save(weights))
+        networks = Networks(load_describer(job.output.parent, features), choose, fine_flows=features is not None)
+        examples.append(examples_of_round(number, job.some(names), networks, job.work))
+        known = Examples.joined(examples[1:] or examples)  # the first round had no network
+        weights = train_chooser(known, job.scaled(steps))
         choose = Chooser(weights)
-
-
-def main() -> None:
-    """The command line."""
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--parts", nargs="+", choices=PARTS, default=PARTS)
-    parser.add_argument("--output", type=Path, default=FOLDER, help="default: the folder of the package's weights")
-    given = parser.parse_args()
-    provide_data()
-    given.output.mkdir(parents=True, exist_ok=True)
-    cv2.setNumThreads(1)
-    if "descriptors" in given.parts:
-        train_descriptors(given.output)
-    if "choice" in given.parts:
-        train_choice(given.output)
-    print(f"The weights are in {given.output}.")
-
-
-if __name__ == "__main__":
-    main()
+    atomic.write_bytes(job.output, safetensors.numpy.save(weights))

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import argparse
 from typing import NamedTuple
-from unittest import mock
 
 import cv2
 import numpy as np
@@ -21,16 +20,17 @@ from benchmarks.common import cases, splits
 from benchmarks.common.data_folder import provide_data
 from benchmarks.common.long_clips import FULL, NEAR, joints_of
 from benchmarks.common.runs import markdown, provenance
-from benchmarks.training.fitting import WITHOUT_SEARCH, Workspace, logistic_regression, pooled, pooled_predictors
+from benchmarks.training.fitting import Workspace, logistic_regression, pooled, pooled_predictors
 from everypoint.base.artifacts import atomic
 from everypoint.evaluate.tapvid import SCORED_SIZE
-from everypoint.geometry import length, scale_raster
+from everypoint.geometry import index_to_raster, length, queries_to_index, scale_raster
+from everypoint.motion.inference.confidence import ConfidenceEstimator
 from everypoint.trackers.confidence import history
 from everypoint.trackers.confidence.regression import Weights, weights_of
 
 SCENES = ("occluder", "rotation")
 FITTED = {  # the clips of each preset, on which the weights are fitted
-    "alone": (*splits.TRAINS["models"], *SCENES),
+    "alone": (*splits.TRAINS["visibility"], *SCENES),
     "cadex-fast": splits.TRAINS["visibility of cadex-fast"],
 }
 PREDICTORS = "always", "confidence", "like the query", "like lately"
@@ -77,17 +77,19 @@ def truth_of(name: str) -> Truth:
 
 def observed(name: str, preset: str, workspace: Workspace) -> dict[str, np.ndarray]:
     """The predictors [T, N] of a clip of one window, with what is true of its tracks."""
-    method, options = ("motion-model", {"refine": False}) if preset == "alone" else (preset, {})
     if name in SCENES:
         case = cases.approached(name)
         xy = np.where(case.visible[..., None], case.xy, np.inf).swapaxes(0, 1)
         truth, video = Truth(case.queries, np.full(len(xy), ANNOTATED), xy), case.frames
     else:
         truth, video = truth_of(name), folder_of(name)
-    tracker = workspace.open(name, video, method, WITHOUT_SEARCH | options)
-    with mock.patch.object(history, "predictors_of", wraps=history.predictors_of) as called:
-        found = tracker.unrefined.track(truth.queries)
-    return judged(name, truth, found.xy, found.frame_size, called.call_args.args)
+    clip = workspace.open(name, video, "motion-model" if preset == "alone" else preset, {})
+    model, size = clip.model, clip.meta.original_size
+    estimator = ConfidenceEstimator(model, model.long_tracks)
+    queries = queries_to_index(truth.queries, size, model.frame_size)
+    found = estimator.rated(queries, *estimator.observe(queries))
+    xy = scale_raster(index_to_raster(found.tracks), model.frame_size, size)
+    return judged(name, truth, xy, size, (found, queries, estimator.features))
 
 
 def judged(name: str, truth: Truth, xy: np.ndarray, size: tuple[int, int], given: tuple) -> dict[str, np.ndarray]:

@@ -56,10 +56,10 @@ ORDERS = {
         "cli",
     ),
     "everypoint.trackers": (
-        "alignment causal track_inputs",
+        "alignment bundled causal track_inputs",
         "base chaining confidence exposure resized trained",
         "chain corrections draft live redetection rigid selection",
-        "averaged preview refill windows",
+        "averaged flight preview refill windows",
         "growing quick",
         "dense model_with_flows",
         "clip",

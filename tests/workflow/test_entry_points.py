@@ -22,7 +22,7 @@ from tests.unit.applications.segmentation.made import saved, tiny
 from tests.unit.interfaces.viewer.made import in_a_thread
 from tests.unit.motion.inputs.long_tracks.made import small
 from tests.unit.pipeline.clip.made import BAR, CUT, FRAMES, video
-from tests.unit.trackers.walker import FOOT, HEAD, walker
+from tests.unit.trackers.walker import BESIDE_HEAD, FOOT, HEAD, walker
 
 pytestmark = pytest.mark.slow
 
@@ -185,12 +185,12 @@ REFINED = {
     MODEL: small(MODEL, 10, features={"kind": "resnet"}, **FEW_PATCHES),
     "best-model": small(MODEL, 10, features={"kind": "resnet"}, long_tracks={"raft": None}, **FEW_PATCHES),
 }
-WALKER, LIMBS = walker(8, pan=3), [(0, *FOOT), (0, *HEAD)]
+WALKER, LIMBS = walker(8, pan=3), [(0, *FOOT), (0, *HEAD), (0, *BESIDE_HEAD)]
 
 
 @pytest.fixture(scope="module")
 def walking(workspace):
-    """A finished run on a figure whose foot the flows lose."""
+    """A finished run on a figure whose foot the flows lose, and whose head hides a point."""
     cached("resnet18"), cached("dinov2-vits14")
     workflow = workspace()
     saved(workflow.videos / "clip", WALKER)

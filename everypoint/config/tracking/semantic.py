@@ -12,6 +12,7 @@ from everypoint.errors import AssetError
 DEFAULT_WEIGHTS = "dinov2-vits14"
 MIN_SIDE_PX = 140  # of frames that are searched: ten of the network's patches
 KEPT_WINDOWS = 24  # of a long video, whose key frames stay in memory: 9 MB each by default
+ALL_CELLS_PX, MIN_CELLS_SHARE = 168_000, 0.35  # frames with fewer pixels get fewer cells, down to this share
 BYTES_PER_CELL = 385
 SECONDS_PER_CELL = 0.8e-3  # of one core
 
@@ -27,6 +28,11 @@ class SemanticOptions(Options):
     every: int = Field(3, ge=1, le=8, description="Frames from one key frame to the next.")
     cells: int = Field(700, ge=16, le=10_000, description="Patches per key frame. They are smallest on what moves.")
     precision: Added[Precision] = Field("auto", description=PRECISION)
+
+    def for_frames(self, size: tuple[int, int]) -> SemanticOptions:
+        """The options of ``quick`` and ``best`` for frames of ``size`` (H, W). Small ones get fewer cells."""
+        share = min(1, max(MIN_CELLS_SHARE, size[0] * size[1] / ALL_CELLS_PX))
+        return self.model_copy(update={"cells": round(share * self.cells)})
 
     def seconds(self, size: Size) -> float:
         """The time of one core for a video in which points are lost throughout."""

@@ -47,12 +47,15 @@ class ConfidenceEstimator:
 
     def track(self, queries: np.ndarray) -> TracksWithError:
         """The model's own tracks of queries [N, 3] (t, x, y index), at least one."""
-        found = []
-        for rows in batches(len(queries), max(1, POSITIONS_AT_ONCE // self._tracks.frames)):
-            votes = self.votes(some := queries[rows])
-            xy, z = self.follow(some, votes)
-            found.append(self.rated(some, xy, self.predictors(some, xy, z, votes)))
-        return with_history(concatenate_tracks(found), queries, self.features, self.weights("model"))
+        parts = batches(len(queries), max(1, POSITIONS_AT_ONCE // self._tracks.frames))
+        found = concatenate_tracks(self.rated(queries[rows], *self.observe(queries[rows])) for rows in parts)
+        return with_history(found, queries, self.features, self.weights("model"))
+
+    def observe(self, queries: np.ndarray) -> tuple[np.ndarray, Predictors]:
+        """The positions [T, N, 2] of queries [N, 3], and the predictors by which they are rated."""
+        votes = self.votes(queries)
+        xy, z = self.follow(queries, votes)
+        return xy, self.predictors(queries, xy, z, votes)
 
     def votes(self, queries: np.ndarray) -> Consensus:
         """Where the long tracks around queries [N, 3] go."""

@@ -9,6 +9,8 @@ well.
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 import numpy as np
 from scipy.ndimage import uniform_filter1d
 from scipy.special import softmax
@@ -33,6 +35,17 @@ SMOOTH_FRAMES = 7  # over which predictors are averaged, so that a track does no
 HEAD_START = 0.2  # in the selection, which has not been trained on a model's tracks and underrates them
 
 
+class Blend(NamedTuple):
+    """The weighted mean of the three sources, for N points in T frames."""
+
+    xy: np.ndarray  # [T, N, 2]
+    predictors: Predictors  # of its confidence
+    sources: list[np.ndarray]  # [T, N, 2] each: the model, the consensus and the template
+    source_predictors: list[Predictors]  # of their weights
+    neighbours: Candidate  # the consensus, where it is known
+    shapes: np.ndarray  # [T, N, 2, 2], of the templates
+
+
 class RefinedModelTracker:
     """Tracks points through the model of an ``estimator`` in the frames of ``inputs``."""
 
@@ -55,6 +68,13 @@ class RefinedModelTracker:
 
     def _track_once(self, queries: np.ndarray) -> TracksWithError:
         """Blend the three sources, rate and select, and refine at full resolution. No lost point is searched."""
+        blend = self.blend(queries)
+        found = self._estimator.rated(queries, blend.xy, blend.predictors, "refined model")
+        found = self._selected(found, [blend.neighbours], queries, blend.predictors["held"])
+        return at_full_resolution(found, queries, blend.shapes, self._inputs)
+
+    def blend(self, queries: np.ndarray) -> Blend:
+        """The unrated tracks of queries [N, 3], with all that their weights are fitted on."""
         estimator, votes = self._estimator, self._estimator.votes(queries)
         model, z = estimator.follow(queries, votes)
         has_votes, always = votes.support.T[..., None] > 0, np.ones(z.shape)
@@ -65,13 +85,13 @@ class RefinedModelTracker:
         misfits = {"misfit": fits.misfit, "misfit at the start": fits.on_track, "deviation": fits.deviation.clip(max=2)}
         misfits = {name: _smoothed(np.log(0.02 + of)) for name, of in misfits.items()}
         template = fits.warp[..., 2]
-        of_template = self._likeness(queries, template) | misfits | {"template": always}
-        xy = fused([model, consensus, template], [*predictors, of_template], self._weights)
+        predictors.append(self._likeness(queries, template) | misfits | {"template": always})
+        sources = [model, consensus, template]
+        xy = fused(sources, predictors, self._weights)
         evidence = {"held": (length(template - xy) <= SAME_PX) & fits.good, "misfit": np.log(0.02 + fits.on_track)}
-        found = estimator.rated(queries, xy, estimator.predictors(queries, xy, z, votes) | evidence, "refined model")
+        evidence = estimator.predictors(queries, xy, z, votes) | evidence
         neighbours = by_neighbours(np.where(has_votes, consensus, np.nan), None, xy)
-        found = self._selected(found, [neighbours], queries, evidence["held"])
-        return at_full_resolution(found, queries, fits.warp[..., :2], self._inputs)
+        return Blend(xy, evidence, sources, predictors, neighbours, fits.warp[..., :2])
 
     def _selected(
         self, found: TracksWithError, others: list[Candidate], queries: np.ndarray, exact: np.ndarray

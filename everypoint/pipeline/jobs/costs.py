@@ -348,7 +348,7 @@ def _quick_and_best(size: Size, preset: WalkPreset, points: int) -> Cost:
         seconds += preset.direct.seconds(size.frames)
         memory += preset.direct.megabytes(size.frames)
     if preset.patches:
-        host, memory = host + 3e-4 * carried, memory + (0.09 + 0.003 * size.frames) * min(points, 1600)
+        host, memory = host + 1e-3 * carried, memory + (0.09 + 0.003 * size.frames) * min(points, 1600)
     return Cost(seconds + host, memory, START_TORCH, walk, host=host)
 
 

@@ -53,16 +53,10 @@ class Video(Protocol):
     def threads(self) -> int: ...
 
 
-def in_batches(
-    finish: Callable[..., TracksWithError], found: TrackArrays, queries: np.ndarray, *others: TrackArrays
-) -> TracksWithError:
-    """``finish`` the tracks of queries [N, 3], as many at a time as share one decoding of the original frames.
-
-    It also gets the same columns of ``others``, which are further tracks of these queries.
-    """
+def in_batches(finish: Callable[..., TracksWithError], found: TrackArrays, queries: np.ndarray) -> TracksWithError:
+    """``finish`` the tracks of queries [N, 3], as many at a time as share one decoding of the original frames."""
     return concatenate_tracks(
-        finish(found.columns(rows), queries[rows], *(of.columns(rows) for of in others))
-        for rows in batches(len(queries), POINTS_PER_DECODING)
+        finish(found.columns(rows), queries[rows]) for rows in batches(len(queries), POINTS_PER_DECODING)
     )
 
 

@@ -13,6 +13,7 @@ from pathlib import Path
 import numpy as np
 
 from everypoint.base.track_arrays import TracksWithError
+from everypoint.trackers import bundled
 
 WEIGHTS = Path(__file__).with_name("weights.json")
 RIGHT_SHARE = 8 / 854  # of the frame's longer side: a point that is nearer to its place is right
@@ -25,7 +26,7 @@ Weights = dict[str, dict[str, float]]  # what is predicted -> predictor -> weigh
 @functools.cache
 def weights_of(kind: str) -> Weights:
     """The weights for ``draft``, for a kind of motion model, or for the semantic search."""
-    return json.loads(WEIGHTS.read_text(encoding="utf-8"))[kind]
+    return json.loads(bundled.in_use(WEIGHTS).read_text(encoding="utf-8"))[kind]
 
 
 def weighted(predictors: Predictors, weights: dict[str, float]) -> np.ndarray:

@@ -57,6 +57,12 @@ class Draft:
 
     def sweep(self, queries: np.ndarray, direction: int) -> Iterator[tuple[Arrived, np.ndarray]]:
         """As :meth:`outward` for queries of several frames, which join on the way; with the rows that have joined."""
+        for t, points, rows in self.states(queries, direction):
+            rating = predicted(points.predictors(rows), weights_of("draft"))
+            yield Arrived(t, points.xy[rows], points.hidden[rows] == 0, *rating), rows
+
+    def states(self, queries: np.ndarray, direction: int) -> Iterator[tuple[int, Points, np.ndarray]]:
+        """Yield each frame of a :meth:`sweep` with the unrated state of all points, and the rows that have joined."""
         start = queries[:, 0].astype(int) * direction
         order = np.argsort(start, kind="stable")
         ends = len(self._images) - 1 if direction == 1 else 0
@@ -67,8 +73,7 @@ class Draft:
             if last > first:
                 points.begin(order[first:last], here, queries[order[first:last], 1:].astype(np.float32))
             points.carry(rows, here, there, self._options.similarity)
-            rating = predicted(points.predictors(rows), weights_of("draft"))
-            yield Arrived(abs(t + 1), points.xy[rows], points.hidden[rows] == 0, *rating), rows
+            yield abs(t + 1), points, rows
 
     def _aligner(self, count: int) -> Align:
         if count <= FEW and not self._compiled:

@@ -11,9 +11,9 @@ WORKING_SIDE = 256  # of a square with the area of the working frame
 MULTIPLE, MIN_SIDE = 16, 32  # of its sides
 
 
-def working_size(size: tuple[int, int]) -> tuple[int, int]:
+def working_size(size: tuple[int, int], working_side: int | None = None) -> tuple[int, int]:
     """The size (H, W) of flows and descriptors for frames of ``size``. The tracker measures in its pixels."""
-    scale = WORKING_SIDE / math.sqrt(size[0] * size[1])
+    scale = (working_side or WORKING_SIDE) / math.sqrt(size[0] * size[1])
     height, width = (max(MIN_SIDE, MULTIPLE * round(scale * side / MULTIPLE)) for side in size)
     return height, width
 

@@ -10,6 +10,7 @@ import numpy as np
 from safetensors.numpy import load_file
 
 from everypoint.data.video.decoding.pixels import resize_frame
+from everypoint.trackers import bundled
 from everypoint.trackers.live.choice import Chooser
 from everypoint.trackers.live.descriptors import Encoder, unit
 from everypoint.trackers.live.scene import Describe
@@ -36,7 +37,8 @@ class Networks(NamedTuple):
 
 def load_networks(features: ResNet | None = None, device: torch.device | str = "cpu") -> Networks:
     """The networks with the package's weights. Only ``features`` need torch, a download and the device."""
-    return Networks(load_describer(FOLDER, features, device), Chooser(load_file(FOLDER / CHOICE)), features is not None)
+    describe = load_describer(bundled.in_use(FOLDER / DESCRIPTORS).parent, features, device)
+    return Networks(describe, Chooser(load_file(bundled.in_use(FOLDER / CHOICE))), features is not None)
 
 
 def load_describer(folder: Path, features: ResNet | None, device: torch.device | str = "cpu") -> Describe:

@@ -32,6 +32,7 @@ class Points(NamedTuple):
     velocity: np.ndarray
     rest: np.ndarray  # where it has last come to rest
     unsure_frames: np.ndarray  # since it was last sure
+    departed_frames: np.ndarray  # since its thing has flown away from it, or 0
     is_absent: np.ndarray  # whether it has left the frame or the shot, and has not been found again
     was_absent: np.ndarray  # whether that has ever happened
     may_be_twin: np.ndarray  # whether it has left the frame, or has returned from another shot in another place
@@ -67,6 +68,7 @@ class Points(NamedTuple):
             velocity=each([0, 0]),
             rest=xy,
             unsure_frames=each(0),
+            departed_frames=each(0),
             is_absent=each(False, bool),
             was_absent=each(False, bool),
             may_be_twin=each(False, bool),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 import cv2
 import numpy as np
@@ -23,6 +23,16 @@ CUT_LEVELS, CUT_THRESHOLD = 12.0, 0.5  # the least mean difference of the frames
 PROBE_SPACING_PX = 16  # between the points that measure the camera's motion
 
 Describe = Callable[[np.ndarray, np.ndarray], np.ndarray]  # the working frame and its detail -> descriptors [h, w, C]
+
+
+class Motion(Protocol):
+    """How an earlier frame has moved into the newest one."""
+
+    def follow(self, xy: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        """See :meth:`FlowPair.follow`."""
+
+    def origin(self, xy: np.ndarray) -> np.ndarray:
+        """See :meth:`FlowPair.origin`."""
 
 
 class FlowPair(NamedTuple):
@@ -53,8 +63,8 @@ class Observation(NamedTuple):
     size: tuple[int, int]  # (H, W) of the working frame
     detail: np.ndarray  # uint8 [h, w, 3], for the templates
     descriptors: DescriptorMap
-    near: FlowPair  # from the frame before
-    far: FlowPair  # from the frame ``far_t``
+    near: Motion  # from the frame before
+    far: Motion  # from the frame ``far_t``
     far_t: int
     camera: np.ndarray  # [2], the median motion since the frame before
     consistent: float  # share of the frame in which the near flow is trusted
@@ -75,8 +85,6 @@ class Scene:
         self._forward = CompiledDis(stride=4, rounds=1, smoothness=10.0).calc
         self._backward = CompiledDis(stride=6, rounds=1, smoothness=10.0).calc  # which only checks the other
         self._frames: dict[int, np.ndarray] = {}
-        probes = np.mgrid[: size[1] : PROBE_SPACING_PX, : size[0] : PROBE_SPACING_PX] + PROBE_SPACING_PX / 2
-        self._probes = probes.reshape(2, -1).T.astype(np.float32, "C")
 
     def observe(self, frame: np.ndarray) -> Observation:
         """Compute all that points need of the next frame. A second thread computes the flows."""
@@ -89,13 +97,10 @@ class Scene:
             flows = pool.submit(self._flows, *frames) if self._threads > 1 else None
             descriptors = DescriptorMap(self._describe(working, detail), self._size)
             near, far = flows.result() if flows else self._flows(*frames)
-        there, error = near.follow(self._probes)
-        trusted = (error < CONSISTENT_PX) & inside_index(there, *self._size)
-        is_cut = bool(trusted.mean() < CUT_SUSPECTED) and _is_cut(frames[1], image)
-        camera = np.median(there - self._probes, axis=0) * (not is_cut)
+        motion = overall_motion(near, self._size, frames[1], image)
         self._frames[t], self._t = image, t + 1
         self._frames.pop(t - max(GAPS), None)
-        return Observation(t, self._size, detail, descriptors, near, far, far_t, camera, float(trusted.mean()), is_cut)
+        return Observation(t, self._size, detail, descriptors, near, far, far_t, *motion)
 
     def _flows(self, *frames: np.ndarray) -> tuple[FlowPair, FlowPair]:
         """The flows of the newest frame with the last and with an earlier one. Only the first has the full size."""
@@ -103,6 +108,18 @@ class Scene:
         now, last, earlier = map(halved, greys)
         near = FlowPair(self._forward(greys[1], greys[0], None), self._backward(now, last, None), self._size[1])
         return near, FlowPair(self._forward(earlier, now, None), self._backward(now, earlier, None), self._size[1])
+
+
+def overall_motion(
+    near: Motion, size: tuple[int, int], before: np.ndarray, after: np.ndarray
+) -> tuple[np.ndarray, float, bool]:
+    """``camera``, ``consistent`` and ``is_cut`` of an observation, from two successive frames and their flows."""
+    grid = np.mgrid[: size[1] : PROBE_SPACING_PX, : size[0] : PROBE_SPACING_PX] + PROBE_SPACING_PX / 2
+    probes = grid.reshape(2, -1).T.astype(np.float32, "C")
+    there, error = near.follow(probes)
+    consistent = float(np.mean((error < CONSISTENT_PX) & inside_index(there, *size)))
+    is_cut = consistent < CUT_SUSPECTED and _is_cut(before, after)
+    return np.median(there - probes, axis=0) * (not is_cut), consistent, is_cut
 
 
 def _is_cut(before: np.ndarray, after: np.ndarray) -> bool:

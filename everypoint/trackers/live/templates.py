@@ -36,6 +36,11 @@ def cut(seen: Observation, xy: np.ndarray, shape: np.ndarray) -> Patches:
     return Patches(*map(np.ascontiguousarray, patches.cut(seen.detail, _warps(seen, xy, shape), RADIUS)))
 
 
+def colours(seen: Observation, xy: np.ndarray, shape: np.ndarray) -> np.ndarray:
+    """The colours [N, 3, P] that templates would have at points [N, 2] with the shapes [N, 2, 2]."""
+    return patch_loops.sample(seen.detail, _warps(seen, xy, shape), RADIUS)
+
+
 def align(templates: Patches, seen: Observation, starts: np.ndarray, shape: np.ndarray) -> Alignments:
     """Align N templates from their ``starts`` [N, K, 2]. Starts that coincide are aligned only once."""
     rows, columns, result = _distinct(starts, SAME_START_PX)
@@ -49,10 +54,10 @@ def align(templates: Patches, seen: Observation, starts: np.ndarray, shape: np.n
 def compare(templates: list[Patches], seen: Observation, xy: np.ndarray, shapes: np.ndarray) -> list[np.ndarray]:
     """The ``COMPARISONS`` [N, K, 3] of each set of N templates with the frame at positions [N, K, 2]."""
     rows, columns, result = _distinct(xy, SAME_PLACE_PX)
-    colours = patch_loops.sample(seen.detail, _warps(seen, xy[rows, columns], shapes[rows, columns]), RADIUS)
+    there = colours(seen, xy[rows, columns], shapes[rows, columns])
     found = np.empty((len(templates), len(rows), len(COMPARISONS)), np.float32)
     for own, out in zip(templates, found, strict=True):
-        _compare(tuple(own), rows, colours, out)
+        _compare(tuple(own), rows, there, out)
     return list(found[:, result])
 
 

@@ -12,11 +12,13 @@ from everypoint.base.track_arrays import Follow, TracksWithError, batches
 from everypoint.config.cost import LIVE_POINTS_PER_PASS
 from everypoint.geometry import scale_index
 from everypoint.trackers.causal import Estimates
+from everypoint.trackers.live import templates
+from everypoint.trackers.live.departure import frames_departed
 from everypoint.trackers.live.frames import working_size
 from everypoint.trackers.live.networks import Networks, load_networks
 from everypoint.trackers.live.points import Points
 from everypoint.trackers.live.scene import Observation, Scene
-from everypoint.trackers.live.step import advance
+from everypoint.trackers.live.step import Choose, advance
 
 if TYPE_CHECKING:
     import torch
@@ -61,18 +63,25 @@ class LiveTracker:
 
     def estimates(self) -> Estimates:
         """The points in the newest frame."""
-        if (points := self._points) is None:
+        if (points := self._points) is None or not len(points.xy):
             return Estimates(np.zeros((0, 2), np.float32), np.zeros(0, bool), *np.zeros((2, 0), np.float32))
-        working = self._observations[-1].size
-        error = points.error * (max(self._size) / max(working))
-        return Estimates(
-            scale_index(points.xy, working, self._size), points.visible.copy(), points.confidence.copy(), error
-        )
+        seen = self._observations[-1]
+        xy, error = scale_index(points.xy, seen.size, self._size), points.error * (max(self._size) / max(seen.size))
+        is_present = points.departed_frames == 0
+        return Estimates(xy, points.visible & is_present, points.confidence * is_present, error)
 
     def _advance(self, points: Points, seen: Observation) -> None:
-        count = len(points.xy)
-        for rows in batches(count, POINTS_PER_STEP):
-            advance(points.of(rows) if count > POINTS_PER_STEP else points, seen, self._networks.choose)
+        if len(points.xy):
+            advance_all(points, seen, self._networks.choose)
+            colours = templates.colours(seen, points.xy, points.shape)
+            points.departed_frames[:] = frames_departed(points.template.colours, colours, points.departed_frames)
+
+
+def advance_all(points: Points, seen: Observation, choose: Choose) -> None:
+    """Move any number of points into the observed frame."""
+    count = len(points.xy)
+    for rows in batches(count, POINTS_PER_STEP):
+        advance(points.of(rows) if count > POINTS_PER_STEP else points, seen, choose)
 
 
 def open_causal(preset: LivePreset, device: torch.device | str, history: int, threads: int) -> LiveTracker:

@@ -26,9 +26,9 @@ from everypoint.data.video.decoding.cuts import find_cuts
 from everypoint.data.video.views import enlarged, picked, window
 from everypoint.trackers.base import open_tracker
 from everypoint.trackers.quick.between_keys import WindowKeys
+from everypoint.trackers.quick.every_frame import EveryFrame
 from everypoint.trackers.quick.focus import Focused
 from everypoint.trackers.redetection.at_seam import CACHED_FRAMES, SeamSearch
-from everypoint.trackers.rigid.mending import MendedTracker
 from everypoint.trackers.track_inputs import TrackInputs
 from everypoint.trackers.windows.tracker import Search, in_blocks
 
@@ -151,11 +151,11 @@ class Preparation(FlowPreparation):
         return self.mended(follow, inputs, numbers)
 
     def mended(self, follow: Follow, inputs: TrackInputs, numbers: range) -> Follow:
-        """The tracker of the frames ``numbers``, checked by rigid templates if it has patches and features."""
+        """The tracker of the frames ``numbers``, with the sources of every frame if it has patches and features."""
         if not (self._preset.patches and self._preset.features):
             return follow
         not_enlarged = replace(inputs, frames=window(self._stored.frames, numbers))
-        return MendedTracker(follow, self.images.shape[1:3], not_enlarged)
+        return functools.partial(EveryFrame(not_enlarged).track, follow, self.images.shape[1:3])
 
     def _open_focused(self, inputs: TrackInputs, numbers: range) -> Follow:
         first, keys = numbers.start, WindowKeys.of(self.motion, numbers)
@@ -229,6 +229,7 @@ class Preparation(FlowPreparation):
         """
         if (options := self._preset.semantic_search) is None or min(self._stored.frames.shape[1:3]) < MIN_SIDE_PX:
             return inputs
+        options = options.for_frames(self._stored.frames.shape[1:3])
         region = times[0] if cropped else None  # each window has its own
         names = [(region, t) for t in times]
         offset = -int(np.searchsorted(self.counted, times[0])) % options.every

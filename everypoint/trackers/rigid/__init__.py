@@ -3,6 +3,6 @@
 Flows and features are too coarse for a ball, and key frames skip its bounce. These templates need neither. They are
 never renewed, so they cannot drift, and they give up on whatever changes its appearance.
 
-``templates`` cuts them, ``loops`` matches them in one frame, ``following`` takes them through a video, and ``mending``
-decides where they overrule a tracker.
+``templates`` cuts them, ``loops`` matches them in one frame, ``following`` takes them through a video, and ``matching``
+keeps the best of each point. These are candidates in ``quick``; ``mending`` decides where they overrule a motion model.
 """

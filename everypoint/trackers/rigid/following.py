@@ -13,6 +13,7 @@ from everypoint.trackers.rigid.templates import Templates
 CLEAR_COST, MAX_COST = 0.08, 0.3  # of a match that needs no second try, and of any match
 CONFIRMING_COST = 0.14  # on a track that has needed no correction yet, below which nothing is searched
 CONFIRMING_PX = 0.75  # by which a template may move from there to reach that cost
+JOLT_PX = 6.0  # from the expected place, at which a track may have jumped to a twin
 SAME_PX = 1.5  # between two positions that mean the same
 MAX_REACH_PX = 48  # of a search, which grows with the speed
 TURNS = 4  # angles that are tried on each side of the expected one
@@ -78,6 +79,11 @@ class _Follower:
         has_corrected = self._corrections[rows] > 0
         confirms = visible & (cost < np.where(has_corrected, CLEAR_COST / 2, CONFIRMING_COST))
         confirms &= length(pose[:, :2] - tracked) < CONFIRMING_PX
+        expected = last + motion
+        if len(jolted := np.flatnonzero(confirms & (length(expected[:, :2] - tracked) > JOLT_PX))):
+            steady, steady_cost = matcher.refine(rows[jolted], expected[jolted])
+            fits = (steady_cost < CONFIRMING_COST) & (length(motion[jolted, :2]) > CONFIRMING_PX)
+            pose[jolted[fits]], cost[jolted[fits]] = steady[fits], steady_cost[fits]
         unclear = ~confirms
         for turns in (0, TURNS):
             if unclear.any():

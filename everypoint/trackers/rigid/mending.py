@@ -1,4 +1,4 @@
-"""Decides where rigid templates overrule a tracker. Every other position stays exactly as it was."""
+"""Decides where rigid templates overrule a motion model. Every other position stays exactly as it was."""
 
 from __future__ import annotations
 
@@ -10,18 +10,15 @@ from scipy import ndimage
 
 from everypoint.base.track_arrays import Follow, TrackArrays, TracksWithError, batches, in_shots_of
 from everypoint.config.cost import POINTS_AT_ONCE
-from everypoint.data.video.views import filtered, window
+from everypoint.data.video.views import window
 from everypoint.geometry import length, scale_index
 from everypoint.trackers.confidence.regression import RIGHT_SHARE
-from everypoint.trackers.rigid.following import MAX_COST, SAME_PX, Matches, follow_templates
-from everypoint.trackers.rigid.templates import cut_templates, high_pass, spots, surfaces
+from everypoint.trackers.rigid.following import SAME_PX, Matches
+from everypoint.trackers.rigid.matching import SURE_MARGIN, rigid_matches, same_within_px
 from everypoint.trackers.track_inputs import TrackInputs
 
-REACH_PX, SPOT_REACH_PX = 20, 4  # of a search; spots look alike, so only the nearest can be the same
-MARGIN_WEIGHT = 0.2  # beside the cost, in the choice of a point's best template
-AGREEING_SHARE = 0.8  # of their common frames, in which a template must agree with the best one to fill its gaps
 BETTER_SHARE, BETTER_COST = 0.55, 0.03  # a match must cost less than this share of the track's cost, minus this
-SURE_COST, SURE_MARGIN = 0.22, 0.22  # means over a stretch of frames, with which templates overrule a tracker
+SURE_COST = 0.22  # mean over a stretch of frames, below which templates overrule a tracker
 UNBROKEN_SHARE, UNBROKEN_MARGIN = 0.9, 0.1  # a point that is matched in this share of all frames needs less margin
 UNSURE_SHARE = 0.5  # of that margin, which suffices where the tracker has no confidence
 MIN_UNBROKEN_FRAMES = 15  # a shorter series of matches also arises by chance, in grass or fur
@@ -67,11 +64,8 @@ class MendedTracker:
         enlarged_by = max(self._size) / max(own_size)
         queries = np.column_stack([queries[:, 0], scale_index(queries[:, 1:], self._size, own_size)])
         tracks = scale_index(found.tracks, self._size, own_size)
-        matches, owners, is_spot = _all_matches(frames, queries, tracks, found.visible)
-        best = _best_matches(matches, owners, len(queries))
-        # Smaller differences matter in a larger original, down to the precision of a match.
-        shrunk_by = np.clip(max(inputs.original_size or own_size) / max(own_size), 1, 2)
-        wrong = _overruled(best, TrackArrays(tracks, found.visible, found.confidence), is_spot, SAME_PX / shrunk_by)
+        best, is_spot = rigid_matches(frames, queries, tracks, found.visible)
+        wrong = _overruled(best, TrackArrays(tracks, found.visible, found.confidence), is_spot, same_within_px(inputs))
         wrong &= in_shots_of(queries, inputs.cuts, len(frames))
         if not self._moves:
             apart = length(best.xy - tracks)
@@ -83,34 +77,6 @@ class MendedTracker:
         found.visible[wrong] = True
         found.confidence[wrong] = MAX_CONFIDENCE * (1 - best.cost[wrong])
         found.error[wrong] = (ERROR_PX[0] + ERROR_PX[1] * best.cost[wrong]) * enlarged_by
-
-
-def _all_matches(
-    frames: np.ndarray, queries: np.ndarray, tracks: np.ndarray, visible: np.ndarray
-) -> tuple[Matches, np.ndarray, np.ndarray]:
-    """The matches [T, M] of all templates of queries [N, 3], the query int [M] of each, and which [N] are spots."""
-    parts, owners = [], []
-    for kind, images, reach in ((surfaces, frames, REACH_PX), (spots, filtered(frames, high_pass), SPOT_REACH_PX)):
-        templates, rows = cut_templates(kind, images, queries)
-        parts.append(follow_templates(templates, images, queries[rows], tracks[:, rows], visible[:, rows], reach))
-        owners.append(rows)
-    is_spot = np.isin(np.arange(len(queries)), owners[-1])
-    return Matches(*map(np.hstack, zip(*parts, strict=True))), np.concatenate(owners), is_spot
-
-
-def _best_matches(matches: Matches, owners: np.ndarray, count: int) -> Matches:
-    """The matches [T, count] of each point's best template. Its others fill the gaps, unless they disagree with it."""
-    best = Matches(*(np.full((len(of), count, *of.shape[2:]), np.nan, np.float32) for of in matches))
-    merit = 2 * MAX_COST - matches.cost + MARGIN_WEIGHT * np.nan_to_num(matches.margin, nan=SURE_MARGIN)
-    for column in np.argsort(-np.nansum(merit, 0), kind="stable"):
-        point = owners[column]
-        apart = length(matches.xy[:, column] - best.xy[:, point])
-        common_frames = np.isfinite(apart).sum()  # none for the best template, which comes first
-        if (apart < 2 * SAME_PX).sum() >= AGREEING_SHARE * common_frames:
-            gaps = np.isnan(best.cost[:, point])
-            for chosen, values in zip(best, matches, strict=True):
-                chosen[gaps, point] = values[gaps, column]
-    return best
 
 
 def _overruled(matches: Matches, given: TrackArrays, is_spot: np.ndarray, same_px: float) -> np.ndarray:

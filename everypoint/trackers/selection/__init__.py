@@ -2,5 +2,5 @@
 
 ``outline`` and ``direct`` each propose a candidate, and ``support`` adds cues.
 ``selector`` joins these, for ``quick``, ``best`` and the motion models.
-``benchmarks/training/train_selection.py`` trains it.
+``train_selection.py`` and then ``train_quick.py`` in ``benchmarks/training/`` train it.
 """

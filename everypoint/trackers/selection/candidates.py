@@ -24,6 +24,19 @@ class Candidate(NamedTuple):
     shape: np.ndarray | None = None  # [T, N, 2, 2], how their surroundings are deformed since the queries
     cues: Predictors | None = None  # [T, N] each, which only this source has
 
+    @property
+    def visible(self) -> np.ndarray:
+        """Where its source sees the points, bool [T, N]. Only those of :func:`tracked` tell that."""
+        return self.cue("visible") > 0
+
+    def cue(self, name: str) -> np.ndarray:
+        """One of its own cues."""
+        return (self.cues or {})[name]
+
+    def with_cues(self, more: Predictors) -> Candidate:
+        """The candidate with further cues."""
+        return self._replace(cues=(self.cues or {}) | more)
+
     def part(self, index: tuple[slice | np.ndarray, ...]) -> Candidate:
         """The candidate at an ``index`` of its frames and points."""
         cues = {name: values[index] for name, values in (self.cues or {}).items()}

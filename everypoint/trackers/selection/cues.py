@@ -22,6 +22,7 @@ from everypoint.trackers.confidence.regression import Predictors
 from everypoint.trackers.selection.candidates import Candidate
 from everypoint.trackers.selection.outline import Outlines
 from everypoint.trackers.selection.support import SupportBlock, support_cues
+from everypoint.trackers.selection.twins import twin_cues
 
 UNIT_CELLS = 256  # a unit of length is a pixel of a frame with this many pixels squared, as in TAP-Vid's metrics
 RADIUS_SAMPLES = 4  # of a patch
@@ -61,7 +62,7 @@ class Cues:
         unshaped = np.broadcast_to(np.eye(2, dtype=np.float32), (*xy.shape[1:], 2))
         shapes = np.array([unshaped if of.shape is None else of.shape for of in candidates], np.float32)
         shapes = shapes.clip(-MAX_STRETCH, MAX_STRETCH)
-        cues = self._of_paths(xy, queries) | self._of_frames(own)
+        cues = self._of_paths(xy, queries) | self._of_frames(own) | twin_cues(self._images, xy, queries, self.unit)
         cues["deformed"] = np.sqrt(np.abs(shapes - unshaped).max((-2, -1)))
         cues |= _of_patches("fine", self._images, queries, warps(xy, FINE_SPACING_PX * shapes))
         coarse = functools.partial(scale_index, from_size=self.size, to_size=self._small.shape[1:3])

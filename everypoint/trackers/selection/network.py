@@ -18,7 +18,8 @@ from torch import Tensor, nn
 from everypoint.base.artifacts import atomic
 from everypoint.trackers.confidence.regression import Predictors
 
-WEIGHTS = Path(__file__).with_name("weights.safetensors")
+WEIGHTS = Path(__file__).with_name("weights.safetensors")  # of all selections but that in every frame
+QUICK_WEIGHTS = WEIGHTS.with_name("quick.safetensors")  # the same, trained further with all sources of `quick`
 THRESHOLDS = (1.0, 2.0, 4.0, 8.0, 16.0)  # TAP-Vid's, in the units of `cues.unit_px`
 AGREEMENT_UNITS = (1.0, 4.0)  # distances at which two candidates half agree
 CHANNELS, MESSAGE_CHANNELS = 48, 16  # of a state, and those of them that the candidates nearby see
@@ -33,6 +34,11 @@ class Ratings(NamedTuple):
     right: Tensor  # [K, T, N], that the point is visible and in its place, if this candidate is chosen
     error: Tensor  # [K, T, N], the logarithm of the expected error then
     visible: Tensor  # [T, N], that the point is visible, wherever it is
+
+
+def mean_of(ratings: Sequence[Ratings]) -> Ratings:
+    """The mean ratings of several networks."""
+    return Ratings(*(torch.stack(values).mean(0) for values in zip(*ratings, strict=True)))
 
 
 class Block(nn.Module):
@@ -104,8 +110,7 @@ class Ensemble(nn.ModuleList):
 
     def forward(self, cues: Tensor, xy: Tensor, own: Tensor) -> Ratings:
         """See :meth:`SelectionNetwork.forward`."""
-        ratings = [member(cues, xy, own) for member in self]
-        return Ratings(*(torch.stack(values).mean(0) for values in zip(*ratings, strict=True)))
+        return mean_of([member(cues, xy, own) for member in self])
 
     def save(self, path: Path) -> None:
         """Write the weights, and the names of the cues."""

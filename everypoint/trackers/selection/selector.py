@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from pathlib import Path
 
 import numpy as np
 import torch
@@ -12,6 +13,7 @@ from everypoint.base.artifacts.stored_tracks import DOUBTFUL
 from everypoint.base.numerics.reproducible import one_thread
 from everypoint.base.track_arrays import TracksWithError, batches, cheapest_path, concatenate_tracks
 from everypoint.geometry import inside_index, length
+from everypoint.trackers import bundled
 from everypoint.trackers.alignment.appearance import FeatureVolume
 from everypoint.trackers.alignment.templates import SAME_PX
 from everypoint.trackers.chaining.cycle import Flows
@@ -27,6 +29,7 @@ SWITCH_COST = 0.4  # of the expected share of the thresholds, per logarithm of t
 BLEND_UNITS = 3.0  # from the chosen candidate, at which another one has half of its weight in their mean
 VISIBLE_ABOVE = 0.36  # expected share of the thresholds; a point that is shown then raises the Average Jaccard
 TRACKER_VOTE = 0.08  # lowers that where the tracker shows a point, and raises it elsewhere; renderings underrate this
+BLOB_VISIBLE_ABOVE = 0.01  # replaces both for the blob of a moving thing, which the network underrates in real videos
 TEMPERATURE = 1.3  # of the confidence, whose log-odds are too extreme on real videos
 POSITIONS_AT_ONCE = 2**13  # whose cues are in memory, 5 kB each
 
@@ -39,6 +42,7 @@ class Selector:
         camera: as in :func:`with_camera`. None: rest against the camera is no candidate.
         features, flows, support: give further cues, if there are any. With flows, the outline's track is a candidate.
         head_start: is added to the score, from 0 to 1, of the tracker's own track.
+        weights: the files of the networks, whose ratings are averaged.
     """
 
     def __init__(
@@ -49,9 +53,10 @@ class Selector:
         flows: Flows | None = None,
         head_start: float = 0.0,
         support: Sequence[SupportBlock] = (),
+        weights: Sequence[Path] = (network.WEIGHTS,),
     ) -> None:
         self.cues, self._camera, self._head_start = Cues(images, features, flows, support), camera, head_start
-        self._images, self._flows = images, flows
+        self._images, self._flows, self.weights = images, flows, list(map(bundled.in_use, weights))
 
     def select(self, proposed: Sequence[Candidate], queries: np.ndarray, exact: np.ndarray) -> TracksWithError:
         """The tracks of queries [N, 3] (t, x, y index), given some candidates. The first is the tracker's own track.
@@ -91,17 +96,21 @@ class Selector:
     def _select(self, proposed: Sequence[Candidate], queries: np.ndarray) -> TracksWithError:
         ratings, xy, named = self._rated(proposed, queries)
         visible_above = VISIBLE_ABOVE - TRACKER_VOTE * named["shown by the tracker"]
+        visible_above = np.where(named.get("moving: visible", 0) > 0, BLOB_VISIBLE_ABOVE, visible_above)
         with torch.inference_mode(), one_thread(ratings.within):
             return chosen_tracks(ratings, xy, queries, self.cues.size, self._head_start, visible_above)
 
     def _rated(self, proposed: Sequence[Candidate], queries: np.ndarray) -> tuple[Ratings, np.ndarray, Predictors]:
         """The ratings of all candidates, their positions [K, T, N, 2] and their cues."""
-        candidates, rate = self.completed(proposed, queries), network.load_network(network.WEIGHTS)
+        candidates = self.completed(proposed, queries)
         named = self.cues.of(candidates, queries)
-        cues = torch.from_numpy(network.stacked(named, rate.names))
         xy, own = np.array([of.xy for of in candidates], np.float32), torch.from_numpy(queries[:, 0].astype(np.int64))
-        with torch.inference_mode(), one_thread(cues):
-            return rate(cues, torch.from_numpy(xy / self.cues.unit), own), xy, named
+        in_units, ratings = torch.from_numpy(xy / self.cues.unit), []
+        for rate in map(network.load_network, self.weights):
+            cues = torch.from_numpy(network.stacked(named, rate.names))
+            with torch.inference_mode(), one_thread(cues):
+                ratings.append(rate(cues, in_units, own))
+        return network.mean_of(ratings), xy, named
 
 
 def chosen_tracks(
@@ -114,7 +123,7 @@ def chosen_tracks(
 ) -> TracksWithError:
     """The tracks through rated candidates [K, T, N, 2] in frames of ``size`` (H, W).
 
-    A position is visible if its expected share of TAP-Vid's thresholds exceeds ``visible_above`` [T, N].
+    A position is visible if its expected share of TAP-Vid's thresholds exceeds ``visible_above`` [K, T, N].
     """
     unit, score = unit_px(size), ratings.within.sigmoid().mean(-1)
     favoured = score.numpy() + head_start * (np.arange(len(xy)) == 0)[:, None, None]
@@ -123,8 +132,9 @@ def chosen_tracks(
     tracks = unit * blended(torch.from_numpy(xy / unit), ratings.weight, chosen).numpy()
     confidence = (ratings.right / TEMPERATURE).sigmoid()
     near, right, error = (of_chosen(of, chosen).numpy() for of in (score, confidence, ratings.error.exp()))
-    inside = inside_index(tracks, *size)
-    found = TracksWithError(tracks, inside & (near * in_sight > visible_above), inside * right, unit * error)
+    inside, threshold = inside_index(tracks, *size), torch.tensor(visible_above).expand_as(score)
+    is_likely = near * in_sight > of_chosen(threshold, chosen).numpy()
+    found = TracksWithError(tracks, inside & is_likely, inside * right, unit * error)
     asked = queries[:, 0].astype(int), np.arange(len(queries))
     found.tracks[asked], found.visible[asked], found.confidence[asked], found.error[asked] = queries[:, 1:], True, 1, 0
     return found

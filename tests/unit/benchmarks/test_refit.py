@@ -30,11 +30,11 @@ def test_each_fit_tracks_with_the_weights_of_the_fits_before_it(script, monkeypa
     monkeypatch.setattr(script("training.semantic_calibration"), "refit", mock_fit({"error": {"new": 1}}))
     refit.refit(["semantic", "draft"], tmp_path / "weights.json", script("training.fitting").Workspace(tmp_path))
 
-    assert seen == [False, True]
+    assert seen == [False, True, True]
     expected = json.loads(shipped)
     assert weights_of("draft") == expected["draft"]
     expected["draft"]["right"] = {"new": 1}
-    expected["semantic"]["error"] = {"new": 1}
+    expected["semantic"]["error"] = expected["semantic of quick"]["error"] = {"new": 1}
     assert json.loads((tmp_path / "weights.json").read_text()) == expected
     assert WEIGHTS.read_bytes() == shipped
 

@@ -45,7 +45,7 @@ def test_training_learns_the_cue_that_marks_the_right_candidate(script):
     ratings = training.train([example], 40)(torch.from_numpy(cues).float(), torch.from_numpy(xy), torch.from_numpy(own))
     assert np.mean((ratings.within.mean(-1).argmax(0).numpy() == right.argmax(0))[1:]) > 0.95
     assert np.mean(((ratings.visible.numpy() > 0) == visible)[1:]) > 0.95
-    assert training.train([example], 10).names == names.tolist()  # the trial run of train_selection.py
+    assert training.train([example], 10).names == names.tolist()  # as short as in a trial of the workflow
 
 
 def example_of_ones(training, kinds, names):
@@ -75,3 +75,18 @@ def test_no_reported_clip_is_a_training_video(script):
     names = script("training.selection_cases").names()
     assert len(set(names)) == len(names)
     assert not {name.split(".")[1] for name in names} & {"camel", "bmx-trees", *script("common.cases").FURTHER}
+
+
+def test_a_network_that_takes_over_rates_alike_whatever_its_new_cues_are(script):
+    training = script("training.selection_training")
+    old, new = training.SelectionNetwork(["b", "d"]), training.SelectionNetwork(["a", "b", "c", "d"])
+    training.take_over(new, old)
+    cues, xy, own = torch.randn(3, 5, 2, 4), torch.randn(3, 5, 2, 2), torch.tensor([0, 3])
+    torch.testing.assert_close(new(cues, xy, own), old(cues[..., 1::2], xy, own))
+
+
+def test_a_puppet_s_layer_has_an_exact_inverse(script):
+    puppets, points = script("training.puppets"), np.array([[3.0, 5], [40, 22]])
+    chance = puppets.Chance(np.random.default_rng(0), 4, [])
+    layer = puppets.Layer(chance, np.zeros((30, 50, 4)), chance.pose(2, 4), 50 * chance.noise(3, 2), 0.3)
+    np.testing.assert_allclose(layer.backward(2, *layer.forward(points)[2].T), points.T)

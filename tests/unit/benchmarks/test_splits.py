@@ -12,7 +12,7 @@ from tests.shared import ROOT
 
 @pytest.mark.parametrize("name", splits.TRAINS)
 def test_no_clip_both_trains_and_scores(name):
-    assert not set(splits.TRAINS[name]) & {*splits.SCORES[name], *splits.PROTOCOL}
+    assert not set(splits.TRAINS[name]) & {*splits.SCORES[name], *splits.NEVER_TRAINED}
 
 
 def test_no_training_script_names_a_scored_clip_itself():

@@ -7,6 +7,7 @@ from tests.unit.correspondences.flow.scenes import shifted_texture
 
 SIZE = (320, 560)  # large enough for DINOv2, and not to be enlarged
 HIP, HEAD, FOOT = (300, 150), (300, 100), (305, 210)  # in the first frame
+BESIDE_HEAD = (319, 100)  # on the wall, which a pan takes behind the head
 WAVES = np.random.default_rng(0).normal(size=(3, 16)).astype(np.float32) / 70
 
 

@@ -85,6 +85,7 @@ class SemanticSearch:
     threads: int = 1
     visible_above: tuple[tuple[int, int], tuple[float, float]] = VISIBLE_ABOVE
     may_hide: bool = True  # whether a match that is too doubtful to be shown replaces a visible position
+    rating: str = "semantic"  # the key in weights.json; this one serves the motion models
     _shifts: dict[tuple[int, int], np.ndarray] = field(default_factory=dict, init=False)
 
     def redetect(self, found: TrackArrays | TracksWithError, queries: np.ndarray) -> TracksWithError:
@@ -169,7 +170,7 @@ class SemanticSearch:
 
     def _rated(self, old: TracksWithError, new: Matches) -> TracksWithError:
         """A match is shown if it is probably on the right part. Its confidence tells whether it is also exact."""
-        weights = weights_of("semantic")
+        weights = weights_of(self.rating)
         confidence, error = predicted(new.predictors, weights)
         likely = expit(weighted(new.predictors, weights["visible"]))
         margin = likely - np.interp(new.predictors["frames"], *self.visible_above)

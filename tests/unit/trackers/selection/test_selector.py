@@ -10,6 +10,7 @@ from everypoint.trackers.alignment.templates import align_templates
 from everypoint.trackers.selection import network, selector
 from everypoint.trackers.selection.candidates import by_neighbours, by_templates, tracked
 from everypoint.trackers.selection.selector import Selector, steady_path
+from everypoint.trackers.selection.twins import twin_cues
 from tests.unit.trackers.selection.test_candidates import FlowsWithAThing
 
 FRAMES, SIDE = 16, 256
@@ -89,7 +90,8 @@ def test_the_weights_know_exactly_the_cues_that_the_code_computes():
     flows.sample = lambda _, __, points: np.zeros_like(points)
     chooser = Selector(frames, STILL, features, flows)
     cues = chooser.cues.of(chooser.completed([*proposed, by_neighbours(xy, None, xy)], ON_ARM), ON_ARM)
-    known = network.load_network(network.WEIGHTS).names
+    known = sorted({*network.load_network(network.WEIGHTS).names, *twin_cues(frames, xy[None], ON_ARM, 1)})
+    assert set(known) < set(network.load_network(network.QUICK_WEIGHTS).names)  # only those have learned of twins
     assert sorted(cues) == [name for name in known if not name.startswith("direct")]  # test_direct.py has those
 
 

@@ -1,0 +1,138 @@
+"""The videos on which the selection of ``quick`` learns to judge its further sources. A name is KIND.SEED."""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Sequence
+
+import numpy as np
+
+from benchmarks.common import cases, easy_scenes, small_things
+from benchmarks.training import selection_cases
+from benchmarks.training.live import augment, videos
+from benchmarks.training.live.augment import Video
+from benchmarks.training.puppets import puppets
+from benchmarks.training.simulation.spoiling import spoiled
+from everypoint.data.video.decoding.pixels import resize_frame
+
+COUNTS = {
+    "real": 24,
+    "puppets": 28,
+    "table": 18,
+    "workshop": 16,
+    "field": 6,
+    "studio": 4,
+    "scene": 10,
+    "wall": 10,
+    "things": 10,
+    "twins": 36,
+}
+WITH_DIRECT = ("real.12", "real.14", "real.16", "workshop.0", "workshop.1", "table.0")  # RAFT takes three times as long
+# Further videos of small things, which only the live tracker follows.
+CHEAP = {"things": range(10, 120), "balls": range(130), "identical": range(70)}
+CHANGING_FROM = 70  # the seed of the first video whose ball changes its appearance
+DRAWS = {"real": 3}  # of a video of this kind, relative to the others
+QUERIES = 80  # per video, at most
+THINGS_SIZES = (128, 128), (192, 320), (256, 256), (352, 640), (480, 848)
+
+
+def names() -> list[str]:
+    """The videos in which all sources run."""
+    return [f"{kind}.{seed}" for kind, count in COUNTS.items() for seed in range(count)]
+
+
+def cheap_names() -> list[str]:
+    """The videos that teach only the choice among the sources of every frame."""
+    return [f"{kind}.{seed}" for kind, seeds in CHEAP.items() for seed in seeds]
+
+
+def case_of(name: str) -> cases.Case:
+    """The video with one of these names."""
+    (kind, number), random = name.split("."), np.random.default_rng(zlib.crc32(name.encode()))
+    seed = int(number)
+    if kind == "real":
+        video = _real(seed, random)
+    elif kind == "puppets":
+        video = puppets(random, (24, 32, 32, 64)[seed % 4], selection_cases.photos())
+    elif kind == "things":
+        video = _things(random)
+    elif kind == "balls":
+        video = balls(random, selection_cases.REAL, changes=seed >= CHANGING_FROM)
+    elif kind == "wall":  # textureless, under a moving camera
+        case = cases.rendered("plain_wall", THINGS_SIZES[seed % 2], random.integers(8, 17), 1000 + seed)
+        video = augment.mirrored(Video(case.frames, case.xy, case.visible), random)
+    elif kind == "identical":
+        video = _identical(random)
+    elif kind == "twins":  # only key frames of the same
+        video = _identical(random).at(np.arange(0, small_things.FRAMES, random.integers(2, 5)))
+    else:
+        which = selection_cases.SCENES[seed % len(selection_cases.SCENES)] if kind == "scene" else 1000 + seed
+        case = selection_cases.case_of(f"{kind}.{which}")
+        video = Video(case.frames, case.xy, case.visible)
+    return selection_cases.with_queries(video.frames, video.xy[:, -QUERIES:], video.visible[:, -QUERIES:], random)
+
+
+def _real(seed: int, random: np.random.Generator) -> Video:
+    """A real clip with three queries per track: as it is, small, and in two mirrored and zoomed versions."""
+    version, number = divmod(seed, len(selection_cases.REAL))
+    video = videos.video_of(f"real.{selection_cases.REAL[number]}")
+    if version > 1:
+        video = video.at(np.arange(len(video.frames))[:: -2 if version == 2 else -1])
+        video = augment.mirrored(augment.zoomed(video, random), random)
+    video = video.resized((256, 256)) if version else video
+    if version > 2:
+        video = augment.with_sprite(video, selection_cases.photos()[number], random, small=False)
+    return Video(video.frames, np.tile(video.xy, (1, 3, 1)), np.tile(video.visible, 3))
+
+
+def balls(random: np.random.Generator, clips: Sequence[str], *, changes: bool = True) -> Video:
+    """One flying thing that ``changes``, or else two, before one of some real clips. Each has four tracks.
+
+    Mostly the clip plays only in a window of its first frame, as other motion before a camera that rests or pans.
+    """
+    video = videos.video_of(f"real.{random.choice(clips)}").at(np.arange(small_things.FRAMES)).resized(THINGS_SIZES[-1])
+    if random.random() < 0.8:
+        top, left = random.integers(0, np.subtract(video.size, 200))
+        window, frames = np.s_[:, top : top + 200, left : left + random.integers(60, 200)], video.frames
+        video = small_things.still(random.uniform(0.5, 1) * frames[0], 0, random)
+        video.frames[window] = frames[window]
+    things = small_things.flying(video, random)
+    things = [small_things.changing(things[0], random)] if changes else things + small_things.flying(video, random)
+    video, count = small_things.with_things(video, things, random), len(things)
+    return _filmed(Video(video.frames, video.xy[:, -count:], video.visible[:, -count:]), random, repeats=4)
+
+
+def _identical(random: np.random.Generator) -> Video:
+    """Two groups of identical things, which often pass behind a screen."""
+    size, photos = THINGS_SIZES[1], selection_cases.photos()
+    walls = resize_frame(photos[random.integers(len(photos))], size), easy_scenes.texture(size, random)
+    video = small_things.still(walls[random.integers(2)], 0, random)
+    things = [thing for _ in range(2) for thing in small_things.identical(video, random)]
+    video = small_things.with_things(video, things, random)
+    return _filmed(small_things.with_screen(video, random) if random.random() < 0.6 else video, random, repeats=3)
+
+
+def _things(random: np.random.Generator) -> Video:
+    """Small things before real footage, a photograph, a texture or a plain wall."""
+    size, photos = THINGS_SIZES[random.integers(len(THINGS_SIZES))], selection_cases.photos()
+    if random.random() < 0.4:
+        clip = videos.video_of(f"real.{random.choice(selection_cases.REAL)}")
+        video = augment.retimed(clip, 1, random)
+        video = video.at(np.arange(small_things.FRAMES).clip(max=len(video.frames) - 1)).resized(size)
+    else:
+        photo, texture = resize_frame(photos[random.integers(len(photos))], size), easy_scenes.texture(size, random)
+        walls = photo, photo, texture, np.full_like(photo, random.integers(20, 235, 3))
+        video = small_things.still(walls[random.integers(len(walls))], 10, random)
+    kinds = small_things.flying, small_things.sharp, small_things.identical
+    drawn = random.choice(len(kinds), min(size) // 36, p=[0.5, 0.35, 0.15])
+    video = small_things.with_things(video, [thing for kind in drawn for thing in kinds[kind](video, random)], random)
+    return _filmed(video, random, repeats=2)
+
+
+def _filmed(video: Video, random: np.random.Generator, repeats: int) -> Video:
+    """A video with any of a shadow, a screen, a moving camera and a codec's faults. Each track has some ``repeats``."""
+    for change, chance in ((small_things.with_shadow, 0.3), (small_things.with_screen, 0.4), (augment.zoomed, 0.15)):
+        video = change(video, random) if random.random() < chance else video
+    if random.random() < 0.2:  # as in a broadcast whose frame rate was raised
+        video = video.at(np.arange(small_things.FRAMES) * 5 // 6)
+    return Video(spoiled(video.frames, random), np.tile(video.xy, (1, repeats, 1)), np.tile(video.visible, repeats))

@@ -1,0 +1,59 @@
+"""The paths of small moving things, such as balls, insects and particles; see :mod:`everypoint.trackers.flight`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import numpy as np
+
+from everypoint.base.track_arrays import in_shots_of
+from everypoint.geometry import inside_index, length
+from everypoint.trackers.confidence.regression import Predictors
+from everypoint.trackers.flight.following import Flights
+from everypoint.trackers.flight.launch import Thing, keeps_colours
+from everypoint.trackers.flight.path import Steps
+from everypoint.trackers.quick.sources.base import Source
+from everypoint.trackers.quick.sources.paths import identity_cues, rival_of
+from everypoint.trackers.rigid.following import SAME_PX
+from everypoint.trackers.selection.candidates import Candidate
+from everypoint.trackers.track_inputs import TrackInputs
+
+
+def open_source(inputs: TrackInputs) -> Source:
+    """Proposes a path for each query on a small thing, unless another source confirms its track in all frames."""
+    flights, size = Flights(inputs), inputs.frames.shape[1:3]
+
+    def propose(queries: np.ndarray, others: Sequence[Candidate]) -> list[Candidate]:
+        track, *rivals = others
+        is_confirmed = np.any([of.visible & (length(of.xy - track.xy) < SAME_PX) for of in rivals], axis=0)
+        is_confirmed &= keeps_colours(inputs.frames, queries, track.xy)  # a template hardly notices a tiny thing leave
+        is_asked = inside_index(track.xy, *size) & (np.arange(len(track.xy))[:, None] != queries[:, 0])
+        is_asked &= in_shots_of(queries, inputs.cuts, len(track.xy))
+        rows = np.flatnonzero((is_asked & ~is_confirmed).any(0))
+        xy, is_found, cues = np.full(track.xy.shape, np.nan), np.zeros_like(is_asked), {}
+        if things := flights.things_at(queries[rows]):
+            rows = rows[list(things)]
+            paths = flights.follow(queries[rows], list(things.values()))
+            xy[:, rows], is_found[:, rows] = paths.xy, paths.missed == 0
+            of_identity = identity_cues(queries[rows], paths.xy, paths.missed == 0)
+            for name, values in (_cues_of(paths, list(things.values())) | of_identity).items():
+                cues[name] = np.zeros(is_found.shape, np.float32)
+                cues[name][:, rows] = values
+        return [rival_of(track, "moving", xy, is_found, cues)]
+
+    return propose
+
+
+def _cues_of(paths: Steps, things: list[Thing]) -> Predictors:
+    strength, sigma, offset, ring_share = map(np.array, zip(*things, strict=True))
+    return {
+        "followed": np.isfinite(paths.missed),
+        "first strength": strength / 10 - 1,
+        "size": np.log(sigma) - 1,
+        "offset": length(offset) / (sigma + 1),
+        "ring share": 5 * ring_share,
+        "strength": paths.strength / 10 - 1,
+        "blob cost": paths.blob_cost / 2 - 1,
+        "turn cost": np.log1p(paths.turn_cost),
+        "rival cost": paths.rival_cost / 2 - 1,
+    }

@@ -1,0 +1,42 @@
+"""Turns a path with gaps into a candidate, for the sources that search in every frame."""
+
+from __future__ import annotations
+
+import numpy as np
+
+from everypoint.base.track_arrays import before_and_after
+from everypoint.geometry import length
+from everypoint.trackers.confidence.regression import Predictors
+from everypoint.trackers.selection.candidates import Candidate, tracked
+from everypoint.trackers.selection.twins import highest_so_far
+
+MAX_GAP_FRAMES = 12  # longer gaps count as this
+
+
+def rival_of(track: Candidate, kind: str, xy: np.ndarray, is_found: np.ndarray, cues: Predictors) -> Candidate:
+    """A candidate that is known only in places. Where positions are NaN it keeps to the track, and NaN cues are 0."""
+    known = {name: np.broadcast_to(np.nan_to_num(values), is_found.shape) for name, values in cues.items()}
+    return tracked(kind, np.where(np.isnan(xy), track.xy, xy).astype(np.float32), is_found).with_cues(known)
+
+
+def identity_cues(queries: np.ndarray, xy: np.ndarray, is_found: np.ndarray) -> Predictors:
+    """What tells that a path [T, N, 2] may have changed to another thing: a swerve, mostly after a gap."""
+    own, times = queries[:, 0].astype(int), np.arange(len(xy))[:, None]
+    is_seen = is_found | (times == own)
+    before, after = before_and_after(is_seen)
+    swerve = np.zeros(is_found.shape)
+    for n in np.flatnonzero(is_found.any(0)):
+        seen = np.flatnonzero(is_seen[:, n])
+        places = np.where(times[seen] == own[n], queries[n, 1:], xy[seen, n])
+        velocities = np.diff(places, axis=0) / np.diff(seen)[:, None]
+        farthest = np.where(seen[1:-1] > own[n], seen[2:], seen[:-2])  # from the query, of three successive sightings
+        swerve[farthest, n] = np.log1p(length(np.diff(velocities, axis=0)))
+    missed = np.where(times > own, times - before, after - times)
+    follows_gap = np.where(times > own, np.roll(missed, 1, 0), np.roll(missed, -1, 0)) > 0
+    return {
+        "swerve": swerve / 2,
+        "worst swerve": highest_so_far(swerve, queries) / 2,
+        "worst swerve after a gap": highest_so_far(swerve * follows_gap, queries),
+        "longest gap": np.log1p(highest_so_far(missed, queries).clip(max=MAX_GAP_FRAMES)),
+        "gap": np.log1p((after - before).clip(max=MAX_GAP_FRAMES)),
+    }

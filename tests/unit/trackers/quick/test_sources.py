@@ -1,0 +1,104 @@
+"""The live passes, and the selection in every frame with the bundled weights. Neither needs a download here."""
+
+import numpy as np
+import pytest
+
+import everypoint
+from everypoint.base.track_arrays import TracksWithError
+from everypoint.config.flow import Dis
+from everypoint.correspondences.flow.live import LiveFlows
+from everypoint.correspondences.flow.pairs import plan_pairs
+from everypoint.geometry import length
+from everypoint.trackers.live.networks import load_networks
+from everypoint.trackers.quick.every_frame import EveryFrame
+from everypoint.trackers.quick.sources import moving, rigid
+from everypoint.trackers.quick.sources.live_passes import LivePass, disputed, doubtful_jumps
+from everypoint.trackers.selection.candidates import Candidate, tracked
+from everypoint.trackers.selection.network import QUICK_WEIGHTS, load_network
+from everypoint.trackers.track_inputs import TrackInputs
+from tests.unit.trackers.flight.test_following import FRAMES, HIT, LEVEL, filmed
+from tests.unit.trackers.live.scenes import PAN, SIZE, panning, texture, with_ball
+
+
+def after_resting_tracks(frames, queries, **inputs):
+    """The selection in every frame, after a tracker that has left all points where they were."""
+    queries = np.float32(queries) - [0, 0.5, 0.5]
+    given = TracksWithError.empty(len(frames), queries)
+    given.visible[:], given.confidence[:] = True, 0.5
+    found = EveryFrame(TrackInputs(frames, **inputs)).track(lambda _: given, SIZE, queries)
+    return found._replace(tracks=found.tracks + 0.5)
+
+
+def test_a_ball_is_selected_and_the_floor_keeps_its_track():
+    found = after_resting_tracks(filmed(HIT), [(0, *HIT[0]), (0, *HIT[5])])
+    assert np.mean(found.visible[:, 0] & (length(found.tracks[:, 0] - HIT) < 3)) > 0.9
+    assert (found.tracks[:, 1] == HIT[5]).all()
+    assert (found.confidence[:, 1] == 0.5).all()
+
+
+def test_no_ball_is_followed_across_a_cut():
+    found = after_resting_tracks(filmed(LEVEL), [(0, *LEVEL[0])], cuts=(15,))
+    np.testing.assert_allclose(found.tracks[:15, 0], LEVEL[:15], atol=3)
+    assert (found.tracks[15:] == LEVEL[0]).all()
+
+
+def test_a_hidden_ball_is_not_confidently_placed_on_its_resting_twin():
+    frames = filmed(LEVEL, np.tile([135, 110], (FRAMES, 1)), radius=6, shutter=0)
+    frames[:, :, 150:] = 30
+    found = after_resting_tracks(frames, [(0, *LEVEL[0])])
+    np.testing.assert_allclose(found.tracks[:15, 0], LEVEL[:15], atol=3)
+    assert found.confidence[19:].max() < 0.7
+
+
+def test_a_pass_follows_its_rows_both_ways_and_leaves_the_others_on_the_track():
+    frames, queries = panning(7), np.float32([[3, 100, 80], [0, 60, 60], [6, 150, 120]])
+    flows = LiveFlows(frames, Dis(), plan_pairs(7, (1, 2)))
+    inputs = TrackInputs(frames, flows, features=np.float16(frames[:, 2::4, 2::4]) - 128)
+    track = tracked("track", np.tile(queries[:, 1:], (7, 1, 1)), np.ones((7, 3), bool))
+    found = LivePass("coarse pass", inputs, load_networks()).candidate(queries, track, np.array([0, 2]))
+    steps = (np.arange(7)[:, None] - queries[:, 0]) * [1, 0, 1]
+    np.testing.assert_allclose(found.xy, queries[:, 1:] + steps[..., None] * PAN, atol=1)
+    assert (found.cue("followed") == [1, 0, 1]).all()
+    assert disputed(track, [found], SIZE).tolist() == [True, False, True]
+
+
+def test_a_jump_of_one_pass_is_doubted_unless_the_other_pass_agrees():
+    frames, queries = panning(3), np.float32([[0, 60, 60], [0, 100, 80]])
+    xy, jump = np.tile(queries[:, 1:], (2, 3, 1, 1)), np.zeros((2, 3, 2))
+    xy[0, 2], xy[1, 2, 1], jump[0, 2] = 140, 140, 2
+    one, other = (Candidate("pass", xy[k], cues={"jump": jump[k]}) for k in range(2))
+    assert np.argwhere(doubtful_jumps(one, other, frames, queries)).tolist() == [[2, 0]]
+    assert not doubtful_jumps(other, one, frames, queries).any()
+
+
+def test_a_tiny_thing_is_followed_although_a_template_confirms_the_floor():
+    frames = filmed(LEVEL, radius=2, shutter=0)
+    queries, resting = np.float32([[0, *LEVEL[0] - 0.5]]), np.tile(LEVEL[0] - 0.5, (FRAMES, 1, 1))
+    others = [tracked(kind, resting, np.ones((FRAMES, 1), bool)) for kind in ("track", "rigid")]
+    (path,) = moving.open_source(TrackInputs(frames))(queries, others)
+    np.testing.assert_allclose(path.xy[:, 0], LEVEL - 0.5, atol=2)
+
+
+def test_a_template_does_not_follow_a_track_that_jumps_to_the_next_of_equal_things():
+    frames, track = filmed(LEVEL, LEVEL - [30, 0], radius=6, shutter=0), np.float32(LEVEL[:, None] - 0.5)
+    track[10:] -= [30, 0]
+    given = tracked("track", track, np.ones((FRAMES, 1), bool))
+    (matches,) = rigid.open_source(TrackInputs(frames))(np.float32([[0, *track[0, 0]]]), [given])
+    np.testing.assert_allclose(matches.xy[:, 0], LEVEL - 0.5, atol=2)
+
+
+def test_the_weights_know_exactly_the_cues_of_the_sources_of_every_frame():
+    queries = np.float32([[0, *LEVEL[0]]])
+    _, *found = EveryFrame(TrackInputs(filmed(LEVEL))).candidates(TracksWithError.empty(FRAMES, queries), queries)
+    known = {name for name in load_network(QUICK_WEIGHTS).names if name.startswith(("rigid: ", "moving: "))}
+    assert {f"{of.kind}: {name}" for of in found for name in of.cues} == known
+
+
+@pytest.mark.slow
+def test_live_stays_on_its_own_part_of_a_conveyor():
+    frames = [texture(SIZE, 1) // 2] * 30
+    for offset in range(-48, 200, 48):
+        frames = [with_ball(frame, 52 + offset + 2 * t, 90, radius=10) for t, frame in enumerate(frames)]
+    found = everypoint.track(np.array(frames), [(0, 100, 90)], preset="live")
+    assert found.visible.all()
+    np.testing.assert_allclose(found.xy[:, 0, 0], 100 + 2 * np.arange(30), atol=3)
