@@ -19,18 +19,13 @@ def twin_cues(images: np.ndarray, xy: np.ndarray, queries: np.ndarray, unit: flo
     A resting twin was already in its place in the query's frame. Jumping to a moving twin changes the velocity
     abruptly, which is called a jolt.
     """
-    own, now = queries[:, 0].astype(int), np.stack([_colours(images[t], xy[:, t]) for t in range(xy.shape[1])], 1)
-    in_query_frame, query_colours = np.empty_like(now), np.empty_like(now[0, 0])
-    for t in np.unique(own):
-        rows = own == t
-        in_query_frame[:, :, rows] = _colours(images[t], xy[:, :, rows])
-        query_colours[rows] = _colours(images[t], queries[rows, 1:])
+    was_unlike, has_changed = _of_places(images, xy, queries)
     steps = np.pad(np.diff(xy, axis=1), ((0, 0), (1, 1), (0, 0), (0, 0)), "edge")
     jolt = np.log1p((length(np.diff(steps, axis=1)) / unit).clip(max=MAX_JOLT_UNITS))
     worst_jolt = highest_so_far(jolt, queries)
     return {
-        "place was unlike the query": np.log1p(np.abs(in_query_frame - query_colours).mean(-1)) - 2,
-        "place has changed": np.log1p(np.abs(in_query_frame - now).mean(-1)) - 2,
+        "place was unlike the query": was_unlike,
+        "place has changed": has_changed,
         "worst jolt": worst_jolt - 1.5,
         "worst jolt above the usual": worst_jolt - np.median(jolt, axis=1, keepdims=True) - 1,
     }
@@ -41,9 +36,19 @@ def on_resting_twin(images: np.ndarray, xy: np.ndarray, queries: np.ndarray, own
 
     Within ``own_px`` of the query, that is taken for the query's own thing.
     """
-    cues = twin_cues(images, xy[None], queries, 1)
-    is_equal = np.maximum(cues["place was unlike the query"], cues["place has changed"])[0] < 0  # about six levels
+    is_equal = np.maximum(*_of_places(images, xy[None], queries))[0] < 0  # about six levels
     return is_equal & (length(xy - queries[:, 1:]) > own_px)
+
+
+def _of_places(images: np.ndarray, xy: np.ndarray, queries: np.ndarray) -> list[np.ndarray]:
+    """Two cues: how places [K, T, N, 2] in the query's frame differ from the query, and from their own frames."""
+    own, now = queries[:, 0].astype(int), np.stack([_colours(images[t], xy[:, t]) for t in range(xy.shape[1])], 1)
+    in_query_frame, query_colours = np.empty_like(now), np.empty_like(now[0, 0])
+    for t in np.unique(own):
+        rows = own == t
+        in_query_frame[:, :, rows] = _colours(images[t], xy[:, :, rows])
+        query_colours[rows] = _colours(images[t], queries[rows, 1:])
+    return [np.log1p(np.abs(in_query_frame - other).mean(-1)) - 2 for other in (query_colours, now)]
 
 
 def _colours(image: np.ndarray, xy: np.ndarray) -> np.ndarray:

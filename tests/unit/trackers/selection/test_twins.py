@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from everypoint.trackers.selection.twins import highest_so_far, twin_cues
+from everypoint.trackers.selection.twins import highest_so_far, on_resting_twin, twin_cues
 
 
 def test_the_highest_value_so_far_counts_outwards_from_the_query():
@@ -20,3 +20,8 @@ def test_each_cue_tells_a_moving_square_from_its_resting_twin():
     for name, (own, twin) in cues.items():
         np.testing.assert_array_equal(own[:4], twin[:4])
         assert ((twin - own if "jolt" in name else own - twin)[5:] > 3).all(), name
+
+
+def test_a_single_key_frame_has_no_twin():
+    queries = np.float32([[0, 10, 10]])
+    assert on_resting_twin(np.zeros((1, 20, 20, 3), np.uint8), queries[None, :, 1:], queries, 12).tolist() == [[False]]
