@@ -58,7 +58,7 @@ def unfollowed(live: Any, _: np.ndarray, track: Candidate, __: np.ndarray) -> Ca
 
 def unselected(_: Any, proposed: list[Candidate], *__: Any, exact: np.ndarray) -> TracksWithError:
     """Replaces the selection by the tracker's own track."""
-    visible = proposed[0].cues["visible"] > 0
+    visible = proposed[0].visible
     return TracksWithError.of(TrackArrays(proposed[0].xy, visible, visible.astype(np.float32)))
 
 

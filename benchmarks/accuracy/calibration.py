@@ -103,7 +103,7 @@ def main() -> None:
     provide_data()
     for name in cases.FURTHER:
         case = workspace.case(name)
-        clips[name] = case, workspace.open(name, case.frames, preset, {}).track(case.queries)
+        clips[name] = case, workspace.open(name, case.frames, preset).track(case.queries)
     print(provenance(), check(clips), sep="\n\n")
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 import cv2
 import numpy as np
@@ -56,15 +55,15 @@ class Workspace:
         queries, xy = (scale_raster(of, case.frames.shape[1:3], TINY_SIZE) for of in (case.queries[:, 1:], case.xy))
         return cases.Case(frames, np.column_stack([case.queries[:, 0], queries]), xy, case.visible)
 
-    def open(self, name: str, video: np.ndarray | Path, preset: str, options: dict[str, Any]) -> everypoint.Clip:
-        """Open a video for tracking. A model is fitted once, as shipped; ``options`` only change how it is queried."""
+    def open(self, name: str, video: np.ndarray | Path, preset: str) -> everypoint.Clip:
+        """Open a video for tracking. A model is fitted once, as shipped."""
         frames = {"on_cut": "ignore"} | ({"max_side": max(TINY_SIZE)} if self.tiny and isinstance(video, Path) else {})
         if not isinstance(load_preset(preset), ModelPreset):
-            return everypoint.open_clip(video, preset, options=options, **frames)
+            return everypoint.open_clip(video, preset, **frames)
         if not (path := self.folder / f"{name}.{preset}.pt").exists():
             training = {"optimize": {"steps": TINY_STEPS}} if self.tiny else {}
             everypoint.fit(video, preset, options=training, folder=self.folder / name, **frames).save(path)
-        return everypoint.open_clip(video, checkpoint=path, options=options, **frames)
+        return everypoint.open_clip(video, checkpoint=path, **frames)
 
 
 def pooled(arrays: Sequence[np.ndarray], chosen: Sequence[np.ndarray]) -> np.ndarray:

@@ -60,7 +60,7 @@ class Fitted(NamedTuple):
 def model_of(name: str, preset: str, workspace: Workspace) -> Fitted:
     """A clip or scene with its model."""
     case = workspace.case(name)
-    model = workspace.open(name, case.frames, preset, {}).model
+    model = workspace.open(name, case.frames, preset).model
     sizes, alone = (case.frames.shape[1:3], model.frame_size), ConfidenceEstimator(model, model.long_tracks)
     frames, queries = enlarged(case.frames, model.frame_size)[:], queries_to_index(case.queries, *sizes)
     in_raster = np.column_stack([queries[:, 0], index_to_raster(queries[:, 1:])])
@@ -134,7 +134,7 @@ def scored(names: tuple[str, ...], preset: str, workspace: Workspace) -> list[st
     scores, sure, right = [], [], []
     for name in names:
         case = workspace.case(name)
-        found = workspace.open(name, case.frames, preset, {}).track(case.queries)
+        found = workspace.open(name, case.frames, preset).track(case.queries)
         scores.append(case.scores(found.xy, found.visible))
         sure.append(found.confidence[case.asked] >= 0.9)
         right.append((case.visible & (length(found.xy - case.xy) < RIGHT))[case.asked][sure[-1]])

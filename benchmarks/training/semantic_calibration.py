@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import functools
+
 import numpy as np
 
 import everypoint
@@ -59,8 +61,16 @@ def fit(observed: list[Predictors]) -> Weights:
 
 def refit(workspace: Workspace, kind: str) -> Weights:
     """The weights with one key of weights.json, from their training clips."""
-    count = TINY_FRAMES if workspace.tiny else None
-    observed = [observe(workspace.case(name)) for name in workspace.select(splits.TRAINS[kind])]
-    animals = workspace.select(splits.TRAINS[f"joints for {kind}"])
-    observed += [observe(workspace.reduced(badja.clip(name, count)[0])) for name in animals]
+    observed = [_of_clip(workspace, name) for name in workspace.select(splits.TRAINS[kind])]
+    observed += [_of_animal(workspace, name) for name in workspace.select(splits.TRAINS[f"joints for {kind}"])]
     return fit(observed)
+
+
+@functools.cache  # both keys share most clips, and tracks without the search depend on neither
+def _of_clip(workspace: Workspace, name: str) -> Predictors:
+    return observe(workspace.case(name))
+
+
+@functools.cache
+def _of_animal(workspace: Workspace, name: str) -> Predictors:
+    return observe(workspace.reduced(badja.clip(name, TINY_FRAMES if workspace.tiny else None)[0]))

@@ -83,7 +83,7 @@ def observed(name: str, preset: str, workspace: Workspace) -> dict[str, np.ndarr
         truth, video = Truth(case.queries, np.full(len(xy), ANNOTATED), xy), case.frames
     else:
         truth, video = truth_of(name), folder_of(name)
-    clip = workspace.open(name, video, "motion-model" if preset == "alone" else preset, {})
+    clip = workspace.open(name, video, "motion-model" if preset == "alone" else preset)
     model, size = clip.model, clip.meta.original_size
     estimator = ConfidenceEstimator(model, model.long_tracks)
     queries = queries_to_index(truth.queries, size, model.frame_size)

@@ -23,6 +23,12 @@ def at_size(size: tuple[int, int], inputs: TrackInputs, open_tracker: Callable[[
     return ResizedTracker(open_tracker(replace(inputs, frames=enlarged(inputs.frames, size))), size, own)
 
 
+def scaled_tracks(found: TracksWithError, size: tuple[int, int], new_size: tuple[int, int]) -> TracksWithError:
+    """Tracks of frames of ``size`` (H, W), with their positions and errors in the pixels of a ``new_size``."""
+    xy = scale_index(found.tracks, size, new_size).astype(np.float32)
+    return found._replace(tracks=xy, error=found.error * (max(new_size) / max(size)))
+
+
 class ResizedTracker:
     """A ``tracker`` of frames of the size ``inner`` as one of the size ``outer``, with ``within`` if it has that."""
 
@@ -38,8 +44,7 @@ class ResizedTracker:
         """Call ``track`` with scaled queries, and scale its result back. Only ``within`` passes a range of frames."""
         asked = queries.astype(np.float32)
         asked[:, 1:] = scale_index(asked[:, 1:], self._outer, self._inner)
-        found = TracksWithError.of(track(asked, *frames))
-        xy = scale_index(found.tracks, self._inner, self._outer).astype(np.float32)
+        found = scaled_tracks(TracksWithError.of(track(asked, *frames)), self._inner, self._outer)
         own = queries[:, 0].astype(int) - (frames[0].start if frames else 0)
-        xy[own, np.arange(len(queries))] = queries[:, 1:]  # scaling twice has rounded the queries
-        return found._replace(tracks=xy, error=found.error * (max(self._outer) / max(self._inner)))
+        found.tracks[own, np.arange(len(queries))] = queries[:, 1:]  # scaling twice has rounded the queries
+        return found

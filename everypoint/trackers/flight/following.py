@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import functools
 import math
-from collections.abc import Sequence
 
 import numpy as np
 
+from everypoint.base.track_arrays import in_shots_of
 from everypoint.config.flow import Dis
 from everypoint.correspondences.flow.live import LiveFlows
 from everypoint.correspondences.flow.pairs import plan_pairs
@@ -50,8 +50,9 @@ class Flights:
         scaled = [thing._replace(sigma=thing.sigma * footage.size[0] / self._size[0]) for thing in things]
         shape = footage.count, len(own)
         paths = Steps(np.full((*shape, 2), np.nan), *np.full((len(Steps._fields) - 1, *shape), np.nan))
+        in_shot = in_shots_of(queries, self._inputs.cuts, footage.count)
         for direction in (1, -1):
-            for row, search in _sweep(footage, own, middles, scaled, direction, self._inputs.cuts).items():
+            for row, search in _sweep(footage, own, middles, scaled, direction, in_shot).items():
                 for whole, part in zip(paths, search.best_path(), strict=True):
                     whole[own[row] + direction * np.arange(len(part)), row] = part
         return paths._replace(xy=scale_index(paths.xy, footage.size, self._size) + offsets)
@@ -68,13 +69,12 @@ class Flights:
 
 
 def _sweep(
-    footage: Footage, own: np.ndarray, middles: np.ndarray, things: list[Thing], direction: int, cuts: Sequence[int]
+    footage: Footage, own: np.ndarray, middles: np.ndarray, things: list[Thing], direction: int, in_shot: np.ndarray
 ) -> dict[int, PathSearch]:
     """Search all things from their frames ``own`` [N] in one direction of time, so that they share each frame."""
     searches: dict[int, PathSearch] = {}
-    shot = np.searchsorted(cuts, range(footage.count), "right")
     for t in range(footage.count)[::direction]:
-        if active := [search for row, search in searches.items() if shot[own[row]] == shot[t] and not search.is_lost]:
+        if active := [search for row, search in searches.items() if in_shot[t, row] and not search.is_lost]:
             foreground = Foreground(footage, t)
             for search in active:
                 search.step(foreground, functools.partial(footage.carried, source=t - direction, target=t))

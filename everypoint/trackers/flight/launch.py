@@ -63,11 +63,12 @@ def _before_and_after(footage: Footage, queries: np.ndarray, direction: int) -> 
     first, left_at = np.zeros((len(own), 25, 3), np.float32), np.full(len(own), np.nan)
     crops = defaultdict(list)
     for t in range(footage.count)[::direction]:
+        places = footage.carried(xy, own, t)
         if len(rows := np.flatnonzero(((t - own) * direction >= 0) & np.isnan(left_at))):
-            patches = patches_at(footage.frame(t), footage.carried(xy[rows], own[rows], t), SIGMAS_PX[0])
+            patches = patches_at(footage.frame(t), places[rows], SIGMAS_PX[0])
             first[own == t] = patches[own[rows] == t]
             left_at[rows[_differ(patches, first[rows])]] = t
-        is_in_view = inside_index(footage.carried(xy, own, t), *footage.size)  # a fast pan soon leaves a place behind
+        is_in_view = inside_index(places, *footage.size)  # a fast pan soon leaves a place behind
         shows_background = is_in_view & np.isin((t - left_at) * direction, AFTER_FRAMES)
         for row in np.flatnonzero((own == t) | shows_background).tolist():
             crops[row].append(footage.view(t, own[row], xy[row] - CROP_PX, sides))

@@ -63,7 +63,7 @@ class LiveTracker:
 
     def estimates(self) -> Estimates:
         """The points in the newest frame."""
-        if (points := self._points) is None or not len(points.xy):
+        if (points := self._points) is None:
             return Estimates(np.zeros((0, 2), np.float32), np.zeros(0, bool), *np.zeros((2, 0), np.float32))
         seen = self._observations[-1]
         xy, error = scale_index(points.xy, seen.size, self._size), points.error * (max(self._size) / max(seen.size))

@@ -15,6 +15,7 @@ from everypoint.config.cost import POINTS_AT_ONCE
 from everypoint.geometry import length, scale_index
 from everypoint.trackers.quick.sources import moving, rigid
 from everypoint.trackers.quick.sources.base import propose
+from everypoint.trackers.resized import scaled_tracks
 from everypoint.trackers.rigid.matching import same_within_px
 from everypoint.trackers.selection.candidates import Candidate, tracked
 from everypoint.trackers.track_inputs import TrackInputs
@@ -40,8 +41,8 @@ class EveryFrame:
         found = TracksWithError(*map(np.array, TracksWithError.of(follow(queries))))
         asked = np.column_stack([queries[:, 0], scale_index(queries[:, 1:], size, self._size)]).astype(np.float32)
         for rows in batches(len(queries), min(POINTS_AT_ONCE, 1 + POSITIONS_AT_ONCE // len(found.tracks))):
-            selected, changed = self._select(_scaled(found.columns(rows), size, self._size), asked[rows])
-            for old, new in zip(found.columns(rows), _scaled(selected, self._size, size), strict=True):
+            selected, changed = self._select(scaled_tracks(found.columns(rows), size, self._size), asked[rows])
+            for old, new in zip(found.columns(rows), scaled_tracks(selected, self._size, size), strict=True):
                 old[changed] = new[changed]
         return found
 
@@ -77,8 +78,3 @@ class EveryFrame:
         from everypoint.trackers.selection.selector import Selector  # torch is needed for networks only
 
         return Selector(self._inputs.frames, None, None, weights=[QUICK_WEIGHTS])
-
-
-def _scaled(found: TracksWithError, size: tuple[int, int], new_size: tuple[int, int]) -> TracksWithError:
-    xy = scale_index(found.tracks, size, new_size)
-    return found._replace(tracks=xy, error=found.error * (max(new_size) / max(size)))

@@ -5,6 +5,7 @@ They read the flows and features that are already there. Each follows only the p
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
@@ -85,15 +86,16 @@ class LivePass:
 
     def candidate(self, queries: np.ndarray, track: Candidate, rows: np.ndarray) -> Candidate:
         """Follow some ``rows`` of the queries both ways in time. The others keep to the ``track``, with cues of 0."""
-        xy, cues, times = track.xy.copy(), dict[str, np.ndarray](), range(len(track.xy))
+        xy, times = track.xy.copy(), range(len(track.xy))
+        cues = defaultdict[str, np.ndarray](lambda: np.zeros(xy.shape[:2], np.float32))
         shape = np.tile(np.eye(2, dtype=np.float32), (*xy.shape[:2], 1, 1))
         for order in (times, times[::-1]):
             for t, begun, points in self._sweep(queries[rows], order):
                 at = t, rows[begun]
                 xy[at], shape[at] = scale_index(points.xy, self._size, self._flows.size), points.shape
                 for name, values in _cues_of(points).items():
-                    cues.setdefault(name, np.zeros(xy.shape[:2], np.float32))[at] = values
-        return Candidate(self.kind, xy, shape, cues)
+                    cues[name][at] = values
+        return Candidate(self.kind, xy, shape, dict(cues))
 
     def _sweep(self, queries: np.ndarray, order: range) -> Iterator[tuple[int, np.ndarray, Points]]:
         """Yield each frame from the first query on, with the numbers and the state of the points that have begun."""
