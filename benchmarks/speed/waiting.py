@@ -23,6 +23,7 @@ from benchmarks.speed.peers import CLIP, alone, raft_pair
 
 MODELS = ("motion-model", "cadex-fast", "omnimotion-fast")
 METHODS = ("python", "chain", "draft", "quick", *MODELS, "demo")
+ON_REQUEST = ("live", "best", "best-model", "omnimotion-raft")  # the last three take many minutes on a CPU
 TRACK = "import sys, everypoint; everypoint.track(sys.argv[1])"
 
 
@@ -56,7 +57,7 @@ def warm_up(checkout: Path) -> None:
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("other", type=Path, nargs="?")
-    parser.add_argument("--methods", nargs="+", default=METHODS, choices=METHODS)
+    parser.add_argument("--methods", nargs="+", default=METHODS, choices=METHODS + ON_REQUEST)
     given, pair = parser.parse_args(), alone(raft_pair)
     provide_data()
     checkouts, rows = [ROOT, given.other.resolve()] if given.other else [ROOT], []
