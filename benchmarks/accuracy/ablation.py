@@ -1,9 +1,10 @@
-"""What each search and refinement step adds to ``quick``: the scores when it alone is left out, and its time.
+"""What each source and step adds to ``quick``: the scores when it alone is left out, and its time.
 
-    python benchmarks/accuracy/ablation.py  # all held-out clips; about 45 minutes on one core
-    python benchmarks/accuracy/ablation.py --aj dog goat --badja dog --ends  # other clips, and no column of ends
+    python benchmarks/accuracy/ablation.py  # the table of RESULTS.md; about 45 minutes on one core
+    python benchmarks/accuracy/ablation.py --aj dog goat --ends india --robots  # further columns, and none of robots
 
 Each clip stays open, so its flows, features, support points and key frames are computed once, with all steps.
+The networks are not trained again without a step. The time of the selection includes that of DINOv2's matches.
 A step's time is its share of the processor time of a grid on goat, including the key frames that it needs.
 """
 
@@ -21,7 +22,7 @@ from unittest import mock
 import numpy as np
 
 import everypoint
-from benchmarks.accuracy import badja, whole_clips
+from benchmarks.accuracy import badja, key_frames, protocol, whole_clips
 from benchmarks.accuracy.tracking import NAMES
 from benchmarks.common import cases
 from benchmarks.common.data_folder import provide_data
@@ -30,15 +31,19 @@ from benchmarks.common.runs import add_overrides, markdown, options_of, provenan
 from everypoint.base.track_arrays import TrackArrays, TracksWithError
 from everypoint.data.scenes.presets import PRESETS
 from everypoint.evaluate.joints import joint_scores
+from everypoint.evaluate.sampling import sample_queries
 from everypoint.evaluate.tapvid import SCORED_SIZE
 from everypoint.geometry import length, scale_raster
 from everypoint.trackers.chaining.boundary import Alternatives
+from everypoint.trackers.quick.proposal import Proposal
+from everypoint.trackers.rigid.following import Matches
 from everypoint.trackers.selection.candidates import Candidate
 
 SCENES, GRID = (*PRESETS, "covered"), 32
 NO_ALTERNATIVES = Alternatives(np.zeros(0, int), np.zeros((0, 2), np.float32), np.zeros(0, np.float32))
-QUICK, REFINEMENT = "everypoint.trackers.quick.quick_and_best", "everypoint.trackers.quick.refinement.steps"
-SOURCES = "everypoint.trackers.quick.sources"
+QUICK = "everypoint.trackers.quick"
+REFINEMENT, SOURCES = f"{QUICK}.refinement.steps", f"{QUICK}.sources"
+ROBOTS = tuple(path.stem for path in sorted(key_frames.ROBOTS.glob("*.mp4")))
 
 Measure = Callable[[], list[float]]  # tracks an open clip, and returns the scores from 0 to 1 that a column averages
 
@@ -56,10 +61,16 @@ def unfollowed(live: Any, _: np.ndarray, track: Candidate, __: np.ndarray) -> Ca
     return Candidate(live.kind, track.xy)
 
 
-def unselected(_: Any, proposed: list[Candidate], *__: Any, exact: np.ndarray) -> TracksWithError:
-    """Replaces the selection by the tracker's own track."""
-    visible = proposed[0].visible
-    return TracksWithError.of(TrackArrays(proposed[0].xy, visible, visible.astype(np.float32)))
+def unmatched(_: np.ndarray, queries: np.ndarray, tracks: np.ndarray, __: np.ndarray) -> tuple[Matches, np.ndarray]:
+    """Replaces the rigid templates by some that find nothing."""
+    nothing = Matches(np.full(tracks.shape, np.nan), *np.full((3, *tracks.shape[:2]), np.nan))
+    return nothing, np.zeros(len(queries), bool)
+
+
+def unselected(_: Any, proposal: Proposal) -> TracksWithError:
+    """Replaces the selection by the flows' track."""
+    visible = proposal.extension.shows(proposal.on_keys[0].visible)
+    return TracksWithError.of(TrackArrays(proposal.extension.xy[0], visible, visible.astype(np.float32)))
 
 
 # In the tracker's order: the function that carries out each step, and a replacement that changes nothing.
@@ -78,9 +89,10 @@ STEPS: dict[str, tuple[str, Callable[..., Any]]] = {
     "search in whole frames": (f"{SOURCES}.flows.redetect", lambda search, _: search.found),
     "placing by templates": (f"{SOURCES}.flows.placed", lambda _, found, *__: (found, np.zeros_like(found.visible))),
     "passes of live": (f"{SOURCES}.live_passes.LivePass.candidate", unfollowed),
-    "selection": ("everypoint.trackers.selection.selector.Selector.select", unselected),
-    "search with DINOv2": (f"{QUICK}.SemanticSearch.redetect", lambda _, found, __: found),
+    "rigid templates": (f"{SOURCES}.rigid.rigid_matches", unmatched),
     "small moving things": (f"{SOURCES}.moving.Flights.things_at", lambda *_: {}),
+    "DINOv2's matches": (f"{SOURCES}.semantic.SemanticSource.propose", lambda *_: None),
+    "selection": (f"{QUICK}.selection.Selection.select", unselected),
 }
 # What several steps read, so that it cannot be left out alone.
 INPUTS = {
@@ -110,6 +122,27 @@ def average_jaccard(name: str) -> Measure:
         return [case.scores(found.xy, found.visible)["average_jaccard"]]
 
     return measure
+
+
+def first_mode(frames: np.ndarray, points: np.ndarray, occluded: np.ndarray) -> Measure:
+    """AJ in query mode first, given TAP-Vid's annotations of a video."""
+    asked, clip = sample_queries(points * frames.shape[2:0:-1], occluded, "first"), open_clip(frames)
+
+    def measure() -> list[float]:
+        found = clip.track(asked.query_points[:, [0, 2, 1]], list(asked.ids))
+        return [protocol.scores(found, points, occluded, "first")[0] / 100]
+
+    return measure
+
+
+def whole(name: str) -> Measure:
+    """AJ on a whole clip of the papers' protocol."""
+    return first_mode(*protocol.whole_clip(name))
+
+
+def robot(name: str) -> Measure:
+    """AJ on a simulated robot."""
+    return first_mode(*key_frames.robot_clip(name, every=1, repeat=1, noise=0, crf=None))
 
 
 def pck(name: str) -> Measure:
@@ -180,13 +213,15 @@ def main() -> None:
     """Print the table."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     columns = {
-        "aj": ("AJ", average_jaccard, cases.FURTHER, NAMES),
-        "badja": ("PCK-T", pck, badja.HELD_OUT, badja.TUNING),
-        "ends": ("ends, %", arrivals, whole_clips.HELD_OUT, whole_clips.TUNING),
+        "whole": ("AJ, whole clips", whole, protocol.WHOLE_CLIPS, ()),
+        "robots": ("AJ, robots", robot, ("cubes-0", "hammer-0"), ROBOTS),
+        "aj": ("AJ, 32 frames", average_jaccard, (), (*cases.FURTHER, *NAMES)),
+        "badja": ("PCK-T", pck, ("dog", "horsejump-high"), badja.TUNING + badja.HELD_OUT),
+        "ends": ("ends, %", arrivals, (), (*whole_clips.HELD_OUT, *whole_clips.TUNING)),
         "scenes": ("AJ, scenes", average_jaccard, SCENES, ()),
     }
     for option, (_, _, default, others) in columns.items():
-        parser.add_argument(f"--{option}", nargs="*", default=default, choices=(*default, *others), metavar="CLIP")
+        parser.add_argument(f"--{option}", nargs="*", default=default, choices={*default, *others}, metavar="CLIP")
     parser.add_argument("--no-time", action="store_true", help="skip the grid")
     add_overrides(parser)
     given = vars(parser.parse_args())

@@ -1,10 +1,11 @@
-"""Time, memory and accuracy on the slow videos of simulated robots. Needs the shared data.
+"""Time, memory and accuracy on the slow videos of simulated robots, or on whole clips. Needs the shared data.
 
     python benchmarks/accuracy/key_frames.py quick
     python benchmarks/accuracy/key_frames.py quick --overrides '{quick: {every_frame: true}}'    # without key frames
     python benchmarks/accuracy/key_frames.py quick --clips hammer-0 --repeat 4                   # each frame four times
     python benchmarks/accuracy/key_frames.py quick --every 6                                     # a low frame rate
     python benchmarks/accuracy/key_frames.py quick --noise 5 --crf 35                            # a poor camera
+    python benchmarks/accuracy/key_frames.py quick --clips india judo                            # whole clips of DAVIS
 
 The scores are those of protocol.py in query mode first. Time is the processor time of Python's interface.
 """
@@ -19,13 +20,16 @@ import numpy as np
 
 import everypoint
 from benchmarks.accuracy.flies import peak_megabytes
-from benchmarks.accuracy.protocol import COLUMNS, DATA, cells, scores
+from benchmarks.accuracy.protocol import COLUMNS, DATA, WHOLE_CLIPS, cells, scores, whole_clip
 from benchmarks.common.runs import add_overrides, markdown, options_of, provenance, read_overrides
 from benchmarks.training.simulation.spoiling import compressed
 from everypoint.config.presets import load_preset
 from everypoint.evaluate.sampling import sample_queries
+from everypoint.geometry import length
+from everypoint.trackers.confidence.regression import RIGHT_SHARE
 
 ROBOTS = DATA / "robots"
+SURE = 0.9  # confidence
 
 
 class Clip(NamedTuple):
@@ -51,7 +55,7 @@ def robot_clip(name: str, every: int, repeat: int, noise: float, crf: int | None
 
 
 def measure(clip: Clip, preset: str, options: dict[str, Any]) -> list[float]:
-    """The scores of one clip, and the processor seconds of fitting and tracking."""
+    """The scores of one clip, the share of the sure positions that are right, and the seconds of fit and tracks."""
     frames, points, occluded = clip
     asked = sample_queries(points * frames.shape[2:0:-1], occluded, "first")
     started = time.process_time()
@@ -59,7 +63,10 @@ def measure(clip: Clip, preset: str, options: dict[str, Any]) -> list[float]:
     tracker = prepare(frames, preset, device="cpu", options=options)
     tracks = tracker.track(asked.query_points[:, [0, 2, 1]], list(asked.ids))
     seconds = time.process_time() - started
-    return [*scores(tracks, points, occluded, "first"), seconds]
+    near = length(tracks.xy - asked.gt_tracks.swapaxes(0, 1)) < RIGHT_SHARE * max(frames.shape[1:3])
+    is_sure = (tracks.confidence >= SURE) & (np.arange(len(frames))[:, None] > asked.query_points[:, 0])
+    right = 100 * (near & ~asked.gt_occluded.T)[is_sure].mean() if is_sure.any() else np.nan
+    return [*scores(tracks, points, occluded, "first"), right, seconds]
 
 
 def main() -> None:
@@ -75,9 +82,14 @@ def main() -> None:
     given = parser.parse_args()
     options = options_of(given.preset, read_overrides(given.overrides, [given.preset]))
     changes = given.every, given.repeat, given.noise, given.crf
-    found = {name: measure(robot_clip(name, *changes), given.preset, options) for name in given.clips}
+    if changes != (1, 1, 0, None) and set(given.clips) & set(WHOLE_CLIPS):
+        parser.error("--every, --repeat, --noise and --crf change only the robots")
+    found = {}
+    for name in given.clips:
+        clip = Clip(*whole_clip(name)) if name in WHOLE_CLIPS else robot_clip(name, *changes)
+        found[name] = measure(clip, given.preset, options)
     rows = [[name, *cells([values])] for name, values in found.items()]
-    table = markdown(["clip", *COLUMNS, "seconds"], [*rows, ["mean", *cells(list(found.values()))]])
+    table = markdown(["clip", *COLUMNS, f"right at {SURE}", "seconds"], [*rows, ["mean", *cells(list(found.values()))]])
     print(provenance(), table, f"The peak memory was {peak_megabytes():.0f} MB.", sep="\n\n")
 
 

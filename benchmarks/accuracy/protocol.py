@@ -69,6 +69,14 @@ def shrunk_whole_clips(source: str) -> Path:
     return folder
 
 
+def whole_clip(name: str) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
+    """The frames of one of the ``WHOLE_CLIPS`` at 256x256, with TAP-Vid's ``points`` and ``occluded``."""
+    folder = shrunk_whole_clips("whole")
+    frames = np.stack([np.asarray(Image.open(path)) for path in sorted((folder / name).glob("*.png"))])
+    with np.load(folder / f"{name}.annotations.npz") as labels:
+        return frames, labels["points"], labels["occluded"]
+
+
 def whole_clips_of_tapvid(source: str, tapvid: Path) -> Path:
     """Like :func:`shrunk_whole_clips`, with the frames and labels of TAP-Vid's pickle."""
     folder = WORK / f"{source}-tapvid-videos"

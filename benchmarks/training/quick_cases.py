@@ -28,8 +28,8 @@ COUNTS = {
     "twins": 36,
 }
 WITH_DIRECT = ("real.12", "real.14", "real.16", "workshop.0", "workshop.1", "table.0")  # RAFT takes three times as long
-# Further videos of small things, which only the live tracker follows.
-CHEAP = {"things": range(10, 120), "balls": range(130), "identical": range(70)}
+# Further videos of small things, in which quick chooses its own key frames.
+WITH_KEY_FRAMES = {"things": range(10, 120), "balls": range(130), "identical": range(70)}
 CHANGING_FROM = 70  # the seed of the first video whose ball changes its appearance
 DRAWS = {"real": 3}  # of a video of this kind, relative to the others
 QUERIES = 80  # per video, at most
@@ -37,13 +37,13 @@ THINGS_SIZES = (128, 128), (192, 320), (256, 256), (352, 640), (480, 848)
 
 
 def names() -> list[str]:
-    """The videos in which all sources run."""
+    """The videos in which every frame is a key frame."""
     return [f"{kind}.{seed}" for kind, count in COUNTS.items() for seed in range(count)]
 
 
-def cheap_names() -> list[str]:
-    """The videos that teach only the choice among the sources of every frame."""
-    return [f"{kind}.{seed}" for kind, seeds in CHEAP.items() for seed in seeds]
+def names_with_key_frames() -> list[str]:
+    """The videos that teach only the rating of disputed points, also between key frames."""
+    return [f"{kind}.{seed}" for kind, seeds in WITH_KEY_FRAMES.items() for seed in seeds]
 
 
 def case_of(name: str) -> cases.Case:

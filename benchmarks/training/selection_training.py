@@ -10,8 +10,8 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor
 
+from everypoint.trackers.selection.decision import blended, of_chosen
 from everypoint.trackers.selection.network import CHANNELS, THRESHOLDS, Ratings, SelectionNetwork
-from everypoint.trackers.selection.selector import blended, of_chosen
 
 VIDEOS_PER_STEP, POINTS_PER_VIDEO = 6, 10
 MUON_RATE, ADAM_RATE, WEIGHT_DECAY, WARM_UP_STEPS = 8e-3, 4e-3, 0.25, 25

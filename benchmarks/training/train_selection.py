@@ -11,7 +11,6 @@ import zlib
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from types import ModuleType
-from typing import cast
 
 import numpy as np
 
@@ -21,62 +20,76 @@ from benchmarks.training import selection_cases
 from benchmarks.training.jobs import Job
 from benchmarks.training.selection_training import Example, train
 from everypoint.base.artifacts import atomic
-from everypoint.config.trackers import WalkPreset
+from everypoint.config.presets import load_preset
 from everypoint.geometry import queries_to_index, raster_to_index, scale_raster
-from everypoint.trackers.confidence.regression import RIGHT_SHARE
-from everypoint.trackers.quick.quick_and_best import SOURCES, FlowTracker
-from everypoint.trackers.quick.sources import flows, networks
-from everypoint.trackers.quick.sources.base import propose
+from everypoint.trackers.confidence.regression import RIGHT_SHARE, Predictors
+from everypoint.trackers.quick.proposal import Proposal, Sources
+from everypoint.trackers.quick.rating import Rater
+from everypoint.trackers.quick.sources import flows, networks, textureless
 from everypoint.trackers.selection import network
-from everypoint.trackers.selection.candidates import Candidate, tracked
-from everypoint.trackers.selection.selector import Selector
+from everypoint.trackers.selection.candidates import tracked
+from everypoint.trackers.selection.cues import unit_px
 
 MEMBERS, STEPS = 2, 1700
-EVERY_FRAME_WHOLE = {"focus": False, "semantic": None}  # so that one call selects among all points in all frames
-WITH_DIRECT = EVERY_FRAME_WHOLE | {"direct": {"anchors": 1}}
+ALL_KEY_FRAMES = {"every_frame": True, "semantic": None}
+WITH_DIRECT = ALL_KEY_FRAMES | {"direct": {"anchors": 1}}
 
 
-def proposals(
-    case: Case, options: Mapping[str, object], sources: Sequence[ModuleType] = SOURCES
-) -> tuple[Selector, list[Candidate], np.ndarray]:
-    """The selector of a video, the candidates of some sources on key frames, and the queries in their coordinates."""
-    clip = everypoint.open_clip(case.frames, "quick", "cpu", options=options, on_cut="ignore")
-    inputs = clip.preparation.whole
-    tracker = FlowTracker(cast(WalkPreset, clip.tracker.preset), inputs, "cpu", sources)
-    queries = queries_to_index(case.queries.astype(np.float32), clip.meta.original_size, inputs.frames.shape[1:3])
-    return tracker.selector, propose(tracker.sources, queries), queries
+def proposal_of(
+    case: Case, options: Mapping[str, object], of_keys: Sequence[ModuleType], of_every_frame: Sequence[ModuleType] = ()
+) -> tuple[Proposal, Rater]:
+    """The candidates of some sources for all queries of a video, and what computes their cues."""
+    preparation = everypoint.open_clip(case.frames, "quick", "cpu", options=options, on_cut="ignore").preparation
+    frames = preparation.with_key_frames(preparation.images, 0)
+    video = preparation.key_video(frames, 0)
+    queries = queries_to_index(case.queries.astype(np.float32), case.frames.shape[1:3], frames.size)
+    return Sources(video, frames, of_keys, of_every_frame).propose(queries), Rater(video, frames)
 
 
-def example_of(
-    name: str, case: Case, selector: Selector, proposed: list[Candidate], queries: np.ndarray, *, imitates: bool = True
-) -> Example:
-    """All candidates of a video with their cues. It ``imitates`` a trained tracker as a further one."""
-    cues, own, random = selector.cues, queries[:, 0].astype(int), np.random.default_rng(zlib.crc32(name.encode()))
-    truth = raster_to_index(scale_raster(case.xy, case.frames.shape[1:3], cues.size))
-    candidates = selector.completed(proposed, queries)
-    if imitates:
-        imitated = selection_cases.imitated_tracker(proposed[0].xy, truth, case.visible, own, random)
-        candidates.append(tracked("trained", *imitated))
-    values = cues.of(candidates, queries)
+def truth_of(case: Case, size: tuple[int, int]) -> np.ndarray:
+    """The true index points [T, N, 2] in frames of ``size`` (H, W)."""
+    return raster_to_index(scale_raster(case.xy, case.frames.shape[1:3], size))
+
+
+def tracked_size(case: Case) -> tuple[int, int]:
+    """The size (H, W) of the frames in which quick tracks a video."""
+    return load_preset("quick").tracked_size(case.frames.shape[1:3])
+
+
+def example_of(name: str, case: Case, proposal: Proposal, cues: Predictors) -> Example:
+    """The candidates of a proposal with their cues in all frames of a video."""
+    size = tracked_size(case)
+    unit = unit_px(size)
     return Example(
-        kinds=np.array([of.kind for of in candidates]),
-        names=np.array(sorted(values)),
-        cues=network.stacked(values, sorted(values)).astype(np.float16, "C"),
-        xy=np.array([of.xy / cues.unit for of in candidates], np.float32),
-        own=own,
-        truth=(truth / cues.unit).astype(np.float32),
+        kinds=np.array([of.kind for of in (*proposal.on_keys, *proposal.rivals)]),
+        names=np.array(sorted(cues)),
+        cues=network.stacked(cues, sorted(cues)).astype(np.float16, "C"),
+        xy=proposal.xy / np.float32(unit),
+        own=proposal.queries[:, 0].astype(int),
+        truth=(truth_of(case, size) / unit).astype(np.float32),
         visible=case.visible,
-        right_within=np.array(RIGHT_SHARE * max(cues.size) / cues.unit),
+        right_within=np.array(RIGHT_SHARE * max(size) / unit),
         is_real=np.array(name.startswith("real")),
     )
+
+
+def key_example(name: str, case: Case, proposal: Proposal, rater: Rater) -> Example:
+    """The example without rivals, of a video in which all frames are key frames. It imitates a trained tracker too."""
+    own, random = proposal.queries[:, 0].astype(int), np.random.default_rng(zlib.crc32(name.encode()))
+    truth = truth_of(case, tracked_size(case))
+    trained = tracked("trained", *selection_cases.imitated_tracker(proposal.xy[0], truth, case.visible, own, random))
+    extension = proposal.extension._replace(xy=np.concatenate([proposal.extension.xy, trained.xy[None]]))
+    proposal = proposal._replace(on_keys=[*proposal.on_keys, trained], extension=extension, rivals=[])
+    return example_of(name, case, proposal, rater.key_cues(proposal))
 
 
 def stored_example(work: Path, name: str) -> Path:
     """The file with the example of a training video. It is computed unless it exists."""
     if not (path := work / f"{name}.npz").exists():
         case = selection_cases.case_of(name)
-        options = WITH_DIRECT if selection_cases.has_direct_matches(name) else EVERY_FRAME_WHOLE
-        atomic.save_npz(path, **example_of(name, case, *proposals(case, options, (flows, networks)))._asdict())
+        options = WITH_DIRECT if selection_cases.has_direct_matches(name) else ALL_KEY_FRAMES
+        proposal, rater = proposal_of(case, options, (flows, networks, textureless))
+        atomic.save_npz(path, **key_example(name, case, proposal, rater)._asdict())
         print(f"tracked {name}", flush=True)
     return path
 

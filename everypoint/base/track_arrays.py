@@ -47,6 +47,12 @@ class TracksWithError(NamedTuple):
         for whole, part in zip(self, new, strict=True):
             whole[:, chosen] = part
 
+    def through(self, queries: np.ndarray) -> TracksWithError:
+        """Make these tracks visible, certain and exact at their queries [N, 3] (t, x, y), and return them."""
+        own = queries[:, 0].astype(int), np.arange(len(queries))
+        self.tracks[own], self.visible[own], self.confidence[own], self.error[own] = queries[:, 1:], True, 1, 0
+        return self
+
     def with_mean_of(self, first: TracksWithError, second: TracksWithError, where: np.ndarray) -> TracksWithError:
         """These tracks with the mean positions, confidences and errors of two others ``where`` [T, N] is true."""
         return self._replace(

@@ -7,7 +7,7 @@ import numpy as np
 from everypoint.base.track_arrays import TracksWithError
 from everypoint.geometry import length
 from everypoint.trackers.selection.cues import unit_px
-from everypoint.trackers.selection.selector import BLEND_UNITS, steady_path
+from everypoint.trackers.selection.decision import BLEND_UNITS, steady_path
 
 SWITCH_COST = 0.04  # in confidence; see steady_path
 

@@ -28,7 +28,8 @@ from everypoint.trackers.confidence.regression import MODEL_VISIBLE_ABOVE, Predi
 from everypoint.trackers.redetection.by_mutual_match import ByMutualMatch
 from everypoint.trackers.redetection.loop import redetect
 from everypoint.trackers.selection.candidates import Candidate, by_neighbours, tracked
-from everypoint.trackers.selection.selector import BLEND_UNITS, Selector
+from everypoint.trackers.selection.decision import BLEND_UNITS
+from everypoint.trackers.selection.selector import Selector
 from everypoint.trackers.track_inputs import TrackInputs
 
 SMOOTH_FRAMES = 7  # over which predictors are averaged, so that a track does not flicker between its sources

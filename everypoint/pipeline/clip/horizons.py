@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Any
+from typing import Any, cast
 
 import cv2
 import numpy as np
@@ -21,9 +21,10 @@ from everypoint.data.video.originals import originals_of
 from everypoint.geometry import queries_to_index, scale_index
 from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.queries import Request
-from everypoint.trackers.base import open_tracker
 from everypoint.trackers.chaining.evidence import Cut
 from everypoint.trackers.clip import ClipTracker
+from everypoint.trackers.quick.quick_and_best import FlowTracker
+from everypoint.trackers.quick.video import KeyVideo
 from everypoint.trackers.redetection.semantic.search import without_search
 from everypoint.trackers.track_inputs import TrackInputs
 
@@ -154,8 +155,9 @@ def _on_prepared(tracker: ClipTracker, queries: np.ndarray, frames: range) -> Tr
     features = None if whole.features is None else whole.features[part]
     inputs = whole.of_frames(whole.frames[part], frames.start)
     inputs = replace(inputs, flows=_FlowsWithin(whole.flows, frames), features=features, key_frames=None)
-    follow = tracker.preparation.mended(open_tracker(tracker.preset, inputs, tracker.device), inputs, frames)
-    return TracksWithError.of(follow(queries - np.array([frames.start, 0, 0], np.float32)))
+    video = KeyVideo.of(cast(WalkPreset, tracker.preset), inputs, tracker.device)
+    follow = FlowTracker(video, tracker.preparation.all_frames(inputs, frames)).track
+    return follow(queries - np.array([frames.start, 0, 0], np.float32))
 
 
 class _FlowsWithin(Cut):

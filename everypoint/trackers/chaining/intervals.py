@@ -36,10 +36,13 @@ class Arrivals(NamedTuple):
     holds: np.ndarray  # bool [M], the evidence says visible
 
 
-def walk_tracks(evidence: Evidence, queries: np.ndarray, frames: int, at_once: int = 0) -> TrackArrays:
+def walk_tracks(
+    evidence: Evidence, queries: np.ndarray, frames: int, at_once: int = 0, *, only_visible: bool = False
+) -> TrackArrays:
     """Track queries [N, 3] (t, x, y index) through ``frames`` frames, forwards and backwards in time.
 
     Every interval of the evidence's options that its flows hold is used. ``at_once`` replaces ``ROWS_AT_ONCE``.
+    With ``only_visible``, occluded positions are meaningless, which saves time; the visible ones stay the same.
     """
     out = empty_tracks(frames, queries)
     cost = np.full((frames, len(queries)), np.inf, np.float32)
@@ -50,9 +53,13 @@ def walk_tracks(evidence: Evidence, queries: np.ndarray, frames: int, at_once: i
         ahead, back = np.flatnonzero(start + away < frames), np.flatnonzero(start >= away)
         rows = np.concatenate([ahead, back])
         direction = np.repeat([1, -1], [len(ahead), len(back)])
+        if only_visible:  # a point can return only from a frame that shows it
+            gaps = np.array([gap for gap in evidence.options.intervals if gap <= away], int)[:, None]
+            may_return = out.visible[start[rows] + (away - gaps) * direction, rows].any(0)
+            rows, direction = rows[may_return], direction[may_return]
         for part in batches(len(rows), at_once or ROWS_AT_ONCE):
             step = _Step(rows[part], start[rows[part]], direction[part], away)
-            _arrive(evidence, out, cost, step, appearance)
+            _arrive(evidence, out, cost, step, appearance, only_visible)
     return out
 
 
@@ -79,14 +86,21 @@ def consistent(before: np.ndarray, after: np.ndarray, error: np.ndarray, options
     return error <= options.cycle_threshold + options.cycle_relative * motion
 
 
-def _arrive(evidence: Evidence, out: TrackArrays, cost: np.ndarray, step: _Step, appearance: Appearance) -> None:
+def _arrive(
+    evidence: Evidence, out: TrackArrays, cost: np.ndarray, step: _Step, appearance: Appearance, only_visible: bool
+) -> None:
     """Write the best arrival of each query of a step."""
     options, (rows, t) = evidence.options, (step.rows, step.target)
     gaps = np.array([gap for gap in options.intervals if gap <= step.away], int)
     source = t - gaps[:, None] * step.direction  # [K, n]
-    way, column = np.nonzero(evidence.known(np.minimum(source, t), gaps[:, None], len(cost)))
+    is_tried = evidence.known(np.minimum(source, t), gaps[:, None], len(cost))
+    if only_visible:
+        is_tried &= out.visible[source, rows] | (gaps[:, None] == 1)  # the mismatch check compares with that step
+    if not is_tried.any():
+        return
+    way, column = np.nonzero(is_tried)
     found = _by_flows(evidence, out, cost, (rows[column], source[way, column], t[column]), step.away, appearance)
-    best = _best_of_each(found, column)
+    best = _best_of_each(found, is_tried)
     t, rows = t[column[best]], rows[column[best]]
     holds, price = found.holds[best], found.cost[best]
     out.tracks[t, rows], out.visible[t, rows] = found.xy[best], holds
@@ -94,11 +108,15 @@ def _arrive(evidence: Evidence, out: TrackArrays, cost: np.ndarray, step: _Step,
     out.confidence[t, rows] = np.where(holds, 1 / (1 + price / options.cycle_threshold**2), 0)
 
 
-def _best_of_each(found: Arrivals, point: np.ndarray) -> np.ndarray:
-    """The number of the best arrival of each ``point`` [M] that has any: those that hold first, then by cost."""
-    rank = found.cost.astype(np.float64) + found.unlike + np.where(found.holds, 0, NEVER)
-    order = np.argsort(rank, kind="stable")[: np.isfinite(rank).sum()]
-    return order[np.unique(point[order], return_index=True)[1]]
+def _best_of_each(found: Arrivals, is_tried: np.ndarray) -> np.ndarray:
+    """The number of the best arrival of each point that has any: those that hold first, then by cost.
+
+    The arrivals are those where ``is_tried`` [K, n], for K intervals and n points, in the order of that array.
+    """
+    rank, number = np.full(is_tried.shape, np.inf), is_tried.cumsum().reshape(is_tried.shape) - 1
+    rank[is_tried] = np.fmin(found.cost.astype(np.float64) + found.unlike + np.where(found.holds, 0, NEVER), np.inf)
+    points = np.flatnonzero(np.isfinite(rank.min(0)))
+    return number[rank.argmin(0)[points], points]
 
 
 def _by_flows(

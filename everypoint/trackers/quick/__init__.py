@@ -1,6 +1,12 @@
-"""The trackers ``quick`` and ``best``. Begin with ``quick_and_best``, which lists the steps and ``sources/``.
+"""The trackers ``quick`` and ``best``. Five files explain them:
 
-``preparation`` computes flows and features, and ``focus`` limits them to where a few points need them.
-``flow_chains`` and ``refinement/`` track through the key frames, and ``between_keys`` through the other frames.
-``every_frame`` repeats the selection for small and fast things.
+quick_and_best          the three steps and the lists of sources; the last step aligns points at full resolution
+proposal                asks the ``sources/`` for candidates, in the key frames and in every frame
+rating                  rates all of them with the networks
+selection               has them decided, and asks DINOv2 for the points that are lost
+../selection/decision   chooses one path, with its visibility and confidence
+
+``preparation`` computes flows and features, ``focus`` limits them to where a few points need them, and ``video`` holds
+the prepared frames. ``flow_chains`` and ``refinement/`` make the first candidate. ``between_keys`` measures the
+candidates in the frames between key frames.
 """

@@ -16,6 +16,8 @@ from everypoint.trackers.redetection.matcher import Matcher
 from everypoint.trackers.track_inputs import TrackInputs, needed
 from everypoint.trackers.windows.ranges import windows_around
 
+SUPPORT_AT_ONCE = 2048  # points per step; they skip the boundary check, so more of them fit into the cache
+
 
 class FlowChains:
     """Chains the flows of one video and refines the tracks, with support points and a ``matcher`` if there are any."""
@@ -53,7 +55,8 @@ def track_support_points(evidence: Evidence, frames: int, options: CompanionOpti
             if len(own := queries[windows.at(queries[:, 0]) == number]):
                 part = evidence.between(followed.start, followed.stop)
                 moved = own - np.array([followed.start, 0, 0], np.float32)
-                walked, appearance = walk_tracks(part, moved, len(followed)), part.appearance(moved)
+                walked = walk_tracks(part, moved, len(followed), SUPPORT_AT_ONCE, only_visible=True)
+                appearance = part.appearance(moved)
                 alike = np.zeros(walked.visible.shape, np.float32)
                 for t, rows in enumerate(map(np.flatnonzero, walked.visible)):
                     alike[t, rows] = appearance.similarity(rows, walked.tracks[t, rows], t)

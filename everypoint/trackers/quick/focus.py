@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import functools
 import gc
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable
 from dataclasses import replace
 from typing import NamedTuple, cast
 
@@ -22,10 +22,11 @@ import numpy as np
 from everypoint.base.artifacts.long_tracks import Labels
 from everypoint.base.track_arrays import Follow, TracksWithError
 from everypoint.config.tracking.draft import DraftOptions
-from everypoint.geometry import index_to_raster, raster_to_index
+from everypoint.geometry import index_to_raster
 from everypoint.trackers import draft
 from everypoint.trackers.alignment.full_resolution import at_full_resolution, unless_moved
-from everypoint.trackers.quick.between_keys import WindowKeys
+from everypoint.trackers.flight.launch import keeps_colours
+from everypoint.trackers.quick.video import Placement
 from everypoint.trackers.track_inputs import TrackInputs
 from everypoint.trackers.windows.tracker import open_and_follow
 
@@ -41,7 +42,8 @@ SMALL = 0.5  # share of the frame that a region may cover
 SHARP = 0.3  # share of the working frame's pixels up to which a region is read at a higher resolution
 RESTING_ERROR_PX = 1.0  # of a point that has too little texture to be aligned, where nothing changes
 
-Open = Callable[[TrackInputs, float], Follow]  # the tracker of some frames, given their share of the whole frame
+# The tracker of all frames, given its key frames in a region, their share of the whole frame, and where they lie.
+Open = Callable[[TrackInputs, float, Placement], Follow]
 
 
 class Region(NamedTuple):
@@ -116,7 +118,7 @@ class Focused:
         open_region: opens the tracker of a region.
         whole: opens that of the whole frames.
         skip: whether template alignment alone may finish a point that moves.
-        keys: the key frames, if both trackers see only these. Template alignment needs small steps, so it sees all.
+        key_times: the frames that are cut to the region, if not all.
     """
 
     def __init__(
@@ -125,9 +127,9 @@ class Focused:
         open_region: Open,
         whole: Callable[[], Follow],
         skip: bool,
-        keys: WindowKeys | None = None,
+        key_times: np.ndarray | None = None,
     ) -> None:
-        self._keys = keys or WindowKeys(np.arange(len(inputs.frames)), [])
+        self._keys = inputs if key_times is None else inputs.of_times(key_times)
         self._inputs, self._open_region, self._open_whole, self._skip = inputs, open_region, whole, skip
         self._sides = np.array(inputs.frames.shape[2:0:-1])
 
@@ -168,37 +170,32 @@ class Focused:
         """Write the tracks of those ``rows`` of which template alignment is certain in all frames, and return them."""
         drafted = draft.open_tracker(DraftOptions(memory_mb=32), self._inputs)(queries[rows])
         certain = (drafted.visible & (drafted.confidence >= CERTAIN)).all(0)
+        if certain.any():  # a template hardly notices a tiny thing leave
+            certain[certain] = keeps_colours(
+                self._inputs.frames, queries[rows[certain]], drafted.tracks[:, certain]
+            ).all(0)
         if len(rows := rows[certain]):
             found.put(rows, at_full_resolution(drafted.columns(certain), queries[rows], None, self._inputs))
         return rows
 
     @functools.cached_property
     def _in_whole_frames(self) -> Follow:
-        return self._keys.extend(self._open_whole(), self._inputs)
+        return self._open_whole()
 
     @functools.cached_property
     def _in_region(self) -> Follow:
         region = cast(Changes, self._changes).region.grown(MARGIN_PX, self._sides)
         share = region.share(self._sides)
         gc.collect()  # loading compiled loops leaves cycles, which hold the flows of the window before
-        cut, keys = None, self._inputs.of_times(self._keys.times)
+        cut = None
         with unless_moved():
-            cut = _cut(keys, region, share)
-        inputs, per_pixel, corner = cut or _cut(replace(keys, originals=None), region, share)
-        follow = self._open_region(inputs, share)
-
-        def in_region(queries: np.ndarray) -> TracksWithError:
-            asked = queries.copy()
-            asked[:, 1:] = raster_to_index((index_to_raster(queries[:, 1:]) - corner) / per_pixel)
-            found = TracksWithError.of(follow(asked))
-            xy = raster_to_index(index_to_raster(found.tracks) * per_pixel + corner)
-            return found._replace(tracks=xy, error=found.error * per_pixel.max())
-
-        return self._keys.extend(in_region, self._inputs)
+            cut = _cut(self._keys, region, share)
+        inputs, placement = cut or _cut(replace(self._keys, originals=None), region, share)
+        return self._open_region(inputs, share, placement)
 
 
-def _cut(inputs: TrackInputs, region: Region, share: float) -> tuple[TrackInputs, np.ndarray, np.ndarray]:
-    """The frames of a region, the size (x, y) of their pixels in the working frame, and where they begin there."""
+def _cut(inputs: TrackInputs, region: Region, share: float) -> tuple[TrackInputs, Placement]:
+    """The frames of a region, and where they lie in the working frame."""
     frames, originals = inputs.frames, inputs.originals
     images, scale = iter(frames), np.ones(2)
     if originals is not None:
@@ -207,15 +204,9 @@ def _cut(inputs: TrackInputs, region: Region, share: float) -> tuple[TrackInputs
     first, last = np.rint(region.first * scale).astype(int), np.rint(region.last * scale).astype(int)
     box, sides = np.s_[first[1] : last[1], first[0] : last[0]], last - first
     size = np.rint(sides * min(1.0, max(1.0, (SHARP / share) ** 0.5) / scale.max())).astype(int)
-
-    def own(numbers: Sequence[int]) -> Generator[np.ndarray, None, None]:
-        yield from (np.ascontiguousarray(image[box]) for image in originals(numbers))  # type: ignore[misc]
-
     cut = np.stack([cv2.resize(image[box], size, interpolation=cv2.INTER_AREA) for image in images])
-    shrunk = originals is not None and (sides > 1.1 * size).any()
     labels = inputs.labels and _labels_in(inputs.labels, region, np.array(frames.shape[2:0:-1]))
-    inputs = replace(inputs, frames=cut, originals=own if shrunk else None, labels=labels)
-    return inputs, sides / size / scale, first / scale
+    return replace(inputs, frames=cut, originals=None, labels=labels), Placement(sides / size / scale, first / scale)
 
 
 def _labels_in(labels: Labels, region: Region, sides: np.ndarray) -> Labels:

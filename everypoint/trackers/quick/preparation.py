@@ -26,8 +26,9 @@ from everypoint.data.video.decoding.cuts import find_cuts
 from everypoint.data.video.views import enlarged, picked, window
 from everypoint.trackers.base import open_tracker
 from everypoint.trackers.quick.between_keys import WindowKeys
-from everypoint.trackers.quick.every_frame import EveryFrame
 from everypoint.trackers.quick.focus import Focused
+from everypoint.trackers.quick.quick_and_best import FlowTracker
+from everypoint.trackers.quick.video import AllFrames, KeyVideo, Placement
 from everypoint.trackers.redetection.at_seam import CACHED_FRAMES, SeamSearch
 from everypoint.trackers.track_inputs import TrackInputs
 from everypoint.trackers.windows.tracker import Search, in_blocks
@@ -64,7 +65,9 @@ class FlowPreparation:
 
     def open(self, frames: np.ndarray, first: int) -> Follow:
         """The tracker of the successive ``frames`` of ``images`` that begin with the number ``first``."""
-        return self._open_uncropped(self._inputs_of(frames, first), first + np.arange(len(frames)))
+        prepared = self._uncropped(self._inputs_of(frames, first), first + np.arange(len(frames)))
+        with progress.within(FEATURES_DONE, 1.0):
+            return open_tracker(self._preset, prepared, self._device)
 
     @functools.cached_property
     def whole(self) -> TrackInputs:
@@ -84,11 +87,9 @@ class FlowPreparation:
             return inputs
         return replace(inputs, cuts=tuple(find_cuts(inputs.frames, self.cut_threshold)))
 
-    def _open_uncropped(self, inputs: TrackInputs, times: Times) -> Follow:
-        """Prepare all frames or a temporal window without cropping them to a region, and open their tracker."""
-        prepared = self._prepared(inputs, times) if len(inputs.frames) < len(self.images) else self.whole
-        with progress.within(FEATURES_DONE, 1.0):
-            return open_tracker(self._preset, prepared, self._device)
+    def _uncropped(self, inputs: TrackInputs, times: Times) -> TrackInputs:
+        """Prepare all frames or a temporal window without cropping them to a region."""
+        return self._prepared(inputs, times) if len(inputs.frames) < len(self.images) else self.whole
 
     def _prepared(self, inputs: TrackInputs, times: Times, *, cropped: bool = False) -> TrackInputs:
         """The inputs of the frames ``times``, with their flows. Only uncropped frames share and keep them."""
@@ -143,28 +144,34 @@ class Preparation(FlowPreparation):
         self._semantic_frames = FeatureCache[KeyFrame](KEPT_WINDOWS * WINDOW_FRAMES // every)
 
     def open(self, frames: np.ndarray, first: int) -> Follow:
-        inputs, numbers = self._inputs_of(frames, first), range(first, first + len(frames))
-        if self.focuses:
-            follow = self._open_focused(inputs, numbers)
-        else:
-            follow = in_blocks(self._open_uncropped(inputs, np.array(numbers)))
-        return self.mended(follow, inputs, numbers)
-
-    def mended(self, follow: Follow, inputs: TrackInputs, numbers: range) -> Follow:
-        """The tracker of the frames ``numbers``, with the sources of every frame if it has patches and features."""
-        if not (self._preset.patches and self._preset.features):
-            return follow
-        not_enlarged = replace(inputs, frames=window(self._stored.frames, numbers))
-        return functools.partial(EveryFrame(not_enlarged).track, follow, self.images.shape[1:3])
-
-    def _open_focused(self, inputs: TrackInputs, numbers: range) -> Follow:
-        first, keys = numbers.start, WindowKeys.of(self.motion, numbers)
-        uncropped = functools.partial(self._open_uncropped, inputs.of_times(keys.times), first + keys.times)
-        region = functools.partial(self._open_region, first + keys.times)
-        focused = Focused(inputs, region, uncropped, skip=len(numbers) < len(self.images), keys=keys)
+        every, is_window = self.with_key_frames(frames, first), len(frames) < len(self.images)
+        uncropped = functools.partial(self._open_uncropped, every, first)
+        if not self.focuses:
+            return in_blocks(uncropped())
+        region = functools.partial(self._open_region, every, first)
+        focused = Focused(every.inputs, region, uncropped, skip=is_window, key_times=every.keys.times)
         if self.in_advance:
             focused.prepare()
         return focused
+
+    def all_frames(self, inputs: TrackInputs, numbers: range) -> AllFrames:
+        """The ``inputs`` of the frames ``numbers``, all of which are key frames."""
+        return AllFrames.of(inputs, replace(inputs, frames=window(self._stored.frames, numbers)))
+
+    def with_key_frames(self, frames: np.ndarray, first: int) -> AllFrames:
+        """The successive ``frames`` that begin with the number ``first``, with the key frames among them."""
+        numbers = range(first, first + len(frames))
+        every = self.all_frames(self._inputs_of(frames, first), numbers)
+        return every._replace(keys=WindowKeys.of(self.motion, numbers))
+
+    def key_video(self, frames: AllFrames, first: int) -> KeyVideo:
+        """Prepare the uncropped key frames of the ``frames`` that begin with the number ``first``."""
+        keys = self._uncropped(frames.inputs.of_times(frames.keys.times), first + frames.keys.times)
+        with progress.within(FEATURES_DONE, 1.0):
+            return KeyVideo.of(self._preset, keys, self._device)
+
+    def _open_uncropped(self, frames: AllFrames, first: int) -> Follow:
+        return FlowTracker(self.key_video(frames, first), frames).track
 
     @functools.cached_property
     def counted(self) -> Times:
@@ -179,13 +186,14 @@ class Preparation(FlowPreparation):
         search = SeamSearch(self.images, features, self._device, maps_of)
         return lambda frames, queries, tracked: search(self.motion.times(frames).tolist(), queries, tracked)
 
-    def _open_region(self, times: Times, inputs: TrackInputs, share: float) -> Follow:
+    def _open_region(self, frames: AllFrames, first: int, cut: TrackInputs, share: float, place: Placement) -> Follow:
         """The tracker of a region that is this share of the frame. Its support points lie as densely as ever."""
         readout, options = self._preset.readout, self._preset.readout.companions
         fewer = {"points": max(1, round(options.points * share)), "radius": options.radius / share**0.5}
         readout = readout.model_copy(update={"companions": options.model_copy(update=fewer)})
-        prepared = self._prepared(inputs, times, cropped=True)
-        return open_tracker(self._preset.model_copy(update={"readout": readout}), prepared, self._device)
+        preset = self._preset.model_copy(update={"readout": readout})
+        keys = self._prepared(cut, first + frames.keys.times, cropped=True)
+        return FlowTracker(KeyVideo.of(preset, keys, self._device), frames._replace(placement=place)).track
 
     def _prepared(self, inputs: TrackInputs, times: Times, *, cropped: bool = False) -> TrackInputs:
         """The inputs with flows, features and the frames of the semantic search."""

@@ -8,6 +8,7 @@ import cv2
 import numpy as np
 from scipy.special import logit
 
+from everypoint.geometry import scale_index
 from everypoint.trackers.alignment.templates import TemplateFits
 from everypoint.trackers.chaining.cycle import Flows
 from everypoint.trackers.confidence.regression import Predictors
@@ -23,6 +24,7 @@ class Candidate(NamedTuple):
     xy: np.ndarray  # [T, N, 2], index points
     shape: np.ndarray | None = None  # [T, N, 2, 2], how their surroundings are deformed since the queries
     cues: Predictors | None = None  # [T, N] each, which only this source has
+    visible_above: np.ndarray | None = None  # [T, N]; where it is not NaN, it lowers the decision's threshold to this
 
     @property
     def visible(self) -> np.ndarray:
@@ -40,7 +42,12 @@ class Candidate(NamedTuple):
     def part(self, index: tuple[slice | np.ndarray, ...]) -> Candidate:
         """The candidate at an ``index`` of its frames and points."""
         cues = {name: values[index] for name, values in (self.cues or {}).items()}
-        return Candidate(self.kind, self.xy[index], None if self.shape is None else self.shape[index], cues)
+        shape, visible_above = (None if of is None else of[index] for of in (self.shape, self.visible_above))
+        return Candidate(self.kind, self.xy[index], shape, cues, visible_above)
+
+    def scaled(self, size: tuple[int, int], new_size: tuple[int, int]) -> Candidate:
+        """The candidate of frames of ``size`` (H, W) in frames of a ``new_size``."""
+        return self._replace(xy=scale_index(self.xy, size, new_size).astype(np.float32))
 
 
 def tracked(kind: str, xy: np.ndarray, visible: np.ndarray, confidence: np.ndarray | None = None) -> Candidate:

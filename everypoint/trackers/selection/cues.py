@@ -34,6 +34,7 @@ RING_PX = 12.0 * np.array([(1, 0), (0, 1), (-1, 0), (0, -1)], np.float32)  # pla
 THUMBNAIL = 64  # side of the images that show whether the camera stands still
 NOISE_LEVELS, CLEAR_DETAIL_LEVELS = 3.0, 10.0  # of the local contrast in those
 CHANGED_SHARE = 0.25  # of that contrast, by which a pixel counts as half changed
+VOTE = "shown by the tracker"  # the cue that is 1 where the first candidate's source shows a point, and -1 elsewhere
 
 _AWAY = (grid(RADIUS_SAMPLES)[:2] ** 2).sum(0)
 # The weights of a patch's samples: over all of it, and over its middle.
@@ -50,7 +51,11 @@ class Cues:
     """Computes the cues of candidates in ``images`` uint8 [T, H, W, 3]. All other evidence is optional."""
 
     def __init__(
-        self, images: np.ndarray, features: FeatureVolume | None, flows: Flows | None, support: Sequence[SupportBlock]
+        self,
+        images: np.ndarray,
+        features: FeatureVolume | None = None,
+        flows: Flows | None = None,
+        support: Sequence[SupportBlock] = (),
     ) -> None:
         self._images, self._features, self._flows, self._support = images, features, flows, support
         self.size = images.shape[1], images.shape[2]
@@ -74,8 +79,9 @@ class Cues:
             cues |= _of_features(Appearance(self._features, queries), xy, own)
         if self._flows is not None:
             cues |= self._of_flows(self._flows, xy, own)
-        cues |= support_cues(self._support, xy, own)
-        cues["shown by the tracker"] = (candidates[0].cues or {}).get("visible", np.zeros(1))
+        if self._support:
+            cues |= support_cues(self._support, xy, own)
+        cues[VOTE] = (candidates[0].cues or {}).get("visible", np.zeros(1))
         for number, candidate in enumerate(candidates):
             is_own = (np.arange(len(candidates)) == number)[:, None, None]
             cues[candidate.kind] = is_own

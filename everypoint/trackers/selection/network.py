@@ -16,9 +16,10 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from everypoint.base.artifacts import atomic
+from everypoint.base.numerics.reproducible import one_thread
 from everypoint.trackers.confidence.regression import Predictors
 
-WEIGHTS = Path(__file__).with_name("weights.safetensors")  # of all selections but that in every frame
+WEIGHTS = Path(__file__).with_name("weights.safetensors")  # of all selections
 QUICK_WEIGHTS = WEIGHTS.with_name("quick.safetensors")  # the same, trained further with all sources of `quick`
 THRESHOLDS = (1.0, 2.0, 4.0, 8.0, 16.0)  # TAP-Vid's, in the units of `cues.unit_px`
 AGREEMENT_UNITS = (1.0, 4.0)  # distances at which two candidates half agree
@@ -125,6 +126,16 @@ def stacked(cues: Predictors, names: Sequence[str]) -> np.ndarray:
     for row, name in zip(found, names, strict=True):
         row[:] = cues.get(name, 0)
     return np.moveaxis(found, 0, -1)
+
+
+def rate(weights: Sequence[Path], cues: Predictors, xy: np.ndarray, own: np.ndarray) -> Ratings:
+    """The mean ratings by the networks in some files, of candidates [K, T, N, 2] in units with query frames [N]."""
+    ratings, given = [], (torch.from_numpy(xy), torch.from_numpy(own.astype(np.int64)))
+    for network in map(load_network, weights):
+        values = torch.from_numpy(stacked(cues, network.names))
+        with torch.inference_mode(), one_thread(values):
+            ratings.append(network(values, *given))
+    return mean_of(ratings)
 
 
 @functools.cache

@@ -48,6 +48,26 @@ def test_training_learns_the_cue_that_marks_the_right_candidate(script):
     assert training.train([example], 10).names == names.tolist()  # as short as in a trial of the workflow
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["real.0", "balls.0"], ids=["all key frames", "chosen key frames"])
+def test_the_examples_of_quick_have_the_tracker_s_candidates_and_can_be_learned(script, monkeypatch, tmp_path, name):
+    from tests.unit.trackers.flight.test_following import HIT, filmed
+    from tests.unit.trackers.quick.resting import leave_points_at_rest
+
+    training, xy = script("training.train_quick"), np.stack([HIT, 0 * HIT + (20, 150)], 1)
+    case = training.Case(filmed(HIT), np.insert(xy[0], 0, 0, axis=1), xy, np.ones(xy.shape[:2], bool))
+    monkeypatch.setattr(training.quick_cases, "case_of", lambda _: case)
+    monkeypatch.setattr(training, "KEY_FRAME_SOURCES", leave_points_at_rest(monkeypatch))
+    training.store_examples(tmp_path, name)
+    on_keys, disputed = (training._loaded(tmp_path / f"{name}.{part}.npz") for part in ("keys", "every"))
+    assert (on_keys is None) == (name == "balls.0")
+    assert on_keys is None or on_keys.kinds[-1] == "trained"
+    assert disputed.kinds[-1] == "moving"
+    assert disputed.cues.shape[:3] == disputed.xy.shape[:3] == (len(disputed.kinds), len(HIT), 1)  # only the ball
+    assert np.median(np.abs(disputed.xy[-1] - disputed.truth)) < 1
+    assert "moving: strength" in training.trained_member(tmp_path, [name], 2, 0).names
+
+
 def example_of_ones(training, kinds, names):
     """Three frames of two points, whose cues count from 1."""
     cues = np.ones((len(kinds), 3, 2, len(names)), np.float16).cumsum(-1)

@@ -1,5 +1,6 @@
-"""The sources of candidates. Each file has an ``open_source``, and none edits the candidates of another.
+"""The sources of candidates. None edits the candidates of another.
 
-On key frames: ``flows``, ``networks`` and ``live_passes``. In every frame: ``rigid`` and ``moving``.
-``base`` has what they share. The lists of sources are in ``quick_and_best`` and ``every_frame``.
+``flows``, ``networks``, ``live_passes`` and ``textureless`` read the key frames, and ``rigid`` and ``moving`` every
+frame. Each has a function ``open_source``, and is listed in ``quick_and_best``. The networks ignore the cues of a new
+source until they are trained again. ``semantic`` is expensive, so the selection asks it only for lost points.
 """

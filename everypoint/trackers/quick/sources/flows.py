@@ -10,7 +10,8 @@ from everypoint.base.track_arrays import TrackArrays
 from everypoint.trackers.alignment.templates import align_templates, placed
 from everypoint.trackers.alignment.texture import surfaces_of
 from everypoint.trackers.quick.refinement.coherent_neighbours import affine_tracks
-from everypoint.trackers.quick.sources.base import KeyVideo, Source
+from everypoint.trackers.quick.sources.base import Source
+from everypoint.trackers.quick.video import KeyVideo
 from everypoint.trackers.redetection.by_surroundings import BySurroundings
 from everypoint.trackers.redetection.loop import redetect
 from everypoint.trackers.selection.candidates import Candidate, by_neighbours, by_templates, tracked

@@ -21,7 +21,8 @@ from everypoint.trackers.live.networks import FEATURE_LENGTH, Networks, load_net
 from everypoint.trackers.live.points import Points
 from everypoint.trackers.live.scene import Observation, overall_motion
 from everypoint.trackers.live.tracker import advance_all
-from everypoint.trackers.quick.sources.base import KeyVideo, Source
+from everypoint.trackers.quick.sources.base import Source
+from everypoint.trackers.quick.video import KeyVideo
 from everypoint.trackers.selection.candidates import Candidate
 from everypoint.trackers.selection.cues import unit_px
 from everypoint.trackers.selection.twins import on_resting_twin

@@ -18,6 +18,10 @@ from everypoint.trackers.rigid.following import SAME_PX
 from everypoint.trackers.selection.candidates import Candidate
 from everypoint.trackers.track_inputs import TrackInputs
 
+BLOB_VISIBLE_ABOVE = (
+    0.01  # the networks underrate the blobs of real videos, so one that is chosen is nearly always shown
+)
+
 
 def open_source(inputs: TrackInputs) -> Source:
     """Proposes a path for each query on a small thing, unless another source confirms its track in all frames."""
@@ -39,7 +43,8 @@ def open_source(inputs: TrackInputs) -> Source:
             for name, values in (_cues_of(paths, list(things.values())) | of_identity).items():
                 cues[name] = np.zeros(is_found.shape, np.float32)
                 cues[name][:, rows] = values
-        return [rival_of(track, "moving", xy, is_found, cues)]
+        path = rival_of(track, "moving", xy, is_found, cues)
+        return [path._replace(visible_above=np.where(is_found, BLOB_VISIBLE_ABOVE, np.nan))]
 
     return propose
 

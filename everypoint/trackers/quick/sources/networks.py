@@ -8,7 +8,8 @@ import numpy as np
 
 from everypoint.config.trackers import AllTrackerPreset
 from everypoint.trackers import base
-from everypoint.trackers.quick.sources.base import KeyVideo, Source
+from everypoint.trackers.quick.sources.base import Source
+from everypoint.trackers.quick.video import KeyVideo
 from everypoint.trackers.selection.candidates import Candidate, tracked
 
 

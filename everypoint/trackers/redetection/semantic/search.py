@@ -33,7 +33,7 @@ from everypoint.correspondences.features.key_frames import KeyFrames
 from everypoint.correspondences.flow.live import LiveFlows
 from everypoint.correspondences.flow.pairs import plan_pairs
 from everypoint.geometry import inside_index, length, scale_index
-from everypoint.trackers.confidence.regression import Predictors, predicted, weighted, weights_of
+from everypoint.trackers.confidence.regression import Predictors, Weights, predicted, weighted, weights_of
 from everypoint.trackers.redetection.loop import REDETECTED_CONFIDENCE
 from everypoint.trackers.redetection.semantic.candidates import Candidates, candidates_of
 from everypoint.trackers.redetection.semantic.shifts import shifts_of
@@ -74,6 +74,14 @@ class Matches(NamedTuple):
     predictors: Predictors  # of the judged positions
 
 
+class Estimates(NamedTuple):
+    """How good matches [T, N] are."""
+
+    margin: np.ndarray  # by which the probability of being on the right part exceeds what is needed to show a match
+    confidence: np.ndarray
+    error: np.ndarray  # px
+
+
 @dataclass
 class SemanticSearch:
     """The search in ``images`` uint8 [T, H, W, 3]. No point crosses one of the ``cuts``, or leaves its object."""
@@ -84,18 +92,13 @@ class SemanticSearch:
     labels: Labels | None = None
     threads: int = 1
     visible_above: tuple[tuple[int, int], tuple[float, float]] = VISIBLE_ABOVE
-    may_hide: bool = True  # whether a match that is too doubtful to be shown replaces a visible position
-    rating: str = "semantic"  # the key in weights.json; this one serves the motion models
     _shifts: dict[tuple[int, int], np.ndarray] = field(default_factory=dict, init=False)
 
     def redetect(self, found: TrackArrays | TracksWithError, queries: np.ndarray) -> TracksWithError:
         """The tracks [T, N] of queries [N, 3] (t, x, y index), with their lost points found again."""
         found = TracksWithError.of(found)
-        if not len(rows := self.lost(found, queries)):
-            return found
-        examples, searched = self._uses(found.columns(rows), queries[rows])
-        used = examples.any(1) | binary_dilation(searched.any(1))  # a jump also looks at the key frame where it starts
-        if not self.keys.provide(np.flatnonzero(used).tolist()):
+        rows = self.lost(found, queries)
+        if not (len(rows) and self.provide(found.columns(rows), queries[rows])):
             return found
         out = TracksWithError(*map(np.array, found))
         parts = batches(len(rows), POINTS_AT_ONCE)
@@ -111,6 +114,12 @@ class SemanticSearch:
         else:
             list(map(search, parts))
         return out
+
+    def provide(self, found: TracksWithError, queries: np.ndarray) -> bool:
+        """Encode the key frames that some lost points need; returns whether that was possible."""
+        examples, searched = self._uses(found, queries)
+        used = examples.any(1) | binary_dilation(searched.any(1))  # a jump also looks at the key frame where it starts
+        return self.keys.provide(np.flatnonzero(used).tolist())
 
     def _share_motion(self) -> bool:
         """Compute all flows and shifts; returns whether several threads may then read them."""
@@ -168,20 +177,23 @@ class SemanticSearch:
         }
         return Matches(xy, moved, moved | (possible & ~found.visible & (compared > 0)), predictors)
 
+    def estimates(self, matches: Matches, weights: Weights) -> Estimates:
+        """What a regression makes of the predictors of matches."""
+        confidence, error = predicted(matches.predictors, weights)
+        likely = expit(weighted(matches.predictors, weights["visible"]))
+        needed = np.interp(matches.predictors["frames"], *self.visible_above)
+        margin = uniform_filter1d((likely - needed) * matches.judged, SMOOTH_FRAMES, 0)
+        return Estimates(margin, np.minimum(confidence, REDETECTED_CONFIDENCE), self._px * error)
+
     def _rated(self, old: TracksWithError, new: Matches) -> TracksWithError:
         """A match is shown if it is probably on the right part. Its confidence tells whether it is also exact."""
-        weights = weights_of(self.rating)
-        confidence, error = predicted(new.predictors, weights)
-        likely = expit(weighted(new.predictors, weights["visible"]))
-        margin = likely - np.interp(new.predictors["frames"], *self.visible_above)
-        shown = uniform_filter1d(margin * new.judged, SMOOTH_FRAMES, 0) > 0
-        stays = old.visible & ~shown & (not self.may_hide)
-        changed = ~stays & (new.moved | (new.judged & shown))
+        margin, confidence, error = self.estimates(new, weights_of("semantic"))
+        changed = new.moved | (new.judged & (margin > 0))
         return TracksWithError(
             np.where(changed[..., None], new.xy, old.tracks),
-            np.where(changed, shown, old.visible),
-            np.where(changed, np.minimum(confidence, REDETECTED_CONFIDENCE), old.confidence),
-            np.where(changed, self._px * error, old.error),
+            np.where(changed, margin > 0, old.visible),
+            np.where(changed, confidence, old.confidence),
+            np.where(changed, error, old.error),
         )
 
     @property

@@ -10,6 +10,8 @@ from everypoint.base.track_arrays import TracksWithError
 from everypoint.correspondences.features.resnet import Trunk
 from everypoint.correspondences.flow.key_motion import KeyMotion
 from everypoint.trackers.quick.between_keys import WindowKeys
+from everypoint.trackers.quick.video import AllFrames
+from everypoint.trackers.selection.candidates import Candidate
 from everypoint.trackers.track_inputs import TrackInputs
 from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.correspondences.flow.test_key_motion import panned
@@ -24,15 +26,20 @@ def truth(shifts, queries):
     return queries[:, 1:] + (shifts[:, None] - shifts[queries[:, 0].astype(int)])[..., None] * (1, 0)
 
 
-def tracked(frames, shifts, hidden_from=99, originals=None, scanned=None):
+def with_keys(frames, scanned):
+    """The frames with the ``KEYS``, and with the flows of the ``scanned`` ones."""
+    keys = WindowKeys.of(KeyMotion(scanned, chosen=KEYS), range(len(frames)))
+    return AllFrames.of(TrackInputs(frames))._replace(keys=keys)
+
+
+def tracked(frames, shifts, hidden_from=99, scanned=None):
     """The tracks of the queries, given exact ones in the key frames."""
 
     def exact(queries):
         visible = np.tile(hidden_from > KEYS[:, None], len(queries))
         return TracksWithError(truth(shifts[KEYS], queries), visible, 0.9 * visible, 0.5 * visible)
 
-    keys = WindowKeys.of(KeyMotion(frames if scanned is None else scanned, chosen=KEYS), range(len(frames)))
-    return keys.extend(exact, TrackInputs(frames, originals=originals))(QUERIES)
+    return with_keys(frames, frames if scanned is None else scanned).filled(exact, QUERIES)
 
 
 @pytest.mark.slow
@@ -85,16 +92,21 @@ def test_a_bounce_that_is_lost_at_its_query_leaves_the_key_frames_as_they_are():
         shown = np.ones((len(KEYS), 1))
         return TracksWithError(shown[..., None] * (60, 64), shown > 0, shown, shown)
 
-    keys = WindowKeys.of(KeyMotion(still, chosen=KEYS), range(len(frames)))
-    found = keys.extend(exact, TrackInputs(frames))(np.float32([(9, 75, 64)]))
+    found = with_keys(frames, still).filled(exact, np.float32([(9, 75, 64)]))
     assert (found.tracks[KEYS] == (60, 64)).all()
 
 
-def test_the_original_frames_are_measured_if_there_are_any():
-    large = panned(2 * SWING, (256, 320))
-    still = np.stack([cv2.resize(large[0], (160, 128), interpolation=cv2.INTER_AREA)] * len(large))
-    found = tracked(still, SWING, originals=lambda numbers: (large[t] for t in numbers))
-    np.testing.assert_allclose(found.tracks, truth(SWING, QUERIES), atol=0.06)
+def test_candidates_that_agree_share_a_measurement_and_another_one_gets_its_own():
+    frames, query = panned(SWING), QUERIES[:1]
+    frames[9, 90:110, 90:110] = (200, 40, 40)
+    places = np.float32([(40, 40), (41, 40), (100, 100)])
+    candidates = [Candidate("resting", np.tile(xy, (len(KEYS), 1, 1))) for xy in places]
+    found = with_keys(frames, frames).extend(candidates, query)
+    assert np.argwhere(found.is_covered).tolist() == [[2, 9, 0]]
+    expected = places[:, None] + SWING[:, None] * (1, 0)
+    np.testing.assert_allclose(found.xy[:, :, 0], expected, atol=0.06)  # the swing is 0 in frame 9
+    np.testing.assert_allclose(found.xy[1] - found.xy[0] - (1, 0), 0, atol=1e-4)
+    np.testing.assert_allclose(found.spread(KEYS[:, None])[:, KEYS, 0], np.tile(KEYS, (3, 1)))
 
 
 @pytest.mark.slow
@@ -156,14 +168,10 @@ def test_overlapping_windows_encode_each_key_frame_once(options, monkeypatch, ev
 def test_a_query_on_a_thin_thing_reaches_its_key_frame_although_the_flows_miss_it():
     shifts, queries = 3 * (TIMES - 12).clip(-6, 0), np.float32([(9, 81, y) for y in (30, 60, 90)])
     still, rod = panned(0.0 * shifts), np.random.default_rng(0).integers((170, 0, 0), (250, 80, 80), (32, 1, 3))
-    frames, asked = still.copy(), []
+    frames = still.copy()
     for frame, shift in zip(frames, shifts):
         frame[:, 88 + shift : 95 + shift] = rod.repeat(4, 0)
 
-    def follow(on_keys):
-        asked.append(on_keys)
-        return TracksWithError.empty(len(KEYS), on_keys)
-
-    WindowKeys.of(KeyMotion(still, chosen=KEYS), range(len(frames))).extend(follow, TrackInputs(frames))(queries)
-    expected = truth(shifts, queries)[KEYS[asked[0][:, 0].astype(int)], range(3)]
-    np.testing.assert_allclose(asked[0][:, 1:], expected, atol=0.5)
+    on_keys, _ = with_keys(frames, still).on_key_frames(queries)
+    expected = truth(shifts, queries)[KEYS[on_keys[:, 0].astype(int)], range(3)]
+    np.testing.assert_allclose(on_keys[:, 1:], expected, atol=0.5)

@@ -9,10 +9,11 @@ from everypoint.base.host import progress
 from everypoint.base.track_arrays import TrackArrays
 from everypoint.trackers.base import TrackInputs
 from everypoint.trackers.quick.focus import Focused
+from everypoint.trackers.quick.video import Placement
 
 SIZE, FRAMES = (400, 600), 6
 PATH = np.float32([200, 150]) + np.arange(FRAMES, dtype=np.float32)[:, None] * np.float32([3.25, 1.5])
-QUERY = np.float32([[0, *PATH[0]]])
+QUERY, WHOLE = np.float32([[0, *PATH[0]]]), Placement()
 
 
 def spots(path: np.ndarray, scale: int = 1, landmark: int = 200) -> np.ndarray:
@@ -27,14 +28,14 @@ def spots(path: np.ndarray, scale: int = 1, landmark: int = 200) -> np.ndarray:
 class Opened(list):
     """The sizes of the frames for which a tracker was opened."""
 
-    def open(self, inputs: TrackInputs, _: float = 1.0):
+    def open(self, inputs: TrackInputs, _: float = 1.0, placement: Placement = WHOLE):
         self.append(inputs.frames.shape[1:3])
 
         def follow(queries: np.ndarray) -> TrackArrays:
             sums = [cv2.moments(frame[..., 0].astype(np.float32) + 1e-6) for frame in inputs.frames]
             xy = np.float32([[[one["m10"] / one["m00"], one["m01"] / one["m00"]]] for one in sums])
             xy[[one["m00"] < 99 for one in sums]] = -9  # it has left
-            xy = xy - xy[0] + queries[:, 1:]
+            xy = placement.in_frames(xy - xy[0] + placement.in_keys(queries[:, 1:]))
             return TrackArrays(xy, np.ones(xy.shape[:2], bool), np.full(xy.shape[:2], 0.6, np.float32))
 
         return follow
@@ -115,7 +116,7 @@ def test_a_region_has_its_part_of_the_objects():
     frames, regions = spots(PATH), []
     labels = (frames[:, 1::4, 1::4, 0] > 100).astype(np.uint8)
     inputs = TrackInputs(frames, labels=lambda some: labels[some])
-    Focused(inputs, lambda cut, _: regions.append(cut) or Opened().open(cut), None, skip=False)(QUERY)
+    Focused(inputs, lambda cut, *more: regions.append(cut) or Opened().open(cut, *more), None, skip=False)(QUERY)
     images = regions[0].frames[..., 0] > 100, regions[0].labels(range(FRAMES))
     in_frames, in_labels = (np.argwhere(of[-1]).mean(0) / of.shape[1:] for of in images)
     np.testing.assert_allclose(in_labels, in_frames, atol=0.03)  # a cell of the labels

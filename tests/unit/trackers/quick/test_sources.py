@@ -1,51 +1,57 @@
-"""The live passes, and the selection in every frame with the bundled weights. Neither needs a download here."""
+"""The sources, and the selection among them with the bundled weights. Neither needs a download here."""
 
 import numpy as np
 import pytest
 
 import everypoint
-from everypoint.base.track_arrays import TracksWithError
 from everypoint.config.flow import Dis
+from everypoint.config.presets import load_preset
 from everypoint.correspondences.flow.live import LiveFlows
 from everypoint.correspondences.flow.pairs import plan_pairs
 from everypoint.geometry import length
+from everypoint.trackers.base import open_tracker
 from everypoint.trackers.live.networks import load_networks
-from everypoint.trackers.quick.every_frame import EveryFrame
+from everypoint.trackers.quick import quick_and_best
 from everypoint.trackers.quick.sources import moving, rigid
+from everypoint.trackers.quick.sources.base import propose
 from everypoint.trackers.quick.sources.live_passes import LivePass, disputed, doubtful_jumps
 from everypoint.trackers.selection.candidates import Candidate, tracked
 from everypoint.trackers.selection.network import QUICK_WEIGHTS, load_network
 from everypoint.trackers.track_inputs import TrackInputs
 from tests.unit.trackers.flight.test_following import FRAMES, HIT, LEVEL, filmed
 from tests.unit.trackers.live.scenes import PAN, SIZE, panning, texture, with_ball
+from tests.unit.trackers.quick.resting import leave_points_at_rest
 
 
-def after_resting_tracks(frames, queries, **inputs):
-    """The selection in every frame, after a tracker that has left all points where they were."""
-    queries = np.float32(queries) - [0, 0.5, 0.5]
-    given = TracksWithError.empty(len(frames), queries)
-    given.visible[:], given.confidence[:] = True, 0.5
-    found = EveryFrame(TrackInputs(frames, **inputs)).track(lambda _: given, SIZE, queries)
+def selected(frames, queries, **inputs):
+    """The tracks of quick, with colours as its features and without support points."""
+    preset = load_preset("quick", {"quick": {"flow": {"gaps": [1, 2]}, "readout": {"companions": {"every": 0}}}})
+    flows = LiveFlows(frames, preset.flow, plan_pairs(len(frames), preset.flow.gaps))
+    inputs = TrackInputs(frames, flows, features=np.float16(frames[:, 4::8, 4::8]) - 128, **inputs)
+    found = open_tracker(preset, inputs)(np.float32(queries) - np.float32([0, 0.5, 0.5]))
     return found._replace(tracks=found.tracks + 0.5)
 
 
-def test_a_ball_is_selected_and_the_floor_keeps_its_track():
-    found = after_resting_tracks(filmed(HIT), [(0, *HIT[0]), (0, *HIT[5])])
+def test_a_ball_is_selected_and_the_floor_keeps_its_track(monkeypatch):
+    leave_points_at_rest(monkeypatch)
+    found = selected(filmed(HIT), [(0, *HIT[0]), (0, *HIT[5])])
     assert np.mean(found.visible[:, 0] & (length(found.tracks[:, 0] - HIT) < 3)) > 0.9
-    assert (found.tracks[:, 1] == HIT[5]).all()
-    assert (found.confidence[:, 1] == 0.5).all()
+    assert (length(found.tracks[:, 1] - HIT[5]) < 1).all()
 
 
-def test_no_ball_is_followed_across_a_cut():
-    found = after_resting_tracks(filmed(LEVEL), [(0, *LEVEL[0])], cuts=(15,))
+@pytest.mark.slow
+def test_no_ball_is_followed_across_a_cut(monkeypatch):
+    leave_points_at_rest(monkeypatch)
+    found = selected(filmed(LEVEL), [(0, *LEVEL[0])], cuts=(15,))
     np.testing.assert_allclose(found.tracks[:15, 0], LEVEL[:15], atol=3)
-    assert (found.tracks[15:] == LEVEL[0]).all()
+    assert (length(found.tracks[15:, 0] - LEVEL[0]) < 3).all()
 
 
+@pytest.mark.slow
 def test_a_hidden_ball_is_not_confidently_placed_on_its_resting_twin():
     frames = filmed(LEVEL, np.tile([135, 110], (FRAMES, 1)), radius=6, shutter=0)
     frames[:, :, 150:] = 30
-    found = after_resting_tracks(frames, [(0, *LEVEL[0])])
+    found = selected(frames, [(0, *LEVEL[0])])
     np.testing.assert_allclose(found.tracks[:15, 0], LEVEL[:15], atol=3)
     assert found.confidence[19:].max() < 0.7
 
@@ -89,7 +95,9 @@ def test_a_template_does_not_follow_a_track_that_jumps_to_the_next_of_equal_thin
 
 def test_the_weights_know_exactly_the_cues_of_the_sources_of_every_frame():
     queries = np.float32([[0, *LEVEL[0]]])
-    _, *found = EveryFrame(TrackInputs(filmed(LEVEL))).candidates(TracksWithError.empty(FRAMES, queries), queries)
+    track = tracked("track", np.tile(queries[:, 1:], (FRAMES, 1, 1)), np.zeros((FRAMES, 1), bool))
+    sources = [source.open_source(TrackInputs(filmed(LEVEL))) for source in quick_and_best.EVERY_FRAME_SOURCES]
+    _, *found = propose(sources, queries, [track])
     known = {name for name in load_network(QUICK_WEIGHTS).names if name.startswith(("rigid: ", "moving: "))}
     assert {f"{of.kind}: {name}" for of in found for name in of.cues} == known
 

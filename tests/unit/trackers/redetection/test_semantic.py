@@ -25,6 +25,7 @@ from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.correspondences.flow.scenes import shifted_texture
 from tests.unit.motion.inputs.long_tracks.made import small
 from tests.unit.trackers import walker
+from tests.unit.trackers.quick.resting import leave_points_at_rest
 
 FRAMES, SIZE, LOST = 16, (140, 256), 4
 RED, DARKER = (250, 0, 0), (235, 0, 0)
@@ -221,11 +222,32 @@ def test_a_saved_model_searches_without_the_network(encoded, tmp_path, monkeypat
     np.testing.assert_array_equal(found.xy, expected.xy)
 
 
+@pytest.mark.slow
+def test_quick_selects_the_matches_of_a_foot_that_its_other_sources_have_lost(encoded, tmp_path, monkeypatch):
+    leave_points_at_rest(monkeypatch)
+    monkeypatch.setattr("everypoint.trackers.quick.quick_and_best.EVERY_FRAME_SOURCES", ())
+    path = FOOT + (np.arange(FRAMES) >= LOST)[:, None] * np.float32([110, 70])
+    options = {"features": {"weights": random_resnet(tmp_path)[1]}, "focus": False}
+    with_search, without = (
+        everypoint.track(video((path, RED, range(FRAMES))), QUERY, options=options | more, on_cut="ignore")
+        for more in ({}, {"semantic": None})
+    )
+    assert (length(without.xy[8:, 0] - path[8:]) > 50).all()
+    assert (length(with_search.xy[8:, 0] - path[8:]) < 2 * RADIUS).all()
+    assert (with_search.confidence[8:] <= 0.5).all()
+    np.testing.assert_allclose(with_search.xy[:2], without.xy[:2], atol=0.01)
+
+
+def test_small_frames_get_fewer_cells_and_key_frames():
+    large, small = (SemanticOptions().for_frames(size) for size in ((480, 854), (256, 256)))
+    assert [(of.cells, of.every) for of in (large, small)] == [(700, 3), (273, 6)]
+
+
 @pytest.fixture
 def searches(monkeypatch):
     """Those that a tracker has started. They find nothing."""
     started = []
-    monkeypatch.setattr(SemanticSearch, "redetect", lambda search, found, _: started.append(search) or found)
+    monkeypatch.setattr(SemanticSearch, "lost", lambda search, *_: started.append(search) or np.zeros(0, int))
     return started
 
 

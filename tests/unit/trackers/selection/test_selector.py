@@ -9,7 +9,7 @@ from everypoint.trackers.alignment.appearance import FeatureVolume
 from everypoint.trackers.alignment.templates import align_templates
 from everypoint.trackers.selection import network, selector
 from everypoint.trackers.selection.candidates import by_neighbours, by_templates, tracked
-from everypoint.trackers.selection.selector import Selector, steady_path
+from everypoint.trackers.selection.selector import Selector
 from everypoint.trackers.selection.twins import twin_cues
 from tests.unit.trackers.selection.test_candidates import FlowsWithAThing
 
@@ -92,15 +92,7 @@ def test_the_weights_know_exactly_the_cues_that_the_code_computes():
     cues = chooser.cues.of(chooser.completed([*proposed, by_neighbours(xy, None, xy)], ON_ARM), ON_ARM)
     known = sorted({*network.load_network(network.WEIGHTS).names, *twin_cues(frames, xy[None], ON_ARM, 1)})
     assert set(known) < set(network.load_network(network.QUICK_WEIGHTS).names)  # only those have learned of twins
-    assert sorted(cues) == [name for name in known if not name.startswith("direct")]  # test_direct.py has those
-
-
-def test_a_path_ignores_one_better_frame_far_away_but_follows_a_lasting_gain():
-    xy = np.zeros((2, 9, 2, 2))
-    xy[1] = 30
-    score = np.stack([np.full((9, 2), 0.5), np.full((9, 2), 0.3)])
-    score[1, 4, 0], score[1, 4:, 1] = 0.6, 0.6
-    assert steady_path(score, xy, 0.04).T.tolist() == [[0] * 9, [0] * 4 + [1] * 5]
+    assert sorted(cues) == [name for name in known if not name.startswith(("direct", "support "))]  # tested apart
 
 
 @pytest.mark.slow

@@ -1,0 +1,126 @@
+"""Rates all candidates of a proposal in every frame, with the selection's networks.
+
+The networks run on the key frames, where they see flows, features and support points. A frame between two key frames
+takes the ratings of the one that it resembles. Where a source of every frame disputes the track, they run in that frame
+too, with all candidates.
+"""
+
+from __future__ import annotations
+
+import numpy as np
+
+from everypoint.base.artifacts.stored_tracks import DOUBTFUL
+from everypoint.base.track_arrays import batches, rows_of
+from everypoint.geometry import length
+from everypoint.trackers import bundled
+from everypoint.trackers.alignment.texture import surfaces_of
+from everypoint.trackers.confidence.regression import RIGHT_SHARE, Predictors
+from everypoint.trackers.quick.between_keys import UNCONFIRMED_CONFIDENCE
+from everypoint.trackers.quick.proposal import Proposal
+from everypoint.trackers.quick.video import AllFrames, KeyVideo
+from everypoint.trackers.selection import network
+from everypoint.trackers.selection.cues import VOTE, Cues
+from everypoint.trackers.selection.decision import RatedCandidates
+from everypoint.trackers.selection.selector import POSITIONS_AT_ONCE
+
+APART_UNITS = 2.0  # from the track, beyond which a rival is another place even where its source has not found it
+
+
+class Rater:
+    """The rating in one video."""
+
+    def __init__(self, video: KeyVideo, frames: AllFrames) -> None:
+        evidence, self._key_images, self._frames = video.chains.evidence, video.inputs.frames, frames
+        self._in_keys = Cues(self._key_images, evidence.features, evidence.store, list(video.chains.support or ()))
+        self._in_all_frames = Cues(frames.not_enlarged.frames)
+        self.unit = self._in_keys.unit * frames.placement.scale  # of the networks' lengths, in px
+        self._base_weights, self._weights = map(bundled.in_use, (network.WEIGHTS, network.QUICK_WEIGHTS))
+
+    def rate(self, proposal: Proposal) -> RatedCandidates:
+        """The candidates of the key frames, followed by the rivals."""
+        parts = batches(len(proposal.queries), max(1, POSITIONS_AT_ONCE // len(self._key_images)))
+        rated = RatedCandidates.joined([self._by_networks(proposal.columns(rows)) for rows in parts], axis=2)
+        self._add_source_evidence(rated, proposal)
+        return rated
+
+    def key_cues(self, proposal: Proposal) -> Predictors:
+        """The cues [C, K, N] of the C candidates of the K key frames."""
+        if len(self._key_images) == 1:  # it has only the queries
+            return {VOTE: np.ones(proposal.key_xy.shape[:-1], np.float32)}
+        cues, shape = self._in_keys.of(proposal.on_keys, proposal.key_queries), proposal.key_xy.shape[:-1]
+        return {name: np.broadcast_to(values, shape) for name, values in cues.items()}
+
+    def cues_in_all_frames(self, proposal: Proposal, key_cues: Predictors) -> Predictors:
+        """The cues [C + R, T, N] of the C candidates of the key frames and of the R rivals, in all T frames.
+
+        The C candidates keep their ``key_cues``, but those of their paths and pixels are measured again between the
+        key frames. The rivals have no cues of flows, features and support points, which miss a small and fast thing.
+        """
+        extension, count = proposal.extension, len(proposal.on_keys)
+        between = np.setdiff1d(range(len(proposal.is_disputed)), extension.times)
+        # Without frames between, only the track is measured again, because some cues compare a rival with it.
+        extended = [proposal.in_all_frames(of.kind) for of in proposal.on_keys[: count if len(between) else 1]]
+        measured = [self._frames.in_not_enlarged(of) for of in (*extended, *proposal.rivals)]
+        of_pixels = self._in_all_frames.of(measured, self._frames.not_enlarged_queries(proposal.queries))
+        shape = count + len(proposal.rivals), *proposal.is_disputed.shape
+        cues = {name: np.zeros(shape, np.float32) for name in key_cues | of_pixels}
+        for name, values in key_cues.items():
+            cues[name][:count] = extension.spread(values)
+        for name in of_pixels.keys() - {VOTE}:
+            values = np.broadcast_to(of_pixels[name], (len(measured), *shape[1:]))
+            cues[name][: len(extended), between] = values[: len(extended), between]
+            cues[name][count:] = values[len(extended) :]
+        cues[VOTE][count:] = cues[VOTE][0]
+        return cues
+
+    def _by_networks(self, proposal: Proposal) -> RatedCandidates:
+        """Rate the key frames, and extend these ratings to all frames. Then rate the disputed points with the rivals.
+
+        That second rating holds for all candidates where a rival disputes and beats the track. It also holds for a
+        rival wherever it lies apart from the track, so that a path can stay on a ball through a gap.
+        """
+        key_cues, count = self.key_cues(proposal), len(proposal.on_keys)
+        rated = RatedCandidates.absent(proposal.xy)
+        for whole, on_keys in zip(rated.ratings, self._on_key_frames(proposal, key_cues).ratings, strict=True):
+            whole[:count] = proposal.extension.spread(on_keys)
+        for rows in rows_of(np.any(proposal.is_disputed, 0), max(1, POSITIONS_AT_ONCE // len(proposal.is_disputed))):
+            disputed = proposal.columns(rows)
+            again = self._with_rivals(disputed, {name: values[..., rows] for name, values in key_cues.items()})
+            is_apart = length(again.xy - again.xy[0]) > APART_UNITS * self.unit
+            is_apart[:count] = False
+            is_beaten = disputed.is_disputed & (again.merit[count:].max(0) > again.merit[0])
+            rated.put(rows, again, where=is_beaten | is_apart)
+        return rated
+
+    def _on_key_frames(self, proposal: Proposal, key_cues: Predictors) -> RatedCandidates:
+        """By both files of weights, since the further training alone has forgotten too much of plain surfaces."""
+        xy, own = proposal.key_xy, proposal.key_queries[:, 0].astype(int)
+        ratings = network.rate([self._base_weights, self._weights], key_cues, xy / self._in_keys.unit, own)
+        rated = RatedCandidates.of(ratings, xy, self.unit, key_cues[VOTE][0])
+        asked = np.s_[:, own, np.arange(len(own))]  # the networks have not learned to rate the query itself
+        rated.merit[asked], rated.weight[asked], rated.confidence[asked], rated.error[asked] = 1, 0, 1, 0
+        return rated
+
+    def _with_rivals(self, proposal: Proposal, key_cues: Predictors) -> RatedCandidates:
+        """By the weights that know the sources of every frame."""
+        cues, xy = self.cues_in_all_frames(proposal, key_cues), proposal.xy
+        ratings = network.rate([self._weights], cues, xy / self.unit, proposal.queries[:, 0])
+        return RatedCandidates.of(ratings, xy, self.unit, cues[VOTE][0])
+
+    def _add_source_evidence(self, rated: RatedCandidates, proposal: Proposal) -> None:
+        """Add what the networks have no cue for, or are known to misjudge.
+
+        A position that is covered between key frames is occluded. An unconfirmed query limits the confidence. A source
+        may lower its threshold of visibility. And a point on a bare line may have slid along it.
+        """
+        count, is_covered = len(proposal.on_keys), proposal.extension.is_covered
+        rated.visible_above[:count][is_covered], rated.confidence[:count][is_covered] = np.inf, 0
+        highest = np.where(proposal.is_confirmed, 1, UNCONFIRMED_CONFIDENCE)
+        rated.confidence[:count] = np.minimum(rated.confidence[:count], highest)
+        for number, rival in enumerate(proposal.rivals, count):
+            if rival.visible_above is not None:
+                rated.visible_above[number] = np.fmin(rated.visible_above[number], rival.visible_above)
+        # On a bare cable or edge, nothing tells how far a point that moves against the camera has slid along it.
+        right_px = RIGHT_SHARE * max(self._in_keys.size) * self._frames.placement.scale
+        has_moved = length(rated.xy - proposal.in_all_frames("camera").xy) > right_px
+        rated.confidence[has_moved & surfaces_of(self._key_images, proposal.key_queries).line] *= DOUBTFUL

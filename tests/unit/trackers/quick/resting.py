@@ -1,0 +1,27 @@
+"""A source for tests that stands in for the flows, so that the other sources alone must find what moves."""
+
+from types import SimpleNamespace
+
+import numpy as np
+
+from everypoint.trackers.alignment.templates import align_templates
+from everypoint.trackers.quick import quick_and_best
+from everypoint.trackers.quick.sources import textureless
+from everypoint.trackers.selection.candidates import at_rest, by_templates, tracked
+
+
+def leave_points_at_rest(monkeypatch):
+    """Replace the sources of the key frames by one whose tracks stay at their queries, and are called visible."""
+
+    def open_source(video):
+        def propose(queries, _):
+            xy = np.array(at_rest(queries, len(video.inputs.frames)).xy)
+            visible = np.ones(xy.shape[:2], bool)
+            track = tracked("track", xy, visible).with_cues({"exact": ~visible})
+            return [track, by_templates(align_templates(video.inputs.frames, queries, xy))._replace(xy=xy)]
+
+        return propose
+
+    sources = SimpleNamespace(open_source=open_source), textureless
+    monkeypatch.setattr(quick_and_best, "KEY_FRAME_SOURCES", sources)
+    return sources
