@@ -68,7 +68,10 @@ if __name__ == "__main__":
     print(provenance())
     for method in given.presets:
         table = {name: measure(name, method, options_of(method, overrides)) for name in given.clips}
-        for title, names in (("tuning clips", TUNING), ("held-out clips", HELD_OUT), ("all", TUNING + HELD_OUT)):
+        means = {"tuning clips": TUNING, "other clips": HELD_OUT, "all": TUNING + HELD_OUT}
+        if method in splits.USES:
+            means["not trained on"] = tuple(sorted({*TUNING, *HELD_OUT} - splits.learned_from(method)))
+        for title, names in means.items():
             if set(names) <= table.keys():
                 table[title] = np.mean([table[name] for name in names], axis=0)
         rows = [[name, *(f"{value:.1f}" for value in row)] for name, row in table.items()]

@@ -3,7 +3,7 @@
     python benchmarks/accuracy/tracking.py  # chain, quick and best
     python benchmarks/accuracy/tracking.py --methods chain --videos goat dog
     python benchmarks/accuracy/tracking.py --long --scenes  # further columns, and a table of rendered scenes
-    python benchmarks/accuracy/tracking.py --more --no-speed --methods cadex-fast  # 8 clips that chose no option
+    python benchmarks/accuracy/tracking.py --more --no-speed --methods cadex-fast  # the 8 held-out clips
 
 Accuracy: the first 32 frames of 8 TAP-Vid-DAVIS videos, query mode strided, scored at 256x256. These figures are not
 comparable with published ones, which are over whole videos. Speed: one clip with a grid of 32 and no earlier results,

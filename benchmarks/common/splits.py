@@ -6,7 +6,7 @@ docs/model-cards.md tells what the present files have learned from. Options were
 TUNING = ("bmx-trees", "camel", "car-roundabout", "dog", "goat", "horsejump-high", "libby", "soapbox")
 HELD_OUT = ("motocross-jump", "judo", "bike-packing", "gold-fish", "drift-chicane", "dance-twirl", "india", "kite-surf")
 PROTOCOL = ("bmx-trees", "camel", "india", "judo")  # whole clips, which give the headline scores
-NEVER_TRAINED = ("india", "judo")  # those of them that also score the motion models
+NEVER_TRAINED = ("india", "judo")  # those of them that no weights have learned from, which score every preset
 BADJA_TUNING = ("camel", "dog", "horsejump-high")
 BADJA_HELD_OUT = ("bear", "cows", "dog-agility", "horsejump-low")
 
@@ -28,10 +28,27 @@ _OF_MODELS = {  # a new fit of their regressions without bmx-trees and camel was
     "visibility of cadex-fast": ("bmx-trees", "horsejump-high", "libby", "soapbox"),
 }
 TRAINS = _OF_QUICK | _OF_LIVE | _OF_MODELS
-# The clips on which each is reported as not trained. The live tracker has learned from most of the held-out ones.
-# `quick` runs it as a source, so its scores on those are optimistic, although its selection has not seen them.
-SCORES = {
-    **dict.fromkeys(_OF_QUICK, PROTOCOL + HELD_OUT + BADJA_HELD_OUT),
-    **dict.fromkeys(_OF_LIVE, PROTOCOL),
-    **dict.fromkeys(_OF_MODELS, NEVER_TRAINED + HELD_OUT + BADJA_HELD_OUT),
+_OF_ALL_QUICK = (*_OF_QUICK, *_OF_LIVE)  # quick runs the live tracker as a source
+# The weights that each preset reads. Any other model of long tracks reads those of motion-model.
+USES = {
+    "draft": ("draft",),
+    "live": tuple(_OF_LIVE),
+    "quick": _OF_ALL_QUICK,
+    "best": _OF_ALL_QUICK,
+    "motion-model": ("selection", *_OF_MODELS),
+    "best-model": tuple(TRAINS),
 }
+# The real clips whose scores RESULTS.md reports as those of each preset. It marks all others as training clips.
+SCORES = {
+    "draft": (*PROTOCOL, *HELD_OUT, *BADJA_HELD_OUT),
+    "live": PROTOCOL,
+    "quick": (*PROTOCOL, "dog-agility"),
+    "best": (*PROTOCOL, "dog-agility"),
+    "motion-model": (*HELD_OUT, *BADJA_HELD_OUT),
+    "best-model": NEVER_TRAINED,
+}
+
+
+def learned_from(preset: str) -> set[str]:
+    """The clips that have trained any of the bundled weights of a preset in ``USES``."""
+    return {clip for weights in USES[preset] for clip in TRAINS[weights]}

@@ -10,9 +10,14 @@ from everypoint.data.assets.cli import BUNDLED
 from tests.shared import ROOT
 
 
-@pytest.mark.parametrize("name", splits.TRAINS)
-def test_no_clip_both_trains_and_scores(name):
-    assert not set(splits.TRAINS[name]) & {*splits.SCORES[name], *splits.NEVER_TRAINED}
+@pytest.mark.parametrize("preset", splits.USES)
+def test_no_clip_both_trains_and_scores(preset):
+    assert set(splits.NEVER_TRAINED) <= set(splits.SCORES[preset])
+    assert not splits.learned_from(preset) & set(splits.SCORES[preset])
+
+
+def test_quick_has_also_learned_from_the_clips_of_live():
+    assert splits.learned_from("draft") < splits.learned_from("live") <= splits.learned_from("quick")
 
 
 def test_no_training_script_names_a_scored_clip_itself():
