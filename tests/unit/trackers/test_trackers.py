@@ -225,7 +225,8 @@ def test_companions_of_a_long_video_are_walked_as_in_one_piece(long_video):
         frames, count = block.tracks.visible.shape
         assert frames <= 3 * options.span
         part = slice(block.first, block.first + frames), slice(column, column + count)
-        equal(block.tracks[:2], [of[part] for of in whole])
+        shown = whole.visible[part]  # occluded support points have no meaningful position
+        equal([block.tracks.visible, block.tracks.tracks[shown]], [shown, whole.tracks[part][shown]])
         np.testing.assert_allclose(block.tracks.confidence, alike[part], atol=1e-6)
         column += count
     assert column == whole.visible.shape[1]

@@ -1,4 +1,4 @@
-"""A source for tests that stands in for the flows, so that the other sources alone must find what moves."""
+"""A source for tests that stands in for those of the key frames, so that the others alone must find what moves."""
 
 from types import SimpleNamespace
 
@@ -6,8 +6,7 @@ import numpy as np
 
 from everypoint.trackers.alignment.templates import align_templates
 from everypoint.trackers.quick import quick_and_best
-from everypoint.trackers.quick.sources import textureless
-from everypoint.trackers.selection.candidates import at_rest, by_templates, tracked
+from everypoint.trackers.selection.candidates import Candidate, at_rest, by_templates, tracked
 
 
 def leave_points_at_rest(monkeypatch):
@@ -18,10 +17,11 @@ def leave_points_at_rest(monkeypatch):
             xy = np.array(at_rest(queries, len(video.inputs.frames)).xy)
             visible = np.ones(xy.shape[:2], bool)
             track = tracked("track", xy, visible).with_cues({"exact": ~visible})
-            return [track, by_templates(align_templates(video.inputs.frames, queries, xy))._replace(xy=xy)]
+            resting = [Candidate(kind, xy) for kind in ("rest", "camera")]
+            return [track, by_templates(align_templates(video.inputs.frames, queries, xy))._replace(xy=xy), *resting]
 
         return propose
 
-    sources = SimpleNamespace(open_source=open_source), textureless
+    sources = (SimpleNamespace(open_source=open_source),)
     monkeypatch.setattr(quick_and_best, "KEY_FRAME_SOURCES", sources)
     return sources
