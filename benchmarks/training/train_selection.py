@@ -52,7 +52,7 @@ def truth_of(case: Case, size: tuple[int, int]) -> np.ndarray:
 
 
 def tracked_size(case: Case) -> tuple[int, int]:
-    """The size (H, W) of the frames in which quick tracks a video."""
+    """The size (H, W) of a video's frames after quick has enlarged them."""
     return load_preset("quick").tracked_size(case.frames.shape[1:3])
 
 

@@ -16,7 +16,7 @@ from everypoint.trackers.redetection.matcher import Matcher
 from everypoint.trackers.track_inputs import TrackInputs, needed
 from everypoint.trackers.windows.ranges import windows_around
 
-SUPPORT_AT_ONCE = 2048  # points per step; they skip the boundary check, so more of them fit into the cache
+SUPPORT_AT_ONCE = 2048  # points per step, which is faster for them than the usual 512
 
 
 class FlowChains:

@@ -46,7 +46,7 @@ class SemanticSource:
         """The matches in all frames. They are absent unless they move a point, or show an occluded one."""
         margin, confidence, error = search.estimates(matches, weights_of("semantic of quick"))
         extension = self._frames.extend([tracked("semantic", matches.xy, margin > 0)], queries)
-        is_new = extension.spread(matches.moved | (matches.judged & (margin > 0))) > 0.5
+        is_new = extension.spread(matches.changes(margin > 0)) > 0.5
         merit = np.maximum(VISIBLE_ABOVE + extension.spread(margin), MIN_MERIT)
         return RatedCandidates(
             xy=extension.xy,

@@ -73,6 +73,10 @@ class Matches(NamedTuple):
     judged: np.ndarray  # bool [T, N]: moved, or occluded and compared with the key frames around
     predictors: Predictors  # of the judged positions
 
+    def changes(self, is_shown: np.ndarray) -> np.ndarray:
+        """Where [T, N] they move a point or show an occluded one, given which of them are good enough to be shown."""
+        return np.asarray(self.moved | (self.judged & is_shown))
+
 
 class Estimates(NamedTuple):
     """How good matches [T, N] are."""
@@ -188,7 +192,7 @@ class SemanticSearch:
     def _rated(self, old: TracksWithError, new: Matches) -> TracksWithError:
         """A match is shown if it is probably on the right part. Its confidence tells whether it is also exact."""
         margin, confidence, error = self.estimates(new, weights_of("semantic"))
-        changed = new.moved | (new.judged & (margin > 0))
+        changed = new.changes(margin > 0)
         return TracksWithError(
             np.where(changed[..., None], new.xy, old.tracks),
             np.where(changed, margin > 0, old.visible),
