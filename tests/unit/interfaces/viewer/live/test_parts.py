@@ -3,6 +3,8 @@
 import itertools
 import threading
 import tracemalloc
+from concurrent.futures import ProcessPoolExecutor
+from multiprocessing import get_context
 from types import SimpleNamespace
 
 import cv2
@@ -201,17 +203,23 @@ def test_a_long_recording_is_split_without_a_gap_and_overwrites_nothing(tmp_path
     assert (second.meta["skipped_frames"], second.meta["start_time"], resized.frame_size) == ([11], 0.44, (50, 256))
 
 
-@pytest.mark.slow
-def test_the_memory_of_a_recording_is_bounded(tmp_path, monkeypatch):
-    monkeypatch.setattr(recorder, "PART_POSITIONS", 20_000)
-    recording, peaks = started(tmp_path), []
+def peaks_of_a_long_recording(folder):
+    recorder.PART_POSITIONS = 20_000
+    recording, peaks = started(folder), []
     tracemalloc.start()
     for t in range(1500):
         add(recording, t, range(t, t + 50))
         if t in (300, 1499):
             peaks.append(tracemalloc.get_traced_memory()[1])
-    tracemalloc.stop()
-    assert peaks[1] < 1.3 * peaks[0]
+    return peaks
+
+
+@pytest.mark.slow
+def test_the_memory_of_a_recording_is_bounded(tmp_path):
+    """It has a process of its own, since tracemalloc also counts the threads and tables of earlier tests."""
+    with ProcessPoolExecutor(1, get_context("spawn")) as pool:
+        early, late = pool.submit(peaks_of_a_long_recording, tmp_path).result()
+    assert late < 1.3 * early
 
 
 @pytest.mark.slow
