@@ -6,7 +6,8 @@ import pytest
 
 import everypoint
 from everypoint.base.host import progress
-from everypoint.base.track_arrays import TrackArrays
+from everypoint.base.track_arrays import TrackArrays, TracksWithError
+from everypoint.trackers import draft
 from everypoint.trackers.base import TrackInputs
 from everypoint.trackers.quick.focus import Focused
 from everypoint.trackers.quick.video import Placement
@@ -151,3 +152,15 @@ def test_progress_covers_the_preparation(monkeypatch):
     everypoint.track(spots(PATH), QUERY, on_cut="ignore")
     assert told[0] < 0.3
     assert told[-1] > 0.8
+
+
+def test_a_certain_template_finishes_a_point_only_if_its_colours_stay(monkeypatch):
+    def at_rest(queries):
+        certain = np.ones((FRAMES, len(queries)), np.float32)
+        return TracksWithError(np.tile(queries[:, 1:], (FRAMES, 1, 1)), certain > 0, certain, 0 * certain)
+
+    monkeypatch.setattr(draft, "open_tracker", lambda *_: at_rest)
+    focused = (opened := Opened()).focused(TrackInputs(spots(PATH)), skip=True)
+    focused(np.float32([[0, 520, 320]]))  # on the square
+    assert not opened
+    np.testing.assert_allclose(focused(QUERY).tracks[:, 0], PATH, atol=0.05)
