@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -34,10 +35,11 @@ class Workspace:
 
     folder: Path
     tiny: bool = False
+    share: float = 1.0  # of the clips
 
     def select(self, names: Sequence[str]) -> Sequence[str]:
-        """The clips to use: all of these, or only the first in a dry run."""
-        return names[:1] if self.tiny else names
+        """The clips to use: its share of these, or only the first in a dry run."""
+        return names[: 1 if self.tiny else math.ceil(self.share * len(names))]
 
     def case(self, name: str) -> cases.Case:
         """An annotated clip or a rendered scene, by its name."""

@@ -34,6 +34,7 @@ from everypoint.trackers.confidence import regression
 from everypoint.trackers.confidence.regression import WEIGHTS, Weights
 
 STEPS = ("draft", "semantic", "models")
+TINY_BELOW = 0.1  # a share of the workflow that only tests it
 
 
 def fits(step: str, workspace: Workspace) -> Iterator[tuple[str, Weights]]:
@@ -71,7 +72,7 @@ def refit(steps: Collection[str], output: Path, workspace: Workspace) -> None:
 
 def refit_all(job: Job) -> None:
     """The last rule of the Snakefile."""
-    refit(STEPS, job.output, Workspace(job.work, tiny=job.share < 1))
+    refit(STEPS, job.output, Workspace(job.work, tiny=job.share < TINY_BELOW, share=job.share))
 
 
 def main() -> None:
