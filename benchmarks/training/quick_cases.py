@@ -1,4 +1,7 @@
-"""The videos on which the selection of ``quick`` learns to judge its further sources. A name is KIND.SEED."""
+"""The videos on which the selection of ``quick`` learns to judge its further sources. A name is KIND.SEED.
+
+The live tracker trains on some of these kinds too.
+"""
 
 from __future__ import annotations
 
@@ -47,8 +50,15 @@ def names_with_key_frames() -> list[str]:
 
 
 def case_of(name: str) -> cases.Case:
-    """The video with one of these names."""
-    (kind, number), random = name.split("."), np.random.default_rng(zlib.crc32(name.encode()))
+    """The video with one of these names, and its queries."""
+    random = np.random.default_rng(zlib.crc32(name.encode()))
+    video = video_of(name, random)
+    return selection_cases.with_queries(video.frames, video.xy[:, -QUERIES:], video.visible[:, -QUERIES:], random)
+
+
+def video_of(name: str, random: np.random.Generator) -> Video:
+    """A video of the kind that a name begins with."""
+    kind, number = name.split(".")
     seed = int(number)
     if kind == "real":
         video = _real(seed, random)
@@ -69,7 +79,7 @@ def case_of(name: str) -> cases.Case:
         which = selection_cases.SCENES[seed % len(selection_cases.SCENES)] if kind == "scene" else 1000 + seed
         case = selection_cases.case_of(f"{kind}.{which}")
         video = Video(case.frames, case.xy, case.visible)
-    return selection_cases.with_queries(video.frames, video.xy[:, -QUERIES:], video.visible[:, -QUERIES:], random)
+    return video
 
 
 def _real(seed: int, random: np.random.Generator) -> Video:

@@ -1,12 +1,14 @@
 """Train the networks of the live tracker (trackers/live/*.safetensors). Needs the shared data and OSMesa.
 
 The descriptors learn from simulated videos, and from real footage with model-labelled tracks. The choice learns from
-the tracker's own runs on simulated videos and on twelve clips of TAP-Vid-DAVIS.
+the tracker's own runs on simulated videos, on identical things and puppets, and on twelve clips of TAP-Vid-DAVIS.
 The Snakefile runs both. Videos are cached in benchmarks/out/live.
 """
 
 from __future__ import annotations
 
+import functools
+import itertools
 from pathlib import Path
 from typing import NamedTuple
 
@@ -23,6 +25,7 @@ from everypoint.config.features import ResNet
 from everypoint.trackers.live.choice import Chooser
 from everypoint.trackers.live.frames import working_size
 from everypoint.trackers.live.networks import Networks, load_describer
+from everypoint.trackers.live.step import Choose
 
 DESCRIPTOR_STEPS = 4000
 
@@ -35,11 +38,28 @@ class Round(NamedTuple):
     features: ResNet | None = None
 
 
+def _drawn(**counts: int) -> list[str]:
+    """Names for some videos of each kind in ``videos.OF_QUICK``. Each round draws them anew."""
+    return [f"{kind}.{seed}" for kind, count in counts.items() for seed in range(count)]
+
+
 ROUNDS = (
-    Round([*videos.REAL[::2], *videos.SIMULATED[::8]], 600),
-    Round([*2 * videos.REAL, *videos.SIMULATED[::2], *videos.SLOW[:6]], 2000),
-    Round([*4 * videos.REAL, *videos.SIMULATED[1::2], *videos.SLOW[6:]], 5000),
-    Round([*2 * videos.REAL, *videos.SIMULATED[::5], *videos.SLOW[:1]], 10_000, ResNet(precision="float32")),
+    Round([*videos.REAL[::2], *videos.SIMULATED[::8], *_drawn(identical=4)], 600),
+    Round([*2 * videos.REAL, *videos.SIMULATED[::2], *videos.SLOW[:6], *_drawn(identical=24, things=6)], 2000),
+    Round(
+        [
+            *4 * videos.REAL,
+            *videos.SIMULATED[1::2],
+            *videos.SLOW[6:],
+            *_drawn(identical=36, things=14, puppets=12, wall=4),
+        ],
+        5000,
+    ),
+    Round(
+        [*2 * videos.REAL, *videos.SIMULATED[::5], *videos.SLOW[:1], *_drawn(identical=10, puppets=3)],
+        14_000,
+        ResNet(precision="float32"),
+    ),
 )
 
 
@@ -51,24 +71,24 @@ def train_descriptors(job: Job) -> None:
     atomic.write_bytes(job.output, safetensors.numpy.save(weights))
 
 
-def examples_of_round(number: int, names: list[str], networks: Networks, work: Path) -> Examples:
-    """What the tracker meets with these networks in new variations of some videos."""
-    if not (path := work / f"examples-{number}.npz").exists():
-        random, parts = np.random.default_rng(number), []
-        for name in names:
-            parts += rollout.examples_of(rollout.varied(name, random), name in videos.REAL, networks, random)
-        atomic.save_npz(path, **Examples.joined(parts)._asdict())
-    return Examples(**atomic.load_npz(path))
+def store_examples(job: Job, number: int, choose: Choose, place: int) -> Path:
+    """The file with what the tracker meets in a new variation of the video at some ``place`` of a round."""
+    if not (path := job.work / f"{number}.{place}.npz").exists():
+        cv2.setNumThreads(1)
+        names, _, features = ROUNDS[number]
+        networks = Networks(load_describer(job.output.parent, features), choose, fine_flows=features is not None)
+        name, random = job.some(names)[place], np.random.default_rng([number, place])
+        examples = rollout.examples_of(rollout.varied(name, random), name in videos.REAL, networks, random)
+        atomic.save_npz(path, **Examples.joined(examples)._asdict())
+    return path
 
 
 def train_choice(job: Job) -> None:
     """Write the weights of the chooser, for the descriptors beside them."""
-    cv2.setNumThreads(1)
-    choose, examples = rollout.by_descriptors, []
-    for number, (names, steps, features) in enumerate(ROUNDS):
-        networks = Networks(load_describer(job.output.parent, features), choose, fine_flows=features is not None)
-        examples.append(examples_of_round(number, job.some(names), networks, job.work))
-        known = Examples.joined(examples[1:] or examples)  # the first round had no network
-        weights = train_chooser(known, job.scaled(steps))
+    choose, files = rollout.by_descriptors, []
+    for number, (names, steps, _) in enumerate(ROUNDS):
+        files.append(job.map(functools.partial(store_examples, job, number, choose), range(len(job.some(names)))))
+        known = itertools.chain(*(files[1:] or files))  # the first round had no network
+        weights = train_chooser(Examples.joined([Examples(**atomic.load_npz(of)) for of in known]), job.scaled(steps))
         choose = Chooser(weights)
     atomic.write_bytes(job.output, safetensors.numpy.save(weights))

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import numpy as np
 
-from benchmarks.training import selection_cases
+from benchmarks.training import quick_cases, selection_cases
 from benchmarks.training.live import augment, videos
 from benchmarks.training.live.augment import Video
 from benchmarks.training.live.choice import Examples
@@ -23,9 +23,10 @@ QUERIES = 56  # per video, apart from those on sprites; one step of the tracker 
 
 
 def varied(name: str, random: np.random.Generator) -> Video:
-    """A random variation of a training video, with at most ``QUERIES`` of its tracks, or each twice if they are few."""
-    video, is_real, photos = videos.video_of(name), name in videos.REAL, selection_cases.photos()
-    columns = np.tile(random.permutation(video.xy.shape[1]), 2)[:QUERIES]
+    """A random variation of a training video, with at most ``QUERIES`` tracks. A real clip repeats its few ones."""
+    is_real, photos = name in videos.REAL, selection_cases.photos()
+    video = quick_cases.video_of(name, random) if name.startswith(videos.OF_QUICK) else videos.video_of(name)
+    columns = np.tile(random.permutation(video.xy.shape[1]), 2 if is_real else 1)[:QUERIES]
     video = Video(video.frames, video.xy[:, columns], video.visible[:, columns])
     video = augment.retimed(video, random.choice([1, 1, 1, 2, 3]) if is_real else 1, random)
     if random.random() < (0.4 if is_real else 0.1):

@@ -6,17 +6,15 @@ from typing import NamedTuple
 
 import numpy as np
 
-from everypoint.geometry import length
 from everypoint.trackers.live import templates
 from everypoint.trackers.live.points import PAST_FRAMES, Points
-from everypoint.trackers.live.scene import CONSISTENT_PX, Observation
+from everypoint.trackers.live.scene import Observation
 from everypoint.trackers.live.support import MARGIN_PX, Prediction
 from everypoint.trackers.live.templates import Alignments
 
 WITH_RECENT_TEMPLATE = ("flow", "recent match")  # the proposals from which that template is aligned too
 RECENT_PENALTY, QUERY_PENALTY = 0.3, 0.2  # see `DescriptorMap.search`
 HOPELESS_COSINE = 0.2  # below that of the best proposal, where another one is not worth an alignment
-TWIN_COSINE, TWIN_PX = 0.7, 12.0  # two places so far apart that are both so like the query show identical things
 
 
 class Candidates(NamedTuple):
@@ -42,6 +40,7 @@ def propose(points: Points, seen: Observation) -> Candidates:
     existed = points.first <= seen.far_t
     far, far_error = np.where(existed[:, None], far, points.xy + points.velocity), np.where(existed, far_error, 100)
     proposals = {"flow": flow, "far flow": far, "support": support.xy, "rest": points.rest, "query": points.query}
+    proposals["coasting"] = points.coasting.clip(-MARGIN_PX, max(seen.size) + MARGIN_PX)
 
     expected = np.where(points.unsure_frames[:, None] > 1, support.xy, (flow + points.xy + points.velocity) / 2)
     searches = {
@@ -53,11 +52,11 @@ def propose(points: Points, seen: Observation) -> Candidates:
 
     starts = np.stack(list(proposals.values()), 1)
     cosine = np.vecdot(seen.descriptors.at(starts), points.descriptors[:, None])
-    is_continuous = (points.unsure_frames == 0) & (flow_error < CONSISTENT_PX)
-    starts = _or_flow(starts, is_continuous[:, None] & _are_twins(starts, cosine))
     is_hopeless = cosine < cosine.max(1, keepdims=True) - HOPELESS_COSINE
     every, some = range(len(proposals)), [list(proposals).index(name) for name in WITH_RECENT_TEMPLATE]
-    by_query = templates.align(points.template, seen, _or_flow(starts, is_hopeless), points.shape)
+    by_query = templates.align(
+        points.template, seen, np.where(is_hopeless[..., None], starts[:, :1], starts), points.shape
+    )
     by_recent = templates.align(points.recent_template, seen, starts[:, some], points.shape)
     # An unaligned proposal is also described by the alignment that began at it.
     alignments = Alignments(*(np.concatenate(of, 1) for of in zip(by_query, by_query, by_recent, strict=True)))
@@ -73,13 +72,3 @@ def propose(points: Points, seen: Observation) -> Candidates:
         rivals={name: rival for name, (_, rival) in searches.items()},
         support=support,
     )
-
-
-def _are_twins(starts: np.ndarray, cosine: np.ndarray) -> np.ndarray:
-    """Which starts [N, K, 2] lie on another thing that looks like the point, while the flow's start still does too."""
-    return (np.minimum(cosine, cosine[:, :1]) > TWIN_COSINE) & (length(starts - starts[:, :1]) > TWIN_PX)
-
-
-def _or_flow(starts: np.ndarray, is_dropped: np.ndarray) -> np.ndarray:
-    """Starts [N, K, 2] in which the first one, the flow's, replaces some others."""
-    return np.where(is_dropped[..., None], starts[:, :1], starts)

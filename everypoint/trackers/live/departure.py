@@ -12,7 +12,7 @@ from everypoint.trackers.live.templates import RADIUS
 
 NOISE_LEVELS, SURROUND_FACTOR = 10.0, 5.0  # the middle must change by this, plus so many times the change around it
 CONTRAST_SHARE = 0.6  # of its contrast with the surroundings, below which the middle has blended in
-LASTING_FRAMES = 5  # after which only the return of the thing ends its absence, since a bare point soon drifts
+LASTING_FRAMES = 4  # after which only the return of the thing ends its absence, since a bare point soon drifts
 _AWAY = np.hypot(*grid(RADIUS)[:2])  # of each sample from the point
 _MIDDLE, _RING, _SURROUND = _AWAY <= 3, (_AWAY > 3) & (_AWAY < 7), _AWAY >= 5
 

@@ -85,6 +85,11 @@ class Points(NamedTuple):
         )
         return _map_arrays(np.ndarray.copy, points)  # so that no two fields share an array
 
+    @property
+    def coasting(self) -> np.ndarray:
+        """Where each point is in the next frame, if it has kept its velocity since it was last sure."""
+        return self.rest + self.velocity * (self.unsure_frames[:, None] + 1)
+
     def of(self, rows: np.ndarray | slice) -> Points:
         """Some points. A slice gives views, through which they can be updated."""
         return _map_arrays(lambda array: array[rows], self)

@@ -54,8 +54,7 @@ def _rate(points: Points, seen: Observation, choice: Choice) -> None:
     points.was_absent[points.is_absent] = True
     returns = points.is_absent & (margin >= 0) & (choice.score > RETURN_SCORE)
     # A damaged frame looks like a cut, but afterwards a point is where its motion leads.
-    expected = points.rest + points.velocity * (points.unsure_frames[:, None] + 1)
-    points.may_be_twin[returns & (length(choice.xy - expected) > JUMP_PX)] = True
+    points.may_be_twin[returns & (length(choice.xy - points.coasting) > JUMP_PX)] = True
     points.is_absent[returns] = False
     is_present = (margin >= 0) & ~points.is_absent
     points.score[:] = choice.score * is_present
@@ -70,7 +69,7 @@ def _without_doubtful_jumps(points: Points, xy: np.ndarray, candidates: Candidat
 
     Accepted jumps are noted in ``points.jump``.
     """
-    by_motion = [candidates.proposals[name] for name in ("flow", "support", "rest")]
+    by_motion = [candidates.proposals[name] for name in ("flow", "support", "rest", "coasting")]
     jump = length(xy - by_motion).min(0)
     points.jump[:] = np.maximum(JUMP_FADING * points.jump, jump * (points.score >= JUMP_SCORE))
     is_doubtful = ((points.score < JUMP_SCORE) & (jump > JUMP_PX)) | points.is_absent
