@@ -87,7 +87,7 @@ class Points(NamedTuple):
 
     @property
     def coasting(self) -> np.ndarray:
-        """Where each point is in the next frame, if it has kept its velocity since it was last sure."""
+        """Where each point would be in the next frame if it flew straight on from ``rest``, its last sure place."""
         return self.rest + self.velocity * (self.unsure_frames[:, None] + 1)
 
     def of(self, rows: np.ndarray | slice) -> Points:
