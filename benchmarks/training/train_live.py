@@ -17,7 +17,7 @@ import numpy as np
 import safetensors.numpy
 
 from benchmarks.training.jobs import Job
-from benchmarks.training.live import rollout, videos
+from benchmarks.training.live import augment, rollout, videos
 from benchmarks.training.live.choice import Examples, train_chooser
 from benchmarks.training.live.descriptors import train_encoder
 from everypoint.base.artifacts import atomic
@@ -36,6 +36,8 @@ class Round(NamedTuple):
     names: list[str]
     steps: int
     features: ResNet | None = None
+    is_relit: bool = False  # whether the exposure of its videos changes
+    continues: bool = False  # whether its training starts from the weights of the round before
 
 
 def _drawn(**counts: int) -> list[str]:
@@ -60,6 +62,12 @@ ROUNDS = (
         14_000,
         ResNet(precision="float32"),
     ),
+    Round(
+        [*videos.REAL, *videos.SIMULATED[::3], *_drawn(identical=6, things=14, still=30)],
+        2500,
+        is_relit=True,
+        continues=True,
+    ),
 )
 
 
@@ -75,20 +83,24 @@ def store_examples(job: Job, number: int, choose: Choose, place: int) -> Path:
     """The file with what the tracker meets in a new variation of the video at some ``place`` of a round."""
     if not (path := job.work / f"{number}.{place}.npz").exists():
         cv2.setNumThreads(1)
-        names, _, features = ROUNDS[number]
-        networks = Networks(load_describer(job.output.parent, features), choose, fine_flows=features is not None)
-        name, random = job.some(names)[place], np.random.default_rng([number, place])
-        examples = rollout.examples_of(rollout.varied(name, random), name in videos.REAL, networks, random)
+        own, random = ROUNDS[number], np.random.default_rng([number, place])
+        describe = load_describer(job.output.parent, own.features)
+        networks, name = Networks(describe, choose, fine_flows=own.features is not None), job.some(own.names)[place]
+        video = rollout.varied(name, random)
+        video = augment.relit(video, random) if own.is_relit else video
+        examples = rollout.examples_of(video, name in videos.REAL, networks, random)
         atomic.save_npz(path, **Examples.joined(examples)._asdict())
     return path
 
 
 def train_choice(job: Job) -> None:
     """Write the weights of the chooser, for the descriptors beside them."""
-    choose, files = rollout.by_descriptors, []
-    for number, (names, steps, _) in enumerate(ROUNDS):
-        files.append(job.map(functools.partial(store_examples, job, number, choose), range(len(job.some(names)))))
+    choose, files, weights = rollout.by_descriptors, [], {}
+    for number, own in enumerate(ROUNDS):
+        places = range(len(job.some(own.names)))
+        files.append(job.map(functools.partial(store_examples, job, number, choose), places))
         known = itertools.chain(*(files[1:] or files))  # the first round had no network
-        weights = train_chooser(Examples.joined([Examples(**atomic.load_npz(of)) for of in known]), job.scaled(steps))
+        examples = Examples.joined([Examples(**atomic.load_npz(path)) for path in known])
+        weights = train_chooser(examples, job.scaled(own.steps), weights if own.continues else None)
         choose = Chooser(weights)
     atomic.write_bytes(job.output, safetensors.numpy.save(weights))

@@ -1,4 +1,4 @@
-"""Variations of a video with known tracks: frame rates, dropped frames, zooms, small fast things and cuts."""
+"""Variations of a video with known tracks: frame rates, dropped frames, light, zooms, small fast things and cuts."""
 
 from __future__ import annotations
 
@@ -54,6 +54,15 @@ def mirrored(video: Video, random: np.random.Generator) -> Video:
         mix = random.permutation(np.eye(3)) if random.random() < 0.8 else np.full((3, 3), 1 / 3)
         frames = [cv2.transform(frame, mix) for frame in frames]
     return Video(np.stack(frames), xy, video.visible)
+
+
+def relit(video: Video, random: np.random.Generator) -> Video:
+    """The video of a camera whose exposure changes early on, at once or within a few frames, and adds noise."""
+    times = np.arange(len(video.frames))
+    progress = ((times - random.integers(len(times) // 2)) / random.integers(1, 6)).clip(0, 1)[:, None, None, None]
+    gain, noise = np.exp(random.uniform(-0.45, 0.45)), random.uniform(0, 10) * (random.random() < 0.5)
+    frames = video.frames * gain**progress + noise * progress * random.standard_normal(video.frames.shape, np.float32)
+    return video._replace(frames=frames.clip(0, 255).round().astype(np.uint8))
 
 
 def similarity(source: Sequence[float], target: Sequence[float], degrees: float, zoom: float) -> np.ndarray:
