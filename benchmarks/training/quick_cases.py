@@ -74,7 +74,7 @@ def video_of(name: str, random: np.random.Generator) -> Video:
     elif kind == "identical":
         video = _identical(random)
     elif kind == "still":
-        video = _wall(random, points=QUERIES)
+        video = _still(random, points=QUERIES)
     elif kind == "twins":  # only key frames of the same
         video = _identical(random).at(np.arange(0, small_things.FRAMES, random.integers(2, 5)))
     else:
@@ -114,7 +114,7 @@ def balls(random: np.random.Generator, clips: Sequence[str], *, changes: bool = 
     return _filmed(Video(video.frames, video.xy[:, -count:], video.visible[:, -count:]), random, repeats=4)
 
 
-def _wall(random: np.random.Generator, points: int) -> Video:
+def _still(random: np.random.Generator, points: int) -> Video:
     """A photograph or a texture before a resting camera."""
     size, photos = THINGS_SIZES[1], selection_cases.photos()
     walls = resize_frame(photos[random.integers(len(photos))], size), easy_scenes.texture(size, random)
@@ -123,7 +123,7 @@ def _wall(random: np.random.Generator, points: int) -> Video:
 
 def _identical(random: np.random.Generator) -> Video:
     """Two groups of identical things, which often pass behind a screen."""
-    video = _wall(random, points=0)
+    video = _still(random, points=0)
     things = [thing for _ in range(2) for thing in small_things.identical(video, random)]
     video = small_things.with_things(video, things, random)
     return _filmed(small_things.with_screen(video, random) if random.random() < 0.6 else video, random, repeats=3)

@@ -41,7 +41,7 @@ class Round(NamedTuple):
 
 
 def _drawn(**counts: int) -> list[str]:
-    """Names for some videos of each kind in ``videos.OF_QUICK``. Each round draws them anew."""
+    """Names for some videos of each kind in ``videos.OF_QUICK``. Each round draws new ones."""
     return [f"{kind}.{seed}" for kind, count in counts.items() for seed in range(count)]
 
 

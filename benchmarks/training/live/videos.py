@@ -22,8 +22,8 @@ WORK = ROOT / "benchmarks" / "out" / "live"
 REAL = [f"real.{name}" for name in splits.TRAINS["live choice"]]
 SIMULATED = [name for name in selection_cases.names(0.3) if name.partition(".")[0] in selection_cases.SEEDS]
 SLOW = [f"slow.{('workshop', 'table')[seed % 2]}.{seed}" for seed in range(500, 514)]
-OF_QUICK = ("identical", "things", "puppets", "wall", "still")  # the kinds of videos that quick_cases.py makes
 SLOW_RATE = 4  # times the frames of the selection's videos, which show only key frames
+OF_QUICK = ("identical", "things", "puppets", "wall", "still")  # the kinds of videos that quick_cases.py makes
 # Real footage with model-labelled tracks. Each name ends with the first frame.
 FOOTAGE = [f"footage.{name}.{first}" for name in splits.TRAINS["live descriptors"] for first in (0, 18)]
 FOOTAGE_FRAMES, FOOTAGE_SIZE, FOOTAGE_POINTS = 14, (256, 352), 1500

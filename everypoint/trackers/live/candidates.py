@@ -54,9 +54,8 @@ def propose(points: Points, seen: Observation) -> Candidates:
     cosine = np.vecdot(seen.descriptors.at(starts), points.descriptors[:, None])
     is_hopeless = cosine < cosine.max(1, keepdims=True) - HOPELESS_COSINE
     every, some = range(len(proposals)), [list(proposals).index(name) for name in WITH_RECENT_TEMPLATE]
-    by_query = templates.align(
-        points.template, seen, np.where(is_hopeless[..., None], starts[:, :1], starts), points.shape
-    )
+    hopeful_starts = np.where(is_hopeless[..., None], starts[:, :1], starts)  # the flow's replaces the others
+    by_query = templates.align(points.template, seen, hopeful_starts, points.shape)
     by_recent = templates.align(points.recent_template, seen, starts[:, some], points.shape)
     # An unaligned proposal is also described by the alignment that began at it.
     alignments = Alignments(*(np.concatenate(of, 1) for of in zip(by_query, by_query, by_recent, strict=True)))
