@@ -17,7 +17,7 @@ import numpy as np
 import safetensors.numpy
 
 from benchmarks.training.jobs import Job
-from benchmarks.training.live import augment, rollout, videos
+from benchmarks.training.live import rollout, videos
 from benchmarks.training.live.choice import Examples, train_chooser
 from benchmarks.training.live.descriptors import train_encoder
 from everypoint.base.artifacts import atomic
@@ -36,8 +36,6 @@ class Round(NamedTuple):
     names: list[str]
     steps: int
     features: ResNet | None = None
-    is_relit: bool = False  # whether the exposure of its videos changes
-    continues: bool = False  # whether its training starts from the weights of the round before
 
 
 def _drawn(**counts: int) -> list[str]:
@@ -47,26 +45,20 @@ def _drawn(**counts: int) -> list[str]:
 
 ROUNDS = (
     Round([*videos.REAL[::2], *videos.SIMULATED[::8], *_drawn(identical=4)], 600),
-    Round([*2 * videos.REAL, *videos.SIMULATED[::2], *videos.SLOW[:6], *_drawn(identical=24, things=6)], 2000),
+    Round([*2 * videos.REAL, *videos.SIMULATED[::2], *videos.SLOW[:6], *_drawn(identical=24, things=6, still=8)], 2000),
     Round(
         [
             *4 * videos.REAL,
             *videos.SIMULATED[1::2],
             *videos.SLOW[6:],
-            *_drawn(identical=36, things=14, puppets=12, wall=4),
+            *_drawn(identical=36, things=14, puppets=12, wall=4, still=16),
         ],
         5000,
     ),
     Round(
-        [*2 * videos.REAL, *videos.SIMULATED[::5], *videos.SLOW[:1], *_drawn(identical=10, puppets=3)],
+        [*2 * videos.REAL, *videos.SIMULATED[::5], *videos.SLOW[:1], *_drawn(identical=10, puppets=3, still=4)],
         14_000,
         ResNet(precision="float32"),
-    ),
-    Round(
-        [*videos.REAL, *videos.SIMULATED[::3], *_drawn(identical=6, things=14, still=30)],
-        2500,
-        is_relit=True,
-        continues=True,
     ),
 )
 
@@ -86,21 +78,19 @@ def store_examples(job: Job, number: int, choose: Choose, place: int) -> Path:
         own, random = ROUNDS[number], np.random.default_rng([number, place])
         describe = load_describer(job.output.parent, own.features)
         networks, name = Networks(describe, choose, fine_flows=own.features is not None), job.some(own.names)[place]
-        video = rollout.varied(name, random)
-        video = augment.relit(video, random) if own.is_relit else video
-        examples = rollout.examples_of(video, name in videos.REAL, networks, random)
+        examples = rollout.examples_of(rollout.varied(name, random), name in videos.REAL, networks, random)
         atomic.save_npz(path, **Examples.joined(examples)._asdict())
     return path
 
 
 def train_choice(job: Job) -> None:
     """Write the weights of the chooser, for the descriptors beside them."""
-    choose, files, weights = rollout.by_descriptors, [], {}
+    choose, files = rollout.by_descriptors, []
     for number, own in enumerate(ROUNDS):
         places = range(len(job.some(own.names)))
         files.append(job.map(functools.partial(store_examples, job, number, choose), places))
         known = itertools.chain(*(files[1:] or files))  # the first round had no network
         examples = Examples.joined([Examples(**atomic.load_npz(path)) for path in known])
-        weights = train_chooser(examples, job.scaled(own.steps), weights if own.continues else None)
+        weights = train_chooser(examples, job.scaled(own.steps))
         choose = Chooser(weights)
     atomic.write_bytes(job.output, safetensors.numpy.save(weights))

@@ -15,7 +15,6 @@ from everypoint.trackers.live.choice import AGREEMENT_PX, ERROR, RIGHT, THRESHOL
 from everypoint.trackers.live.frames import WORKING_SIDE
 
 CHANNELS, BATCH, LEARNING_RATE = 48, 128, 5e-3
-FURTHER_RATE = 1e-3  # of a network that is already trained
 OCCLUDED_WEIGHT = 0.15  # of the position of an occluded point, where it is known
 REAL_DRAWS = 2  # of an example from a real clip, per simulated one
 CUE_NOISE = 0.1  # in standard deviations, against learning single videos by heart
@@ -66,14 +65,6 @@ class TrainedChooser(nn.Module):
         x = self.own(x) + self.agreeing(agreement / x.shape[1] @ x) + self.rivals(x.max(1, keepdim=True).values)
         return self.head(self.hidden(x.relu_()).relu_())
 
-    def take_over(self, weights: dict[str, np.ndarray]) -> None:
-        """The inverse of :meth:`weights`."""
-        state = {name: torch.tensor(value) for name, value in weights.items()}
-        for name, layer in {"candidate": self.candidate, "point": self.point}.items():
-            state[f"{name}.bias"] += state[f"{name}.weight"] @ layer.mean
-            state[f"{name}.weight"] *= layer.deviation
-        self.load_state_dict(state)
-
     def weights(self) -> dict[str, np.ndarray]:
         """The weights for ``Chooser``, with the standardisation folded in."""
         state = {name: value.clone() for name, value in self.state_dict().items()}
@@ -105,15 +96,12 @@ def loss_of(network: TrainedChooser, examples: Examples, rows: np.ndarray) -> Te
     )
 
 
-def train_chooser(examples: Examples, steps: int, start: dict[str, np.ndarray] | None = None) -> dict[str, np.ndarray]:
-    """The weights of a chooser that is trained from scratch, or more slowly from those of a ``start``."""
+def train_chooser(examples: Examples, steps: int) -> dict[str, np.ndarray]:
+    """The weights of a chooser that is trained from scratch."""
     torch.manual_seed(0)
     network, random = TrainedChooser(examples), np.random.default_rng(0)
-    if start is not None:
-        network.take_over(start)
-    rate = LEARNING_RATE if start is None else FURTHER_RATE
     optimiser = torch.optim.AdamW(network.parameters(), weight_decay=0.05, fused=True)
-    schedule = torch.optim.lr_scheduler.OneCycleLR(optimiser, rate, total_steps=steps, pct_start=0.1)
+    schedule = torch.optim.lr_scheduler.OneCycleLR(optimiser, LEARNING_RATE, total_steps=steps, pct_start=0.1)
     drawn, losses = np.repeat(np.arange(len(examples.is_real)), np.where(examples.is_real, REAL_DRAWS, 1)), []
     for _ in range(steps):
         loss = loss_of(network, examples, random.choice(drawn, BATCH))

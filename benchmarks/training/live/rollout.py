@@ -40,7 +40,7 @@ def varied(name: str, random: np.random.Generator) -> Video:
     if random.random() < 0.08:
         other = random.choice([of for of in videos.REAL if of != name])
         video = augment.with_insert(video, videos.video_of(other), random)
-    return video
+    return augment.relit(video, random) if name.startswith("still") or random.random() < 0.2 else video
 
 
 def by_descriptors(cues: Cues, xy: np.ndarray) -> Choice:

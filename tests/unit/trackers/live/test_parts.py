@@ -147,14 +147,3 @@ def test_a_short_training_on_the_trackers_own_run_learns_a_pan(random):
     torch.manual_seed(0)  # as the training does, so this is the network that it starts from
     untrained = error(TrainedChooser(Examples.joined(examples)).weights())
     assert error(train_chooser(Examples.joined(examples), 60)) < min(0.5, untrained / 2)
-
-
-def test_a_further_training_starts_from_the_same_weights_on_other_examples(random):
-    def chooser(mean):
-        cues = random.normal(mean, 2, (50, 4, 3)), random.normal(mean, 3, (50, 2))
-        return TrainedChooser(Examples(*cues, np.zeros((50, 4, 2)), *np.ones((2, 50), bool)))
-
-    earlier, later = chooser(1).weights(), chooser(-2)
-    later.take_over(earlier)
-    for name, values in later.weights().items():
-        np.testing.assert_allclose(values, earlier[name], atol=1e-5)
