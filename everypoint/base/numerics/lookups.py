@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import numpy as np
 
 from everypoint.base.numerics.compiled import compiled, inlined
@@ -124,25 +126,32 @@ def colours_at(image: tuple, warp: np.ndarray, offsets: np.ndarray, mix: np.ndar
     RGB is rounded to whole levels and multiplied by ``mix`` [3, 3]. Offsets and colours are contiguous float32.
     """
     pixels, count = image[0], offsets.shape[1]
-    last_y, last_x = pixels.shape[0] - 1, pixels.shape[1] - 1
     if count < LANES:
         raise ValueError("the offsets must fill a vector")
     for start in range(0, count, LANES):
         p = min(start, count - LANES)
         u, v = load(offsets, p), load(offsets, count + p)
-        x = smaller(larger(warp[0, 0] * u + warp[0, 1] * v + warp[0, 2], 0), last_x)
-        y = smaller(larger(warp[1, 0] * u + warp[1, 1] * v + warp[1, 2], 0), last_y)
-        left, top = smaller(floor(x), last_x - 1), smaller(floor(y), last_y - 1)
-        reds, greens, blues = gather_colours(pixels, left, top)
-        across, down = x - left, y - top
-        red, green, blue = _level(reds, across, down), _level(greens, across, down), _level(blues, across, down)
+        x, y = warp[0, 0] * u + warp[0, 1] * v + warp[0, 2], warp[1, 0] * u + warp[1, 1] * v + warp[1, 2]
+        red, green, blue = pixels_at(pixels, x, y)
+        red, green, blue = rounded(red), rounded(green), rounded(blue)
         for k in range(3):
             store(out, k * count + p, mix[k, 0] * red + mix[k, 1] * green + mix[k, 2] * blue)
 
 
 @inlined
+def pixels_at(pixels: np.ndarray, x: Any, y: Any) -> tuple[Any, Any, Any]:
+    """The red, green and blue of a :func:`packed` frame's pixels at eight points. All are vectors."""
+    last_y, last_x = pixels.shape[0] - 1, pixels.shape[1] - 1
+    x, y = smaller(larger(x, 0), last_x), smaller(larger(y, 0), last_y)
+    left, top = smaller(floor(x), last_x - 1), smaller(floor(y), last_y - 1)
+    reds, greens, blues = gather_colours(pixels, left, top)
+    across, down = x - left, y - top
+    return _level(reds, across, down), _level(greens, across, down), _level(blues, across, down)
+
+
+@inlined
 def _level(corners: tuple, across: np.float32, down: np.float32) -> np.float32:
-    """:func:`blend` for vectors, rounded."""
+    """:func:`blend` for vectors."""
     a, b, c, d = corners
     above = a + (b - a) * across
-    return rounded(above + (c + (d - c) * across - above) * down)
+    return above + (c + (d - c) * across - above) * down

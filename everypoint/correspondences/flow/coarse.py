@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import math
 from typing import NamedTuple
 
@@ -54,8 +55,16 @@ def added(first: CoarseFlow, second: CoarseFlow, grid: tuple[int, int], size: tu
     """
     scale = np.float32([grid[1] / size[1], grid[0] / size[0]])
     way = cv2.INTER_AREA if grid[0] < first.steps.shape[0] else cv2.INTER_LINEAR
-    one, two = (_times(cv2.resize(unpack(flow), grid[::-1], interpolation=way), scale) for flow in (first, second))
-    places = one.copy()
-    places[..., 0] += np.arange(grid[1], dtype=np.float32)
-    places[..., 1] += np.arange(grid[0], dtype=np.float32)[:, None]
-    return one + cv2.remap(two, places, None, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
+    one, two = (
+        _times(flow.steps, scale * flow.unit)
+        if flow.steps.shape[:2] == grid
+        else _times(cv2.resize(unpack(flow), grid[::-1], interpolation=way), scale)
+        for flow in (first, second)
+    )
+    return one + cv2.remap(two, one + _cells(grid), None, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
+
+
+@functools.lru_cache(2)
+def _cells(grid: tuple[int, int]) -> np.ndarray:
+    """The index points float32 [h, w, 2] of a grid (h, w)."""
+    return np.dstack(list(np.indices(grid, np.float32)[::-1]))

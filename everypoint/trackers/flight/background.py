@@ -9,6 +9,9 @@ import cv2
 import numpy as np
 
 from everypoint.base.numerics import bilinear
+from everypoint.base.numerics.compiled import compiled
+from everypoint.base.numerics.lookups import packed, pixels_at
+from everypoint.base.numerics.vectors import LANES, larger, load, magnitude, rounded, smaller, store, zeros
 from everypoint.data.video.originals import Originals
 
 GAPS = (-8, -5, -3, 3, 5, 8)  # to the frames that show the background
@@ -20,6 +23,7 @@ SURROUND, SURROUND_WEIGHT = 2.5, 1.3  # of the wider Gaussian; above 1, so that 
 CROWD_SIGMAS = 24  # side of the square in which other motion crowds a blob
 MAX_BLOBS, MIN_STRENGTH = 40, 1.0
 _GRID = (np.indices((5, 5), np.float32).reshape(2, -1).T - 2) * np.float32(0.7)  # of a patch, in sigmas
+_COLUMNS = np.arange(TILE_PX, dtype=np.float32)
 _CORE = np.abs(_GRID).max(1) < 1
 
 
@@ -55,9 +59,12 @@ class Footage:
 
     def view(self, t: int, like: int, corner: np.ndarray, sides: tuple[int, int]) -> np.ndarray:
         """What frame t shows in a rectangle of the frame ``like``, given by its ``corner`` (x, y) and ``sides``."""
-        shift = np.array([[1, 0, corner[0]], [0, 1, corner[1]], [0, 0, 1]])
-        warp, flags = self._inverse[t] @ self._camera[like] @ shift, cv2.INTER_LINEAR | cv2.WARP_INVERSE_MAP
+        warp, flags = self.homography(t, like, corner), cv2.INTER_LINEAR | cv2.WARP_INVERSE_MAP
         return cv2.warpPerspective(self.frame(t), warp, sides, flags=flags, borderMode=cv2.BORDER_REPLICATE)
+
+    def homography(self, t: int, like: int, corner: np.ndarray) -> np.ndarray:
+        """The matrix [3, 3] that maps offsets from a ``corner`` (x, y) of the frame ``like`` into frame t."""
+        return self._inverse[t] @ self._camera[like] @ np.array([[1, 0, corner[0]], [0, 1, corner[1]], [0, 0, 1]])
 
 
 class Foreground:
@@ -81,11 +88,33 @@ class Foreground:
         return found._replace(xy=found.xy + np.array([left, top]))
 
     def _subtract_tile(self, left: int, top: int) -> None:
+        """Compute the :func:`difference` of one tile from the other frames, without storing their views."""
         box = np.s_[top : top + TILE_PX, left : left + TILE_PX]
-        corner, tile = np.array([left, top]), self.image[box]
-        views = [self._footage.view(t, self._t, corner, tile.shape[1::-1]) for t in self._others]
-        self._change[box] = difference(tile, views)
+        height, width = self._change[box].shape
+        planes = np.zeros((3, height, TILE_PX), np.float32)
+        planes[..., :width] = np.moveaxis(self.image[box], -1, 0)
+        least, second = np.full((2, height, TILE_PX), FULL_LEVELS, np.float32)
+        for t in self._others:
+            warp = self._footage.homography(t, self._t, np.array([left, top])).astype(np.float32)
+            _compare_view(planes, packed(self._footage.frame(t))[0], warp, least, second)
+        self._change[box] = (second if len(self._others) > 2 else least)[:, :width]
         self._known.add((left, top))
+
+
+@compiled
+def _compare_view(tile: np.ndarray, image: np.ndarray, warp: np.ndarray, least: np.ndarray, second: np.ndarray) -> None:
+    """Update the two smallest differences [h, TILE_PX] of a tile [3, h, TILE_PX] with those from a warped image."""
+    for row in range(len(least)):
+        for column in range(0, TILE_PX, LANES):
+            columns, at = load(_COLUMNS, column), row * TILE_PX + column
+            scale = 1 / (warp[2, 0] * columns + (warp[2, 1] * row + warp[2, 2]))
+            x = scale * (warp[0, 0] * columns + (warp[0, 1] * row + warp[0, 2]))
+            y = scale * (warp[1, 0] * columns + (warp[1, 1] * row + warp[1, 2]))
+            apart = zeros()
+            for channel, level in enumerate(pixels_at(image, x, y)):
+                apart = larger(apart, magnitude(rounded(level) - load(tile, channel * least.size + at)))
+            store(second, at, smaller(load(second, at), larger(load(least, at), apart)))
+            store(least, at, smaller(load(least, at), apart))
 
 
 def difference(image: np.ndarray, views: list[np.ndarray]) -> np.ndarray:

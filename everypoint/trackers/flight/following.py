@@ -29,9 +29,9 @@ class Flights:
     def __init__(self, inputs: TrackInputs) -> None:
         self._inputs, self._size = inputs, (inputs.frames.shape[1], inputs.frames.shape[2])
 
-    def things_at(self, queries: np.ndarray) -> dict[int, Thing]:
+    def things_at(self, queries: np.ndarray, tracks: np.ndarray | None = None) -> dict[int, Thing]:
         """See :func:`.launch.things_at`."""
-        return things_at(self._working(), queries) if len(queries) else {}
+        return things_at(self._working(), queries, tracks) if len(queries) else {}
 
     def follow(self, queries: np.ndarray, things: list[Thing]) -> Steps:
         """The paths [T, N] of queries that each have a thing. All values are NaN after a search has ended."""

@@ -21,6 +21,8 @@ LEFT_LEVELS = 14  # by which the colours at a query change when its thing leaves
 AFTER_FRAMES = (1, 4, 7)  # from then, in which the place shows its background
 CLICK_PX = 2.0  # by which a query may miss the middle of its thing, besides most of its radius
 MIN_STRENGTH = 5.0
+MIN_CARRIED_STRENGTH = 15.0  # of a blob that a track carries away; a fainter one is mostly a spot on a larger thing
+CARRIED_SHARE = 0.6  # of the change at the query's place, which the pixels under such a track stay below
 MAX_RING_SHARE = 0.4  # of a blob's change that most of a ring around it may have
 _ANGLES = np.linspace(0, 2 * np.pi, 16, endpoint=False)
 _RING = 3.2 * np.column_stack([np.cos(_ANGLES), np.sin(_ANGLES)])  # in sigmas
@@ -35,33 +37,68 @@ class Thing(NamedTuple):
     ring_share: float  # see MAX_RING_SHARE; 0 if nothing else moves nearby
 
 
-def things_at(footage: Footage, queries: np.ndarray) -> dict[int, Thing]:
-    """The things under queries [N, 3] (t, x, y index), by the numbers of those that have one."""
+class _Departure(NamedTuple):
+    """What a query's place shows before and after its colours change."""
+
+    at_place: list[np.ndarray]  # crops of the query's own frame, and of up to three later ones
+    on_track: list[np.ndarray]  # crops of the same frames around the query's track, if it has one
+
+
+def things_at(footage: Footage, queries: np.ndarray, tracks: np.ndarray | None = None) -> dict[int, Thing]:
+    """The things under queries [N, 3] (t, x, y index), by the numbers of those that have one.
+
+    Faint ones are left to the ``tracks`` [T, N, 2] of another tracker, if these follow them out of their places.
+    """
     things: dict[int, Thing] = {}
     largest = max(SMALL_SHARE * max(footage.size), SMALL_PX)
     for direction in (1, -1):
-        for row, (before, *after) in _before_and_after(footage, queries, direction).items():
+        for row, departure in _departures(footage, queries, tracks, direction).items():
+            before, *after = departure.at_place
             thing = _thing_in(before, after) if after else None
-            if thing and thing.sigma <= largest and (row not in things or thing.strength > things[row].strength):
+            if not thing or thing.sigma > largest or (row in things and thing.strength <= things[row].strength):
+                continue
+            if thing.strength >= MIN_CARRIED_STRENGTH or tracks is None or not _is_carried(thing, departure):
                 things[row] = thing
     return things
 
 
 def keeps_colours(frames: np.ndarray, queries: np.ndarray, xy: np.ndarray) -> np.ndarray:
     """Where the few pixels under tracks [T, N, 2] are those of their queries [N, 3]; bool [T, N]."""
-    patches = np.array([patches_at(np.ascontiguousarray(frames[t]), xy[t], SIGMAS_PX[0]) for t in range(len(xy))])
+    patches = _patches_along(frames, xy)
     return ~_differ(patches, patches[queries[:, 0].astype(int), np.arange(len(queries))])
+
+
+def changes_abruptly(frames: np.ndarray, xy: np.ndarray) -> np.ndarray:
+    """Where the few pixels under tracks [T, N, 2] differ from those in the next frame; bool [T - 1, N]."""
+    patches = _patches_along(frames, xy)
+    return _differ(patches[:-1], patches[1:])
+
+
+def _patches_along(frames: np.ndarray, xy: np.ndarray) -> np.ndarray:
+    return np.array([patches_at(np.ascontiguousarray(frames[t]), xy[t], SIGMAS_PX[0]) for t in range(len(xy))])
 
 
 def _differ(patches: np.ndarray, others: np.ndarray) -> np.ndarray:
     return np.abs(patches - others).max(-1).mean(-1) > LEFT_LEVELS
 
 
-def _before_and_after(footage: Footage, queries: np.ndarray, direction: int) -> dict[int, list[np.ndarray]]:
-    """For each query, a crop of its own frame, and up to three of the same place after its colours have changed."""
+def _is_carried(thing: Thing, departure: _Departure) -> bool:
+    """Whether the pixels under a thing's track change clearly less than those of the place that it has left."""
+
+    def change(crops: list[np.ndarray]) -> float:
+        patches = np.array([patches_at(crop, CROP_PX - thing.offset[None], thing.sigma) for crop in crops])
+        return float(np.abs(patches[1:] - patches[0]).mean())
+
+    return change(departure.on_track) < CARRIED_SHARE * change(departure.at_place)
+
+
+def _departures(
+    footage: Footage, queries: np.ndarray, tracks: np.ndarray | None, direction: int
+) -> dict[int, _Departure]:
+    """The departure of each query, in one direction of time."""
     own, xy, sides = queries[:, 0].astype(int), queries[:, 1:], (2 * CROP_PX + 1, 2 * CROP_PX + 1)
     first, left_at = np.zeros((len(own), 25, 3), np.float32), np.full(len(own), np.nan)
-    crops = defaultdict(list)
+    departures = defaultdict[int, _Departure](lambda: _Departure([], []))
     for t in range(footage.count)[::direction]:
         places = footage.carried(xy, own, t)
         if len(rows := np.flatnonzero(((t - own) * direction >= 0) & np.isnan(left_at))):
@@ -71,8 +108,10 @@ def _before_and_after(footage: Footage, queries: np.ndarray, direction: int) -> 
         is_in_view = inside_index(places, *footage.size)  # a fast pan soon leaves a place behind
         shows_background = is_in_view & np.isin((t - left_at) * direction, AFTER_FRAMES)
         for row in np.flatnonzero((own == t) | shows_background).tolist():
-            crops[row].append(footage.view(t, own[row], xy[row] - CROP_PX, sides))
-    return crops
+            departures[row].at_place.append(footage.view(t, own[row], xy[row] - CROP_PX, sides))
+            if tracks is not None:
+                departures[row].on_track.append(footage.view(t, t, tracks[t, row] - CROP_PX, sides))
+    return departures
 
 
 def _thing_in(before: np.ndarray, after: list[np.ndarray]) -> Thing | None:

@@ -7,8 +7,9 @@ import math
 import numpy as np
 
 from everypoint.base.numerics.compiled import compiled, inlined, subroutine
-from everypoint.base.numerics.lookups import readable
-from everypoint.trackers.rigid.templates import Templates
+from everypoint.base.numerics.lookups import packed, pixels_at
+from everypoint.base.numerics.vectors import LANES, larger, load, root, smaller, total, zeros
+from everypoint.trackers.rigid.templates import SAMPLES, Templates
 
 PEAKS, PEAK_PX = 4, 3  # that a search returns, and the radius of their non-maximum suppression
 TURN_STEP_PX = 1.4  # by which a template's rim moves between the angles of a search
@@ -21,7 +22,7 @@ class FrameMatcher:
     """Templates in a frame uint8 [H, W, 3]. Each method takes the ``rows`` int [n] of some, with poses [n, 3]."""
 
     def __init__(self, templates: Templates, image: np.ndarray) -> None:
-        self._templates, self._image = tuple(templates), readable(np.ascontiguousarray(image))
+        self._templates, self._image = tuple(templates), packed(image)[0]
 
     def cost(self, rows: np.ndarray, poses: np.ndarray) -> np.ndarray:
         """The costs [n], from 0 to 1."""
@@ -51,41 +52,45 @@ def _difference(squared: np.float32, low: np.float32, high: np.float32) -> np.fl
 
 
 @subroutine
-def _cost(templates: tuple, image: np.ndarray, row: int, pose: np.ndarray) -> float:
-    """The cost of one template, with bilinear samples. The frame's edges are extended."""
-    offsets, colours, expected, ramp, _ = templates
+def _cost(samples: np.ndarray, ramp: np.ndarray, image: np.ndarray, pose: np.ndarray) -> float:
+    """The cost of one template, with bilinear look-ups. The frame's edges are extended.
+
+    The rows of its ``samples`` [6, SAMPLES] are x, y, red, green, blue and the expected difference.
+    """
     if not math.isfinite(pose[0] + pose[1] + pose[2]):
         return 1.0
-    cos, sin, total = math.cos(pose[2]), math.sin(pose[2]), 0.0
-    last_y, last_x = image.shape[0] - 1, image.shape[1] - 1
-    for k in range(offsets.shape[1]):
-        x = min(max(pose[0] + cos * offsets[row, k, 0] - sin * offsets[row, k, 1], 0), last_x)
-        y = min(max(pose[1] + sin * offsets[row, k, 0] + cos * offsets[row, k, 1], 0), last_y)
-        left, top = np.uint32(x), np.uint32(y)
-        right, bottom = np.uint32(min(x + 1, last_x)), np.uint32(min(y + 1, last_y))
-        a, b, squared = x - left, y - top, 0.0
-        for c in range(3):
-            upper = (1 - a) * image[top, left, c] + a * image[top, right, c]
-            lower = (1 - a) * image[bottom, left, c] + a * image[bottom, right, c]
-            squared += (upper + b * (lower - upper) - colours[row, k, c]) ** 2
-        total += (_difference(np.float32(squared), ramp[row, 0], ramp[row, 1]) - expected[row, k]) ** 2
-    return total / offsets.shape[1]
+    cos, sin, slope, sums = math.cos(pose[2]), math.sin(pose[2]), 1 / (ramp[1] - ramp[0]), zeros()
+    for k in range(0, SAMPLES, LANES):
+        x, y = load(samples, k), load(samples, SAMPLES + k)
+        squared = zeros()
+        for channel, level in enumerate(pixels_at(image, pose[0] + cos * x - sin * y, pose[1] + sin * x + cos * y)):
+            apart = level - load(samples, (2 + channel) * SAMPLES + k)
+            squared = squared + apart * apart
+        miss = smaller(larger((root(squared) - ramp[0]) * slope, 0), 1) - load(samples, 5 * SAMPLES + k)
+        sums = sums + miss * miss
+    return total(sums) / SAMPLES
 
 
 @compiled
 def _refine(
     templates: tuple, image: np.ndarray, rows: np.ndarray, rounds: int, poses: np.ndarray, costs: np.ndarray
 ) -> None:
-    for n in range(len(rows)):
-        pose, turn, step = poses[n], templates[4][rows[n]], FIRST_STEP_PX
-        best = _cost(templates, image, rows[n], pose)
+    offsets, colours, expected, ramps, turns = templates
+    samples = np.empty((6, SAMPLES), np.float32)
+    for n, row in enumerate(rows):
+        for k in range(SAMPLES):
+            samples[0, k], samples[1, k], samples[5, k] = offsets[row, k, 0], offsets[row, k, 1], expected[row, k]
+            for channel in range(3):
+                samples[2 + channel, k] = colours[row, k, channel]
+        pose, ramp, turn, step = poses[n], ramps[row], turns[row], FIRST_STEP_PX
+        best = _cost(samples, ramp, image, pose)
         for _ in range(rounds):
             before = best
             for axis in range(3 if turn else 2):
                 start = pose[axis]
                 for sign in (1, -1):
                     pose[axis] = start + sign * step * (turn if axis == 2 else 1)
-                    cost = _cost(templates, image, rows[n], pose)
+                    cost = _cost(samples, ramp, image, pose)
                     if cost < best:
                         best = cost
                         break
@@ -119,23 +124,23 @@ def _cost_map(templates: tuple, image: np.ndarray, row: int, pose: np.ndarray, t
     for k in range(SEARCH_SAMPLES):
         border = max(border, int(math.hypot(offsets[row, k, 0], offsets[row, k, 1])) + 1)
     planes, wide = _planes(image, round(pose[0]), round(pose[1]), side // 2 + border), side + 2 * border
-    total = np.empty((side - 1) * wide + side, np.float32)  # rows as wide as those of the planes: one vectorised loop
+    sums = np.empty((side - 1) * wide + side, np.float32)  # rows as wide as those of the planes: one vectorised loop
     turns = turns if turn[row] else 0
     for number in range(-turns, turns + 1):
         angle = pose[2] + number * TURN_STEP_PX * turn[row]
-        cos, sin, total[:] = math.cos(angle), math.sin(angle), 0
+        cos, sin, sums[:] = math.cos(angle), math.sin(angle), 0
         for k in range(SEARCH_SAMPLES):
             x, y = offsets[row, k, 0], offsets[row, k, 1]
             first = (border + round(sin * x + cos * y)) * wide + border + round(cos * x - sin * y)
             reds, greens, blues = planes[0, first:], planes[1, first:], planes[2, first:]
             red, green, blue, wanted = colours[row, k, 0], colours[row, k, 1], colours[row, k, 2], expected[row, k]
-            for p in range(len(total)):
+            for p in range(len(sums)):
                 squared = (reds[p] - red) ** 2 + (greens[p] - green) ** 2 + (blues[p] - blue) ** 2
-                total[p] += (_difference(squared, low, high) - wanted) ** 2
+                sums[p] += (_difference(squared, low, high) - wanted) ** 2
         for i in range(side):
             for j in range(side):
-                if total[i * wide + j] < SEARCH_SAMPLES * maps[0, i, j]:
-                    maps[0, i, j], maps[1, i, j] = total[i * wide + j] / SEARCH_SAMPLES, angle
+                if sums[i * wide + j] < SEARCH_SAMPLES * maps[0, i, j]:
+                    maps[0, i, j], maps[1, i, j] = sums[i * wide + j] / SEARCH_SAMPLES, angle
 
 
 @compiled

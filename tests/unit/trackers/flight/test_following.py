@@ -13,6 +13,7 @@ from everypoint.data.video.views import picked
 from everypoint.errors import InputError
 from everypoint.geometry import length
 from everypoint.trackers.alignment.patches import grid
+from everypoint.trackers.flight.background import GAPS, Footage, Foreground, difference
 from everypoint.trackers.flight.following import Flights
 from everypoint.trackers.live.departure import LASTING_FRAMES, frames_departed
 from everypoint.trackers.live.templates import RADIUS
@@ -79,6 +80,30 @@ def test_no_search_starts_on_the_floor_or_on_a_large_thing():
     on_the_floor = np.float32([[0, *lands[6]], [0, *lands[-1]], [0, *lands[0] + [0, 14]], [0, 200, 20]])
     assert Flights(TrackInputs(filmed(lands))).things_at(on_the_floor) == {}
     assert Flights(TrackInputs(filmed(LEVEL, radius=30))).things_at(np.float32([[8, *LEVEL[8]]])) == {}
+
+
+@pytest.mark.parametrize(
+    ("contrast", "speed", "is_searched"),
+    [(0.11, 1, False), (0.11, 0, True), (1, 1, True)],
+    ids=["faint and tracked", "faint and lost", "clear and tracked"],
+)
+def test_only_a_faint_thing_is_left_to_a_track_that_follows_it(contrast, speed, is_searched):
+    frames = np.uint8(contrast * filmed(LEVEL, shutter=0))
+    track = np.float32(LEVEL[speed * T, None] - 0.5)
+    assert bool(Flights(TrackInputs(frames)).things_at(np.float32([[0, *track[0, 0]]]), track)) == is_searched
+
+
+@pytest.mark.parametrize("count", [7, 12], ids=["two views", "three views"])
+def test_the_compiled_subtraction_agrees_with_opencv(count):
+    frames, corner = panning(count)[:, :101, :203], np.zeros(2)
+    camera = np.eye(3) + np.random.default_rng(0).normal(size=(count, 3, 3)) * [[0.02, 0.02, 3]] * [[1], [1], [0.01]]
+    footage = Footage(lambda numbers: frames[list(numbers)], (101, 203), camera)
+    foreground = Foreground(footage, 0)
+    foreground.blobs(corner, corner + 203, 2)
+    views = [footage.view(t, 0, corner, (203, 101)) for t in GAPS if 0 < t < count]
+    np.testing.assert_allclose(
+        1.0 * foreground._change, difference(frames[0], views), atol=2
+    )  # OpenCV may round places
 
 
 @pytest.mark.parametrize("is_moved", [False, True])
