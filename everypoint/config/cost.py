@@ -11,12 +11,21 @@ SNAKEMAKES_MB = 400  # of a cluster job besides its stage: srun, and two Snakema
 NOTES = 1500  # bytes of the description of one result
 
 # Limits that the trackers keep and the estimates assume.
-WINDOW_FRAMES = 96  # of a tracker's temporal window; videos of up to so many are tracked whole
+WINDOW_FRAMES = 96  # of a tracker's temporal window
 OVERLAP_FRAMES = 32  # of two neighbouring windows, as many as the longest flow spans
 POINTS_AT_ONCE = 16384  # 800 MB in a window
 LIVE_POINTS_PER_PASS = 4096  # of `live` through a video; each takes 32 kB
+LARGE_PIXELS = 1_100_000  # of a frame, above which the flows of two windows exceed HELD_MB
 HELD_MB = 3300.0  # of flows in memory: all pairs of the default plan for 256 frames at 854x854
 CONTEXTS_HELD = 100  # frames with queries: RAFT's context takes half a second to make, and 3 MB at 854x480
+
+
+def most_whole_frames(pixels: int) -> int:
+    """The longest video that ``quick`` and ``best`` track without temporal windows, if a frame has so many pixels.
+
+    Two neighbouring windows are in memory together, so one in their place needs no more, and has no seam.
+    """
+    return WINDOW_FRAMES if pixels > LARGE_PIXELS else 2 * WINDOW_FRAMES - OVERLAP_FRAMES
 
 
 class Size(NamedTuple):

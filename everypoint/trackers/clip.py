@@ -20,7 +20,7 @@ from everypoint.base.artifacts.stored_dense import Dense
 from everypoint.base.artifacts.stored_tracks import Tracks, describe
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.base.track_arrays import Follow, TracksWithError, cut
-from everypoint.config.cost import OVERLAP_FRAMES, WINDOW_FRAMES
+from everypoint.config.cost import OVERLAP_FRAMES, WINDOW_FRAMES, most_whole_frames
 from everypoint.config.presets import second_preset
 from everypoint.config.trackers import FlowPreset, Preset, WalkPreset
 from everypoint.config.tracking.semantic import MIN_SIDE_PX
@@ -45,8 +45,13 @@ DENSE = 256  # frames through which every pixel can be tracked: their flows fit 
 FEW = 8  # points that may need neither all frames nor support points
 
 
-def tracked_windows(frames: int) -> Windows:
-    """The temporal windows of ``quick`` and ``best``. Their flows bridge a short insert, so cuts end none."""
+def tracked_windows(frames: int, size: tuple[int, ...] = (0, 0)) -> Windows:
+    """The temporal windows of ``quick`` and ``best`` for frames of ``size`` (H, W).
+
+    Their flows bridge a short insert, so cuts end none.
+    """
+    if frames <= most_whole_frames(size[0] * size[1]):
+        return Windows([range(frames)])
     return windows_of(frames, WINDOW_FRAMES, overlap=OVERLAP_FRAMES)
 
 
@@ -321,7 +326,7 @@ class ClipTracker:
     def _windowed(self) -> WindowedTracker:
         """The tracker of a preset that grows. A short video is one window."""
         video = self.preparation
-        windows = tracked_windows(len(video.counted)).in_frames(video.counted)
+        windows = tracked_windows(len(video.counted), video.images.shape[1:3]).in_frames(video.counted)
         objects = labels_key(self._inputs.labels, self.meta) if self._unfinished else []
         key = fingerprint_of(self.made | {"frames": len(self.frames), "seams": windows.seams, "objects": objects})
         checkpoint = Checkpoint(self._unfinished, key) if self._unfinished else None

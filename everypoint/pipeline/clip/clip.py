@@ -477,6 +477,6 @@ class Clip:
 
 def _windows_that_fit(frames: np.ndarray, preset: Preset) -> int:
     """How many temporal windows of a long video can be cached in the free memory."""
-    windows = tracked_windows(len(frames))
+    windows = tracked_windows(len(frames), frames.shape[1:3])
     one = costs.tracks(Size(max(map(len, windows)), *frames.shape[1:3]), preset, costs.POINTS_AT_ONCE)
     return min(len(windows), int(free_memory() / (1e6 * one.megabytes)))

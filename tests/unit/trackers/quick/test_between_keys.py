@@ -16,6 +16,7 @@ from everypoint.trackers.track_inputs import TrackInputs
 from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.correspondences.flow.test_key_motion import panned
 from tests.unit.trackers.test_independence import CHEAP, TOLERANCE_PX
+from tests.unit.trackers.windows.short import shorten_windows
 
 TIMES, KEYS = np.arange(25), np.arange(0, 25, 6)
 SWING = 0.5 * np.sin(2 * np.pi * TIMES / 3)  # at rest in all key frames
@@ -134,8 +135,7 @@ def options(tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize(("window", "scanned"), [(96, 99), (6, 99), (20, 0)], ids=["whole", "windows", "long"])
 def test_quick_keeps_a_swing_and_tracks_points_independently(options, monkeypatch, window, scanned):
-    monkeypatch.setattr("everypoint.trackers.clip.WINDOW_FRAMES", window)
-    monkeypatch.setattr("everypoint.trackers.clip.OVERLAP_FRAMES", window // 3)
+    shorten_windows(monkeypatch, window, overlap=window // 3)
     monkeypatch.setattr("everypoint.trackers.quick.preparation.SCANNED_FRAMES", scanned)
     monkeypatch.setattr("everypoint.trackers.quick.focus.CERTAIN", 2)  # template alignment finishes no point alone
     wave = np.sin(2 * np.pi * np.arange(48) / 3)
@@ -155,8 +155,7 @@ def test_quick_keeps_a_swing_and_tracks_points_independently(options, monkeypatc
 @pytest.mark.slow
 @pytest.mark.parametrize("every_frame", [False, True])
 def test_overlapping_windows_encode_each_key_frame_once(options, monkeypatch, every_frame):
-    monkeypatch.setattr("everypoint.trackers.clip.WINDOW_FRAMES", 8)
-    monkeypatch.setattr("everypoint.trackers.clip.OVERLAP_FRAMES", 3)
+    shorten_windows(monkeypatch, 8, overlap=3)
     monkeypatch.setattr("everypoint.trackers.quick.focus.CERTAIN", 2)  # no window is skipped
     calls, forward = [], Trunk.forward
     monkeypatch.setattr(Trunk, "forward", lambda *given: calls.append(1) or forward(*given))
