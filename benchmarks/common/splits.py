@@ -15,6 +15,7 @@ _LIVE = (*_COMMON, "motocross-jump", "bike-packing", "gold-fish", "drift-chicane
 
 _OF_QUICK = {
     "selection": _COMMON,  # which also give simulated things their textures
+    "selection of quick": _LIVE,
     "draft": _COMMON,
     "semantic of quick": _COMMON,
     "joints for semantic of quick": ("dog", "horsejump-high"),

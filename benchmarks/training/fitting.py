@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -15,6 +14,7 @@ from scipy.special import expit
 import everypoint
 from benchmarks.accuracy.tracking import NAMES
 from benchmarks.common import cases
+from benchmarks.training.jobs import spread
 from everypoint.config.presets import load_preset
 from everypoint.config.trackers import ModelPreset
 from everypoint.data.scenes.thin import THIN
@@ -39,7 +39,7 @@ class Workspace:
 
     def select(self, names: Sequence[str]) -> Sequence[str]:
         """The clips to use: its share of these, or only the first in a dry run."""
-        return names[: 1 if self.tiny else math.ceil(self.share * len(names))]
+        return names[:1] if self.tiny else spread(names, self.share)
 
     def case(self, name: str) -> cases.Case:
         """An annotated clip or a rendered scene, by its name."""

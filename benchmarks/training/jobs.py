@@ -18,6 +18,12 @@ from everypoint.trackers import bundled
 Given, Result = TypeVar("Given"), TypeVar("Result")
 
 
+def spread(names: Sequence[str], share: float) -> list[str]:
+    """A share of some names, but at least one, at even distances in their list."""
+    count = math.ceil(share * len(names))
+    return [names[(2 * number + 1) * len(names) // (2 * count)] for number in range(count)]
+
+
 @dataclass(frozen=True)
 class Job:
     """The training of one file of weights, with a ``share`` of its videos and steps. ``inputs`` are earlier weights."""
@@ -49,9 +55,8 @@ class Job:
         return math.ceil(self.share * count)
 
     def some(self, names: Sequence[str]) -> list[str]:
-        """Its share of some videos, at even distances in their list."""
-        count = self.scaled(len(names))
-        return [names[(2 * number + 1) * len(names) // (2 * count)] for number in range(count)]
+        """Its share of some videos."""
+        return spread(names, self.share)
 
     def map(self, function: Callable[[Given], Result], values: Iterable[Given]) -> list[Result]:
         """The results of a function, from one process per core."""

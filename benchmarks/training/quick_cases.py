@@ -1,4 +1,4 @@
-"""The videos on which the selection of ``quick`` learns to judge its further sources. A name is KIND.SEED.
+"""The videos from which the selection of ``quick`` learns, besides those of selection_cases.py. A name is KIND.SEED.
 
 The live tracker trains on some of these kinds too.
 """
@@ -10,43 +10,64 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from benchmarks.common import cases, easy_scenes, small_things
+from benchmarks.common import cases, easy_scenes, small_things, splits
 from benchmarks.training import selection_cases
 from benchmarks.training.live import augment, videos
 from benchmarks.training.live.augment import Video
 from benchmarks.training.puppets import puppets
 from benchmarks.training.simulation.spoiling import spoiled
+from benchmarks.training.tissue import tissue
 from everypoint.data.video.decoding.pixels import resize_frame
 
+REAL = splits.TRAINS["selection of quick"]
 COUNTS = {
-    "real": 24,
-    "puppets": 28,
-    "table": 18,
-    "workshop": 16,
-    "field": 6,
-    "studio": 4,
-    "scene": 10,
+    "real": 5 * len(REAL),
+    "puppets": 44,
+    "slow": len(videos.SLOW),
+    "tissue": 14,
     "wall": 10,
-    "things": 10,
-    "twins": 36,
+    "mounted": 16,
+    "twins": 24,
+    "things": 70,
+    "balls": 100,
+    "identical": 40,
 }
-WITH_DIRECT = ("real.12", "real.14", "real.16", "workshop.0", "workshop.1", "table.0")  # RAFT takes three times as long
-# Further videos of small things, in which quick chooses its own key frames.
-WITH_KEY_FRAMES = {"things": range(10, 120), "balls": range(130), "identical": range(70)}
-CHANGING_FROM = 70  # the seed of the first video whose ball changes its appearance
-DRAWS = {"real": 3}  # of a video of this kind, relative to the others
+DRAWS = {  # see draws_of; the last five are kinds of selection_cases.py
+    "real": (10, 2),
+    "puppets": (5, 1),
+    "slow": (8, 2),
+    "tissue": (4, 0),
+    "wall": (4, 0),
+    "mounted": (6, 0),
+    "twins": (2, 1),
+    "things": (1, 3),
+    "balls": (0, 2),
+    "identical": (1, 3),
+    "scene": (6, 2),
+    "workshop": (4, 1),
+    "table": (4, 1),
+    "field": (3, 0),
+    "studio": (3, 1),
+}
+SMALL_THINGS = ("things", "balls", "identical")
+CHANGING_FROM = 35  # the seed of the first video whose ball changes its appearance
 QUERIES = 80  # per video, at most
 THINGS_SIZES = (128, 128), (192, 320), (256, 256), (352, 640), (480, 848)
 
 
 def names() -> list[str]:
-    """The videos in which every frame is a key frame."""
+    """The names of all these videos."""
     return [f"{kind}.{seed}" for kind, count in COUNTS.items() for seed in range(count)]
 
 
-def names_with_key_frames() -> list[str]:
-    """The videos that teach only the rating of disputed points, also between key frames."""
-    return [f"{kind}.{seed}" for kind, seeds in WITH_KEY_FRAMES.items() for seed in seeds]
+def skips_frames(name: str) -> bool:
+    """Whether quick chooses its own key frames in a video. In the others, every frame is one."""
+    return name.partition(".")[0] in (*SMALL_THINGS, "slow")
+
+
+def draws_of(name: str) -> tuple[int, int]:
+    """How often the training draws a video's example of key frames, and that of disputed points."""
+    return DRAWS[name.partition(".")[0]]
 
 
 def case_of(name: str) -> cases.Case:
@@ -77,22 +98,28 @@ def video_of(name: str, random: np.random.Generator) -> Video:
         video = _still(random, points=QUERIES)
     elif kind == "twins":  # only key frames of the same
         video = _identical(random).at(np.arange(0, small_things.FRAMES, random.integers(2, 5)))
+    elif kind == "tissue":
+        video = tissue(random, selection_cases.photos())
+    elif kind == "mounted":  # as plain as those walls, but at rest under the moving camera
+        video = augment.zoomed(puppets(random, (16, 32)[seed % 2], selection_cases.photos()), random)
+        video = augment.with_mount(video, QUERIES // 2, random)
+        video = video._replace(frames=spoiled(video.frames, random))
+    elif kind == "slow":  # long simulations
+        video = videos.video_of(videos.SLOW[seed])
     else:
-        which = selection_cases.SCENES[seed % len(selection_cases.SCENES)] if kind == "scene" else 1000 + seed
-        case = selection_cases.case_of(f"{kind}.{which}")
-        video = Video(case.frames, case.xy, case.visible)
+        raise ValueError(f"there are no videos of the kind {kind}")
     return video
 
 
 def _real(seed: int, random: np.random.Generator) -> Video:
-    """A real clip with three queries per track: as it is, small, and in two mirrored and zoomed versions."""
-    version, number = divmod(seed, len(selection_cases.REAL))
-    video = videos.video_of(f"real.{selection_cases.REAL[number]}")
+    """A real clip with three queries per track: as it is, small, and in three mirrored and zoomed versions."""
+    version, number = divmod(seed, len(REAL))
+    video = videos.video_of(f"real.{REAL[number]}")
     if version > 1:
-        video = video.at(np.arange(len(video.frames))[:: -2 if version == 2 else -1])
+        video = video.at(np.arange(len(video.frames))[:: (-2, -1, 1)[version - 2]])
         video = augment.mirrored(augment.zoomed(video, random), random)
     video = video.resized((256, 256)) if version else video
-    if version > 2:
+    for _ in range(version - 2):  # occluders
         video = augment.with_sprite(video, selection_cases.photos()[number], random, small=False)
     return Video(video.frames, np.tile(video.xy, (1, 3, 1)), np.tile(video.visible, 3))
 

@@ -6,7 +6,7 @@
 
     step      fits                                                            tracks with the weights of
     draft     confidence and error
-    semantic  the rating of DINOv2's matches                                  the selection (train_quick.py)
+    semantic  the rating of DINOv2's matches                                  the selection (train_selection.py)
     models    the fast models' fusion, confidence and error, then visibility  semantic, which mends their long tracks
 
 After a change to tracks or predictors, run its step and those that depend on it. The file is saved after each fit, so

@@ -15,7 +15,7 @@ from everypoint.trackers.selection.network import CHANNELS, THRESHOLDS, Ratings,
 
 VIDEOS_PER_STEP, POINTS_PER_VIDEO = 6, 10
 MUON_RATE, ADAM_RATE, WEIGHT_DECAY, WARM_UP_STEPS = 8e-3, 4e-3, 0.25, 25
-FURTHER_RATE = 0.4  # of those rates, for a network that is already trained
+FURTHER_RATE = 0.25  # of those rates, for a network that is already trained
 OCCLUDED_WEIGHT = 0.15  # of the position of an occluded point, where it is known
 DROPOUT = {"track": 0.0, "trained": 0.88, "rigid": 0.0, "moving": 0.0}  # of a candidate, by its kind
 OTHER_DROPOUT, CUE_DROPOUT = 0.06, 0.08
@@ -44,6 +44,12 @@ class Example(NamedTuple):
     visible: np.ndarray  # bool [T, N]
     right_within: np.ndarray  # the error up to which the confidence counts a point as right
     is_real: np.ndarray  # then occluded points have no position
+
+    def without(self, kinds: Sequence[str]) -> Example:
+        """The example without some candidates and their own cues."""
+        kept, known = ~np.isin(self.kinds, kinds), ~np.isin(np.char.partition(self.names, ":")[:, 0], kinds)
+        cues = self.cues[kept].compress(known, axis=-1)
+        return self._replace(kinds=self.kinds[kept], names=self.names[known], cues=cues, xy=self.xy[kept])
 
 
 def train(

@@ -45,4 +45,4 @@ def test_the_workflow_plans_every_bundled_file(script, tmp_path):
     command = [sys.executable, "-m", "snakemake", "-nc1", "-s", root / "benchmarks/training/Snakefile"]
     run = subprocess.run([*command, "--config", "folder=new"], cwd=tmp_path, capture_output=True, text=True, check=True)
     shipped = {path.name for path in root.glob("everypoint/trackers/*/*") if path.suffix in (".safetensors", ".json")}
-    assert set(re.findall(r"output: new/(\S+)", run.stdout)) == shipped
+    assert set(re.findall(r"output: new/(\S+)", run.stdout)) == shipped | {"examples.json"}

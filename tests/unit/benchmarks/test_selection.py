@@ -54,18 +54,18 @@ def test_the_examples_of_quick_have_the_tracker_s_candidates_and_can_be_learned(
     from tests.unit.trackers.flight.test_following import HIT, filmed
     from tests.unit.trackers.quick.resting import leave_points_at_rest
 
-    training, xy = script("training.train_quick"), np.stack([HIT, 0 * HIT + (20, 150)], 1)
+    training, xy = script("training.examples"), np.stack([HIT, 0 * HIT + (20, 150)], 1)
     case = training.Case(filmed(HIT), np.insert(xy[0], 0, 0, axis=1), xy, np.ones(xy.shape[:2], bool))
     monkeypatch.setattr(training.quick_cases, "case_of", lambda _: case)
     monkeypatch.setattr(training, "KEY_FRAME_SOURCES", leave_points_at_rest(monkeypatch))
     training.store_examples(tmp_path, name)
-    on_keys, disputed = (training._loaded(tmp_path / f"{name}.{part}.npz") for part in ("keys", "every"))
-    assert (on_keys is None) == (name == "balls.0")
-    assert on_keys is None or on_keys.kinds[-1] == "trained"
+    on_keys, disputed = (training.load_example(tmp_path, name, part) for part in ("keys", "disputed"))
+    assert on_keys.kinds[-1] == "trained"
+    assert on_keys.cues.shape[1:3] == on_keys.xy.shape[1:3] == on_keys.visible.shape
     assert disputed.kinds[-1] == "moving"
     assert disputed.cues.shape[:3] == disputed.xy.shape[:3] == (len(disputed.kinds), len(HIT), 1)  # only the ball
     assert np.median(np.abs(disputed.xy[-1] - disputed.truth)) < 1
-    assert "moving: strength" in training.trained_member(tmp_path, [name], 2, 0).names
+    assert "moving: strength" in script("training.train_selection").member_for_quick(tmp_path, [name], 2, 0).names
 
 
 def example_of_ones(training, kinds, names):
@@ -79,6 +79,14 @@ def test_a_video_without_some_cues_has_zeros_in_their_columns(script):
     training = script("training.selection_training")
     batch = training.drawn(example_of_ones(training, ["track"], ["a", "c"]), list("abcd"), np.random.default_rng(0))
     assert (batch.cues == [1, 0, 2, 0]).all()
+
+
+def test_an_example_loses_a_candidate_with_its_own_cues_alone(script):
+    names = ["fine contrast", "fine pass", "fine pass: jump", "track"]
+    example = example_of_ones(script("training.selection_training"), ["track", "fine pass"], names)
+    fewer = example.without(["fine pass"])
+    assert (fewer.kinds.tolist(), fewer.names.tolist()) == (["track"], ["fine contrast", "track"])
+    np.testing.assert_array_equal(fewer.cues, example.cues[:1, ..., [0, 3]])
 
 
 def test_the_training_also_sees_few_candidates_without_flows(script):
