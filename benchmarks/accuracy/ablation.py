@@ -61,7 +61,7 @@ def unfollowed(live: Any, _: np.ndarray, track: Candidate, __: np.ndarray) -> Ca
     return Candidate(live.kind, track.xy)
 
 
-def unmatched(_: np.ndarray, queries: np.ndarray, tracks: np.ndarray, __: np.ndarray) -> tuple[Matches, np.ndarray]:
+def unmatched(_: np.ndarray, queries: np.ndarray, tracks: np.ndarray, *__: np.ndarray) -> tuple[Matches, np.ndarray]:
     """Replaces the rigid templates by some that find nothing."""
     nothing = Matches(np.full(tracks.shape, np.nan), *np.full((3, *tracks.shape[:2]), np.nan))
     return nothing, np.zeros(len(queries), bool)

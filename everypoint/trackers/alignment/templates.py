@@ -57,6 +57,11 @@ class TemplateFits(NamedTuple):
         """Where the query's patch fits and has enough texture to place the point, bool [T, N]."""
         return (self.misfit < GOOD_MISFIT) & (self.deviation < PLACED_PX)
 
+    def holds(self, tracks: np.ndarray) -> np.ndarray:
+        """Where the renewed patch fits, has enough texture, and lies on tracks [T, N, 2]; bool [T, N]."""
+        is_placed = (self.step < GOOD_MISFIT) & (self.deviation < PLACED_PX)
+        return is_placed & (length(self.warp[..., 2] - tracks) < SAME_PX)
+
 
 def align_templates(images: np.ndarray, queries: np.ndarray, tracks: np.ndarray, threads: int = 1) -> TemplateFits:
     """Follow the patches of queries [N, 3] (t, x, y index) beside tracks [T, N, 2] through frames [T, H, W, 3]."""

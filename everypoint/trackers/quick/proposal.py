@@ -80,7 +80,9 @@ class Sources:
         key_queries, is_confirmed = self._frames.on_key_frames(queries)
         on_keys = propose(self._of_keys, key_queries)
         extension = self._frames.extend(on_keys, queries)
-        track = tracked("track", extension.xy[0], extension.shows(on_keys[0].visible))
+        is_held = np.zeros(extension.xy.shape[1:3], bool)  # a bounce may lie between two key frames
+        is_held[extension.times] = on_keys[0].cue("held")
+        track = tracked("track", extension.xy[0], extension.shows(on_keys[0].visible)).with_cues({"held": is_held})
         return Proposal(queries, key_queries, is_confirmed, on_keys, extension, *self._rivals(track, queries))
 
     def _rivals(self, track: Candidate, queries: np.ndarray) -> tuple[list[Candidate], np.ndarray]:

@@ -17,30 +17,34 @@ SURE_MARGIN = 0.22  # of a match without a rival; a match that has only confirme
 
 
 def rigid_matches(
-    frames: np.ndarray, queries: np.ndarray, tracks: np.ndarray, visible: np.ndarray
+    frames: np.ndarray,
+    queries: np.ndarray,
+    tracks: np.ndarray,
+    visible: np.ndarray,
+    only_spots: np.ndarray | None = None,
 ) -> tuple[Matches, np.ndarray]:
-    """The matches [T, N] of queries [N, 3] beside their tracks, and which points [N] are spots."""
-    matches, owners, is_spot = _all_matches(frames, queries, tracks, visible)
-    return _best_matches(matches, owners, len(queries)), is_spot
+    """The matches [T, N] of queries [N, 3] beside their tracks, and which points [N] are spots.
+
+    The points that ``only_spots`` [N] marks get no other templates.
+    """
+    every, parts, owners = np.arange(len(queries)), [], []
+    for kind, images, reach, points in (
+        (surfaces, frames, REACH_PX, every if only_spots is None else every[~only_spots]),
+        (spots, filtered(frames, high_pass), SPOT_REACH_PX, every),
+    ):
+        if len(points):
+            templates, numbers = cut_templates(kind, images, queries[points])
+            rows = points[numbers]
+            parts.append(follow_templates(templates, images, queries[rows], tracks[:, rows], visible[:, rows], reach))
+            owners.append(rows)
+    matches = Matches(*map(np.hstack, zip(*parts, strict=True)))
+    return _best_matches(matches, np.concatenate(owners), len(queries)), np.isin(every, owners[-1])
 
 
 def same_within_px(inputs: TrackInputs) -> float:
     """Up to which two positions mean the same. That is less for a larger original, down to a match's precision."""
     size = inputs.frames.shape[1:3]
     return float(SAME_PX / np.clip(max(inputs.original_size or size) / max(size), 1, 2))
-
-
-def _all_matches(
-    frames: np.ndarray, queries: np.ndarray, tracks: np.ndarray, visible: np.ndarray
-) -> tuple[Matches, np.ndarray, np.ndarray]:
-    """The matches [T, M] of all templates of queries [N, 3], the query int [M] of each, and which [N] are spots."""
-    parts, owners = [], []
-    for kind, images, reach in ((surfaces, frames, REACH_PX), (spots, filtered(frames, high_pass), SPOT_REACH_PX)):
-        templates, rows = cut_templates(kind, images, queries)
-        parts.append(follow_templates(templates, images, queries[rows], tracks[:, rows], visible[:, rows], reach))
-        owners.append(rows)
-    is_spot = np.isin(np.arange(len(queries)), owners[-1])
-    return Matches(*map(np.hstack, zip(*parts, strict=True))), np.concatenate(owners), is_spot
 
 
 def _best_matches(matches: Matches, owners: np.ndarray, count: int) -> Matches:

@@ -17,6 +17,7 @@ from torch import Tensor, nn
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.numerics.reproducible import one_thread
+from everypoint.base.track_arrays import batches
 from everypoint.trackers.confidence.regression import Predictors
 
 WEIGHTS = Path(__file__).with_name("weights.safetensors")  # of all selections
@@ -25,6 +26,7 @@ THRESHOLDS = (1.0, 2.0, 4.0, 8.0, 16.0)  # TAP-Vid's, in the units of `cues.unit
 AGREEMENT_UNITS = (1.0, 4.0)  # distances at which two candidates half agree
 CHANNELS, MESSAGE_CHANNELS = 48, 16  # of a state, and those of them that the candidates nearby see
 REACHES = (1, 2, 4)  # frames to either side that the blocks see, one block each
+POSITIONS_AT_ONCE = 512  # of one call, whose states then stay in the processor's cache
 
 
 class Ratings(NamedTuple):
@@ -130,12 +132,18 @@ def stacked(cues: Predictors, names: Sequence[str]) -> np.ndarray:
 
 def rate(weights: Sequence[Path], cues: Predictors, xy: np.ndarray, own: np.ndarray) -> Ratings:
     """The mean ratings by the networks in some files, of candidates [K, T, N, 2] in units with query frames [N]."""
-    ratings, given = [], (torch.from_numpy(xy), torch.from_numpy(own.astype(np.int64)))
-    for network in map(load_network, weights):
-        values = torch.from_numpy(stacked(cues, network.names))
-        with torch.inference_mode(), one_thread(values):
-            ratings.append(network(values, *given))
-    return mean_of(ratings)
+    return mean_of([_rate_in_batches(load_network(path), cues, xy, own) for path in weights])
+
+
+def _rate_in_batches(network: Ensemble, cues: Predictors, xy: np.ndarray, own: np.ndarray) -> Ratings:
+    values, places, frames = map(torch.from_numpy, (stacked(cues, network.names), xy, own.astype(np.int64)))
+    with torch.inference_mode(), one_thread(values):
+        parts = [
+            network(values[:, :, rows].contiguous(), places[:, :, rows], frames[rows])
+            for rows in batches(len(own), max(1, POSITIONS_AT_ONCE // xy.shape[1]))
+        ]
+        within, *others = zip(*parts, strict=True)
+        return Ratings(torch.cat(within, -2), *(torch.cat(of, -1) for of in others))
 
 
 @functools.cache

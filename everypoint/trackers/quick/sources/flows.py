@@ -29,14 +29,18 @@ def along_flows(video: KeyVideo, queries: np.ndarray) -> tuple[TrackArrays, Trac
 
 
 def open_source(video: KeyVideo) -> Source:
-    """The first source. The track's cue "exact" tells where a template has measured it."""
+    """The first source.
+
+    The track's cue "exact" tells where the query's template has measured it, and "held" where a renewed one agrees.
+    """
     images, evidence, support = video.inputs.frames, video.chains.evidence, video.chains.support
 
     def propose(queries: np.ndarray, _: Sequence[Candidate]) -> list[Candidate]:
         chained, found = along_flows(video, queries)
         fits = align_templates(images, queries, found.tracks, video.inputs.threads)
         found, is_exact = placed(fits, found, images, evidence.appearance(queries), surfaces_of(images, queries))
-        track = tracked("track", found.tracks, found.visible).with_cues({"exact": is_exact})
+        cues = {"exact": is_exact, "held": found.visible & fits.holds(found.tracks)}
+        track = tracked("track", found.tracks, found.visible).with_cues(cues)
         candidates = [track, tracked("chained", *chained), by_templates(fits)]
         if support is not None:
             motion = affine_tracks(found, queries, support, NEIGHBOURS_RADIUS * max(evidence.size), NEIGHBOURS)

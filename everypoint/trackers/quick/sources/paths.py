@@ -1,16 +1,31 @@
-"""Turns a path with gaps into a candidate, for the sources that search in every frame."""
+"""What the sources of every frame share: which points need no search, and the candidate of a path with gaps."""
 
 from __future__ import annotations
 
 import numpy as np
 
 from everypoint.base.track_arrays import before_and_after
-from everypoint.geometry import length
+from everypoint.geometry import inside_index, length
 from everypoint.trackers.confidence.regression import Predictors
+from everypoint.trackers.flight.launch import changes_abruptly
 from everypoint.trackers.selection.candidates import Candidate, tracked
 from everypoint.trackers.selection.twins import highest_so_far
 
 MAX_GAP_FRAMES = 12  # longer gaps count as this
+BORDER_PX = 4  # of a frame, in which too little of a template is left
+
+
+def is_settled(track: Candidate, frames: np.ndarray) -> np.ndarray:
+    """The points, bool [N], whose track a template has held for as long as it is inside the frames.
+
+    A template hardly notices a tiny thing leave, so the colours under the track must not change abruptly either.
+    """
+    is_inside = inside_index(track.xy - BORDER_PX, *np.subtract(frames.shape[1:3], 2 * BORDER_PX))
+    is_held = is_inside.any(0) & (track.cue("held") | ~is_inside).all(0)
+    if is_held.any():
+        stays_inside = (is_inside[:-1] & is_inside[1:])[:, is_held]
+        is_held[is_held] = ~(changes_abruptly(frames, track.xy[:, is_held]) & stays_inside).any(0)
+    return np.asarray(is_held)
 
 
 def rival_of(track: Candidate, kind: str, xy: np.ndarray, is_found: np.ndarray, cues: Predictors) -> Candidate:

@@ -16,7 +16,7 @@ def leave_points_at_rest(monkeypatch):
         def propose(queries, _):
             xy = np.array(at_rest(queries, len(video.inputs.frames)).xy)
             visible = np.ones(xy.shape[:2], bool)
-            track = tracked("track", xy, visible).with_cues({"exact": ~visible})
+            track = tracked("track", xy, visible).with_cues({"exact": ~visible, "held": ~visible})
             resting = [Candidate(kind, xy) for kind in ("rest", "camera")]
             return [track, by_templates(align_templates(video.inputs.frames, queries, xy))._replace(xy=xy), *resting]
 

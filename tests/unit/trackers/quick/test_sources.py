@@ -14,8 +14,9 @@ from everypoint.trackers.live.networks import load_networks
 from everypoint.trackers.quick import quick_and_best
 from everypoint.trackers.quick.sources import moving, rigid
 from everypoint.trackers.quick.sources.base import propose
-from everypoint.trackers.quick.sources.live_passes import LivePass, disputed, doubtful_jumps
-from everypoint.trackers.selection.candidates import Candidate, tracked
+from everypoint.trackers.quick.sources.live_passes import LivePass, disputed
+from everypoint.trackers.quick.sources.paths import is_settled
+from everypoint.trackers.selection.candidates import tracked
 from everypoint.trackers.selection.network import QUICK_WEIGHTS, load_network
 from everypoint.trackers.track_inputs import TrackInputs
 from tests.unit.trackers.flight.test_following import FRAMES, HIT, LEVEL, filmed
@@ -68,19 +69,29 @@ def test_a_pass_follows_its_rows_both_ways_and_leaves_the_others_on_the_track():
     assert disputed(track, [found], SIZE).tolist() == [True, False, True]
 
 
-def test_a_jump_of_one_pass_is_doubted_unless_the_other_pass_agrees():
-    frames, queries = panning(3), np.float32([[0, 60, 60], [0, 100, 80]])
-    xy, jump = np.tile(queries[:, 1:], (2, 3, 1, 1)), np.zeros((2, 3, 2))
-    xy[0, 2], xy[1, 2, 1], jump[0, 2] = 140, 140, 2
-    one, other = (Candidate("pass", xy[k], cues={"jump": jump[k]}) for k in range(2))
-    assert np.argwhere(doubtful_jumps(one, other, frames, queries)).tolist() == [[2, 0]]
-    assert not doubtful_jumps(other, one, frames, queries).any()
+def track_of(xy, *, visible=True, held=False):
+    """The track [T, N, 2] as the sources of every frame get it."""
+    return tracked("track", xy, np.full(xy.shape[:2], visible)).with_cues({"held": np.full(xy.shape[:2], held)})
+
+
+def test_a_point_is_settled_if_it_is_held_in_all_frames_that_show_it():
+    frames = panning(8)
+    leaving = np.where(np.array(PAN) > 0, np.subtract(SIZE[::-1], 8), 8)
+    track = track_of(np.float32([(90, 80), (120, 90), leaving] + np.arange(8)[:, None, None] * PAN), held=True)
+    track.cue("held")[-1, 1:] = False
+    assert is_settled(track, frames).tolist() == [True, False, True]
+
+
+def test_a_settled_point_gets_no_rigid_template():
+    frames, xy = panning(4), np.float32([(90, 80)] + np.arange(4)[:, None, None] * PAN)
+    source, queries = rigid.open_source(TrackInputs(frames)), np.float32([[0, 90, 80]])
+    assert [source(queries, [track_of(xy, held=held)])[0].visible.sum() for held in (False, True)] == [3, 0]
 
 
 def test_a_tiny_thing_is_followed_although_a_template_confirms_the_floor():
     frames = filmed(LEVEL, radius=2, shutter=0)
     queries, resting = np.float32([[0, *LEVEL[0] - 0.5]]), np.tile(LEVEL[0] - 0.5, (FRAMES, 1, 1))
-    others = [tracked(kind, resting, np.ones((FRAMES, 1), bool)) for kind in ("track", "rigid")]
+    others = [track_of(resting, held=True), tracked("rigid", resting, np.ones((FRAMES, 1), bool))]
     (path,) = moving.open_source(TrackInputs(frames))(queries, others)
     np.testing.assert_allclose(path.xy[:, 0], LEVEL - 0.5, atol=2)
 
@@ -88,14 +99,14 @@ def test_a_tiny_thing_is_followed_although_a_template_confirms_the_floor():
 def test_a_template_does_not_follow_a_track_that_jumps_to_the_next_of_equal_things():
     frames, track = filmed(LEVEL, LEVEL - [30, 0], radius=6, shutter=0), np.float32(LEVEL[:, None] - 0.5)
     track[10:] -= [30, 0]
-    given = tracked("track", track, np.ones((FRAMES, 1), bool))
+    given = track_of(track)
     (matches,) = rigid.open_source(TrackInputs(frames))(np.float32([[0, *track[0, 0]]]), [given])
     np.testing.assert_allclose(matches.xy[:, 0], LEVEL - 0.5, atol=2)
 
 
 def test_the_weights_know_exactly_the_cues_of_the_sources_of_every_frame():
     queries = np.float32([[0, *LEVEL[0]]])
-    track = tracked("track", np.tile(queries[:, 1:], (FRAMES, 1, 1)), np.zeros((FRAMES, 1), bool))
+    track = track_of(np.tile(queries[:, 1:], (FRAMES, 1, 1)), visible=False)
     sources = [source.open_source(TrackInputs(filmed(LEVEL))) for source in quick_and_best.EVERY_FRAME_SOURCES]
     _, *found = propose(sources, queries, [track])
     known = {name for name in load_network(QUICK_WEIGHTS).names if name.startswith(("rigid: ", "moving: "))}
