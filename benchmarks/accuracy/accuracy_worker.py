@@ -1,5 +1,6 @@
 """Track the cases of accuracy.py with the everypoint that PYTHONPATH names, through its public interface alone."""
 
+import resource
 import sys
 import time
 from pathlib import Path
@@ -21,5 +22,9 @@ if __name__ == "__main__":
                 found = model.track(case["queries"])
             else:
                 found = everypoint.track(case["frames"], case["queries"], preset=preset, device="cpu", on_cut="ignore")
-            seconds = time.process_time() - started
-            np.savez(path.with_suffix(f".{side}.{preset}.npz"), xy=found.xy, visible=found.visible, seconds=seconds)
+            seconds, megabytes = (
+                time.process_time() - started,
+                resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024,
+            )
+            result = path.with_suffix(f".{side}.{preset}.npz")
+            np.savez(result, xy=found.xy, visible=found.visible, seconds=seconds, megabytes=megabytes)

@@ -113,6 +113,23 @@ def test_a_network_that_takes_over_rates_alike_whatever_its_new_cues_are(script)
     torch.testing.assert_close(new(cues, xy, own), old(cues[..., 1::2], xy, own))
 
 
+def test_a_mount_rests_in_the_image_and_occludes_the_points_that_it_covers(script):
+    augment, random = script("training.live.augment"), np.random.default_rng(0)
+    xy = random.integers((60, 40), size=(3, 50, 2)) + 0.5
+    black = augment.Video(np.zeros((3, 40, 60, 3), np.uint8), xy, np.ones((3, 50), bool))
+    video = augment.with_mount(black, 10, random)
+    x, y = video.xy.astype(int).transpose(2, 0, 1)
+    is_on_mount = video.frames[np.arange(3)[:, None], y, x].any(-1)
+    assert is_on_mount[:, :50].any()
+    np.testing.assert_array_equal(video.visible[:, :50], ~is_on_mount[:, :50])
+    assert (is_on_mount & video.visible)[:, 50:].all()
+
+
+def test_every_training_video_is_drawn(script):
+    cases = script("training.quick_cases")
+    assert all(sum(cases.draws_of(name)) for name in cases.names() + cases.selection_cases.names())
+
+
 def test_a_puppet_s_layer_has_an_exact_inverse(script):
     puppets, points = script("training.puppets"), np.array([[3.0, 5], [40, 22]])
     chance = puppets.Chance(np.random.default_rng(0), 4, [])
