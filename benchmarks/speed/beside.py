@@ -3,7 +3,7 @@
     python benchmarks/speed/beside.py 755636c
 
 The sets are the four whole clips, the eight robots, and a grid of 576 points on 32 frames of goat at 480p. A short
-clip before each set loads the weights and compiles the loops, and does not count. Needs Linux.
+clip before each set loads the weights, and its time does not count. Needs Linux.
 """
 
 from __future__ import annotations
@@ -40,9 +40,10 @@ def with_grid(frames: np.ndarray) -> Video:
 
 
 def compared(folder: Path, videos: Iterable[Video], sides: dict[str, Path]) -> list[str]:
-    """Track some videos with both checkouts. Returns the cells of their seconds and of their memory."""
+    """Track some videos with both checkouts. Returns four cells: seconds, their ratio, peak memory and its ratio."""
     folder.mkdir()
-    for number, (frames, queries) in enumerate([with_grid(cases.real("dog", 6).frames), *videos]):
+    warm_up = with_grid(cases.real("dog", 6).frames)
+    for number, (frames, queries) in enumerate([warm_up, *videos]):
         np.savez(folder / f"{number:02}.case.npz", frames=frames, queries=queries, presets=["quick"])
     track(folder, sides)
     cells = []
@@ -68,6 +69,7 @@ def main() -> None:
     }
     with tempfile.TemporaryDirectory() as folder:
         sides = checkouts(Path(folder), commit)
+        compared(Path(folder, "compiling"), [with_grid(cases.real("goat", 3).frames)], sides)
         rows = [[name, *compared(Path(folder, name), videos, sides)] for name, videos in sets.items()]
     print(provenance(), markdown(["", "seconds", "ratio", "MB", "ratio"], rows), sep="\n\n")
 

@@ -1,7 +1,8 @@
 """Tracks the training videos with all sources of quick, and stores the candidates with their cues and the truth.
 
-The Snakefile runs this, and both selections learn from its examples. Each video gives one of its key frames, and one of
-the points that a source of every frame disputes. Debian's package libosmesa6 lets MuJoCo render without a display.
+The Snakefile runs this, and both selections learn from its examples. Each video gives an example from its key frames,
+and another from the points that a source of every frame disputes.
+Debian's package libosmesa6 lets MuJoCo render without a display.
 """
 
 from __future__ import annotations
@@ -47,7 +48,7 @@ def stored_videos(listing: Path) -> tuple[Path, list[str]]:
 
 
 def store_examples(folder: Path, name: str) -> None:
-    """Compute both examples of a video unless they are stored. An empty file stands for none."""
+    """Compute both examples of a video unless the last one is stored. A file without arrays stands for none."""
     if (folder / f"{name}.{DISPUTED}.npz").exists():
         return
     cv2.setNumThreads(1)
@@ -79,7 +80,7 @@ def proposal_of(case: Case, options: Mapping[str, object]) -> tuple[Proposal, Ra
 
 
 def key_example(name: str, case: Case, proposal: Proposal, rater: Rater) -> Example:
-    """The example of the key frames. A further candidate imitates a trained tracker."""
+    """The example of the key frames. A further candidate imitates a trained tracker by the truth plus errors."""
     times, own = proposal.extension.times, proposal.key_queries[:, 0].astype(int)
     case = Case(case.frames[times], proposal.key_queries, case.xy[times], case.visible[times])
     random = np.random.default_rng(zlib.crc32(name.encode()))

@@ -45,9 +45,10 @@ class Example(NamedTuple):
     right_within: np.ndarray  # the error up to which the confidence counts a point as right
     is_real: np.ndarray  # then occluded points have no position
 
-    def without(self, kinds: Sequence[str]) -> Example:
-        """The example without some candidates and their own cues."""
-        kept, known = ~np.isin(self.kinds, kinds), ~np.isin(np.char.partition(self.names, ":")[:, 0], kinds)
+    def without(self, kinds: Sequence[str], names: Sequence[str] = ()) -> Example:
+        """The example without some candidates and their own cues, and without the cues with these ``names``."""
+        kept, sources = ~np.isin(self.kinds, kinds), np.char.partition(self.names, ":")[:, 0]
+        known = ~np.isin(sources, kinds) & ~np.isin(self.names, names)
         cues = self.cues[kept].compress(known, axis=-1)
         return self._replace(kinds=self.kinds[kept], names=self.names[known], cues=cues, xy=self.xy[kept])
 

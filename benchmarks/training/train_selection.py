@@ -14,6 +14,7 @@ from everypoint.trackers.quick.sources.live_passes import WORKING_SIDES
 from everypoint.trackers.selection import network
 
 MEMBERS, STEPS, QUICK_STEPS = 2, 1700, 2000
+CUES_OF_QUICK = ("track: exact", "track: held")  # which the track of a model lacks
 
 
 def train_selection(job: Job) -> None:
@@ -33,7 +34,7 @@ def member_for_models(folder: Path, names: list[str], steps: int, seed: int) -> 
     examples = []
     for name in names:
         if name in selection_cases.names() and (example := load_example(folder, name, ON_KEYS)):
-            examples += [example.without(list(WORKING_SIDES))] * selection_cases.draws_of(name)
+            examples += [example.without(list(WORKING_SIDES), CUES_OF_QUICK)] * selection_cases.draws_of(name)
     return train(examples, steps, seed)
 
 

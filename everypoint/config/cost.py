@@ -20,10 +20,11 @@ HELD_MB = 3300.0  # of flows in memory: all pairs of the default plan for 256 fr
 CONTEXTS_HELD = 100  # frames with queries: RAFT's context takes half a second to make, and 3 MB at 854x480
 
 
-def most_whole_frames(pixels: int) -> int:
-    """The longest video that ``quick`` and ``best`` track without temporal windows, if a frame has so many pixels.
+def longest_single_window(pixels: int) -> int:
+    """The most key frames that ``quick`` and ``best`` track as one window, if a frame has so many pixels.
 
     Two neighbouring windows are in memory together, so one in their place needs no more, and has no seam.
+    ``HELD_MB`` limits the flows per window, so that would compute those of large frames several times.
     """
     return WINDOW_FRAMES if pixels > LARGE_PIXELS else 2 * WINDOW_FRAMES - OVERLAP_FRAMES
 

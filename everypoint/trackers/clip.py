@@ -20,7 +20,7 @@ from everypoint.base.artifacts.stored_dense import Dense
 from everypoint.base.artifacts.stored_tracks import Tracks, describe
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.base.track_arrays import Follow, TracksWithError, cut
-from everypoint.config.cost import OVERLAP_FRAMES, WINDOW_FRAMES, most_whole_frames
+from everypoint.config.cost import OVERLAP_FRAMES, WINDOW_FRAMES, longest_single_window
 from everypoint.config.presets import second_preset
 from everypoint.config.trackers import FlowPreset, Preset, WalkPreset
 from everypoint.config.tracking.semantic import MIN_SIDE_PX
@@ -50,7 +50,7 @@ def tracked_windows(frames: int, size: tuple[int, ...] = (0, 0)) -> Windows:
 
     Their flows bridge a short insert, so cuts end none.
     """
-    if frames <= most_whole_frames(size[0] * size[1]):
+    if frames <= longest_single_window(size[0] * size[1]):
         return Windows([range(frames)])
     return windows_of(frames, WINDOW_FRAMES, overlap=OVERLAP_FRAMES)
 

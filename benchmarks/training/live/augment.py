@@ -126,18 +126,21 @@ def _sprite(photo: np.ndarray, random: np.random.Generator, width: int, height: 
     return np.dstack([colours, 255 * (1 - radius) * min(width, height) / 2]).clip(0, 255).astype(np.uint8)
 
 
-def with_mount(video: Video, points: int, random: np.random.Generator) -> Video:
-    """The video behind a plain thing that is fixed to the camera, such as a gripper, with further tracks on that."""
+def with_mount(video: Video, count: int, random: np.random.Generator) -> Video:
+    """The video behind a plain thing that is fixed to the camera, such as a gripper.
+
+    It has a straight or curved edge towards one of eight sides, and a finger. ``count`` further tracks rest on it.
+    """
     yx, angle = np.indices(video.size).transpose(1, 2, 0) / video.size - 0.5, random.integers(8) * np.pi / 4
     outwards, across = yx @ (np.cos(angle), np.sin(angle)), yx @ (-np.sin(angle), np.cos(angle))
-    edge, has_finger = random.uniform(0.2, 0.4), np.abs(across - random.uniform(-0.4, 0.4)) < random.uniform(0, 0.1)
-    mask = outwards > edge + random.choice([0, 0.5]) * across**2 - random.uniform(0, 0.2) * has_finger
+    edge, in_finger = random.uniform(0.2, 0.4), np.abs(across - random.uniform(-0.4, 0.4)) < random.uniform(0, 0.1)
+    mask = outwards > edge + random.choice([0, 0.5]) * across**2 - random.uniform(0, 0.2) * in_finger
     colours = (random.uniform(25, 200) + random.normal(0, 12, 3)) * (1 + yx[mask] @ random.normal(0, 0.2, (2, 1)))
     lights = np.exp(log_uniform(random, 0.003, 0.1) * wander(random, np.arange(len(video.frames)), 12, 1))
     frames = video.frames.copy()
     frames[:, mask] = (lights[..., None] * colours).clip(0, 255)
     is_covered = np.array([inside_mask(xy, mask, video.size) for xy in video.xy])
-    xy = np.tile(index_to_raster(random.choice(np.argwhere(mask.T), points)), (len(frames), 1, 1))
+    xy = np.tile(index_to_raster(random.choice(np.argwhere(mask.T), count)), (len(frames), 1, 1))
     visible = np.hstack([video.visible & ~is_covered, np.ones(xy.shape[:2], bool)])
     return Video(frames, np.hstack([video.xy, xy]), visible)
 

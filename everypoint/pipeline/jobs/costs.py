@@ -26,7 +26,7 @@ from everypoint.config.cost import (
     WINDOW_FRAMES,
     Cost,
     Size,
-    most_whole_frames,
+    longest_single_window,
 )
 from everypoint.config.cotracker_cost import source_cost
 from everypoint.config.features import ResNet
@@ -303,7 +303,7 @@ def _with_second_tracker(cost: Cost, size: Size, preset: Preset, points: int) ->
 def _tracking(size: Size, preset: Preset, points: int) -> Cost:
     if own := preset.tracking_cost(size, points):
         return own
-    if preset.grows and size.frames > most_whole_frames(size.pixels):
+    if preset.grows and size.frames > longest_single_window(size.pixels):
         parts = (size.frames - OVERLAP_FRAMES) / (WINDOW_FRAMES - OVERLAP_FRAMES)
         one = _tracking(size._replace(frames=WINDOW_FRAMES), preset, points)
         two = 2 * one.megabytes - TORCH_MB  # the next part takes over flows of the one before

@@ -91,7 +91,7 @@ class Foreground:
         """Compute the :func:`difference` of one tile from the other frames, without storing their views."""
         box = np.s_[top : top + TILE_PX, left : left + TILE_PX]
         height, width = self._change[box].shape
-        planes = np.zeros((3, height, TILE_PX), np.float32)
+        planes = np.zeros((3, height, TILE_PX), np.float32)  # padded to whole vectors
         planes[..., :width] = np.moveaxis(self.image[box], -1, 0)
         least, second = np.full((2, height, TILE_PX), FULL_LEVELS, np.float32)
         for t in self._others:
@@ -103,7 +103,10 @@ class Foreground:
 
 @compiled
 def _compare_view(tile: np.ndarray, image: np.ndarray, warp: np.ndarray, least: np.ndarray, second: np.ndarray) -> None:
-    """Update the two smallest differences [h, TILE_PX] of a tile [3, h, TILE_PX] with those from a warped image."""
+    """Update the two smallest differences [h, TILE_PX] of a tile [3, h, TILE_PX] with those from another frame.
+
+    That ``image`` is :func:`packed`, and the homography ``warp`` maps the tile's pixels into it.
+    """
     for row in range(len(least)):
         for column in range(0, TILE_PX, LANES):
             columns, at = load(_COLUMNS, column), row * TILE_PX + column

@@ -21,8 +21,8 @@ LEFT_LEVELS = 14  # by which the colours at a query change when its thing leaves
 AFTER_FRAMES = (1, 4, 7)  # from then, in which the place shows its background
 CLICK_PX = 2.0  # by which a query may miss the middle of its thing, besides most of its radius
 MIN_STRENGTH = 5.0
-MIN_CARRIED_STRENGTH = 15.0  # of a blob that a track carries away; a fainter one is mostly a spot on a larger thing
-CARRIED_SHARE = 0.6  # of the change at the query's place, which the pixels under such a track stay below
+MIN_FOLLOWED_STRENGTH = 15.0  # of a blob that a track follows; a fainter one is mostly a spot on a larger thing
+FOLLOWED_SHARE = 0.6  # of the change at the query's place, which the pixels under such a track stay below
 MAX_RING_SHARE = 0.4  # of a blob's change that most of a ring around it may have
 _ANGLES = np.linspace(0, 2 * np.pi, 16, endpoint=False)
 _RING = 3.2 * np.column_stack([np.cos(_ANGLES), np.sin(_ANGLES)])  # in sigmas
@@ -47,7 +47,7 @@ class _Departure(NamedTuple):
 def things_at(footage: Footage, queries: np.ndarray, tracks: np.ndarray | None = None) -> dict[int, Thing]:
     """The things under queries [N, 3] (t, x, y index), by the numbers of those that have one.
 
-    Faint ones are left to the ``tracks`` [T, N, 2] of another tracker, if these follow them out of their places.
+    A faint one is omitted if the ``tracks`` [T, N, 2] of another tracker follow it in each direction in which it moves.
     """
     things: dict[int, Thing] = {}
     largest = max(SMALL_SHARE * max(footage.size), SMALL_PX)
@@ -57,7 +57,7 @@ def things_at(footage: Footage, queries: np.ndarray, tracks: np.ndarray | None =
             thing = _thing_in(before, after) if after else None
             if not thing or thing.sigma > largest or (row in things and thing.strength <= things[row].strength):
                 continue
-            if thing.strength >= MIN_CARRIED_STRENGTH or tracks is None or not _is_carried(thing, departure):
+            if thing.strength >= MIN_FOLLOWED_STRENGTH or tracks is None or not _track_follows(thing, departure):
                 things[row] = thing
     return things
 
@@ -82,20 +82,23 @@ def _differ(patches: np.ndarray, others: np.ndarray) -> np.ndarray:
     return np.abs(patches - others).max(-1).mean(-1) > LEFT_LEVELS
 
 
-def _is_carried(thing: Thing, departure: _Departure) -> bool:
+def _track_follows(thing: Thing, departure: _Departure) -> bool:
     """Whether the pixels under a thing's track change clearly less than those of the place that it has left."""
 
     def change(crops: list[np.ndarray]) -> float:
         patches = np.array([patches_at(crop, CROP_PX - thing.offset[None], thing.sigma) for crop in crops])
         return float(np.abs(patches[1:] - patches[0]).mean())
 
-    return change(departure.on_track) < CARRIED_SHARE * change(departure.at_place)
+    return change(departure.on_track) < FOLLOWED_SHARE * change(departure.at_place)
 
 
 def _departures(
     footage: Footage, queries: np.ndarray, tracks: np.ndarray | None, direction: int
 ) -> dict[int, _Departure]:
-    """The departure of each query, in one direction of time."""
+    """Crop each query's place in its own frame, and ``AFTER_FRAMES`` after its colours change in one direction of time.
+
+    A place that never changes has only the first crop.
+    """
     own, xy, sides = queries[:, 0].astype(int), queries[:, 1:], (2 * CROP_PX + 1, 2 * CROP_PX + 1)
     first, left_at = np.zeros((len(own), 25, 3), np.float32), np.full(len(own), np.nan)
     departures = defaultdict[int, _Departure](lambda: _Departure([], []))

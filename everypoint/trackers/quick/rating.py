@@ -78,8 +78,8 @@ class Rater:
     def _by_networks(self, proposal: Proposal) -> RatedCandidates:
         """Rate the key frames, and extend these ratings to all frames. Then rate the disputed points with the rivals.
 
-        That second rating holds for all candidates where a rival disputes and beats the track. It also holds for a
-        rival wherever it lies apart from the track, so that a path can stay on a ball through a gap.
+        That second rating replaces the first for all candidates where a rival disputes and beats the track. A rival
+        also gets it wherever it lies apart from the track, so that a path can stay on a ball through a gap.
         """
         key_cues, count = self.key_cues(proposal), len(proposal.on_keys)
         rated = RatedCandidates.absent(proposal.xy)

@@ -55,7 +55,8 @@ def _difference(squared: np.float32, low: np.float32, high: np.float32) -> np.fl
 def _cost(samples: np.ndarray, ramp: np.ndarray, image: np.ndarray, pose: np.ndarray) -> float:
     """The cost of one template, with bilinear look-ups. The frame's edges are extended.
 
-    The rows of its ``samples`` [6, SAMPLES] are x, y, red, green, blue and the expected difference.
+    The rows of its ``samples`` [6, SAMPLES] are x, y, red, green, blue and the expected difference. The ``ramp``
+    (low, high) maps distances of colours to differences from 0 to 1, as :func:`_difference` does for single numbers.
     """
     if not math.isfinite(pose[0] + pose[1] + pose[2]):
         return 1.0

@@ -21,15 +21,15 @@ def rigid_matches(
     queries: np.ndarray,
     tracks: np.ndarray,
     visible: np.ndarray,
-    only_spots: np.ndarray | None = None,
+    skips_surfaces: np.ndarray | None = None,
 ) -> tuple[Matches, np.ndarray]:
     """The matches [T, N] of queries [N, 3] beside their tracks, and which points [N] are spots.
 
-    The points that ``only_spots`` [N] marks get no other templates.
+    A spot is darker or brighter than all around it. Points that ``skips_surfaces`` [N] marks get only such a template.
     """
     every, parts, owners = np.arange(len(queries)), [], []
     for kind, images, reach, points in (
-        (surfaces, frames, REACH_PX, every if only_spots is None else every[~only_spots]),
+        (surfaces, frames, REACH_PX, every if skips_surfaces is None else every[~skips_surfaces]),
         (spots, filtered(frames, high_pass), SPOT_REACH_PX, every),
     ):
         if len(points):
@@ -38,7 +38,8 @@ def rigid_matches(
             parts.append(follow_templates(templates, images, queries[rows], tracks[:, rows], visible[:, rows], reach))
             owners.append(rows)
     matches = Matches(*map(np.hstack, zip(*parts, strict=True)))
-    return _best_matches(matches, np.concatenate(owners), len(queries)), np.isin(every, owners[-1])
+    spot_rows = owners[-1]
+    return _best_matches(matches, np.concatenate(owners), len(queries)), np.isin(every, spot_rows)
 
 
 def same_within_px(inputs: TrackInputs) -> float:

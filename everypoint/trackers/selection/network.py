@@ -136,13 +136,14 @@ def rate(weights: Sequence[Path], cues: Predictors, xy: np.ndarray, own: np.ndar
 
 
 def _rate_in_batches(network: Ensemble, cues: Predictors, xy: np.ndarray, own: np.ndarray) -> Ratings:
-    values, places, frames = map(torch.from_numpy, (stacked(cues, network.names), xy, own.astype(np.int64)))
+    """:func:`rate` with one file's networks, for a few points at a time."""
+    values, places, query_frames = map(torch.from_numpy, (stacked(cues, network.names), xy, own.astype(np.int64)))
     with torch.inference_mode(), one_thread(values):
         parts = [
-            network(values[:, :, rows].contiguous(), places[:, :, rows], frames[rows])
+            network(values[:, :, rows].contiguous(), places[:, :, rows], query_frames[rows])
             for rows in batches(len(own), max(1, POSITIONS_AT_ONCE // xy.shape[1]))
         ]
-        within, *others = zip(*parts, strict=True)
+        within, *others = zip(*parts, strict=True)  # only `within` has an axis after that of the points
         return Ratings(torch.cat(within, -2), *(torch.cat(of, -1) for of in others))
 
 

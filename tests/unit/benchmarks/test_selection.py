@@ -87,6 +87,7 @@ def test_an_example_loses_a_candidate_with_its_own_cues_alone(script):
     fewer = example.without(["fine pass"])
     assert (fewer.kinds.tolist(), fewer.names.tolist()) == (["track"], ["fine contrast", "track"])
     np.testing.assert_array_equal(fewer.cues, example.cues[:1, ..., [0, 3]])
+    assert example.without([], ["fine contrast"]).names.tolist() == names[1:]
 
 
 def test_the_training_also_sees_few_candidates_without_flows(script):

@@ -15,10 +15,11 @@ MAX_GAP_FRAMES = 12  # longer gaps count as this
 BORDER_PX = 4  # of a frame, in which too little of a template is left
 
 
-def is_settled(track: Candidate, frames: np.ndarray) -> np.ndarray:
+def needs_no_search(track: Candidate, frames: np.ndarray) -> np.ndarray:
     """The points, bool [N], whose track a template has held for as long as it is inside the frames.
 
     A template hardly notices a tiny thing leave, so the colours under the track must not change abruptly either.
+    No track counts as held between key frames, so all points in view are searched if a video skips frames.
     """
     is_inside = inside_index(track.xy - BORDER_PX, *np.subtract(frames.shape[1:3], 2 * BORDER_PX))
     is_held = is_inside.any(0) & (track.cue("held") | ~is_inside).all(0)

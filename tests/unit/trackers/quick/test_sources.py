@@ -15,7 +15,7 @@ from everypoint.trackers.quick import quick_and_best
 from everypoint.trackers.quick.sources import moving, rigid
 from everypoint.trackers.quick.sources.base import propose
 from everypoint.trackers.quick.sources.live_passes import LivePass, disputed
-from everypoint.trackers.quick.sources.paths import is_settled
+from everypoint.trackers.quick.sources.paths import needs_no_search
 from everypoint.trackers.selection.candidates import tracked
 from everypoint.trackers.selection.network import QUICK_WEIGHTS, load_network
 from everypoint.trackers.track_inputs import TrackInputs
@@ -79,7 +79,7 @@ def test_a_point_is_settled_if_it_is_held_in_all_frames_that_show_it():
     leaving = np.where(np.array(PAN) > 0, np.subtract(SIZE[::-1], 8), 8)
     track = track_of(np.float32([(90, 80), (120, 90), leaving] + np.arange(8)[:, None, None] * PAN), held=True)
     track.cue("held")[-1, 1:] = False
-    assert is_settled(track, frames).tolist() == [True, False, True]
+    assert needs_no_search(track, frames).tolist() == [True, False, True]
 
 
 def test_a_settled_point_gets_no_rigid_template():

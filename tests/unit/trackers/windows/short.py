@@ -5,4 +5,4 @@ def shorten_windows(monkeypatch, frames, overlap):
     """Make quick track every video of more than so many ``frames`` in windows."""
     monkeypatch.setattr("everypoint.trackers.clip.WINDOW_FRAMES", frames)
     monkeypatch.setattr("everypoint.trackers.clip.OVERLAP_FRAMES", overlap)
-    monkeypatch.setattr("everypoint.trackers.clip.most_whole_frames", lambda _: frames)
+    monkeypatch.setattr("everypoint.trackers.clip.longest_single_window", lambda _: frames)
