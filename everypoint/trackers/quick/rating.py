@@ -71,8 +71,6 @@ class Rater:
             cues[name][: len(extended), between] = values[: len(extended), between]
             cues[name][count:] = values[len(extended) :]
         cues[VOTE][count:] = cues[VOTE][0]
-        cues["between key frames"], cues["covered"] = np.zeros((2, *shape), np.float32)
-        cues["between key frames"][:, between], cues["covered"][:count] = 1, extension.is_covered
         return cues
 
     def _by_networks(self, proposal: Proposal) -> RatedCandidates:
@@ -95,7 +93,7 @@ class Rater:
         return rated
 
     def _on_key_frames(self, proposal: Proposal, key_cues: Predictors) -> RatedCandidates:
-        """By both files of weights, whose mean errs less on short real clips than the further training alone."""
+        """By both files of weights, since the further training alone has forgotten too much of plain surfaces."""
         xy, own = proposal.key_xy, proposal.key_queries[:, 0].astype(int)
         ratings = network.rate([self._base_weights, self._weights], key_cues, xy / self._in_keys.unit, own)
         rated = RatedCandidates.of(ratings, xy, self.unit, key_cues[VOTE][0])

@@ -25,12 +25,15 @@ from everypoint.trackers.quick.sources.base import Source
 from everypoint.trackers.quick.video import KeyVideo
 from everypoint.trackers.selection.candidates import Candidate
 from everypoint.trackers.selection.cues import unit_px
+from everypoint.trackers.selection.twins import on_resting_twin
 from everypoint.trackers.track_inputs import TrackInputs, needed
 
 WORKING_SIDES = {"fine pass": 320, "coarse pass": 192}
 GAPS = (4, 16, 8, 16)  # frames that the long flow bridges, one after another
 FEATURE_CHANNELS = 48  # of the whitened features, whose strongest components come last
 SAME_UNITS = 1.0  # between two candidates that agree; see `unit_px`
+OWN_PX = 12.0  # between two places on the same thing
+CLEAR_JUMP = 1.0  # of the cue "jump", which means 7 px of a pass
 DISPUTED_SHARE = 0.05  # of its frames, above which a point is followed
 
 
@@ -47,9 +50,25 @@ def open_source(video: KeyVideo) -> Source:
             is_disputed = disputed(track, rivals, inputs.frames.shape[1:3])
             rivals = [live.candidate(queries, track, np.flatnonzero(is_disputed & ~on_line))]
             candidates += rivals
-        return candidates
+        return [
+            _withdrawn(one, track, doubtful_jumps(one, other, inputs.frames, queries))
+            for one, other in zip(candidates, candidates[::-1], strict=True)
+        ]
 
     return propose
+
+
+def doubtful_jumps(one: Candidate, other: Candidate, frames: np.ndarray, queries: np.ndarray) -> np.ndarray:
+    """Where [T, N] a pass has jumped onto a resting twin, or away from the other pass, as onto another leg."""
+    jump, other_jump = (of.cue("jump") if of.cues else 0 for of in (one, other))
+    is_alone = (jump > other_jump + CLEAR_JUMP / 2) & (length(one.xy - other.xy) > OWN_PX)
+    return is_alone | ((jump > CLEAR_JUMP) & on_resting_twin(frames, one.xy, queries, OWN_PX))
+
+
+def _withdrawn(live: Candidate, track: Candidate, where: np.ndarray) -> Candidate:
+    """A pass that keeps to the track in some places [T, N], as if it had not followed the points there."""
+    cues = {name: values * ~where for name, values in (live.cues or {}).items()}
+    return live._replace(xy=np.where(where[..., None], track.xy, live.xy), cues=cues)
 
 
 def disputed(track: Candidate, rivals: Sequence[Candidate], size: tuple[int, int]) -> np.ndarray:

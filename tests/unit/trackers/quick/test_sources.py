@@ -14,9 +14,9 @@ from everypoint.trackers.live.networks import load_networks
 from everypoint.trackers.quick import quick_and_best
 from everypoint.trackers.quick.sources import moving, rigid
 from everypoint.trackers.quick.sources.base import propose
-from everypoint.trackers.quick.sources.live_passes import LivePass, disputed
+from everypoint.trackers.quick.sources.live_passes import LivePass, disputed, doubtful_jumps
 from everypoint.trackers.quick.sources.paths import needs_no_search
-from everypoint.trackers.selection.candidates import tracked
+from everypoint.trackers.selection.candidates import Candidate, tracked
 from everypoint.trackers.selection.network import QUICK_WEIGHTS, load_network
 from everypoint.trackers.track_inputs import TrackInputs
 from tests.unit.trackers.flight.test_following import FRAMES, HIT, LEVEL, filmed
@@ -67,6 +67,15 @@ def test_a_pass_follows_its_rows_both_ways_and_leaves_the_others_on_the_track():
     np.testing.assert_allclose(found.xy, queries[:, 1:] + steps[..., None] * PAN, atol=1)
     assert (found.cue("followed") == [1, 0, 1]).all()
     assert disputed(track, [found], SIZE).tolist() == [True, False, True]
+
+
+def test_a_jump_of_one_pass_is_doubted_unless_the_other_pass_agrees():
+    frames, queries = panning(3), np.float32([[0, 60, 60], [0, 100, 80]])
+    xy, jump = np.tile(queries[:, 1:], (2, 3, 1, 1)), np.zeros((2, 3, 2))
+    xy[0, 2], xy[1, 2, 1], jump[0, 2] = 140, 140, 2
+    one, other = (Candidate("pass", xy[k], cues={"jump": jump[k]}) for k in range(2))
+    assert np.argwhere(doubtful_jumps(one, other, frames, queries)).tolist() == [[2, 0]]
+    assert not doubtful_jumps(other, one, frames, queries).any()
 
 
 def track_of(xy, *, visible=True, held=False):
