@@ -5,6 +5,7 @@
     python benchmarks/accuracy/key_frames.py quick --clips hammer-0 --repeat 4                   # each frame four times
     python benchmarks/accuracy/key_frames.py quick --every 6                                     # a low frame rate
     python benchmarks/accuracy/key_frames.py quick --noise 5 --crf 35                            # a poor camera
+    python benchmarks/accuracy/key_frames.py quick --seam                                        # like a long video
     python benchmarks/accuracy/key_frames.py quick --clips india judo                            # whole clips of DAVIS
 
 The scores are those of protocol.py in query mode first. Time is the processor time of Python's interface.
@@ -14,7 +15,9 @@ from __future__ import annotations
 
 import argparse
 import time
+from contextlib import nullcontext
 from typing import Any, NamedTuple
+from unittest import mock
 
 import numpy as np
 
@@ -23,10 +26,13 @@ from benchmarks.accuracy.flies import peak_megabytes
 from benchmarks.accuracy.protocol import COLUMNS, DATA, WHOLE_CLIPS, cells, scores, whole_clip
 from benchmarks.common.runs import add_overrides, markdown, options_of, provenance, read_overrides
 from benchmarks.training.simulation.spoiling import compressed
+from everypoint.config.cost import OVERLAP_FRAMES
 from everypoint.config.presets import load_preset
 from everypoint.evaluate.sampling import sample_queries
 from everypoint.geometry import length
+from everypoint.trackers import clip as clip_tracker
 from everypoint.trackers.confidence.regression import RIGHT_SHARE
+from everypoint.trackers.windows.ranges import Windows
 
 ROBOTS = DATA / "robots"
 SURE = 0.9  # confidence
@@ -54,6 +60,13 @@ def robot_clip(name: str, every: int, repeat: int, noise: float, crf: int | None
         return Clip(frames, labels["points"][:, times], labels["occluded"][:, times])
 
 
+def two_windows(frames: int, _: tuple[int, ...]) -> Windows:
+    """Replaces the temporal windows of quick and best by two equal ones. A short clip has a shorter overlap."""
+    overlap = min(OVERLAP_FRAMES, frames // 3)
+    end = (frames + overlap) // 2
+    return Windows([range(end), range(end - overlap, frames)])
+
+
 def measure(clip: Clip, preset: str, options: dict[str, Any]) -> list[float]:
     """The scores of one clip, the share of the sure positions that are right, and the seconds of fit and tracks."""
     frames, points, occluded = clip
@@ -78,6 +91,7 @@ def main() -> None:
     parser.add_argument("--repeat", type=int, default=1, help="show each frame so many times")
     parser.add_argument("--noise", type=float, default=0.0, help="standard deviation of added noise, in levels")
     parser.add_argument("--crf", type=int, help="then compress by H.264 with this constant rate factor")
+    parser.add_argument("--seam", action="store_true", help="make quick or best track in two temporal windows")
     add_overrides(parser)
     given = parser.parse_args()
     options = options_of(given.preset, read_overrides(given.overrides, [given.preset]))
@@ -87,7 +101,8 @@ def main() -> None:
     found = {}
     for name in given.clips:
         clip = Clip(*whole_clip(name)) if name in WHOLE_CLIPS else robot_clip(name, *changes)
-        found[name] = measure(clip, given.preset, options)
+        with mock.patch.object(clip_tracker, "tracked_windows", two_windows) if given.seam else nullcontext():
+            found[name] = measure(clip, given.preset, options)
     rows = [[name, *cells([values])] for name, values in found.items()]
     table = markdown(["clip", *COLUMNS, f"right at {SURE}", "seconds"], [*rows, ["mean", *cells(list(found.values()))]])
     print(provenance(), table, f"The peak memory was {peak_megabytes():.0f} MB.", sep="\n\n")

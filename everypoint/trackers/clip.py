@@ -330,8 +330,10 @@ class ClipTracker:
         objects = labels_key(self._inputs.labels, self.meta) if self._unfinished else []
         key = fingerprint_of(self.made | {"frames": len(self.frames), "seams": windows.seams, "objects": objects})
         checkpoint = Checkpoint(self._unfinished, key) if self._unfinished else None
-        keep, lazy = self._keep, video.focuses
-        return WindowedTracker(video.images, windows, video.open, video.search(), checkpoint, keep=keep, lazy=lazy)
+        search, keep, lazy = video.search(), self._keep, video.focuses
+        return WindowedTracker(
+            video.images, windows, video.open, search, checkpoint, keep=keep, lazy=lazy, by_likeness=True
+        )
 
 
 Clip = ClipTracker  # its former name

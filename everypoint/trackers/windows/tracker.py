@@ -1,8 +1,8 @@
 """Long videos and many points, tracked window by window and block by block, so that memory grows with neither.
 
-Each temporal window is tracked like a video of its own. A point passes to the next one in the middle of their overlap,
-where both know what comes before and after. There it is compared with its query, and searched if it is lost. Its track
-fades from one window to the other over the rest of the overlap. At a cut all points are lost.
+Each temporal window is tracked like a video of its own. A point passes to the next one in a confident frame of their
+overlap. There it is compared with its query, and searched if it is lost. Its track fades from one window to the other
+over the rest of the overlap. At a cut all points are lost.
 """
 
 from __future__ import annotations
@@ -24,6 +24,7 @@ from everypoint.trackers.redetection.at_seam import DRIFT_PX
 from everypoint.trackers.redetection.by_template import WIDE_MAX_PX
 from everypoint.trackers.redetection.loop import REDETECTED_CONFIDENCE
 from everypoint.trackers.windows.checkpoint import Checkpoint
+from everypoint.trackers.windows.likeness import most_like_queries
 from everypoint.trackers.windows.ranges import Windows
 
 OPENING_POINTS = 3000  # per megapixel, that take as long to follow as the tracker takes to open
@@ -82,6 +83,7 @@ class WindowedTracker:
         keep: how many windows stay open for further calls, each of which needs memory.
         lazy: whether a window's tracker does all its work when it is called, and reports its progress.
         undo_drift: whether a drift that the search finds is also undone in the window before.
+        by_likeness: whether a point passes on only where it looks most like its query, which reads the overlaps.
     """
 
     def __init__(
@@ -95,9 +97,11 @@ class WindowedTracker:
         keep: int = 0,
         lazy: bool = False,
         undo_drift: bool = False,
+        by_likeness: bool = False,
     ) -> None:
         self._images, self.windows, self._search, self._checkpoint = images, windows, search, checkpoint
         self._lazy, self._keep, self._undoes_drift = lazy, max(keep, 1), undo_drift
+        self._by_likeness = by_likeness
         kept = max(keep, 1 + lazy)  # the window before stays open until the next has taken over what both need
         self._open = functools.lru_cache(kept)(lambda of: in_blocks(open_window(window(images, of), of.start)))
 
@@ -155,13 +159,15 @@ class WindowedTracker:
     ) -> _Entry:
         """Where points enter a window from the one before it. Lost ones stay occluded at their last place.
 
-        Each passes in the confident frame that is nearest to the middle of the overlap. In a doubtful frame it may lie
-        on an occluder, which the next window would follow.
+        Each passes in a confident frame, since in a doubtful one it may lie on an occluder, which the next window would
+        follow. Among equally good frames it takes the one nearest to the middle, which both windows track best.
         """
         frames, overlap = self.windows[number], np.array(self.windows.overlap(number, number - direction), int)
         last = overlap[len(overlap) // 2] if len(overlap) else frames[::direction][0] - direction
         visible, confidence = out.visible[overlap][:, rows], out.confidence[overlap][:, rows]
         sure = visible & (confidence >= HAND_OVER_SHARE * confidence.max(0, where=visible, initial=0))
+        if self._by_likeness:
+            sure = most_like_queries(self._images, queries[rows], overlap, out.tracks[overlap][:, rows], sure)
         away = np.where(sure, np.abs(overlap - last)[:, None], np.inf)  # [S, n]
         lost = away.min(0, initial=np.inf) == np.inf
         since = np.where(lost, last, overlap[away.argmin(0)]) if len(overlap) else np.full(len(rows), last)

@@ -145,6 +145,27 @@ def test_a_point_passes_to_the_next_window_where_it_is_confident_and_fades_from_
     np.testing.assert_allclose(found.tracks, expected, atol=1e-4)
 
 
+@pytest.mark.parametrize(
+    ("query_frame", "covered", "entries"), [(0, range(22, 27), [27, 25]), (49, range(23, 28), [22, 25])]
+)
+def test_a_point_passes_to_the_next_window_where_it_looks_like_its_query(query_frame, covered, entries):
+    """Both points rest and are always called visible, but a plain thing covers one in the middle of the overlap."""
+    images = np.tile(np.random.default_rng(0).integers(256, size=(*SIZE, 3), dtype=np.uint8), (FRAMES, 1, 1, 1))
+    images[covered, :, :30] = 200
+    queries, entered = np.float32([(query_frame, 15, 20), (query_frame, 45, 20)]), []
+
+    def open_resting(window, first):
+        def follow(places):
+            entered.append((first + places[:, 0]).tolist())
+            visible = np.ones((len(window), len(places)), bool)
+            return TrackArrays(np.tile(places[:, 1:], (len(window), 1, 1)), visible, visible.astype(np.float32))
+
+        return follow
+
+    WindowedTracker(images, Windows([range(30), range(20, 50)]), open_resting, by_likeness=True)(queries)
+    assert entered == [[query_frame] * 2, entries]
+
+
 def test_a_textureless_point_is_searched_in_whole_frames_only_if_it_is_lost():
     images = np.full((20, 80, 160, 3), 120, np.uint8)
     images[0, :, 80:] = np.random.default_rng(0).integers(256, size=(80, 80, 1))
