@@ -24,7 +24,7 @@ def longest_single_window(pixels: int) -> int:
     """The most key frames that ``quick`` and ``best`` track as one window, if a frame has so many pixels.
 
     Two neighbouring windows are in memory together, so one in their place needs no more, and has no seam.
-    ``HELD_MB`` limits the flows per window, so that would compute those of large frames several times.
+    With large frames, the flows of so long a window would exceed ``HELD_MB`` and be computed repeatedly.
     """
     return WINDOW_FRAMES if pixels > LARGE_PIXELS else 2 * WINDOW_FRAMES - OVERLAP_FRAMES
 

@@ -1,4 +1,8 @@
-"""The first step of ``quick``: asks all sources for their candidates."""
+"""The first step of ``quick``: asks all sources for their candidates.
+
+Flows and features exist only for the key frames, which skip frames while little moves. Most sources read those. The
+others read every frame, and their candidates are called rivals.
+"""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """Rates all candidates of a proposal in every frame, with the selection's networks.
 
 The networks run on the key frames, where they see flows, features and support points. A frame between two key frames
-takes the ratings of the one that it resembles. Where a source of every frame disputes the track, they run in that frame
-too, with all candidates.
+blends their ratings by how much it resembles each. Where a source of every frame disputes the track, they run in that
+frame too, with all candidates. A cue is one input of the networks: a number that speaks for or against a position.
 """
 
 from __future__ import annotations
@@ -53,12 +53,12 @@ class Rater:
     def cues_in_all_frames(self, proposal: Proposal, key_cues: Predictors) -> Predictors:
         """The cues [C + R, T, N] of the C candidates of the key frames and of the R rivals, in all T frames.
 
-        The C candidates keep their ``key_cues``, but those of their paths and pixels are measured again between the
-        key frames. The rivals have no cues of flows, features and support points, which miss a small and fast thing.
+        The C candidates keep their ``key_cues``. Between key frames, the cues that need only positions and pixels are
+        measured again. The rivals have only such cues, since flows and features miss a small and fast thing.
         """
         extension, count = proposal.extension, len(proposal.on_keys)
         between = np.setdiff1d(range(len(proposal.is_disputed)), extension.times)
-        # Without frames between, only the track is measured again, because some cues compare a rival with it.
+        # If all are key frames, the C candidates need no new cues. But some cues compare a rival with the track.
         extended = [proposal.in_all_frames(of.kind) for of in proposal.on_keys[: count if len(between) else 1]]
         measured = [self._frames.in_not_enlarged(of) for of in (*extended, *proposal.rivals)]
         of_pixels = self._in_all_frames.of(measured, self._frames.not_enlarged_queries(proposal.queries))
@@ -70,7 +70,7 @@ class Rater:
             values = np.broadcast_to(of_pixels[name], (len(measured), *shape[1:]))
             cues[name][: len(extended), between] = values[: len(extended), between]
             cues[name][count:] = values[len(extended) :]
-        cues[VOTE][count:] = cues[VOTE][0]
+        cues[VOTE][count:] = cues[VOTE][0]  # all candidates see whether the track is visible
         return cues
 
     def _by_networks(self, proposal: Proposal) -> RatedCandidates:
@@ -121,6 +121,7 @@ class Rater:
             if rival.visible_above is not None:
                 rated.visible_above[number] = np.fmin(rated.visible_above[number], rival.visible_above)
         # On a bare cable or edge, nothing tells how far a point that moves against the camera has slid along it.
+        # The factor keeps its confidence below the threshold at which pictures mark a position as doubtful.
         right_px = RIGHT_SHARE * max(self._in_keys.size) * self._frames.placement.scale
         has_moved = length(rated.xy - proposal.in_all_frames("camera").xy) > right_px
         rated.confidence[has_moved & surfaces_of(self._key_images, proposal.key_queries).line] *= DOUBTFUL

@@ -25,7 +25,8 @@ def rigid_matches(
 ) -> tuple[Matches, np.ndarray]:
     """The matches [T, N] of queries [N, 3] beside their tracks, and which points [N] are spots.
 
-    A spot is darker or brighter than all around it. Points that ``skips_surfaces`` [N] marks get only such a template.
+    Each point gets templates of its surface, unless ``skips_surfaces`` [N] marks it. A spot, which is darker or
+    brighter than all around it, also gets a template of that spot.
     """
     every, parts, owners = np.arange(len(queries)), [], []
     for kind, images, reach, points in (

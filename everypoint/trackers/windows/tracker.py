@@ -157,22 +157,23 @@ class WindowedTracker:
     def _hand_over(
         self, out: TracksWithError, queries: np.ndarray, rows: np.ndarray, number: int, direction: int
     ) -> _Entry:
-        """Where points enter a window from the one before it. Lost ones stay occluded at their last place.
+        """Choose where points enter a window from the one before it. The search may correct that, or find a lost one.
 
         Each passes in a confident frame, since in a doubtful one it may lie on an occluder, which the next window would
         follow. Among equally good frames it takes the one nearest to the middle, which both windows track best.
+        This also writes into ``out``: lost points stay occluded at their last place, and drift may be undone.
         """
         frames, overlap = self.windows[number], np.array(self.windows.overlap(number, number - direction), int)
-        last = overlap[len(overlap) // 2] if len(overlap) else frames[::direction][0] - direction
+        seam = overlap[len(overlap) // 2] if len(overlap) else frames[::direction][0] - direction
         visible, confidence = out.visible[overlap][:, rows], out.confidence[overlap][:, rows]
         sure = visible & (confidence >= HAND_OVER_SHARE * confidence.max(0, where=visible, initial=0))
         if self._by_likeness:
             sure = most_like_queries(self._images, queries[rows], overlap, out.tracks[overlap][:, rows], sure)
-        away = np.where(sure, np.abs(overlap - last)[:, None], np.inf)  # [S, n]
+        away = np.where(sure, np.abs(overlap - seam)[:, None], np.inf)  # [S, n]
         lost = away.min(0, initial=np.inf) == np.inf
-        since = np.where(lost, last, overlap[away.argmin(0)]) if len(overlap) else np.full(len(rows), last)
-        beyond = slice(last + 1, frames.stop) if direction == 1 else slice(frames.start, last)
-        out.tracks[beyond, rows[lost]] = out.tracks[last, rows[lost]]
+        since = np.where(lost, seam, overlap[away.argmin(0)]) if len(overlap) else np.full(len(rows), seam)
+        beyond = slice(seam + 1, frames.stop) if direction == 1 else slice(frames.start, seam)
+        out.tracks[beyond, rows[lost]] = out.tracks[seam, rows[lost]]
         tracked = np.where(lost[:, None], np.nan, np.column_stack([since, out.tracks[since, rows]])).astype(np.float32)
         entry = _Entry(rows, self._search(frames, queries[rows], tracked) if self._search else tracked, since)
         moved = length(entry.places[:, 1:] - out.tracks[since, rows])

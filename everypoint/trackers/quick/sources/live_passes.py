@@ -34,7 +34,7 @@ FEATURE_CHANNELS = 48  # of the whitened features, whose strongest components co
 SAME_UNITS = 1.0  # between two candidates that agree; see `unit_px`
 OWN_PX = 12.0  # between two places on the same thing
 CLEAR_JUMP = 1.0  # of the cue "jump", which means 7 px of a pass
-DISPUTED_SHARE = 0.05  # of its frames, above which a point is followed
+UNSURE_SHARE = 0.05  # of its frames, above which a point is followed
 
 
 def open_source(video: KeyVideo) -> Source:
@@ -44,12 +44,12 @@ def open_source(video: KeyVideo) -> Source:
 
     def propose(queries: np.ndarray, others: Sequence[Candidate]) -> list[Candidate]:
         track, candidates = others[0], []
-        rivals = [of for of in others if of.kind in ("chained", "template")]
+        compared = [of for of in others if of.kind in ("chained", "template")]
         on_line = surfaces_of(inputs.frames, queries).line  # renewed templates would slide along it
         for live in passes:
-            is_disputed = disputed(track, rivals, inputs.frames.shape[1:3])
-            rivals = [live.candidate(queries, track, np.flatnonzero(is_disputed & ~on_line))]
-            candidates += rivals
+            is_needed = needs_pass(track, compared, inputs.frames.shape[1:3])
+            compared = [live.candidate(queries, track, np.flatnonzero(is_needed & ~on_line))]
+            candidates += compared
         return [
             _withdrawn(one, track, doubtful_jumps(one, other, inputs.frames, queries))
             for one, other in zip(candidates, candidates[::-1], strict=True)
@@ -59,7 +59,10 @@ def open_source(video: KeyVideo) -> Source:
 
 
 def doubtful_jumps(one: Candidate, other: Candidate, frames: np.ndarray, queries: np.ndarray) -> np.ndarray:
-    """Where [T, N] a pass has jumped onto a resting twin, or away from the other pass, as onto another leg."""
+    """Where [T, N] a pass has probably jumped to the wrong thing.
+
+    That is a look-alike at rest, or a place to which the other pass has not jumped, such as an animal's other leg.
+    """
     jump, other_jump = (of.cue("jump") if of.cues else 0 for of in (one, other))
     is_alone = (jump > other_jump + CLEAR_JUMP / 2) & (length(one.xy - other.xy) > OWN_PX)
     return is_alone | ((jump > CLEAR_JUMP) & on_resting_twin(frames, one.xy, queries, OWN_PX))
@@ -71,10 +74,10 @@ def _withdrawn(live: Candidate, track: Candidate, where: np.ndarray) -> Candidat
     return live._replace(xy=np.where(where[..., None], track.xy, live.xy), cues=cues)
 
 
-def disputed(track: Candidate, rivals: Sequence[Candidate], size: tuple[int, int]) -> np.ndarray:
-    """The points, bool [N], that are often occluded or away from a rival while they are inside the frame."""
-    differs = np.any([length(of.xy - track.xy) > SAME_UNITS * unit_px(size) for of in rivals], axis=0)
-    return ((differs | ~track.visible) & inside_index(track.xy, *size)).mean(0) > DISPUTED_SHARE
+def needs_pass(track: Candidate, others: Sequence[Candidate], size: tuple[int, int]) -> np.ndarray:
+    """The points, bool [N], whose track is often occluded or away from one of the ``others``, inside the frame."""
+    differs = np.any([length(of.xy - track.xy) > SAME_UNITS * unit_px(size) for of in others], axis=0)
+    return ((differs | ~track.visible) & inside_index(track.xy, *size)).mean(0) > UNSURE_SHARE
 
 
 class LivePass:

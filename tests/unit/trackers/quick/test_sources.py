@@ -14,7 +14,7 @@ from everypoint.trackers.live.networks import load_networks
 from everypoint.trackers.quick import quick_and_best
 from everypoint.trackers.quick.sources import moving, rigid
 from everypoint.trackers.quick.sources.base import propose
-from everypoint.trackers.quick.sources.live_passes import LivePass, disputed, doubtful_jumps
+from everypoint.trackers.quick.sources.live_passes import LivePass, doubtful_jumps, needs_pass
 from everypoint.trackers.quick.sources.paths import needs_no_search
 from everypoint.trackers.selection.candidates import Candidate, tracked
 from everypoint.trackers.selection.network import QUICK_WEIGHTS, load_network
@@ -66,7 +66,7 @@ def test_a_pass_follows_its_rows_both_ways_and_leaves_the_others_on_the_track():
     steps = (np.arange(7)[:, None] - queries[:, 0]) * [1, 0, 1]
     np.testing.assert_allclose(found.xy, queries[:, 1:] + steps[..., None] * PAN, atol=1)
     assert (found.cue("followed") == [1, 0, 1]).all()
-    assert disputed(track, [found], SIZE).tolist() == [True, False, True]
+    assert needs_pass(track, [found], SIZE).tolist() == [True, False, True]
 
 
 def test_a_jump_of_one_pass_is_doubted_unless_the_other_pass_agrees():
