@@ -8,8 +8,8 @@ per_video:
     queries: {grid: 56}
   occluder:
     queries: {grid: 16}
-overrides: # half of the presets' steps
-  omnimotion-fast: {optimize: {steps: 650}}
-  cadex-fast: {optimize: {steps: 300}}
+overrides: # about a third of the presets' steps
+  omnimotion-fast: {optimize: {steps: 400}}
+  cadex-fast: {optimize: {steps: 200}}
 report:
   title: everypoint demo

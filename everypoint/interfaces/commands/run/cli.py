@@ -238,7 +238,12 @@ def _base(config: Path | None) -> dict[str, Any]:
 
 def run_demo(arguments: argparse.Namespace) -> int:
     """Make the demo's videos in ``demo/videos`` of the working directory, and run the workflow on them."""
-    from everypoint.interfaces.commands.run.demo import draw_first_tracks, has_full_demo, prepare_demo
+    from everypoint.interfaces.commands.run.demo import (
+        draw_first_tracks,
+        flags_to_keep_models,
+        has_full_demo,
+        prepare_demo,
+    )
 
     videos, first_tracks = Path("demo/videos"), Path("demo/first-tracks.mp4")
     full = arguments.all or has_full_demo(videos)
@@ -249,7 +254,8 @@ def run_demo(arguments: argparse.Namespace) -> int:
     draw_first_tracks(videos, config, first_tracks)
     print(f"First tracks, by the preset draft: {first_tracks.absolute()}")
     print("Watch them while quick, OmniMotion and CaDeX++ compute better ones.", flush=True)
-    return snakemake(config, cores=arguments.cores, verbose=arguments.verbose)
+    flags = flags_to_keep_models(Path("demo/results"), config)
+    return snakemake(config, cores=arguments.cores, extra=flags, verbose=arguments.verbose)
 
 
 # ---------------------------------------------------------------------------------------- the configuration
