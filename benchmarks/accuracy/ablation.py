@@ -1,6 +1,6 @@
 """What each source and step adds to ``quick``: the scores when it alone is left out, and its time.
 
-    python benchmarks/accuracy/ablation.py  # the table of RESULTS.md; about 45 minutes on one core
+    python benchmarks/accuracy/ablation.py  # the table of RESULTS.md; about 35 minutes on one core
     python benchmarks/accuracy/ablation.py --aj dog goat --ends india --robots  # further columns, and none of robots
 
 Each clip stays open, so its flows, features, support points and key frames are computed once, with all steps.
