@@ -121,7 +121,7 @@ class Rater:
             if rival.visible_above is not None:
                 rated.visible_above[number] = np.fmin(rated.visible_above[number], rival.visible_above)
         # On a bare cable or edge, nothing tells how far a point that moves against the camera has slid along it.
-        # The factor keeps its confidence below the threshold at which pictures mark a position as doubtful.
         right_px = RIGHT_SHARE * max(self._in_keys.size) * self._frames.placement.scale
         has_moved = length(rated.xy - proposal.in_all_frames("camera").xy) > right_px
+        # This factor keeps the confidence below the threshold at which pictures mark a position as uncertain.
         rated.confidence[has_moved & surfaces_of(self._key_images, proposal.key_queries).line] *= DOUBTFUL

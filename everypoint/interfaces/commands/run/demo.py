@@ -33,10 +33,10 @@ def has_full_demo(folder: Path) -> bool:
 
 
 def flags_to_keep_models(results: Path, config: Path) -> tuple[str, ...]:
-    """Snakemake's flags that give the models of a demo which has begun their steps from then.
+    """Snakemake's flags that continue an existing demo with the numbers of training steps that it has recorded.
 
-    An earlier release had more steps, and other steps would fit its models again. Only these numbers are taken from
-    the ``results``, since other options could name code to run.
+    An earlier release had more steps, and a change would fit its models again. Only these numbers are read, without
+    ``load_run_options``, since other options in the ``results`` could name code to run.
     """
     try:
         before = atomic.read_json(results / run_options.FILE)["overrides"]
