@@ -8,6 +8,7 @@ import numpy as np
 from scipy.optimize import minimize
 from scipy.special import expit
 
+from everypoint.base.track_arrays import in_query_frames
 from everypoint.trackers.confidence.regression import Predictors
 from training.videos import Case
 
@@ -19,7 +20,7 @@ Loss = Callable[[np.ndarray], tuple[np.ndarray, np.ndarray, np.ndarray]]  # weig
 
 def asked(case: Case) -> np.ndarray:
     """All frames but those of the queries, bool [T, N]."""
-    return np.asarray(np.arange(len(case.xy))[:, None] != case.queries[:, 0])
+    return ~in_query_frames(case.queries, len(case.xy))
 
 
 def pooled(arrays: Sequence[np.ndarray], chosen: Sequence[np.ndarray]) -> np.ndarray:

@@ -98,6 +98,16 @@ def in_shots_of(queries: np.ndarray, cuts: Sequence[int] | np.ndarray, frames: i
     return np.searchsorted(cuts, np.arange(frames), "right")[:, None] == np.searchsorted(cuts, queries[:, 0], "right")
 
 
+def in_query_frames(queries: np.ndarray, frames: int) -> np.ndarray:
+    """Whether each of so many frames is that of each of the queries [N, 3], bool [T, N]."""
+    return np.asarray(np.arange(frames)[:, None] == queries[:, 0])
+
+
+def beyond_queries(queries: np.ndarray, times: np.ndarray, direction: int) -> np.ndarray:
+    """Whether each of the frames ``times`` [F] comes after each of the queries [N, 3] in a direction, bool [F, N]."""
+    return np.asarray(direction * (times[:, None] - queries[:, 0]) > 0)
+
+
 def empty_tracks(frames: int, queries: np.ndarray) -> TrackArrays:
     """Arrays for ``queries`` [N, 3] (t, x, y index), with each query's own position, visible, at its frame."""
     visible = np.zeros((frames, len(queries)), bool)

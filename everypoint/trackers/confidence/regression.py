@@ -12,7 +12,7 @@ from pathlib import Path
 
 import numpy as np
 
-from everypoint.base.track_arrays import TracksWithError
+from everypoint.base.track_arrays import TracksWithError, in_query_frames
 from everypoint.trackers import bundled
 
 WEIGHTS = Path(__file__).with_name("weights.json")
@@ -53,7 +53,7 @@ def rated(
     visible_above: np.ndarray | float,
 ) -> TracksWithError:
     """Tracks [T, N, 2] of queries [N, 3] with what their predictors give. Only ``possible`` positions are visible."""
-    (confidence, error), given = predicted(predictors, weights), np.arange(len(xy))[:, None] == queries[:, 0]
+    (confidence, error), given = predicted(predictors, weights), in_query_frames(queries, len(xy))
     confidence, error = np.where(given, 1, confidence * possible), np.where(given, 0, error)
     xy = np.where(given[..., None], queries[:, 1:], xy).astype(np.float32)
     return TracksWithError(xy, confidence > visible_above, confidence, error)

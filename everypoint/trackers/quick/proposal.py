@@ -13,7 +13,7 @@ from typing import NamedTuple
 import numpy as np
 
 from everypoint.base.host import progress
-from everypoint.base.track_arrays import in_shots_of
+from everypoint.base.track_arrays import in_query_frames, in_shots_of
 from everypoint.geometry import length
 from everypoint.trackers.quick.between_keys import Extension
 from everypoint.trackers.quick.sources.base import Source, propose
@@ -57,7 +57,7 @@ class Proposal(NamedTuple):
 
         A frame between key frames inherits this from the one that it resembles.
         """
-        is_query = np.arange(len(self.extension.times))[:, None] == self.key_queries[:, 0]
+        is_query = in_query_frames(self.key_queries, len(self.extension.times))
         return self.extension.shows(self.on_keys[0].cue("exact") | is_query) & ~self.is_disputed
 
     def in_all_frames(self, kind: str) -> Candidate:

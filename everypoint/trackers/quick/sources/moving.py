@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from everypoint.base.track_arrays import in_shots_of
+from everypoint.base.track_arrays import in_query_frames, in_shots_of
 from everypoint.geometry import inside_index, length
 from everypoint.trackers.confidence.regression import Predictors
 from everypoint.trackers.flight.following import Flights
@@ -32,7 +32,7 @@ def open_source(inputs: TrackInputs) -> Source:
         track, *rivals = others
         is_confirmed = np.any([of.visible & (length(of.xy - track.xy) < SAME_PX) for of in rivals], axis=0)
         is_confirmed &= keeps_colours(inputs.frames, queries, track.xy)  # a template hardly notices a tiny thing leave
-        is_asked = inside_index(track.xy, *size) & (np.arange(len(track.xy))[:, None] != queries[:, 0])
+        is_asked = inside_index(track.xy, *size) & ~in_query_frames(queries, len(track.xy))
         is_asked &= in_shots_of(queries, inputs.cuts, len(track.xy))
         rows = np.flatnonzero((is_asked & ~is_confirmed).any(0) & ~needs_no_search(track, inputs.frames))
         xy, is_found, cues = np.full(track.xy.shape, np.nan), np.zeros_like(is_asked), {}
