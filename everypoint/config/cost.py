@@ -12,7 +12,8 @@ NOTES = 1500  # bytes of the description of one result
 
 # Limits that the trackers keep and the estimates assume.
 WINDOW_FRAMES = 96  # of a tracker's temporal window
-OVERLAP_FRAMES = 32  # of two neighbouring windows, as many as the longest flow spans
+OVERLAP_FRAMES = 16  # of two neighbouring windows; the sweeps bridge longer occlusions
+SINGLE_WINDOW_FRAMES = 160  # of a video that is not divided
 WINDOW_MB = 500.0  # of all frames of a window, also those between its key frames, which the tracker reads many times
 POINTS_AT_ONCE = 16384  # 800 MB in a window
 POINTS_PER_SWEEP = 256  # that are searched together from window to window; each takes 80 kB
@@ -28,7 +29,7 @@ def longest_single_window(pixels: int) -> int:
     Two neighbouring windows are in memory together, so one in their place needs no more, and has no seam.
     With large frames, the flows of so long a window would exceed ``HELD_MB`` and be computed repeatedly.
     """
-    return WINDOW_FRAMES if pixels > LARGE_PIXELS else 2 * WINDOW_FRAMES - OVERLAP_FRAMES
+    return WINDOW_FRAMES if pixels > LARGE_PIXELS else SINGLE_WINDOW_FRAMES
 
 
 class Size(NamedTuple):

@@ -23,7 +23,7 @@ from everypoint.config.tracking.direct import DirectOptions
 from everypoint.config.tracking.draft import DraftOptions
 from everypoint.config.tracking.long_tracks import MOST_FRAMES, LongTrackOptions
 from everypoint.config.tracking.second_tracker import SecondTrackerOptions
-from everypoint.config.tracking.semantic import SemanticOptions
+from everypoint.config.tracking.semantic import ALL_CELLS_PX, MIN_SIDE_PX, SPARSE_BELOW_SHARE, SemanticOptions
 from everypoint.config.tracking.walk import PointOptions, ReadoutOptions, WalkOptions
 from everypoint.config.trained.alltracker import AllTrackerOptions
 from everypoint.config.trained.pips import PipsOptions
@@ -179,6 +179,11 @@ class WalkPreset(FlowPreset):
     semantic: Added[SemanticOptions | None] = Field(
         None, description="Search lost points with DINOv2. Needs `patches` and `features`. Null: do not."
     )
+    semantic_everywhere: Added[bool] = Field(
+        True,
+        description="False: search with DINOv2 only in frames of at least 84,000 pixels, and in a long video only in "
+        "the temporal window of a point's query.",
+    )
     direct: Added[DirectOptions | None] = Field(
         None, description="With `patches`: RAFT's direct matches, as further candidates of the selection. Null: none."
     )
@@ -214,6 +219,11 @@ class WalkPreset(FlowPreset):
     @property
     def semantic_search(self) -> SemanticOptions | None:
         return self.semantic if self.patches and self.features else None
+
+    def searches_in(self, size: tuple[int, int]) -> bool:
+        """Whether DINOv2 searches lost points in a video whose frames have the ``size`` (H, W)."""
+        gains = size[0] * size[1] >= SPARSE_BELOW_SHARE * ALL_CELLS_PX
+        return bool(self.semantic_search) and min(size) >= MIN_SIDE_PX and (gains or self.semantic_everywhere)
 
     @property
     def focuses(self) -> bool:

@@ -5,6 +5,7 @@ It is the engine of :class:`everypoint.pipeline.clip.clip.Clip`, through which a
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import itertools
 import math
@@ -26,6 +27,7 @@ from everypoint.config.cost import OVERLAP_FRAMES, WINDOW_FRAMES, WINDOW_MB, lon
 from everypoint.config.presets import second_preset
 from everypoint.config.trackers import FlowPreset, Preset, WalkPreset
 from everypoint.config.tracking.semantic import MIN_SIDE_PX
+from everypoint.correspondences.spill import spilling
 from everypoint.data.video.array import FrameArray
 from everypoint.data.video.views import enlarged, window
 from everypoint.errors import InputError, TrainingError
@@ -107,6 +109,7 @@ class ClipTracker:
         self._size, self._seed, self._unfinished, self._keep = preset.tracked_size(meta.size), seed, unfinished, keep
         self._inputs = replace(inputs, threads=threads, original_size=meta.original_size, cuts=tuple(meta.cuts))
         self.device, self.threads = device, threads
+        self._own_folder: Path | None = None  # within ``unfinished``, for these very options and windows
 
     @functools.cached_property
     def preparation(self) -> Preparation:
@@ -320,7 +323,19 @@ class ClipTracker:
     @functools.cached_property
     def _follow(self) -> Follow:
         """The tracker of the whole video."""
-        return self._windowed if self.grows else self._open(self._images, 0)
+        return self._through_windows if self.grows else self._open(self._images, 0)
+
+    def _through_windows(self, queries: np.ndarray) -> TracksWithError:
+        """Track in temporal windows. Those before the last query's are passed both ways, but prepared only once."""
+        windows = self._windowed.windows
+        last_home = int(windows.at(queries[:, 0]).max(initial=0))
+        if not last_home or self._keep >= len(windows):
+            return self._windowed(queries)
+        with spilling(windows[last_home].start, self._own_folder) as self.preparation.spill:
+            try:
+                return self._windowed(queries)
+            finally:
+                self.preparation.spill = None
 
     def _open(self, frames: np.ndarray, first: int) -> Follow:
         """The tracker of the successive ``frames`` that begin with the number ``first``."""
@@ -353,16 +368,22 @@ class ClipTracker:
         longest = max(map(len, windows))
         if isinstance(self.frames, FrameArray):
             self.frames.cache_at_least(longest + SPARE_FRAMES)
-        checkpoints = sweeps_folder = None
+        checkpoints = None
         if self._unfinished:
             objects = labels_key(self._inputs.labels, self.meta)
             key = fingerprint_of(self.made | {"frames": len(self.frames), "seams": windows.seams, "objects": objects})
             checkpoints = Checkpoints(self._unfinished, key, points_at_once(longest))
-            sweeps_folder = self._unfinished / key[:16]
-        search = search_in(TrackInputs(prepared.images, threads=self.threads, unfinished=sweeps_folder))
-        lazy = prepared.focuses  # flows and features then wait until a point needs them
+            self._own_folder = self._unfinished / key[:16]
         return WindowedTracker(
-            prepared.images, windows, prepared.open, search, checkpoints, keep=self._keep, lazy=lazy, fill=True
+            prepared.images,
+            windows,
+            prepared.open,
+            search_in(TrackInputs(prepared.images, threads=self.threads, unfinished=self._own_folder)),
+            checkpoints,
+            keep=self._keep,
+            lazy=prepared.focuses,  # flows and features then wait until a point needs them
+            merge=True,
+            away_from_query=contextlib.nullcontext if prepared.searches_everywhere else without_search,
         )
 
 

@@ -46,7 +46,7 @@ ORDERS = {
     ),
     "everypoint.base": ("host track_arrays", "numerics", "artifacts", "networks"),
     "everypoint.data": ("scenes video", "assets", "points", "marks"),
-    "everypoint.correspondences": ("features flow", "filter"),
+    "everypoint.correspondences": ("features flow", "filter spill"),
     "everypoint.evaluate": (
         "files tapvid video_check",
         "over_time sampling survival",

@@ -10,12 +10,12 @@ A patch alone is a worse tracker than the flows. It replaces them only where it 
 
 from __future__ import annotations
 
-from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 import numpy as np
 from scipy import ndimage
 
+from everypoint.base.host.threads import in_threads
 from everypoint.base.track_arrays import TrackArrays
 from everypoint.geometry import inside_index, length
 from everypoint.trackers.alignment.appearance import Appearance
@@ -66,9 +66,8 @@ class TemplateFits(NamedTuple):
 def align_templates(images: np.ndarray, queries: np.ndarray, tracks: np.ndarray, threads: int = 1) -> TemplateFits:
     """Follow the patches of queries [N, 3] (t, x, y index) beside tracks [T, N, 2] through frames [T, H, W, 3]."""
     groups = np.array_split(np.arange(len(queries)), -(-len(queries) // POINTS_AT_ONCE))
-    with ThreadPoolExecutor(threads) as pool:
-        parts = pool.map(lambda rows: _aligned(images, queries[rows], tracks[:, rows]), groups)
-        return TemplateFits(*map(np.hstack, zip(*parts, strict=True)))
+    parts = in_threads(lambda rows: _aligned(images, queries[rows], tracks[:, rows]), groups, threads)
+    return TemplateFits(*map(np.hstack, zip(*parts, strict=True)))
 
 
 def _aligned(images: np.ndarray, queries: np.ndarray, tracks: np.ndarray) -> TemplateFits:

@@ -62,6 +62,7 @@ class Points:
         self.warp, self._motion = np.zeros((count, 2, 3), np.float32), np.zeros((count, 2), np.float32)
         self._seen = np.zeros((count, 2), np.float32)  # where each was visible last
         self.hidden = np.zeros(count, int)  # for so many frames
+        self.is_given_up = np.zeros(count, bool)  # those are no longer carried
         self._alike, self._least, self._deviation = np.ones((3, count), np.float32)  # correlation: now, and its lowest
         self._blind = np.zeros(count, np.float32)  # px that each has gone without a clear match with its query
         # The surroundings in the query's frame, and in the last that was like it.
@@ -104,7 +105,7 @@ class Points:
 
     def carry(self, rows: np.ndarray, here: Levels, there: Levels, similarity: float) -> None:
         """Take some points from the frame ``here`` to its neighbour ``there``. Those long occluded mostly rest."""
-        resting = (self.hidden[rows] >= REST) & (self.hidden[rows] % EVERY != 0)
+        resting = ((self.hidden[rows] >= REST) & (self.hidden[rows] % EVERY != 0)) | self.is_given_up[rows]
         self.hidden[rows[resting]] += 1
         if not len(rows := rows[~resting]):
             return

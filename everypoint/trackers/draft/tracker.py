@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
+from everypoint.base.track_arrays import TracksWithError
+from everypoint.config.tracking.draft import DraftOptions
 from everypoint.trackers.alignment import patches
 from everypoint.trackers.causal import Estimates
 from everypoint.trackers.confidence.regression import Weights, predicted, weights_of
@@ -17,7 +19,6 @@ from everypoint.trackers.sweep.checkpoint import Checkpoints, State
 from everypoint.trackers.sweep.driver import Sweep, SweepTracker, steps
 
 if TYPE_CHECKING:
-    from everypoint.config.tracking.draft import DraftOptions
     from everypoint.trackers.track_inputs import TrackInputs
 
 POINTS_AT_ONCE = 1024  # of open_tracker: each takes about 150 kB
@@ -42,6 +43,7 @@ class DraftSweeper:
         self, frames: Pyramids, queries: np.ndarray, align: Align, similarity: float, weights: Weights
     ) -> None:
         self._frames, self._queries, self._similarity, self._weights = frames, queries, similarity, weights
+        self.give_up_below = 0.0  # confidence at which a point stays occluded for good
         self.points, self._rows, self._t = Points(len(queries), align), np.zeros(0, int), 0
 
     def step(self, t: int) -> Estimates:
@@ -50,8 +52,9 @@ class DraftSweeper:
         if len(rows):
             points.carry(rows, self._frames[self._t], self._frames[t], self._similarity)
         self._t = t
-        rating = predicted(points.predictors(rows), self._weights)
-        return Estimates(points.xy[rows], points.hidden[rows] == 0, *rating)
+        confidence, error = predicted(points.predictors(rows), self._weights)
+        points.is_given_up[rows] |= confidence < self.give_up_below
+        return Estimates(points.xy[rows], points.hidden[rows] == 0, confidence, error)
 
     def begin(self, rows: np.ndarray) -> None:
         """Start some points in that frame."""
@@ -116,6 +119,18 @@ class Draft:
         from everypoint.trackers.alignment.patch_loops import align
 
         return align
+
+
+def while_confident(images: np.ndarray, queries: np.ndarray, confidence: float) -> TracksWithError:
+    """The tracks of queries [N, 3] until they fall below a ``confidence``. No time is spent on searching lost ones."""
+    draft = Draft(images, DraftOptions(memory_mb=32), compiled=True)
+
+    def open_sweeper(sweep: Sweep) -> DraftSweeper:
+        sweeper = draft.open_sweeper(sweep)
+        sweeper.give_up_below = confidence
+        return sweeper
+
+    return SweepTracker(open_sweeper, len(images), POINTS_AT_ONCE, shows_progress=False)(queries)
 
 
 def open_tracker(preset: DraftOptions, inputs: TrackInputs, device: object = "cpu") -> SweepTracker:

@@ -21,10 +21,9 @@ import numpy as np
 
 from everypoint.base.artifacts.long_tracks import Labels
 from everypoint.base.track_arrays import Follow, TracksWithError
-from everypoint.config.tracking.draft import DraftOptions
 from everypoint.geometry import index_to_raster
-from everypoint.trackers import draft
 from everypoint.trackers.alignment.full_resolution import at_full_resolution, unless_moved
+from everypoint.trackers.draft.tracker import while_confident
 from everypoint.trackers.flight.launch import changes_in_middle
 from everypoint.trackers.quick.video import Placement
 from everypoint.trackers.track_inputs import TrackInputs
@@ -168,7 +167,7 @@ class Focused:
 
     def _align(self, found: TracksWithError, queries: np.ndarray, rows: np.ndarray) -> np.ndarray:
         """Write the tracks of those ``rows`` of which template alignment is certain in all frames, and return them."""
-        drafted = draft.open_tracker(DraftOptions(memory_mb=32), self._inputs)(queries[rows])
+        drafted = while_confident(self._inputs.frames, queries[rows], CERTAIN)
         certain = (drafted.visible & (drafted.confidence >= CERTAIN)).all(0)
         if certain.any():  # a template hardly notices a tiny thing leave
             frames, xy = self._inputs.frames, drafted.tracks[:, certain]

@@ -16,7 +16,7 @@ from everypoint.base.track_arrays import Follow, batches
 from everypoint.config.cost import OVERLAP_FRAMES, WINDOW_FRAMES
 from everypoint.config.features import FeatureMethod
 from everypoint.config.trackers import FlowPreset, WalkPreset
-from everypoint.config.tracking.semantic import KEPT_WINDOWS, MIN_SIDE_PX
+from everypoint.config.tracking.semantic import KEPT_WINDOWS
 from everypoint.correspondences.features.cache import FeatureCache
 from everypoint.correspondences.features.key_frames import KeyFrame, LiveKeyFrames
 from everypoint.correspondences.flow.key_motion import KeyMotion
@@ -37,6 +37,7 @@ if TYPE_CHECKING:
 
     from everypoint.correspondences.features.base import FeatureBackend
     from everypoint.correspondences.flow.kept_flows import KeptFlows
+    from everypoint.correspondences.spill import Spill
 
 Times = np.ndarray  # int [n], the numbers that some frames have in the whole video
 SCANNED_AT_ONCE = 480  # frames; the search for key frames reports its progress in longer videos
@@ -59,6 +60,7 @@ class FlowPreparation:
         self._stored, self._preset, self._device = inputs, preset, device
         self.images = enlarged(inputs.frames, size)
         self.kept_flows: KeptFlows | None = None  # where flows are kept for the next time
+        self.spill: Spill | None = None  # for the windows that the backward pass opens again
         self.cut_threshold: float | None = None  # by which each window finds its cuts, if the video's are unknown
         self._opened = weakref.WeakKeyDictionary[LiveFlows, Times]()
 
@@ -115,7 +117,8 @@ class FlowPreparation:
             if len(here) and np.ptp(here) == np.ptp(there) == len(here) - 1:  # neither has further frames between
                 live.adopt(flows, int(there[0] - here[0]))
         self._opened[live] = times
-        kept = self.kept_flows and self.kept_flows.of_frames(times.tolist())
+        files = self.kept_flows or (self.spill and self.spill.flows(times))
+        kept = files and files.of_frames(times.tolist())
         if kept:
             kept.load(live, int(times[0]))
         live.prepare(threads)
@@ -132,7 +135,7 @@ class Preparation(FlowPreparation):
         self, inputs: TrackInputs, size: tuple[int, int], preset: WalkPreset, device: torch.device | str
     ) -> None:
         super().__init__(inputs, size, preset, device)
-        self.focuses = preset.focuses
+        self.focuses, self.searches_everywhere = preset.focuses, preset.semantic_everywhere
         self.lacks_weights = False  # whether lost points could not be searched with DINOv2
         self.in_advance = False  # whether a window is prepared when it opens, and not when a point needs it
         self.at_once = False  # whether what only some points need is computed before the first of them is followed
@@ -211,7 +214,11 @@ class Preparation(FlowPreparation):
 
         if shared is None:
             return whitened(self._maps(method, inputs.frames))
-        return whitened(self._cached_maps(method, shared.tolist(), inputs.frames))
+
+        def compute() -> np.ndarray:
+            return whitened(self._cached_maps(method, shared.tolist(), inputs.frames))
+
+        return self.spill.features(shared, compute) if self.spill else compute()
 
     def _maps(self, method: FeatureMethod, frames: np.ndarray) -> np.ndarray:
         with progress.Progress(len(frames), "features", unit="frames") as bar:
@@ -231,9 +238,10 @@ class Preparation(FlowPreparation):
 
         They outlast their window, since points that are tracked backwards, such as corrections, open it again.
         """
-        if (options := self._preset.semantic_search) is None or min(self._stored.frames.shape[1:3]) < MIN_SIDE_PX:
+        size = self._stored.frames.shape[1], self._stored.frames.shape[2]
+        if (options := self._preset.semantic_search) is None or not self._preset.searches_in(size):
             return inputs
-        options = options.for_frames(self._stored.frames.shape[1:3])
+        options = options.for_frames(size)
         region = times[0] if cropped else None  # each window has its own
         names = [(region, t) for t in times]
         offset = -int(np.searchsorted(self.key_times, times[0])) % options.every

@@ -56,7 +56,7 @@ class FlowTracker:
         if not len(queries):
             return TracksWithError.empty(count, queries)
         if not self._selects:
-            return self._frames.filled(lambda asked: flows.along_flows(self._video, asked)[1], queries)
+            return self._frames.filled(self._video.chains.track, queries)
         parts, found = batches(len(queries), points_at_once(count)), []
         with started(inputs.originals, count) if inputs.originals else contextlib.nullcontext() as originals:
             for number, rows in enumerate(parts):

@@ -13,7 +13,7 @@ from everypoint.geometry import index_to_raster, inside_index, raster_to_index, 
 from everypoint.trackers.alignment.appearance import FeatureVolume
 from everypoint.trackers.quick.between_keys import UNCONFIRMED_CONFIDENCE, BetweenKeys, Extension, WindowKeys
 from everypoint.trackers.quick.flow_chains import FlowChains
-from everypoint.trackers.redetection.by_surroundings import Redetector
+from everypoint.trackers.redetection.matcher import FeatureMatcher
 from everypoint.trackers.selection.candidates import Candidate, tracked
 from everypoint.trackers.selection.cues import Cues
 from everypoint.trackers.track_inputs import TrackInputs, needed
@@ -29,26 +29,20 @@ class KeyVideo(NamedTuple):
     inputs: TrackInputs
     device: torch.device | str
     chains: FlowChains
-    redetector: Redetector | None  # finds lost points in whole frames, if the preset has features
 
     @classmethod
     def of(cls, preset: WalkPreset, inputs: TrackInputs, device: torch.device | str) -> KeyVideo:
         """Prepare the chaining of flows."""
-        redetector = redetector_of(preset, inputs)
-        return cls(preset, inputs, device, FlowChains(preset, inputs, redetector and redetector.matcher), redetector)
+        matcher = None
+        if preset.features is not None:
+            size = inputs.frames.shape[1], inputs.frames.shape[2]
+            matcher = FeatureMatcher(FeatureVolume(needed(inputs.features, "features"), size))
+        return cls(preset, inputs, device, FlowChains(preset, inputs, matcher))
 
     def cues(self) -> Cues:
         """What the selection reads of these frames."""
         evidence = self.chains.evidence
         return Cues(self.inputs.frames, evidence.features, evidence.store, list(self.chains.support or ()))
-
-
-def redetector_of(preset: WalkPreset, inputs: TrackInputs) -> Redetector | None:
-    """What finds lost points again, if the preset has features."""
-    if preset.features is None:
-        return None
-    looks = FeatureVolume(needed(inputs.features, "features"), (inputs.frames.shape[1], inputs.frames.shape[2]))
-    return Redetector.by_correlation(looks)
 
 
 class Placement(NamedTuple):

@@ -2,7 +2,7 @@
 
 The sweeps are those of ``draft`` and ``live``. A point keeps its state in them through the whole video, so its query's
 template is never replaced, and ``live`` searches it by matching whole frames. They propose a place, from which the
-window's own tracker follows the point both ways. For ``quick`` and ``best``, ``live`` also fills in what that loses.
+window's own tracker follows the point both ways. ``quick`` and ``best`` then merge both tracks; see ``merging``.
 """
 
 from __future__ import annotations
@@ -14,17 +14,19 @@ from typing import NamedTuple
 
 import numpy as np
 
-from everypoint.base.track_arrays import TracksWithError
+from everypoint.base.track_arrays import TracksWithError, beyond_queries, cut
 from everypoint.config.cost import POINTS_PER_SWEEP
 from everypoint.config.trackers import LivePreset
 from everypoint.config.tracking.draft import DraftOptions
 from everypoint.trackers import draft
 from everypoint.trackers.alignment.texture import surfaces_of
+from everypoint.trackers.selection.cues import unit_px
 from everypoint.trackers.sweep.driver import Sweeps, SweepTracker
 from everypoint.trackers.track_inputs import TrackInputs
+from everypoint.trackers.windows.merging import FOUND, merged
 
 CONFIDENT_SHARE = 0.9  # of its highest confidence in some frames, which a point needs in the frame of its entry
-SURE, FOUND = 0.9, 0.5  # confidence from which no further sweep is asked, and that a sweep's place needs at least
+SURE = 0.9  # confidence from which no further sweep is asked
 UNCONFIRMED = 0.8  # the highest confidence of a tracked entry, since the window before may not have seen its query
 
 
@@ -92,20 +94,18 @@ class SweepSearch:
             entries.put(asked[is_surer], found.of(is_surer))
         return entries
 
-    def fill(self, out: TracksWithError, rows: np.ndarray, frames: range) -> None:
-        """Where the tracks of some points are occluded in these frames, write what the costliest sweep has found.
+    def merge(self, found: TracksWithError, rows: np.ndarray, frames: range, direction: int) -> None:
+        """Merge the sweeps of one direction into what a window has ``found`` of some points in its ``frames``.
 
-        A window's tracker knows only one place of each point, and misses some returns. The sweep knows the query,
-        so its confidence needs no limit.
+        A sweep is asked only for the points that are not yet sure in all of these frames, and have texture.
         """
-        times, sweeps = np.array(frames, int), self._sweeps[-1]
-        is_beyond_query = frames.step * (times[:, None] - self._queries[rows, 0]) > 0
-        is_lost = is_beyond_query & ~out.visible[times][:, rows] & ~self._is_plain[rows]
-        sweeps.reach(frames, rows[is_lost.any(0)])
-        found = sweeps.tracks
-        t, n = np.nonzero(is_lost & found.visible[times][:, rows] & (found.confidence[times][:, rows] >= FOUND))
-        for whole, swept in zip(out, found, strict=True):
-            whole[times[t], rows[n]] = swept[times[t], rows[n]]
+        counts = beyond_queries(self._queries[rows], np.array(frames), direction) & ~self._is_plain[rows]
+        for sweeps in self._sweeps:
+            asked = np.flatnonzero((counts & (found.confidence < SURE)).any(0))
+            sweeps.reach(frames[::direction], rows[asked])
+            swept = cut(sweeps.tracks, frames, rows[asked])
+            swept = swept._replace(visible=swept.visible & counts[:, asked])
+            found.put(asked, merged(found.columns(asked), swept, unit_px(self._images.shape[1:3])))
 
     @functools.cached_property
     def _is_plain(self) -> np.ndarray:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import functools
 import logging
 from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 from typing import NamedTuple
 
 import numpy as np
@@ -29,7 +30,6 @@ MIN_DRIFT_PX = 1.0  # from a sweep's place; a nearer track stays, since it was r
 MAX_DRIFT_PX = 30.0  # beyond which a track has not drifted, but changed to another thing
 MAX_FADED_PX = 8.0  # up to which two windows mean the same point; a larger step corrects a mismatch
 ALL = slice(None)
-NO_FRAME = -1
 
 logger = logging.getLogger(__name__)
 
@@ -80,7 +80,8 @@ class WindowedTracker:
         keep: how many windows stay open for further calls, each of which needs memory.
         lazy: whether a window's tracker does all its work when it is called, and reports its progress.
         undo_drift: whether a drift that the search finds is also undone in the window before.
-        fill: whether the search also shows points where a window's tracker has lost them.
+        merge: whether the tracks of the search's sweeps are merged into those of each window.
+        away_from_query: the context in which points are followed through other windows than that of their query.
     """
 
     def __init__(
@@ -94,11 +95,12 @@ class WindowedTracker:
         keep: int = 0,
         lazy: bool = False,
         undo_drift: bool = False,
-        fill: bool = False,
+        merge: bool = False,
+        away_from_query: Callable[[], AbstractContextManager[None]] = nullcontext,
     ) -> None:
         self._images, self.windows, self._open_search, self._checkpoints = images, windows, open_search, checkpoints
         self._lazy, self._keep, self._undoes_drift = lazy, max(keep, 1), undo_drift
-        self._fills = fill
+        self._merges, self._away_from_query = merge, away_from_query
         kept = max(keep, 1 + lazy)  # the window before stays open until the next has taken over what both need
         self._open = functools.lru_cache(kept)(lambda of: in_blocks(open_window(window(images, of), of.start)))
 
@@ -157,19 +159,36 @@ class WindowedTracker:
         frames, rows = self.windows[number], np.arange(len(points.queries))[some]
         windows_from_query = direction * (number - self.windows.at(points.queries[rows, 0]))
         beginning, arriving = rows[(windows_from_query == 0) & (direction == 1)], rows[windows_from_query > 0]
-        rows = np.concatenate([beginning, arriving])
-        logger.info("frames %d to %d of %d: %d points", frames.start, frames.stop, len(self._images), len(rows))
-        entries, kept_until = Entries.at(points.queries[rows], confidence=1), np.full(len(rows), NO_FRAME)
-        if (is_arriving := np.isin(rows, arriving)).any():
-            handed_over, kept_until[is_arriving] = self._hand_over(points, arriving, number, direction)
-            entries.put(is_arriving, handed_over)
-        if (known := entries.is_known).any():
-            found = self._follow_entries(number, entries.of(known))
-            self._write(points.tracks, found, rows[known], kept_until[known], number, direction)
-        if self._fills and points.search:
-            points.search.fill(points.tracks, rows, frames[::direction])
-            points.search.fill(points.tracks, beginning, frames[::-1])
+        count = len(beginning) + len(arriving)
+        logger.info("frames %d to %d of %d: %d points", frames.start, frames.stop, len(self._images), count)
+        if len(beginning):
+            with within(0.0, len(beginning) / count):
+                self._begin(points, beginning, number)
+        if len(arriving):
+            with within(len(beginning) / count, 1.0), self._away_from_query():
+                self._continue(points, arriving, number, direction)
         atomic.release(self._images)
+
+    def _begin(self, points: WindowedPoints, rows: np.ndarray, number: int) -> None:
+        """Track some points through the window of their queries."""
+        frames, found = self.windows[number], self._follow(number, points.queries[rows])
+        if self._merges and points.search:
+            for direction in (1, -1):
+                points.search.merge(found, rows, frames, direction)
+        for whole, piece in zip(points.tracks, found, strict=True):
+            whole[frames.start : frames.stop, rows] = piece
+
+    def _continue(self, points: WindowedPoints, rows: np.ndarray, number: int, direction: int) -> None:
+        """Track some points through a further window. By itself, it cannot be surer or more exact than its entries."""
+        entries, kept_until = self._hand_over(points, rows, number, direction)
+        if not (known := entries.is_known).any():
+            return
+        entries, found = entries.of(known), self._follow(number, entries.places[known])
+        confidence, error = np.minimum(found.confidence, entries.confidence), np.hypot(found.error, entries.error)
+        found = found._replace(confidence=confidence, error=error)
+        if self._merges and points.search:
+            points.search.merge(found, rows[known], self.windows[number], direction)
+        self._write(points.tracks, found, rows[known], kept_until[known], number, direction)
 
     def _follow(self, number: int, places: np.ndarray) -> TracksWithError:
         frames = self.windows[number]
@@ -177,12 +196,6 @@ class WindowedTracker:
         if self._lazy:
             return TracksWithError.of(self._open(frames)(places))
         return open_and_follow(lambda: self._open(frames), places, self._images.shape[1:3])
-
-    def _follow_entries(self, number: int, entries: Entries) -> TracksWithError:
-        """The tracks in a window. None is surer or more exact than the place where it has entered."""
-        found = self._follow(number, entries.places)
-        confidence = np.minimum(found.confidence, entries.confidence)
-        return found._replace(confidence=confidence, error=np.hypot(found.error, entries.error))
 
     def _hand_over(
         self, points: WindowedPoints, rows: np.ndarray, number: int, direction: int
@@ -233,19 +246,18 @@ class WindowedTracker:
         number: int,
         direction: int,
     ) -> None:
-        """Write what a window has ``found`` beyond the frames ``kept_until``, or all of it where that is ``NO_FRAME``.
+        """Write what a window has ``found`` beyond the frames ``kept_until``.
 
         In the rest of the overlap, a track fades from its earlier positions into the new ones, if both agree.
         """
-        frames, is_arriving = np.array(self.windows[number]), kept_until != NO_FRAME
-        overlap = self.windows.overlap(number, number - direction) if is_arriving.any() else range(0)
-        shared = np.ix_(np.array(overlap, int), rows[is_arriving])
+        frames, overlap = np.array(self.windows[number]), self.windows.overlap(number, number - direction)
+        shared = np.ix_(np.array(overlap, int), rows)
         earlier_xy, earlier_visible = out.tracks[shared], out.visible[shared]
-        t, n = np.nonzero(~is_arriving | (direction * (frames[:, None] - kept_until) > 0))
+        t, n = np.nonzero(direction * (frames[:, None] - kept_until) > 0)
         for whole, piece in zip(out, found, strict=True):
             whole[frames[t], rows[n]] = piece[t, n]
         difference = earlier_xy - out.tracks[shared]  # 0 in the frames that are kept
         agree = (length(difference) < MAX_FADED_PX) & (earlier_visible == out.visible[shared])
         end = overlap[::direction].stop
-        earlier_share = (end - np.array(overlap)[:, None]) / (end - kept_until[is_arriving])
+        earlier_share = (end - np.array(overlap)[:, None]) / (end - kept_until)
         out.tracks[shared] += (earlier_share * agree)[..., None] * difference

@@ -6,26 +6,14 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from everypoint.base.track_arrays import TrackArrays
 from everypoint.trackers.alignment.templates import align_templates, placed
 from everypoint.trackers.alignment.texture import surfaces_of
 from everypoint.trackers.quick.refinement.coherent_neighbours import affine_tracks
 from everypoint.trackers.quick.sources.base import Source
 from everypoint.trackers.quick.video import KeyVideo
-from everypoint.trackers.redetection.by_surroundings import BySurroundings
-from everypoint.trackers.redetection.loop import redetect
 from everypoint.trackers.selection.candidates import Candidate, by_neighbours, by_templates, tracked
 
 NEIGHBOURS, NEIGHBOURS_RADIUS = 24, 0.15  # support points that make a candidate, within this share of the longer side
-
-
-def along_flows(video: KeyVideo, queries: np.ndarray) -> tuple[TrackArrays, TrackArrays]:
-    """The chained tracks, and the same after their refinement and the search in whole frames."""
-    chained = video.chains.chain(queries)
-    found = video.chains.refine(chained, queries)
-    if video.redetector is not None:
-        found = redetect(BySurroundings(found, queries, video.redetector), video.chains.track)
-    return chained, found
 
 
 def open_source(video: KeyVideo) -> Source:
@@ -36,7 +24,8 @@ def open_source(video: KeyVideo) -> Source:
     images, evidence, support = video.inputs.frames, video.chains.evidence, video.chains.support
 
     def propose(queries: np.ndarray, _: Sequence[Candidate]) -> list[Candidate]:
-        chained, found = along_flows(video, queries)
+        chained = video.chains.chain(queries)
+        found = video.chains.refine(chained, queries)
         fits = align_templates(images, queries, found.tracks, video.inputs.threads)
         found, is_exact = placed(fits, found, images, evidence.appearance(queries), surfaces_of(images, queries))
         cues = {"exact": is_exact, "held": found.visible & fits.holds(found.tracks)}

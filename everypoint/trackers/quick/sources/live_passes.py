@@ -1,6 +1,7 @@
 """Two passes of the live tracker, which renews its templates and so keeps what turns, grows or shrinks.
 
 They read the flows and features that are already there. Each follows only the points on which the others disagree.
+The fine one also follows those that leave the picture, and finds them again by matching whole frames.
 """
 
 from __future__ import annotations
@@ -21,11 +22,13 @@ from everypoint.trackers.live.descriptors import DescriptorMap, unit
 from everypoint.trackers.live.frames import resized, working_size
 from everypoint.trackers.live.networks import FEATURE_LENGTH, Networks, load_networks
 from everypoint.trackers.live.points import Points
+from everypoint.trackers.live.revisits import revisit
 from everypoint.trackers.live.scene import Observation, overall_motion
 from everypoint.trackers.live.tracker import advance_all
 from everypoint.trackers.quick.flow_chains import flow_threads
 from everypoint.trackers.quick.sources.base import Source
 from everypoint.trackers.quick.video import KeyVideo
+from everypoint.trackers.revisit.memory import ViewMemory
 from everypoint.trackers.selection.candidates import Candidate
 from everypoint.trackers.selection.cues import unit_px
 from everypoint.trackers.selection.twins import on_resting_twin
@@ -37,6 +40,7 @@ FEATURE_CHANNELS = 48  # of the whitened features, whose strongest components co
 SAME_UNITS = 1.0  # between two candidates that agree; see `unit_px`
 OWN_PX = 12.0  # between two places on the same thing
 CLEAR_JUMP = 1.0  # of the cue "jump", which means 7 px of a pass
+ABSENT_FRAMES = 16  # after which a point may return anywhere
 UNSURE_SHARE = 0.05  # of its frames, above which a point is followed
 
 
@@ -51,6 +55,7 @@ def open_source(video: KeyVideo) -> Source:
         on_line = surfaces_of(inputs.frames, queries).line  # renewed templates would slide along it
         for live in passes:
             is_needed = needs_pass(track, compared, inputs.frames.shape[1:3])
+            is_needed |= live.revisits & ((~track.visible).sum(0) >= ABSENT_FRAMES)
             compared = [live.candidate(queries, track, np.flatnonzero(is_needed & ~on_line))]
             candidates += compared
         return [
@@ -90,6 +95,7 @@ class LivePass:
         self.kind, self._inputs, self._networks = kind, inputs, networks
         self._flows = needed(inputs.flows, "flows")
         self._size = working_size(self._flows.size, WORKING_SIDES[kind])
+        self.revisits = kind == "fine pass"
 
     def candidate(self, queries: np.ndarray, track: Candidate, rows: np.ndarray) -> Candidate:
         """Follow some ``rows`` of the queries both ways in time. The others keep to the ``track``, with cues of 0."""
@@ -108,15 +114,20 @@ class LivePass:
         """Yield each frame from the first query on, with the numbers and the state of the points that have begun."""
         starts, begun = np.abs(queries[:, 0].astype(int) - order[0]), np.zeros(0, int)
         points: Points | None = None
+        memory = ViewMemory(self._size) if self.revisits else None
         steps, threads = range(starts.min(initial=len(order)), len(order)), flow_threads(self._inputs)
         for step, seen in zip(steps, ahead(functools.partial(self._observe, order), steps, threads), strict=True):
             new = np.flatnonzero(starts == step)
             if points is not None:
                 advance_all(points, seen, self._networks.choose, threads)
+                if memory:
+                    revisit(points, seen, memory)
             if points is None or len(new):
                 xy = scale_index(queries[new, 1:].astype(np.float32), self._flows.size, self._size)
                 points = Points.start(seen, xy) if points is None else points.joined(Points.start(seen, xy))
                 begun = np.append(begun, new)
+                if memory:
+                    memory.add(seen.t, seen.detail)
             yield order[step], begun, points
 
     def _observe(self, order: range, step: int) -> Observation:
