@@ -22,7 +22,7 @@ from everypoint.trackers.selection import network
 from everypoint.trackers.selection.cues import VOTE, Cues
 from everypoint.trackers.selection.decision import ABSENT, RatedCandidates
 
-POSITIONS_AT_ONCE = 2**13  # whose cues are in memory, 5 kB each
+POSITIONS_AT_ONCE = 2**12  # of one thread, whose cues are in memory: 5 kB each
 APART_UNITS = 2.0  # from the track, beyond which a rival is another place even where its source has not found it
 
 
