@@ -83,7 +83,7 @@ STEPS: dict[str, tuple[str, Callable[..., Any]]] = {
     "least-squares adjustment": (f"{REFINEMENT}.adjust", unchanged),
     "textureless surfaces": (f"{REFINEMENT}.steady", unchanged),
     "squeeze check": (f"{REFINEMENT}.dragged_by_occluder", lambda found, *_: np.zeros_like(found.visible)),
-    "search in whole frames": (f"{SOURCES}.flows.redetect", lambda search, _: search.found),
+    "search in whole frames": (f"{SOURCES}.live_passes.revisit", lambda *_: None),
     "placing by templates": (f"{SOURCES}.flows.placed", lambda _, found, *__: (found, np.zeros_like(found.visible))),
     "passes of live": (f"{SOURCES}.live_passes.LivePass.candidate", unfollowed),
     "rigid templates": (f"{SOURCES}.rigid.rigid_matches", unmatched),

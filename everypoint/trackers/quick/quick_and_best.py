@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from everypoint.base.host import progress
-from everypoint.base.track_arrays import Follow, TracksWithError, batches, concatenate_tracks
+from everypoint.base.track_arrays import Follow, TrackArrays, TracksWithError, batches, concatenate_tracks
 from everypoint.config.trackers import WalkPreset
 from everypoint.data.video.originals import started
 from everypoint.trackers.alignment.full_resolution import POINTS_PER_DECODING, at_full_resolution
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 KEY_FRAME_SOURCES = (flows, networks, live_passes, textureless)
 EVERY_FRAME_SOURCES = (rigid, moving)  # key frames skip a bounce, and flows miss a ball
-POSITIONS_AT_ONCE = 2**17  # whose candidates and ratings are in memory, about 1 kB each
+POSITIONS_AT_ONCE = 2**16  # whose candidates and ratings are in memory, about 1 kB each; then a job saves them
 
 
 def open_tracker(preset: WalkPreset, inputs: TrackInputs, device: torch.device | str) -> Follow:
@@ -56,7 +56,7 @@ class FlowTracker:
         if not len(queries):
             return TracksWithError.empty(count, queries)
         if not self._selects:
-            return self._frames.filled(self._video.chains.track, queries)
+            return self._frames.filled(self._without_selection, queries)
         parts, found = batches(len(queries), points_at_once(count)), []
         with started(inputs.originals, count) if inputs.originals else contextlib.nullcontext() as originals:
             for number, rows in enumerate(parts):
@@ -64,6 +64,9 @@ class FlowTracker:
                     found.append(self._propose_select_refine(queries[rows], replace(inputs, originals=originals)))
                     progress.tell(1, 1)
         return concatenate_tracks(found)
+
+    def _without_selection(self, queries: np.ndarray) -> TrackArrays:
+        return live_passes.with_returns(self._video, queries, self._video.chains.track(queries))
 
     def _propose_select_refine(self, queries: np.ndarray, inputs: TrackInputs) -> TracksWithError:
         proposal = self._sources.propose(queries)

@@ -1,9 +1,8 @@
-"""Global re-detection: finding a lost point anywhere in other frames, and continuing its track from there.
+"""Re-detection by features: finding a lost point in other frames, and continuing its track from there.
 
-``loop`` serves the two searches below. They differ in how they propose places, and in what verifies a new track:
-
-by_surroundings   the cells around a point vote for a motion             quick, best
-by_mutual_match   a match that leads back and has no look-alike          the fast models, and their long tracks
+matcher           near the place where it is expected                  quick, best
+by_mutual_match   anywhere, if the match leads back and is unique      the fast models, and their long tracks
+loop              splices the tracks from such matches into the old ones
 
 ``semantic`` comes last and needs no track to confirm it: it places what all these have left lost, by DINOv2.
 """

@@ -1,4 +1,4 @@
-"""The loop of every global search: find the gaps of tracks, propose places, track from these, verify, and splice."""
+"""The loop of a global search: find the gaps of tracks, propose places, track from these, verify, and splice."""
 
 from __future__ import annotations
 

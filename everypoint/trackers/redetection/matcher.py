@@ -24,9 +24,7 @@ class Matcher(Protocol):
     """Finds single points in other frames of ``size`` (H, W)."""
 
     size: tuple[int, int]
-    error: float  # px by which a match is off
     alike: float  # cosine with a point's typical features from which on its match may show it
-    certain: float  # cosine with the query from which on it does so even after a long absence
 
     def match(self, i: np.ndarray, j: np.ndarray, xy: np.ndarray, expected: np.ndarray) -> np.ndarray:
         """Where index points [N, 2] of frames i [N] lie in frames j [N], near the ``expected`` places [N, 2]."""
@@ -35,7 +33,8 @@ class Matcher(Protocol):
 class FeatureMatcher:
     """The :class:`Matcher` that takes the place whose features are most like the point's."""
 
-    error, alike, certain = CELL_PX / 2, 0.5, 0.7  # the most alike of many places always resembles the point a little
+    error = CELL_PX / 2  # px by which a match is off
+    alike = 0.5  # the most alike of many places always resembles the point a little
 
     def __init__(self, features: FeatureVolume) -> None:
         self._features, self.size = features, features.size

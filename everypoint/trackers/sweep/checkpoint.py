@@ -17,9 +17,9 @@ from typing import Any
 import numpy as np
 
 from everypoint.base.artifacts import atomic
-from everypoint.base.artifacts.journal import Journal
+from everypoint.base.artifacts.journal import Journal, Record
 from everypoint.base.host import progress
-from everypoint.base.track_arrays import TracksWithError
+from everypoint.base.track_arrays import TracksWithError, beyond_queries
 from everypoint.errors import ArtifactError
 
 MIN_INTERVAL_SECONDS, MAX_INTERVAL_SECONDS = 5.0, 30.0  # between saves; it doubles from one to the other
@@ -27,6 +27,17 @@ MIN_INTERVAL_SECONDS, MAX_INTERVAL_SECONDS = 5.0, 30.0  # between saves; it doub
 logger = logging.getLogger(__name__)
 
 State = dict[str, Any]  # arrays, or further dictionaries of them
+
+
+def file_stem(key: str, queries: np.ndarray) -> str:
+    """A name for the files of some queries. The ``key`` names all else that their tracks depend on."""
+    return hashlib.sha256(key.encode() + np.ascontiguousarray(queries).tobytes()).hexdigest()[:16]
+
+
+def arrays_of(journal: Journal, record: Record) -> dict[str, np.ndarray]:
+    """The arrays that were appended to a journal as the bytes of an npz."""
+    with np.load(io.BytesIO(journal.payload(record)), allow_pickle=False) as saved:
+        return dict(saved)
 
 
 class Checkpoints:
@@ -43,8 +54,7 @@ class Checkpoints:
 
     def of(self, queries: np.ndarray, frames: range) -> Checkpoint:
         """The checkpoint of the sweep of some queries through these frames."""
-        digest = hashlib.sha256(f"{self._weights} {frames}".encode() + np.ascontiguousarray(queries).tobytes())
-        return Checkpoint(self._folder / digest.hexdigest()[:16], queries, frames, self)
+        return Checkpoint(self._folder / file_stem(f"{self._weights} {frames}", queries), queries, frames, self)
 
     def is_due(self, is_end: bool) -> bool:
         """Whether it is time to save. A sweep that ends or pauses saves sooner, since others then use the clock."""
@@ -64,7 +74,7 @@ class Checkpoint:
 
     def __init__(self, stem: Path, queries: np.ndarray, frames: range, owner: Checkpoints) -> None:
         self._journal, self._state_path = Journal(stem.with_suffix(".tracks")), stem.with_suffix(".npz")
-        self._query_times, self._frames, self._owner = queries[:, 0], frames, owner
+        self._queries, self._frames, self._owner = queries, frames, owner
 
     def load(self, out: TracksWithError, restore: Callable[[State], None]) -> int:
         """Write the saved frames into ``out``, pass the state to ``restore``, and return the number of these frames."""
@@ -73,12 +83,11 @@ class Checkpoint:
             done = self._restore(restore)
         self._journal.keep_only([record for record in self._journal.records if record.header["done"] <= done])
         for record in self._journal.records:
-            with np.load(io.BytesIO(self._journal.payload(record)), allow_pickle=False) as saved:
-                times = saved["frames"]
-                # The positions on the other side of each query belong to the opposite sweep, which may have gone on.
-                t, n = np.nonzero(self._frames.step * (times[:, None] - self._query_times) > 0)
-                for name, whole in out._asdict().items():
-                    whole[times[t], n] = saved[name][t, n]
+            saved = arrays_of(self._journal, record)
+            # The positions on the other side of each query belong to the opposite sweep, which may have gone on.
+            t, n = np.nonzero(beyond_queries(self._queries, saved["frames"], self._frames.step))
+            for name, whole in out._asdict().items():
+                whole[saved["frames"][t], n] = saved[name][t, n]
         if done:
             logger.info("continuing after %d of %d frames", done, len(self._frames))
         return done

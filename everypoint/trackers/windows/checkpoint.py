@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
-import io
 import logging
 from pathlib import Path
 from typing import NamedTuple
@@ -14,6 +12,7 @@ from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.journal import Journal
 from everypoint.base.host import progress
 from everypoint.base.track_arrays import TracksWithError
+from everypoint.trackers.sweep.checkpoint import arrays_of, file_stem
 
 logger = logging.getLogger(__name__)
 
@@ -27,9 +26,8 @@ class Checkpoints(NamedTuple):
 
     def of(self, queries: np.ndarray, frames: range) -> Checkpoint:
         """The checkpoint of some queries on their way through some frames."""
-        name = f"{self.key} {self.points_per_step} {frames}"
-        digest = hashlib.sha256(name.encode() + np.ascontiguousarray(queries).tobytes())
-        return Checkpoint(Journal(self.folder / f"{digest.hexdigest()[:16]}.windows"))
+        stem = file_stem(f"{self.key} {self.points_per_step} {frames}", queries)
+        return Checkpoint(Journal(self.folder / f"{stem}.windows"))
 
 
 class Checkpoint(NamedTuple):
@@ -41,9 +39,9 @@ class Checkpoint(NamedTuple):
         """Write the saved steps into ``out``, and return their number. Those from a damaged one on are lost."""
         for record in self.journal.records:
             at = slice(*record.header["frames"]), slice(*record.header["points"])
-            with np.load(io.BytesIO(self.journal.payload(record)), allow_pickle=False) as saved:
-                for name, whole in out._asdict().items():
-                    whole[at] = saved[name]
+            saved = arrays_of(self.journal, record)
+            for name, whole in out._asdict().items():
+                whole[at] = saved[name]
         if done := len(self.journal.records):
             logger.info("continuing after step %d", done)
         return done

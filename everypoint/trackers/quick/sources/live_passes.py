@@ -15,6 +15,7 @@ import cv2
 import numpy as np
 
 from everypoint.base.host.threads import ahead
+from everypoint.base.track_arrays import TrackArrays
 from everypoint.geometry import inside_index, length, scale_index
 from everypoint.trackers.alignment.texture import surfaces_of
 from everypoint.trackers.chaining.cycle import Flows
@@ -24,23 +25,26 @@ from everypoint.trackers.live.networks import FEATURE_LENGTH, Networks, load_net
 from everypoint.trackers.live.points import Points
 from everypoint.trackers.live.revisits import revisit
 from everypoint.trackers.live.scene import Observation, overall_motion
+from everypoint.trackers.live.step import SURE_SCORE
 from everypoint.trackers.live.tracker import advance_all
 from everypoint.trackers.quick.flow_chains import flow_threads
 from everypoint.trackers.quick.sources.base import Source
 from everypoint.trackers.quick.video import KeyVideo
+from everypoint.trackers.redetection.loop import REDETECTED_CONFIDENCE
 from everypoint.trackers.revisit.memory import ViewMemory
-from everypoint.trackers.selection.candidates import Candidate
+from everypoint.trackers.selection.candidates import Candidate, tracked
 from everypoint.trackers.selection.cues import unit_px
 from everypoint.trackers.selection.twins import on_resting_twin
 from everypoint.trackers.track_inputs import TrackInputs, needed
 
-WORKING_SIDES = {"fine pass": 320, "coarse pass": 192}
+FINE, COARSE = "fine pass", "coarse pass"
+WORKING_SIDES = {FINE: 320, COARSE: 192}
 GAPS = (4, 16, 8, 16)  # frames that the long flow bridges, one after another
 FEATURE_CHANNELS = 48  # of the whitened features, whose strongest components come last
 SAME_UNITS = 1.0  # between two candidates that agree; see `unit_px`
 OWN_PX = 12.0  # between two places on the same thing
 CLEAR_JUMP = 1.0  # of the cue "jump", which means 7 px of a pass
-ABSENT_FRAMES = 16  # after which a point may return anywhere
+ABSENT_FRAMES = 16  # key frames
 UNSURE_SHARE = 0.05  # of its frames, above which a point is followed
 
 
@@ -55,7 +59,7 @@ def open_source(video: KeyVideo) -> Source:
         on_line = surfaces_of(inputs.frames, queries).line  # renewed templates would slide along it
         for live in passes:
             is_needed = needs_pass(track, compared, inputs.frames.shape[1:3])
-            is_needed |= live.revisits & ((~track.visible).sum(0) >= ABSENT_FRAMES)
+            is_needed |= live.revisits & may_return(track.visible)
             compared = [live.candidate(queries, track, np.flatnonzero(is_needed & ~on_line))]
             candidates += compared
         return [
@@ -64,6 +68,21 @@ def open_source(video: KeyVideo) -> Source:
         ]
 
     return propose
+
+
+def may_return(visible: np.ndarray) -> np.ndarray:
+    """The points, bool [N], that are not ``visible`` [T, N] for so long that they may return anywhere."""
+    return np.asarray((~visible).sum(0) >= ABSENT_FRAMES)
+
+
+def with_returns(video: KeyVideo, queries: np.ndarray, found: TrackArrays) -> TrackArrays:
+    """Tracks in which the fine pass shows the absent points that it is sure of, for presets without a selection."""
+    if not video.preset.features or not len(rows := np.flatnonzero(may_return(found.visible))):
+        return found
+    live = LivePass(FINE, video.inputs, load_networks()).candidate(queries, tracked("track", *found[:2]), rows)
+    is_back = ~found.visible & (live.cue("followed") > 0) & (live.cue("score") > _score_cue(SURE_SCORE))
+    confidence = np.where(is_back, REDETECTED_CONFIDENCE, found.confidence)
+    return TrackArrays(np.where(is_back[..., None], live.xy, found.tracks), found.visible | is_back, confidence)
 
 
 def doubtful_jumps(one: Candidate, other: Candidate, frames: np.ndarray, queries: np.ndarray) -> np.ndarray:
@@ -95,7 +114,7 @@ class LivePass:
         self.kind, self._inputs, self._networks = kind, inputs, networks
         self._flows = needed(inputs.flows, "flows")
         self._size = working_size(self._flows.size, WORKING_SIDES[kind])
-        self.revisits = kind == "fine pass"
+        self.revisits = kind == FINE
 
     def candidate(self, queries: np.ndarray, track: Candidate, rows: np.ndarray) -> Candidate:
         """Follow some ``rows`` of the queries both ways in time. The others keep to the ``track``, with cues of 0."""
@@ -147,13 +166,17 @@ class LivePass:
 def _cues_of(points: Points) -> dict[str, np.ndarray]:
     return {
         "followed": np.ones(1),
-        "score": 4 * points.score - 2,
+        "score": _score_cue(points.score),
         "in sight": 2 * points.in_sight - 1,
         "doubt": np.log(1.01 - points.confidence) / 2 + 1,
         "error": np.log(0.2 + points.error.clip(max=30)),
         "jump": np.log1p(points.jump / 4),
         "was absent": points.was_absent,
     }
+
+
+def _score_cue(score: np.ndarray | float) -> np.ndarray:
+    return 4 * np.asarray(score) - 2
 
 
 class _SharedFlows(NamedTuple):

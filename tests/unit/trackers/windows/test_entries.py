@@ -1,6 +1,8 @@
 """Where points enter a temporal window: near their tracks, or where the sweep from their queries finds them."""
 
 import itertools
+import tempfile
+from collections import Counter
 from types import SimpleNamespace
 
 import cv2
@@ -10,7 +12,10 @@ import pytest
 import everypoint
 from everypoint.base.track_arrays import TracksWithError
 from everypoint.config.presets import load_preset
-from everypoint.trackers.clip import ClipTracker
+from everypoint.correspondences import spill
+from everypoint.correspondences.features import compact
+from everypoint.correspondences.flow.dis import DisSession
+from everypoint.trackers.clip import ClipTracker, tracked_windows
 from everypoint.trackers.live.tracker import LiveTracker
 from everypoint.trackers.sweep import checkpoint
 from everypoint.trackers.track_inputs import TrackInputs
@@ -76,12 +81,33 @@ def test_a_textureless_point_is_swept_only_if_it_is_lost():
     assert (found.places.tolist(), swept) == ([list(TRACKED), [12, 0, 6]], [[1]])
 
 
-def test_the_last_sweep_fills_only_occluded_positions_beyond_the_query_that_it_has_found():
-    out, swept = with_confidences([[-0.1], [1], [0.3], [-0.1], [-0.1]]), with_confidences([[1], [1], [1], [0.6], [0.4]])
-    sweeps = [None, SimpleNamespace(tracks=swept, reach=lambda *_: None)]
-    SweepSearch(np.array([texture(SIZE, 0)] * 5), np.float32([(1, 100, 80)]), sweeps).fill(out, np.arange(1), range(5))
-    assert out.visible[:, 0].tolist() == [False, True, True, True, False]
-    np.testing.assert_allclose(out.confidence[:, 0], [0.1, 1, 0.3, 0.6, 0.1])
+def merged_with(sweeps, own, image):
+    """A window's track with these confidences after the sweeps, and the rows that each was asked for."""
+    found, asked = with_confidences(np.transpose([own])), []
+    sweeps = [
+        SimpleNamespace(tracks=with_confidences(np.transpose([of])), reach=lambda _, rows: asked.append(rows.tolist()))
+        for of in sweeps
+    ]
+    search = SweepSearch(np.array([image] * len(own)), np.float32([(1, 100, 80)]), sweeps)
+    search.merge(found, np.arange(1), range(len(own)), 1)
+    return np.where(found.visible, 1, -1)[:, 0] * found.confidence[:, 0], asked
+
+
+def test_sweeps_are_merged_beyond_the_query():
+    found, asked = merged_with(
+        [[1, 1, 0.7, 0.6, 0.4], [1, 1, 0.6, 0.8, 0.4]], [-0.1, 1, 0.3, -0.1, -0.1], texture(SIZE, 0)
+    )
+    np.testing.assert_allclose(found, [-0.1, 1, 0.7, 0.8, -0.1])
+    assert asked == [[0], [0]]
+
+
+def test_a_sweep_is_not_asked_for_a_point_that_is_sure_by_then():
+    assert merged_with([[1, 1, 0.95], [1, 1, 1]], [-0.1, 1, 0.3], texture(SIZE, 0))[1] == [[0], []]
+
+
+def test_no_sweep_is_merged_into_a_textureless_point():
+    found, asked = merged_with([[1, 1, 1]], [1, 1, -0.3], np.full((*SIZE, 3), 120, np.uint8))
+    assert (found[2], asked) == (pytest.approx(-0.3), [[]])
 
 
 @pytest.fixture
@@ -138,3 +164,39 @@ def test_quick_resumes_with_its_sweep(options, monkeypatch, tmp_path):
         tracked(tmp_path)
     np.testing.assert_equal(tracked(tmp_path), expected)
     assert len(steps) < 22 + 20  # a sweep from the first frame would take 32 more
+
+
+@pytest.mark.slow
+def test_windows_that_are_passed_both_ways_get_their_flows_and_features_once(options, monkeypatch, tmp_path):
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    frames, queries, counts = returning()[0], np.float32([(0, 100, 80), (31, 128, 96)]), Counter()
+
+    def counted(name, function):
+        return lambda *given: counts.update([name]) or function(*given)
+
+    monkeypatch.setattr(DisSession, "coarse", counted("flows", DisSession.coarse))
+    monkeypatch.setattr(compact, "whitened", counted("features", compact.whitened))
+
+    def tracked():
+        counts.clear()
+        found = everypoint.track(frames, queries, options=options | {"focus": False}, on_cut="ignore")
+        return [found.xy, found.visible, found.confidence], dict(counts)
+
+    found, once = tracked()
+    assert not list(tmp_path.glob("everypoint-spill-*"))
+    monkeypatch.setattr(spill, "MAX_BYTES", 0)
+    expected, again = tracked()
+    np.testing.assert_equal(found, expected)
+    assert once["features"] == len(tracked_windows(len(frames))) < again["features"]
+    assert once["flows"] < 0.8 * again["flows"]
+
+
+@pytest.mark.slow
+def test_the_tracks_do_not_depend_on_the_size_of_the_blocks_of_points(options, monkeypatch):
+    frames, queries = returning()[0], np.float32([(0, 100, 80), (3, 150, 110), (0, 90, 90), (30, 128, 96)])
+    expected = everypoint.track(frames, queries, options=options, on_cut="ignore")
+    monkeypatch.setattr("everypoint.trackers.quick.quick_and_best.POSITIONS_AT_ONCE", 1)
+    monkeypatch.setattr("everypoint.trackers.windows.entries.POINTS_PER_SWEEP", 2)
+    found = everypoint.track(frames, queries, options=options, on_cut="ignore")
+    np.testing.assert_array_equal(found.visible, expected.visible)
+    np.testing.assert_allclose(found.xy[found.visible], expected.xy[found.visible], atol=0.01)

@@ -55,6 +55,6 @@ def test_windows_are_as_long_as_their_users_need(size):
 
 def test_quick_joins_two_windows_if_their_flows_fit_in_memory():
     size = 1000, LARGE_PIXELS // 1000
-    assert [len(tracked_windows(frames, size)) for frames in (1, 97, 160, 161)] == [1, 1, 1, 3]
+    assert [len(tracked_windows(frames, size)) for frames in (1, 97, 160, 161)] == [1, 1, 1, 2]
     assert load_preset("quick").live_flow.cost_in_memory(Size(160, *size))[1] < HELD_MB
     assert len(tracked_windows(97, (1080, 1920))) == 2

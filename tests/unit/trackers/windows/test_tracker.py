@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import weakref
 from types import SimpleNamespace
 
@@ -180,6 +181,23 @@ def test_a_track_fades_from_one_window_into_the_next():
     found = WindowedTracker(numbered(), Windows([range(30), range(20, 50)]), faster)(queries)
     off = (found.tracks - truth(queries).tracks)[24:32, 0, 0]
     np.testing.assert_allclose(off, 0.5 * np.array([0, 0, 1 / 5, 4 / 5, 9 / 5, 16 / 5, 5, 6]), atol=1e-4)
+
+
+def test_only_points_from_other_windows_are_followed_in_the_given_context():
+    exact, away, calls = open_exact(), [], []
+
+    @contextlib.contextmanager
+    def context():
+        away.append(True)
+        yield
+        away.pop()
+
+    def open_window(images, first):
+        return lambda places: calls.append((first, len(places), bool(away))) or exact(images, first)(places)
+
+    windows = Windows([range(30), range(20, 50)])
+    WindowedTracker(numbered(), windows, open_window, away_from_query=context)(some_queries([0, 1, 49]))
+    assert calls == [(0, 2, False), (20, 1, False), (20, 2, True), (0, 1, True)]
 
 
 def test_a_stopped_job_continues_after_its_last_window(tmp_path):
