@@ -85,14 +85,14 @@ class Listed(NamedTuple):
 
 
 def names_of(job: Job, uses: Mapping[str, Use], first_seed: int = 0) -> list[str]:
-    """The job's share of the videos of each kind, in an order of which every beginning has the same mix."""
+    """The job's share of the videos of each kind, interleaved so that every prefix has the same mix."""
     counts = {kind: job.scaled(use.videos) for kind, use in uses.items()}
     places = {f"{kind}.{first_seed + n}": (n + 0.5) / count for kind, count in counts.items() for n in range(count)}
     return sorted(places, key=places.__getitem__)
 
 
 def listing(job: Job, uses: Mapping[str, Use], first_seed: int = 0) -> list[dict[str, Any]]:
-    """The examples in the job's folder, with their use and their digests."""
+    """A manifest of the examples in the job's folder, with their use and their digests."""
     rows = []
     for path in sorted(job.work.glob("*.example.npz")):
         kind, seed, *_, part, _, _ = path.name.split(".")
@@ -122,7 +122,7 @@ def store_on_keys(stem: Path, case: Case, size: tuple[int, int], proposal: Propo
 
 
 def store_disputed(stem: Path, case: Case, size: tuple[int, int], proposal: Proposal, rater: Rater) -> None:
-    """Store the example of all frames with the rivals, if they dispute any points."""
+    """Store an example in all frames for the points on which a source of every frame disagrees with the track."""
     if len(rows := np.flatnonzero(proposal.is_disputed.any(0))):
         case = Case(case.frames, case.queries[rows], case.xy[:, rows], case.visible[:, rows])
         disputed = proposal.columns(rows)

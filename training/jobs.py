@@ -41,7 +41,7 @@ class Job:
     seed: int = 0
 
     def run(self, train: Callable[[Job], None]) -> None:
-        """Call the training unless the target is current. Its trackers find no weights but those of the ``inputs``."""
+        """Call the training unless the target is current. It can load no weights but those of the ``inputs``."""
         if not 0 < self.share <= 1:
             raise ValueError(f"share must be above 0 and at most 1, not {self.share}")
         if self.target.exists() and records.read(self.target).items() >= self.recipe.items():
@@ -59,7 +59,7 @@ class Job:
 
     @functools.cached_property
     def recipe(self) -> records.Record:
-        """All that the result depends on."""
+        """The key of the cache. The library counts only by the version of its tracks."""
         return {
             "seed": self.seed,
             "share": self.share,

@@ -62,7 +62,7 @@ def score(networks: Ensemble, files: Sequence[Listed]) -> float:
 def fit(networks: Ensemble, files: Sequence[Listed]) -> Calibration:
     """The calibration of networks that have none yet.
 
-    Real videos are unlike all of ours, and the networks then know less than they think. So among the thresholds with
+    Real videos are unlike all of ours, and the networks are overconfident on them. So among the thresholds with
     the best score, those win that rely most on the tracker's vote. And the temperature is that of the kind of video on
     which the networks are most overconfident.
     """
@@ -78,7 +78,7 @@ def fit(networks: Ensemble, files: Sequence[Listed]) -> Calibration:
 
 
 def temperature_of(decided: Sequence[Decided]) -> float:
-    """By how much the log-odds of the confidence are too extreme."""
+    """The temperature: the factor by which the log-odds of the confidence are too extreme."""
     log_odds, is_right = [], []
     for example, _, found, *_ in decided:
         rated = (found.confidence > 0) & (found.confidence < 1)  # neither outside the frame nor a query

@@ -26,7 +26,7 @@ LEFT_BEHIND_SHARE = 1 / 3  # of the points
 
 
 def observe(file: Listed) -> Predictors:
-    """The predictors [M] of DINOv2's matches for an example's lost points; empty if none is lost.
+    """The predictors [M] of DINOv2's matches for an example's lost points, with simulated losses; may be empty.
 
     Two more keys hold the targets of the regressions: ``off``, the position's error, and ``in sight``.
     """
@@ -48,10 +48,10 @@ def observe(file: Listed) -> Predictors:
 
 
 def left_behind(found: TracksWithError, queries: np.ndarray, random: np.random.Generator) -> TracksWithError:
-    """Tracks of which some get lost a few frames from their queries, and stay where they are.
+    """Simulate losses: some tracks stop a few frames from their queries, and are occluded from there on.
 
-    Flows lose real feet like this while they are in plain sight. A cut-out is mostly lost only when it is occluded, so
-    without these the regression would learn to show no match.
+    Flows lose real feet like this while they are in plain sight. A rendered limb is mostly lost only when it is
+    occluded, so without these the regression would learn to show no match.
     """
     count, own = len(found.tracks), queries[:, 0].astype(int)
     reach = np.where(random.random(len(own)) < LEFT_BEHIND_SHARE, random.integers(2, 3 + count // 3, len(own)), count)

@@ -51,7 +51,7 @@ class Collection(BaseModel):
         )
 
     def fetched(self, *suffixes: str) -> dict[str, Path]:
-        """The checked files with one of some suffixes, or all, by their names. Missing ones are downloaded."""
+        """Download the files with one of some suffixes, or all, verify their hashes, and return their paths by name."""
         paths = [path for path in self.files if path.endswith(suffixes or "")]
         return {PurePosixPath(path).name: fetch_asset(self.asset(path)) for path in paths}
 

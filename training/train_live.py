@@ -74,7 +74,7 @@ def train_descriptors(job: Job) -> None:
 
 
 def train_choice(job: Job) -> None:
-    """Write the weights of the chooser, for the descriptors beside them."""
+    """Write the chooser's weights: alternate runs of the tracker with trainings on them (DAgger), then calibrate."""
     choose, files = rollout.by_descriptors, []
     for number, own in enumerate(ROUNDS):
         files.append(_run_round(job, number, own, choose))
@@ -86,7 +86,7 @@ def train_choice(job: Job) -> None:
 
 
 def names_of_round(number: int, count: int) -> list[str]:
-    """Videos in the proportions of ``MIXTURE`` that no other round or training has."""
+    """The videos of a round, in the proportions of ``MIXTURE``. No other round or training uses their seeds."""
     kinds = [kind for kind, share in MIXTURE.items() for _ in range(share)]
     return [f"{kinds[place * len(kinds) // count]}.{1000 * (2 + number) + place}" for place in range(count)]
 

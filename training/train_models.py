@@ -33,11 +33,11 @@ USES = {
     "things": Use(3, 2, 4),
 }
 FIRST_SEED = 501  # beyond those of quick's examples
-PRESETS = ("motion-model", "cadex-fast", "motion-model")  # by turns; only the first is refined
+PRESETS = ("motion-model", "cadex-fast", "motion-model")  # by turns; only motion-model is refined
 
 
 def train_models(job: Job) -> None:
-    """Write the regressions of the models, and list their examples."""
+    """Fit temporary models, write the regressions that they give, and list their examples."""
     names = example_files.names_of(job, USES, FIRST_SEED)
     job.map(functools.partial(fit_model, job), names)
     models, stored = {name: load(job, name) for name in names}, dict[str, regression.Weights]()

@@ -15,6 +15,7 @@ WINDOW_FRAMES = 96  # of a tracker's temporal window
 OVERLAP_FRAMES = 16  # of two neighbouring windows; the sweeps bridge longer occlusions
 SINGLE_WINDOW_FRAMES = 160  # of a video that is not divided
 WINDOW_MB = 500.0  # of all frames of a window, also those between its key frames, which the tracker reads many times
+SPILL_BYTES = 2e9  # of flows on disk, and again of features, for the windows that are passed in both directions
 POINTS_AT_ONCE = 16384  # 800 MB in a window
 POINTS_PER_SWEEP = 256  # that are searched together from window to window; each takes 80 kB
 LIVE_POINTS_PER_PASS = 4096  # of `live` through a video; each takes 32 kB

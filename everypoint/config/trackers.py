@@ -23,7 +23,7 @@ from everypoint.config.tracking.direct import DirectOptions
 from everypoint.config.tracking.draft import DraftOptions
 from everypoint.config.tracking.long_tracks import MOST_FRAMES, LongTrackOptions
 from everypoint.config.tracking.second_tracker import SecondTrackerOptions
-from everypoint.config.tracking.semantic import ALL_CELLS_PX, MIN_SIDE_PX, SPARSE_BELOW_SHARE, SemanticOptions
+from everypoint.config.tracking.semantic import MIN_SIDE_PX, SMALL_FRAME_PX, SemanticOptions
 from everypoint.config.tracking.walk import PointOptions, ReadoutOptions, WalkOptions
 from everypoint.config.trained.alltracker import AllTrackerOptions
 from everypoint.config.trained.pips import PipsOptions
@@ -133,7 +133,7 @@ class Preset(Options):
 class FlowPreset(Preset):
     """What trackers that need nothing but optical flow have in common."""
 
-    flow: Flow = Field(Dis(), description="Optical flow. `dis` is computed while tracking and never written to disk.")
+    flow: Flow = Field(Dis(), description="Optical flow. `dis` is computed while tracking and not stored.")
 
     @property
     def needs_device(self) -> bool:
@@ -220,10 +220,10 @@ class WalkPreset(FlowPreset):
     def semantic_search(self) -> SemanticOptions | None:
         return self.semantic if self.patches and self.features else None
 
-    def searches_in(self, size: tuple[int, int]) -> bool:
+    def has_semantic_search(self, size: tuple[int, int]) -> bool:
         """Whether DINOv2 searches lost points in a video whose frames have the ``size`` (H, W)."""
-        gains = size[0] * size[1] >= SPARSE_BELOW_SHARE * ALL_CELLS_PX
-        return bool(self.semantic_search) and min(size) >= MIN_SIDE_PX and (gains or self.semantic_everywhere)
+        is_large = size[0] * size[1] >= SMALL_FRAME_PX
+        return bool(self.semantic_search) and min(size) >= MIN_SIDE_PX and (is_large or self.semantic_everywhere)
 
     @property
     def focuses(self) -> bool:

@@ -1,4 +1,4 @@
-"""Temporary files with the flows and features of the temporal windows that a second pass will open again."""
+"""A disk cache for the flows and features of the temporal windows that are passed in both directions of time."""
 
 from __future__ import annotations
 
@@ -13,34 +13,35 @@ from typing import NamedTuple
 import numpy as np
 
 from everypoint.base.artifacts import atomic
+from everypoint.config.cost import SPILL_BYTES
 from everypoint.correspondences.flow.kept_flows import KeptFlows
 from everypoint.errors import ArtifactError, ResourceError
 
-MAX_BYTES, MAX_FREE_SHARE = 2e9, 0.25  # that the flows may take, and the features again; of the disk's free space
+MAX_FREE_SHARE = 0.25  # of the disk's free space, for the flows and again for the features
 
 logger = logging.getLogger(__name__)
 
 
 class Spill(NamedTuple):
-    """Keeps the windows that begin ``before`` a frame in a ``folder``. What does not fit is computed again."""
+    """The cache of the windows whose first key frames lie in ``starts``. What does not fit is computed again."""
 
     folder: Path
-    before: int
-    max_bytes: float
+    starts: range
+    max_bytes: float  # of the flows, and again of the features
 
-    def flows(self, times: np.ndarray) -> KeptFlows | None:
-        """The files for the flows of the window with the key frames ``times``, if it is kept."""
-        return KeptFlows(self.folder, self.max_bytes) if times[0] < self.before else None
+    def flow_cache(self, times: np.ndarray) -> KeptFlows | None:
+        """The cache for the flows of the window with the key frames ``times``; None if it is passed only once."""
+        return KeptFlows(self.folder, self.max_bytes) if int(times[0]) in self.starts else None
 
     def features(self, times: np.ndarray, compute: Callable[[], np.ndarray]) -> np.ndarray:
-        """The features of that window: from their file, or computed and then saved."""
+        """The features of the window with the key frames ``times``: from the cache, or computed and then cached."""
         path = self.folder / f"features-{times[0]}-{times[-1]}.npz"
         if path.is_file():
             with contextlib.suppress(ArtifactError):
                 return atomic.load_npz(path)["features"]
         features = compute()
         taken = sum(file.stat().st_size for file in self.folder.glob("features-*.npz"))
-        if times[0] < self.before and taken + features.nbytes <= self.max_bytes:
+        if int(times[0]) in self.starts and taken + features.nbytes <= self.max_bytes:
             try:
                 atomic.save_npz(path, features=features)
             except (ResourceError, OSError) as error:
@@ -49,9 +50,17 @@ class Spill(NamedTuple):
 
 
 @contextlib.contextmanager
-def spilling(before: int, folder: Path | None) -> Iterator[Spill]:
-    """A spill in a job's ``folder``, where a resumed job finds it, or else in a temporary one."""
+def open_spill(starts: range, folder: Path | None) -> Iterator[Spill | None]:
+    """A :class:`Spill` in a job's ``folder``, where a resumed job finds it, or else in a temporary one.
+
+    It is None if no folder can be made.
+    """
     with contextlib.ExitStack() as stack:
-        folder = folder or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="everypoint-spill-")))
-        folder.mkdir(parents=True, exist_ok=True)
-        yield Spill(folder, before, min(MAX_BYTES, MAX_FREE_SHARE * shutil.disk_usage(folder).free))
+        try:
+            folder = folder or Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="everypoint-spill-")))
+            folder.mkdir(parents=True, exist_ok=True)
+            spill = Spill(folder, starts, min(SPILL_BYTES, MAX_FREE_SHARE * shutil.disk_usage(folder).free))
+        except OSError as error:
+            logger.warning("flows and features will be computed again: %s", error)
+            spill = None
+        yield spill

@@ -27,7 +27,6 @@ from everypoint.config.cost import OVERLAP_FRAMES, WINDOW_FRAMES, WINDOW_MB, lon
 from everypoint.config.presets import second_preset
 from everypoint.config.trackers import FlowPreset, Preset, WalkPreset
 from everypoint.config.tracking.semantic import MIN_SIDE_PX
-from everypoint.correspondences.spill import spilling
 from everypoint.data.video.array import FrameArray
 from everypoint.data.video.views import enlarged, window
 from everypoint.errors import InputError, TrainingError
@@ -109,7 +108,6 @@ class ClipTracker:
         self._size, self._seed, self._unfinished, self._keep = preset.tracked_size(meta.size), seed, unfinished, keep
         self._inputs = replace(inputs, threads=threads, original_size=meta.original_size, cuts=tuple(meta.cuts))
         self.device, self.threads = device, threads
-        self._own_folder: Path | None = None  # within ``unfinished``, for these very options and windows
 
     @functools.cached_property
     def preparation(self) -> Preparation:
@@ -320,22 +318,23 @@ class ClipTracker:
         tracks = getattr(model.window(0) if hasattr(model, "windows") else model, "long_tracks", None)
         return tracks is not None and tracks.key_times is None
 
-    @functools.cached_property
+    @property
     def _follow(self) -> Follow:
-        """The tracker of the whole video."""
-        return self._through_windows if self.grows else self._open(self._images, 0)
+        """The tracker of the whole video. A cached bound method would be a reference cycle."""
+        return self._follow_in_windows if self.grows else self._without_windows
 
-    def _through_windows(self, queries: np.ndarray) -> TracksWithError:
-        """Track in temporal windows. Those before the last query's are passed both ways, but prepared only once."""
+    @functools.cached_property
+    def _without_windows(self) -> Follow:
+        return self._open(self._images, 0)
+
+    def _follow_in_windows(self, queries: np.ndarray) -> TracksWithError:
+        """Track in temporal windows. Those between the queries are opened twice, so their inputs are cached on disk."""
         windows = self._windowed.windows
-        last_home = int(windows.at(queries[:, 0]).max(initial=0))
-        if not last_home or self._keep >= len(windows):
+        homes = np.unique(windows.at(queries[:, 0]))
+        if len(homes) < 2 or self._keep >= len(windows):
             return self._windowed(queries)
-        with spilling(windows[last_home].start, self._own_folder) as self.preparation.spill:
-            try:
-                return self._windowed(queries)
-            finally:
-                self.preparation.spill = None
+        with self.preparation.spilling(range(windows[homes[0]].start, windows[homes[-1]].start)):
+            return self._windowed(queries)
 
     def _open(self, frames: np.ndarray, first: int) -> Follow:
         """The tracker of the successive ``frames`` that begin with the number ``first``."""
@@ -373,12 +372,12 @@ class ClipTracker:
             objects = labels_key(self._inputs.labels, self.meta)
             key = fingerprint_of(self.made | {"frames": len(self.frames), "seams": windows.seams, "objects": objects})
             checkpoints = Checkpoints(self._unfinished, key, points_at_once(longest))
-            self._own_folder = self._unfinished / key[:16]
+            prepared.job_folder = self._unfinished / key[:16]
         return WindowedTracker(
             prepared.images,
             windows,
             prepared.open,
-            search_in(TrackInputs(prepared.images, threads=self.threads, unfinished=self._own_folder)),
+            search_in(TrackInputs(prepared.images, threads=self.threads, unfinished=prepared.job_folder)),
             checkpoints,
             keep=self._keep,
             lazy=prepared.focuses,  # flows and features then wait until a point needs them

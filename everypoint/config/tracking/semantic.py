@@ -13,7 +13,7 @@ DEFAULT_WEIGHTS = "dinov2-vits14"
 MIN_SIDE_PX = 140  # of frames that are searched: ten of the network's patches
 KEPT_WINDOWS = 24  # of a long video, whose key frames stay in memory: 9 MB each by default
 ALL_CELLS_PX, MIN_CELLS_SHARE = 168_000, 0.35  # frames with fewer pixels get fewer cells, down to this share
-SPARSE_BELOW_SHARE = 0.5  # of the cells
+SMALL_FRAME_PX = 84_000  # below which the search gains little
 BYTES_PER_CELL = 385
 SECONDS_PER_CELL = 0.8e-3  # of one core
 
@@ -36,7 +36,7 @@ class SemanticOptions(Options):
         Their matches are coarser, so they also get only every second key frame.
         """
         share = min(1, max(MIN_CELLS_SHARE, size[0] * size[1] / ALL_CELLS_PX))
-        every = self.every * (2 if share < SPARSE_BELOW_SHARE else 1)
+        every = self.every * (2 if size[0] * size[1] < SMALL_FRAME_PX else 1)
         return self.model_copy(update={"cells": round(share * self.cells), "every": every})
 
     def seconds(self, size: Size) -> float:

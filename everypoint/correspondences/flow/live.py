@@ -1,4 +1,4 @@
-"""Flows that are computed when a tracker first reads them, and never written to disk."""
+"""Flows that are computed when a tracker first reads them, and held in memory."""
 
 from __future__ import annotations
 

@@ -294,7 +294,7 @@ def tracks(size: Size, preset: Preset, points: int) -> Cost:
     height, width = preset.tracked_size((size.height, size.width))
     cost = _tracking(size._replace(height=height, width=width), preset, points)
     search = preset.semantic_search  # a model has stored DINOv2's features
-    if search and isinstance(preset, WalkPreset) and preset.searches_in((size.height, size.width)):
+    if search and isinstance(preset, WalkPreset) and preset.has_semantic_search((size.height, size.width)):
         frames = min(2 * size.frames, KEPT_WINDOWS * WINDOW_FRAMES)  # a frame lies in two windows at most
         held = search.megabytes(size._replace(frames=frames))
         cost = cost._replace(seconds=cost.seconds + search.seconds(size), megabytes=cost.megabytes + held)

@@ -121,13 +121,13 @@ class Draft:
         return align
 
 
-def while_confident(images: np.ndarray, queries: np.ndarray, confidence: float) -> TracksWithError:
-    """The tracks of queries [N, 3] until they fall below a ``confidence``. No time is spent on searching lost ones."""
+def track_until_unsure(images: np.ndarray, queries: np.ndarray, min_confidence: float) -> TracksWithError:
+    """The tracks of queries [N, 3] until their confidence falls below a minimum. No lost point is searched."""
     draft = Draft(images, DraftOptions(memory_mb=32), compiled=True)
 
     def open_sweeper(sweep: Sweep) -> DraftSweeper:
         sweeper = draft.open_sweeper(sweep)
-        sweeper.give_up_below = confidence
+        sweeper.give_up_below = min_confidence
         return sweeper
 
     return SweepTracker(open_sweeper, len(images), POINTS_AT_ONCE, shows_progress=False)(queries)

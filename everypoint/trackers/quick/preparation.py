@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import weakref
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -22,6 +24,7 @@ from everypoint.correspondences.features.key_frames import KeyFrame, LiveKeyFram
 from everypoint.correspondences.flow.key_motion import KeyMotion
 from everypoint.correspondences.flow.live import LiveFlows
 from everypoint.correspondences.flow.pairs import plan_pairs
+from everypoint.correspondences.spill import Spill, open_spill
 from everypoint.data.video.decoding.cuts import find_cuts
 from everypoint.data.video.views import enlarged, picked, window
 from everypoint.trackers.base import open_tracker
@@ -37,10 +40,10 @@ if TYPE_CHECKING:
 
     from everypoint.correspondences.features.base import FeatureBackend
     from everypoint.correspondences.flow.kept_flows import KeptFlows
-    from everypoint.correspondences.spill import Spill
 
 Times = np.ndarray  # int [n], the numbers that some frames have in the whole video
 SCANNED_AT_ONCE = 480  # frames; the search for key frames reports its progress in longer videos
+NOT_SEARCHED = "not-searched"  # an empty file among the checkpoints
 FLOWS_DONE, FEATURES_DONE = 0.55, 0.91  # shares of the time until points are followed
 
 
@@ -117,7 +120,7 @@ class FlowPreparation:
             if len(here) and np.ptp(here) == np.ptp(there) == len(here) - 1:  # neither has further frames between
                 live.adopt(flows, int(there[0] - here[0]))
         self._opened[live] = times
-        files = self.kept_flows or (self.spill and self.spill.flows(times))
+        files = self.kept_flows or (self.spill and self.spill.flow_cache(times))
         kept = files and files.of_frames(times.tolist())
         if kept:
             kept.load(live, int(times[0]))
@@ -136,7 +139,8 @@ class Preparation(FlowPreparation):
     ) -> None:
         super().__init__(inputs, size, preset, device)
         self.focuses, self.searches_everywhere = preset.focuses, preset.semantic_everywhere
-        self.lacks_weights = False  # whether lost points could not be searched with DINOv2
+        self.job_folder: Path | None = None  # of a job's checkpoints, for these very options and windows
+        self._lacks_weights = False
         self.in_advance = False  # whether a window is prepared when it opens, and not when a point needs it
         self.at_once = False  # whether what only some points need is computed before the first of them is followed
         self._backend: Callable[[FeatureMethod], FeatureBackend] = functools.cache(lambda method: method.open(device))
@@ -155,6 +159,21 @@ class Preparation(FlowPreparation):
         if self.in_advance:
             focused.prepare()
         return focused
+
+    @contextlib.contextmanager
+    def spilling(self, starts: range) -> Iterator[None]:
+        """Within the block, cache the flows and features of the windows that begin in these frames on disk."""
+        with open_spill(starts, self.job_folder) as spill:
+            self.spill = spill
+            try:
+                yield
+            finally:
+                self.spill = None
+
+    @property
+    def lacks_weights(self) -> bool:
+        """Whether lost points could not be searched with DINOv2, also before the job was resumed."""
+        return self._lacks_weights or bool(self.job_folder and (self.job_folder / NOT_SEARCHED).exists())
 
     def all_frames(self, inputs: TrackInputs, numbers: range) -> AllFrames:
         """The ``inputs`` of the frames ``numbers``, all of which are key frames."""
@@ -239,7 +258,7 @@ class Preparation(FlowPreparation):
         They outlast their window, since points that are tracked backwards, such as corrections, open it again.
         """
         size = self._stored.frames.shape[1], self._stored.frames.shape[2]
-        if (options := self._preset.semantic_search) is None or not self._preset.searches_in(size):
+        if (options := self._preset.semantic_search) is None or not self._preset.has_semantic_search(size):
             return inputs
         options = options.for_frames(size)
         region = times[0] if cropped else None  # each window has its own
@@ -251,4 +270,6 @@ class Preparation(FlowPreparation):
         return replace(inputs, key_frames=keys)
 
     def _note_missing_weights(self) -> None:
-        self.lacks_weights = True
+        self._lacks_weights = True
+        if self.job_folder:
+            atomic.write_text(self.job_folder / NOT_SEARCHED, "")

@@ -66,7 +66,7 @@ class FlowTracker:
         return concatenate_tracks(found)
 
     def _without_selection(self, queries: np.ndarray) -> TrackArrays:
-        return live_passes.with_returns(self._video, queries, self._video.chains.track(queries))
+        return live_passes.redetected(self._video, queries, self._video.chains.track(queries))
 
     def _propose_select_refine(self, queries: np.ndarray, inputs: TrackInputs) -> TracksWithError:
         proposal = self._sources.propose(queries)

@@ -23,7 +23,7 @@ from everypoint.trackers.alignment.texture import surfaces_of
 from everypoint.trackers.selection.cues import unit_px
 from everypoint.trackers.sweep.driver import Sweeps, SweepTracker
 from everypoint.trackers.track_inputs import TrackInputs
-from everypoint.trackers.windows.merging import FOUND, merged
+from everypoint.trackers.windows.merging import MIN_CONFIDENCE, merged
 
 CONFIDENT_SHARE = 0.9  # of its highest confidence in some frames, which a point needs in the frame of its entry
 SURE = 0.9  # confidence from which no further sweep is asked
@@ -44,7 +44,7 @@ class Entries(NamedTuple):
 
     @classmethod
     def most_confident(cls, tracks: TracksWithError, rows: np.ndarray, frames: range, seam: int) -> Entries:
-        """Where some tracks are most confident in some frames. Of nearly equal ones, the nearest to the seam counts.
+        """Where some tracks are most confident in some frames. Of nearly equal ones, the nearest to the seam is_usable.
 
         Where its confidence is low, a point may lie on an occluder, which the next window would follow.
         """
@@ -81,7 +81,7 @@ class SweepSearch:
     def entries(self, rows: np.ndarray, tracked: Entries, frames: range) -> Entries:
         """The surest place of some points in the ``frames`` from the seam on, by their tracks or by a sweep.
 
-        No ``tracked`` entry counts as sure, so the first sweep checks them all. A textureless point is the exception:
+        No ``tracked`` entry is_usable as sure, so the first sweep checks them all. A textureless point is the exception:
         it keeps its track, and takes a sweep's place only instead of being lost.
         """
         entries = tracked._replace(confidence=tracked.confidence.clip(max=UNCONFIRMED))
@@ -90,21 +90,23 @@ class SweepSearch:
             asked = np.flatnonzero(is_asked & (entries.confidence < SURE))
             sweeps.reach(frames, rows[asked])
             found = Entries.most_confident(sweeps.tracks, rows[asked], frames, frames[0])
-            is_surer = found.confidence >= np.maximum(entries.confidence[asked], FOUND)
+            is_surer = found.confidence >= np.maximum(entries.confidence[asked], MIN_CONFIDENCE)
             entries.put(asked[is_surer], found.of(is_surer))
         return entries
 
     def merge(self, found: TracksWithError, rows: np.ndarray, frames: range, direction: int) -> None:
-        """Merge the sweeps of one direction into what a window has ``found`` of some points in its ``frames``.
+        """Merge the sweeps of one direction into the tracks ``found`` of some points in a window, in place.
 
-        A sweep is asked only for the points that are not yet sure in all of these frames, and have texture.
+        A sweep is asked only for the textured points that are still unsure in any of the ``frames``. Only the last
+        one, which is the best, fills in occluded positions.
         """
-        counts = beyond_queries(self._queries[rows], np.array(frames), direction) & ~self._is_plain[rows]
+        is_usable = beyond_queries(self._queries[rows], np.array(frames), direction) & ~self._is_plain[rows]
         for sweeps in self._sweeps:
-            asked = np.flatnonzero((counts & (found.confidence < SURE)).any(0))
+            asked = np.flatnonzero((is_usable & (found.confidence < SURE)).any(0))
             sweeps.reach(frames[::direction], rows[asked])
             swept = cut(sweeps.tracks, frames, rows[asked])
-            swept = swept._replace(visible=swept.visible & counts[:, asked])
+            may_change = is_usable & (found.visible | (sweeps is self._sweeps[-1]))
+            swept = swept._replace(visible=swept.visible & may_change[:, asked])
             found.put(asked, merged(found.columns(asked), swept, unit_px(self._images.shape[1:3])))
 
     @functools.cached_property

@@ -12,21 +12,21 @@ from everypoint.base.track_arrays import TracksWithError
 from everypoint.geometry import length
 
 AGREEMENT_UNITS = 2.0  # between two positions that mean the same point; see `unit_px`
-FOUND = 0.5  # confidence that a sweep's position needs to count
+MIN_CONFIDENCE = 0.5  # of a sweep's position that is used
 MIN_ERROR_PX = 0.01
 
 
 def merged(own: TracksWithError, swept: TracksWithError, unit: float) -> TracksWithError:
-    """One track per point from a window's ``own`` and a sweep's, both [T, N]. A ``unit`` of length is so many px.
+    """One track per point from a window's ``own`` and a sweep's, both [T, N]. ``unit`` is px per unit of length.
 
-    Positions that agree are averaged by their inverse variances, and get the higher confidence. The sweep fills in
-    occluded positions, but never overrules a visible one: it may have jumped to a twin.
+    Positions that agree are averaged by their inverse variances, or equally if an error is unknown. They get the higher
+    confidence. The sweep fills in occluded positions, but never overrules a visible one: it may lie on a twin.
     """
-    counts = swept.visible & (swept.confidence >= FOUND)
-    agrees = counts & own.visible & (length(own.tracks - swept.tracks) < AGREEMENT_UNITS * unit)
-    fills = counts & ~own.visible
-    own_variance, swept_variance = (np.fmax(of.error, MIN_ERROR_PX) ** 2 for of in (own, swept))
-    share = np.where(agrees, own_variance / (own_variance + swept_variance), 0)
+    is_usable = swept.visible & (swept.confidence >= MIN_CONFIDENCE)
+    agrees = is_usable & own.visible & (length(own.tracks - swept.tracks) < AGREEMENT_UNITS * unit)
+    fills = is_usable & ~own.visible
+    own_variance, swept_variance = (np.maximum(of.error, MIN_ERROR_PX) ** 2 for of in (own, swept))
+    share = agrees * np.nan_to_num(own_variance / (own_variance + swept_variance), nan=0.5)
     return TracksWithError(
         np.where(fills[..., None], swept.tracks, own.tracks + share[..., None] * (swept.tracks - own.tracks)),
         own.visible | fills,

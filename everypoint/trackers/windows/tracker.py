@@ -179,7 +179,7 @@ class WindowedTracker:
             whole[frames.start : frames.stop, rows] = piece
 
     def _continue(self, points: WindowedPoints, rows: np.ndarray, number: int, direction: int) -> None:
-        """Track some points through a further window. By itself, it cannot be surer or more exact than its entries."""
+        """Track some points through a further window. Until the merge, their entries bound confidence and error."""
         entries, kept_until = self._hand_over(points, rows, number, direction)
         if not (known := entries.is_known).any():
             return
@@ -188,7 +188,7 @@ class WindowedTracker:
         found = found._replace(confidence=confidence, error=error)
         if self._merges and points.search:
             points.search.merge(found, rows[known], self.windows[number], direction)
-        self._write(points.tracks, found, rows[known], kept_until[known], number, direction)
+        self._blend_in(points.tracks, found, rows[known], kept_until[known], number, direction)
 
     def _follow(self, number: int, places: np.ndarray) -> TracksWithError:
         frames = self.windows[number]
@@ -237,7 +237,7 @@ class WindowedTracker:
         step = self._follow(number, right).tracks - xy[at]
         xy[at] += (gone.clip(0, 1) * (length(step) < 2 * MAX_DRIFT_PX))[..., None] * step
 
-    def _write(
+    def _blend_in(
         self,
         out: TracksWithError,
         found: TracksWithError,

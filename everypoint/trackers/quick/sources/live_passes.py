@@ -15,7 +15,8 @@ import cv2
 import numpy as np
 
 from everypoint.base.host.threads import ahead
-from everypoint.base.track_arrays import TrackArrays
+from everypoint.base.track_arrays import TrackArrays, rows_of
+from everypoint.config.cost import LIVE_POINTS_PER_PASS
 from everypoint.geometry import inside_index, length, scale_index
 from everypoint.trackers.alignment.texture import surfaces_of
 from everypoint.trackers.chaining.cycle import Flows
@@ -59,7 +60,7 @@ def open_source(video: KeyVideo) -> Source:
         on_line = surfaces_of(inputs.frames, queries).line  # renewed templates would slide along it
         for live in passes:
             is_needed = needs_pass(track, compared, inputs.frames.shape[1:3])
-            is_needed |= live.revisits & may_return(track.visible)
+            is_needed |= live.matches_frames & is_often_absent(track.visible)
             compared = [live.candidate(queries, track, np.flatnonzero(is_needed & ~on_line))]
             candidates += compared
         return [
@@ -70,19 +71,22 @@ def open_source(video: KeyVideo) -> Source:
     return propose
 
 
-def may_return(visible: np.ndarray) -> np.ndarray:
-    """The points, bool [N], that are not ``visible`` [T, N] for so long that they may return anywhere."""
+def is_often_absent(visible: np.ndarray) -> np.ndarray:
+    """The points, bool [N], that are not ``visible`` [T, N] in many frames, so that they may return anywhere."""
     return np.asarray((~visible).sum(0) >= ABSENT_FRAMES)
 
 
-def with_returns(video: KeyVideo, queries: np.ndarray, found: TrackArrays) -> TrackArrays:
-    """Tracks in which the fine pass shows the absent points that it is sure of, for presets without a selection."""
-    if not video.preset.features or not len(rows := np.flatnonzero(may_return(found.visible))):
+def redetected(video: KeyVideo, queries: np.ndarray, found: TrackArrays) -> TrackArrays:
+    """Tracks whose occluded positions are filled in where the fine pass is sure, for presets without a selection."""
+    if not video.preset.features or not (is_searched := is_often_absent(found.visible)).any():
         return found
-    live = LivePass(FINE, video.inputs, load_networks()).candidate(queries, tracked("track", *found[:2]), rows)
-    is_back = ~found.visible & (live.cue("followed") > 0) & (live.cue("score") > _score_cue(SURE_SCORE))
-    confidence = np.where(is_back, REDETECTED_CONFIDENCE, found.confidence)
-    return TrackArrays(np.where(is_back[..., None], live.xy, found.tracks), found.visible | is_back, confidence)
+    live, out = LivePass(FINE, video.inputs, load_networks()), TrackArrays(*map(np.array, found))
+    for rows in rows_of(is_searched, LIVE_POINTS_PER_PASS):
+        again = live.candidate(queries[rows], tracked("track", *found.columns(rows)[:2]), np.arange(len(rows)))
+        t, n = np.nonzero(~found.visible[:, rows] & (again.cue("score") > _score_cue(SURE_SCORE)))
+        for whole, values in zip(out, (again.xy[t, n], True, REDETECTED_CONFIDENCE), strict=True):
+            whole[t, rows[n]] = values
+    return out
 
 
 def doubtful_jumps(one: Candidate, other: Candidate, frames: np.ndarray, queries: np.ndarray) -> np.ndarray:
@@ -114,7 +118,7 @@ class LivePass:
         self.kind, self._inputs, self._networks = kind, inputs, networks
         self._flows = needed(inputs.flows, "flows")
         self._size = working_size(self._flows.size, WORKING_SIDES[kind])
-        self.revisits = kind == FINE
+        self.matches_frames = kind == FINE
 
     def candidate(self, queries: np.ndarray, track: Candidate, rows: np.ndarray) -> Candidate:
         """Follow some ``rows`` of the queries both ways in time. The others keep to the ``track``, with cues of 0."""
@@ -130,10 +134,10 @@ class LivePass:
         return Candidate(self.kind, xy, shape, dict(cues))
 
     def _sweep(self, queries: np.ndarray, order: range) -> Iterator[tuple[int, np.ndarray, Points]]:
-        """Yield each frame from the first query on, with the numbers and the state of the points that have begun."""
+        """Yield each frame from the first query on, with the rows and the state of the points that have begun."""
         starts, begun = np.abs(queries[:, 0].astype(int) - order[0]), np.zeros(0, int)
         points: Points | None = None
-        memory = ViewMemory(self._size) if self.revisits else None
+        memory = ViewMemory(self._size) if self.matches_frames else None
         steps, threads = range(starts.min(initial=len(order)), len(order)), flow_threads(self._inputs)
         for step, seen in zip(steps, ahead(functools.partial(self._observe, order), steps, threads), strict=True):
             new = np.flatnonzero(starts == step)

@@ -243,6 +243,11 @@ def test_small_frames_get_fewer_cells_and_key_frames():
     assert [(of.cells, of.every) for of in (large, small)] == [(700, 3), (273, 6)]
 
 
+def test_only_best_searches_small_frames():
+    presets, sizes = map(load_preset, ("quick", "best")), ((480, 854), (256, 256), (100, 2000))
+    assert [[of.has_semantic_search(size) for size in sizes] for of in presets] == [[1, 0, 0], [1, 1, 0]]
+
+
 @pytest.fixture
 def searches(monkeypatch):
     """Those that a tracker has started. They find nothing."""

@@ -93,9 +93,9 @@ def merged_with(sweeps, own, image):
     return np.where(found.visible, 1, -1)[:, 0] * found.confidence[:, 0], asked
 
 
-def test_sweeps_are_merged_beyond_the_query():
+def test_sweeps_are_merged_beyond_the_query_and_only_the_last_fills_in():
     found, asked = merged_with(
-        [[1, 1, 0.7, 0.6, 0.4], [1, 1, 0.6, 0.8, 0.4]], [-0.1, 1, 0.3, -0.1, -0.1], texture(SIZE, 0)
+        [[1, 1, 0.7, 0.85, 0.85], [1, 1, 0.6, 0.8, 0.4]], [-0.1, 1, 0.3, -0.1, -0.1], texture(SIZE, 0)
     )
     np.testing.assert_allclose(found, [-0.1, 1, 0.7, 0.8, -0.1])
     assert asked == [[0], [0]]
@@ -184,7 +184,7 @@ def test_windows_that_are_passed_both_ways_get_their_flows_and_features_once(opt
 
     found, once = tracked()
     assert not list(tmp_path.glob("everypoint-spill-*"))
-    monkeypatch.setattr(spill, "MAX_BYTES", 0)
+    monkeypatch.setattr(spill, "SPILL_BYTES", 0)
     expected, again = tracked()
     np.testing.assert_equal(found, expected)
     assert once["features"] == len(tracked_windows(len(frames))) < again["features"]

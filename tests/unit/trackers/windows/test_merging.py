@@ -16,12 +16,13 @@ def position(x, visible, confidence, error):
     [
         ((0, True, 0.4, 1), (1, True, 0.9, 2), (0.2, True, 0.9, 1)),
         ((0, True, 0.8, 2), (1, True, 0.6, 1), (0.8, True, 0.8, 1)),
+        ((0, True, 0.8, np.nan), (1, True, 0.6, 1), (0.5, True, 0.8, np.nan)),
         ((0, True, 0.1, 9), (5, True, 1, 0), (0, True, 0.1, 9)),
         ((0, False, 0.1, 9), (50, True, 0.6, 2), (50, True, 0.6, 2)),
         ((0, False, 0.1, 9), (50, True, 0.4, 2), (0, False, 0.1, 9)),
         ((0, True, 0.3, 9), (1, False, 0.9, 1), (0, True, 0.3, 9)),
     ],
-    ids=["confirms", "corrects", "never overrules", "fills", "is doubtful", "is occluded"],
+    ids=["confirms", "corrects", "unknown error", "never overrules", "fills", "is doubtful", "is occluded"],
 )
 def test_one_position(own, swept, expected):
     for found, right in zip(merged(position(*own), position(*swept), unit=1), position(*expected), strict=True):
