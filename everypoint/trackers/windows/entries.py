@@ -44,7 +44,7 @@ class Entries(NamedTuple):
 
     @classmethod
     def most_confident(cls, tracks: TracksWithError, rows: np.ndarray, frames: range, seam: int) -> Entries:
-        """Where some tracks are most confident in some frames. Of nearly equal ones, the nearest to the seam is_usable.
+        """Where some tracks are most confident in some frames. Of nearly equal ones, the nearest to the seam counts.
 
         Where its confidence is low, a point may lie on an occluder, which the next window would follow.
         """
@@ -81,7 +81,7 @@ class SweepSearch:
     def entries(self, rows: np.ndarray, tracked: Entries, frames: range) -> Entries:
         """The surest place of some points in the ``frames`` from the seam on, by their tracks or by a sweep.
 
-        No ``tracked`` entry is_usable as sure, so the first sweep checks them all. A textureless point is the exception:
+        No ``tracked`` entry counts as sure, so the first sweep checks them all. A textureless point is the exception:
         it keeps its track, and takes a sweep's place only instead of being lost.
         """
         entries = tracked._replace(confidence=tracked.confidence.clip(max=UNCONFIRMED))

@@ -9,6 +9,7 @@ import pytest
 import everypoint
 from everypoint.base.artifacts.long_tracks import LongTracks, load_long_tracks, save_long_tracks
 from everypoint.base.track_arrays import TracksWithError
+from everypoint.config.presets import load_preset
 from everypoint.config.sections import FramesOptions
 from everypoint.config.tracking.semantic import SemanticOptions
 from everypoint.correspondences.features import key_frames
@@ -195,9 +196,14 @@ def covered():
     return frames
 
 
+def searching(folder):
+    """Options with which quick searches these small frames."""
+    return {"features": {"weights": random_resnet(folder)[1]}, "semantic_everywhere": True}
+
+
 @pytest.mark.slow
 def test_without_weights_quick_warns_once_and_records_it(offline, tmp_path, caplog):
-    options = {"features": {"weights": random_resnet(tmp_path)[1]}}
+    options = searching(tmp_path)
     plain = everypoint.track(covered(), QUERY, options=options | {"semantic": None}, on_cut="ignore")
     with caplog.at_level(logging.WARNING):
         found = [everypoint.track(covered(), QUERY, options=options, on_cut="ignore") for _ in range(2)][-1]
@@ -227,7 +233,7 @@ def test_quick_selects_the_matches_of_a_foot_that_its_other_sources_have_lost(en
     leave_points_at_rest(monkeypatch)
     monkeypatch.setattr("everypoint.trackers.quick.quick_and_best.EVERY_FRAME_SOURCES", ())
     path = FOOT + (np.arange(FRAMES) >= LOST)[:, None] * np.float32([110, 70])
-    options = {"features": {"weights": random_resnet(tmp_path)[1]}, "focus": False}
+    options = searching(tmp_path) | {"focus": False}
     with_search, without = (
         everypoint.track(video((path, RED, range(FRAMES))), QUERY, options=options | more, on_cut="ignore")
         for more in ({}, {"semantic": None})
@@ -258,7 +264,7 @@ def searches(monkeypatch):
 
 @pytest.mark.slow
 def test_quick_gives_its_search_the_objects(searches, tmp_path):
-    clip = everypoint.open_clip(video(), options={"features": {"weights": random_resnet(tmp_path)[1]}})
+    clip = everypoint.open_clip(video(), options=searching(tmp_path))
     labels = (video()[..., 1] == 0).astype(np.uint8)
     clip.with_labels(labels.__getitem__).track(QUERY, ["foot"])
     np.testing.assert_array_equal(searches[0].labels(range(3, 5)), labels[3:5])
@@ -274,7 +280,7 @@ def test_a_video_that_was_not_scanned_has_the_same_cuts_in_its_search(searches, 
         ]
     )
     frames[5:, ..., 0] //= 4
-    options = {"features": {"weights": random_resnet(tmp_path)[1]}}
+    options = searching(tmp_path)
     everypoint.open_clip(frames, options=options).track(QUERY)
     clip = everypoint.open_clip(frames, options=options, on_cut="ignore")
     clip.preparation.cut_threshold = FramesOptions().cut_threshold
@@ -288,7 +294,7 @@ def test_cuts_are_found_in_whole_frames_although_only_a_region_is_searched(searc
     monkeypatch.setattr(
         "everypoint.trackers.quick.preparation.find_cuts", lambda frames, _: scanned.append(frames) or []
     )
-    clip = everypoint.open_clip(walker.walker(4, pan=0), options={"features": {"weights": random_resnet(tmp_path)[1]}})
+    clip = everypoint.open_clip(walker.walker(4, pan=0), options=searching(tmp_path))
     clip.preparation.cut_threshold = FramesOptions().cut_threshold
     clip.track([(0, *walker.FOOT)])
     assert [frames.shape[1:3] for frames in scanned] == [walker.SIZE]
