@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, NamedTuple
 import numpy as np
 
 from everypoint.base.track_arrays import TracksWithError
-from everypoint.config.tracking.draft import DraftOptions
 from everypoint.trackers.alignment import patches
 from everypoint.trackers.causal import Estimates
 from everypoint.trackers.confidence.regression import Weights, predicted, weights_of
@@ -19,6 +18,7 @@ from everypoint.trackers.sweep.checkpoint import Checkpoints, State
 from everypoint.trackers.sweep.driver import Sweep, SweepTracker, steps
 
 if TYPE_CHECKING:
+    from everypoint.config.tracking.draft import DraftOptions
     from everypoint.trackers.track_inputs import TrackInputs
 
 POINTS_AT_ONCE = 1024  # of open_tracker: each takes about 150 kB
@@ -121,9 +121,11 @@ class Draft:
         return align
 
 
-def track_until_unsure(images: np.ndarray, queries: np.ndarray, min_confidence: float) -> TracksWithError:
+def track_until_unsure(
+    images: np.ndarray, queries: np.ndarray, options: DraftOptions, min_confidence: float
+) -> TracksWithError:
     """The tracks of queries [N, 3] until their confidence falls below a minimum. No lost point is searched."""
-    draft = Draft(images, DraftOptions(memory_mb=32), compiled=True)
+    draft = Draft(images, options, compiled=True)
 
     def open_sweeper(sweep: Sweep) -> DraftSweeper:
         sweeper = draft.open_sweeper(sweep)

@@ -21,6 +21,7 @@ import numpy as np
 
 from everypoint.base.artifacts.long_tracks import Labels
 from everypoint.base.track_arrays import Follow, TracksWithError
+from everypoint.config.tracking.draft import DraftOptions
 from everypoint.geometry import index_to_raster
 from everypoint.trackers.alignment.full_resolution import at_full_resolution, unless_moved
 from everypoint.trackers.draft.tracker import track_until_unsure
@@ -167,7 +168,7 @@ class Focused:
 
     def _align(self, found: TracksWithError, queries: np.ndarray, rows: np.ndarray) -> np.ndarray:
         """Write the tracks of those ``rows`` of which template alignment is certain in all frames, and return them."""
-        drafted = track_until_unsure(self._inputs.frames, queries[rows], CERTAIN)
+        drafted = track_until_unsure(self._inputs.frames, queries[rows], DraftOptions(memory_mb=32), CERTAIN)
         certain = (drafted.visible & (drafted.confidence >= CERTAIN)).all(0)
         if certain.any():  # a template hardly notices a tiny thing leave
             frames, xy = self._inputs.frames, drafted.tracks[:, certain]

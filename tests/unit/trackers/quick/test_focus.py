@@ -7,7 +7,6 @@ import pytest
 import everypoint
 from everypoint.base.host import progress
 from everypoint.base.track_arrays import TrackArrays, TracksWithError
-from everypoint.trackers import draft
 from everypoint.trackers.base import TrackInputs
 from everypoint.trackers.flight.launch import keeps_colours
 from everypoint.trackers.quick.focus import Focused
@@ -156,11 +155,11 @@ def test_progress_covers_the_preparation(monkeypatch):
 
 
 def test_a_certain_template_finishes_a_point_only_if_its_colours_stay(monkeypatch):
-    def at_rest(queries):
+    def at_rest(_, queries, *__):
         certain = np.ones((FRAMES, len(queries)), np.float32)
         return TracksWithError(np.tile(queries[:, 1:], (FRAMES, 1, 1)), certain > 0, certain, 0 * certain)
 
-    monkeypatch.setattr(draft, "open_tracker", lambda *_: at_rest)
+    monkeypatch.setattr("everypoint.trackers.quick.focus.track_until_unsure", at_rest)
     focused = (opened := Opened()).focused(TrackInputs(spots(PATH)), skip=True)
     focused(np.float32([[0, 520, 320]]))  # on the square
     assert not opened
