@@ -112,14 +112,17 @@ class Rater:
     def _add_source_evidence(self, rated: RatedCandidates, proposal: Proposal) -> None:
         """Add what the networks have no cue for, or are known to misjudge.
 
-        A position that is covered between key frames is occluded. An unconfirmed query limits the confidence. A source
-        may lower its threshold of visibility, and raise its merit. A point on a bare line may have slid along it.
+        A position that is covered between key frames is occluded. An unconfirmed query limits the confidence. A rival's
+        own source votes on its visibility in place of the track's. It may also lower that threshold further, and raise
+        its merit. A point on a bare line may have slid along it.
         """
         count, is_covered = len(proposal.on_keys), proposal.extension.is_covered
         rated.visible_above[:count][is_covered], rated.confidence[:count][is_covered] = np.inf, 0
         highest = np.where(proposal.is_confirmed, 1, UNCONFIRMED_CONFIDENCE)
         rated.confidence[:count] = np.minimum(rated.confidence[:count], highest)
+        calibration = network.in_use().calibration
         for number, rival in enumerate(proposal.rivals, count):
+            rated.visible_above[number][rival.visible] = calibration.visible_above - calibration.tracker_vote
             if rival.visible_above is not None:
                 rated.visible_above[number] = np.fmin(rated.visible_above[number], rival.visible_above)
             if rival.min_merit is not None:

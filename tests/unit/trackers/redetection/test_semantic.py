@@ -151,7 +151,9 @@ def test_a_point_stays_on_its_object(encoded):
     np.testing.assert_array_equal(found.tracks[12:], left_behind().tracks[12:])
 
 
-def test_long_tracks_are_mended_and_store_their_key_frames(encoded, tmp_path):
+def test_long_tracks_are_mended_and_store_their_key_frames(encoded, tmp_path, monkeypatch):
+    by_cosine = dict.fromkeys(("visible", "right", "error"), {"always": -6.0, "cosine": 10.0})  # whatever was trained
+    monkeypatch.setattr("everypoint.trackers.redetection.semantic.search.weights_of", lambda _: by_cosine)
     old = left_behind(lost=6)
     first = np.full(4, 2)  # a window within the video
     xy, visible = (of[2:].swapaxes(0, 1).repeat(4, 0) for of in old[:2])
