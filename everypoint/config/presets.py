@@ -120,8 +120,7 @@ def second_preset(preset: Preset) -> Preset | None:
     """The tracker whose tracks are averaged with those of a model's preset, if any. No overrides apply to it."""
     if not (isinstance(preset, ModelPreset) and preset.refine and (second := preset.resolved_second_tracker)):
         return None
-    search = {"semantic": preset.semantic, "semantic_everywhere": second.direct is not None}  # as in best, or in quick
-    return _built_in("quick").model_copy(update=dict(second) | search)
+    return _built_in("quick").model_copy(update=dict(second, semantic=preset.semantic))
 
 
 def _taught_by(tracker: str, preset: ModelPreset, source: str) -> dict[str, Any]:

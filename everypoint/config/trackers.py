@@ -179,10 +179,10 @@ class WalkPreset(FlowPreset):
     semantic: Added[SemanticOptions | None] = Field(
         None, description="Search lost points with DINOv2. Needs `patches` and `features`. Null: do not."
     )
-    semantic_everywhere: Added[bool] = Field(
-        True,
+    semantic_everywhere: Added[bool | None] = Field(
+        None,
         description="False: search with DINOv2 only in frames of at least 84,000 pixels, and in a long video only in "
-        "the temporal window of a point's query.",
+        "the temporal window of a point's query. Null: true with `direct`, as in `best`.",
     )
     direct: Added[DirectOptions | None] = Field(
         None, description="With `patches`: RAFT's direct matches, as further candidates of the selection. Null: none."
@@ -220,10 +220,15 @@ class WalkPreset(FlowPreset):
     def semantic_search(self) -> SemanticOptions | None:
         return self.semantic if self.patches and self.features else None
 
+    @property
+    def searches_everywhere(self) -> bool:
+        """Whether DINOv2 also searches small frames, and all temporal windows."""
+        return self.direct is not None if self.semantic_everywhere is None else self.semantic_everywhere
+
     def has_semantic_search(self, size: tuple[int, int]) -> bool:
         """Whether DINOv2 searches lost points in a video whose frames have the ``size`` (H, W)."""
         is_large = size[0] * size[1] >= SMALL_FRAME_PX
-        return bool(self.semantic_search) and min(size) >= MIN_SIDE_PX and (is_large or self.semantic_everywhere)
+        return bool(self.semantic_search) and min(size) >= MIN_SIDE_PX and (is_large or self.searches_everywhere)
 
     @property
     def focuses(self) -> bool:

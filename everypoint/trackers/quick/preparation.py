@@ -138,7 +138,7 @@ class Preparation(FlowPreparation):
         self, inputs: TrackInputs, size: tuple[int, int], preset: WalkPreset, device: torch.device | str
     ) -> None:
         super().__init__(inputs, size, preset, device)
-        self.focuses, self.searches_everywhere = preset.focuses, preset.semantic_everywhere
+        self.focuses, self.searches_everywhere = preset.focuses, preset.searches_everywhere
         self.job_folder: Path | None = None  # of a job's checkpoints, for these very options and windows
         self._lacks_weights = False
         self.in_advance = False  # whether a window is prepared when it opens, and not when a point needs it
