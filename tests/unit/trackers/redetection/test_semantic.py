@@ -152,7 +152,7 @@ def test_a_point_stays_on_its_object(encoded):
 
 
 def test_long_tracks_are_mended_and_store_their_key_frames(encoded, tmp_path, monkeypatch):
-    by_cosine = dict.fromkeys(("visible", "right", "error"), {"always": -6.0, "cosine": 10.0})  # whatever was trained
+    by_cosine = {of: {"always": -6.0, "cosine": 10.0} for of in ("visible", "right", "error")}  # not a trained one
     monkeypatch.setattr("everypoint.trackers.redetection.semantic.search.weights_of", lambda _: by_cosine)
     old = left_behind(lost=6)
     first = np.full(4, 2)  # a window within the video
