@@ -11,7 +11,7 @@ The last dimension of points is (x, y); that of queries is (t, x, y).
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 import numpy as np
 
@@ -62,6 +62,42 @@ def scale_tensor(xy: Tensor, from_size: tuple[int, int], to_size: tuple[int, int
 def scale_index(xy: np.ndarray, from_size: tuple[int, int], to_size: tuple[int, int]) -> np.ndarray:
     """:func:`scale_raster` for index points."""
     return raster_to_index(scale_raster(index_to_raster(xy), from_size, to_size))
+
+
+class Scaling(NamedTuple):
+    """The map ``factor * xy + shift`` between the index points of frames that are resized or cropped.
+
+    >>> halving = Scaling.between((480, 640), (240, 320))
+    >>> halving.of(np.array([0.5, 4.5])).tolist(), halving.then(halving.inverse).of(np.array([3, 7])).tolist()
+    ([0.0, 2.0], [3.0, 7.0])
+    """
+
+    factor: np.ndarray  # float32 [2]
+    shift: np.ndarray
+
+    @classmethod
+    def between(cls, from_size: tuple[int, int], to_size: tuple[int, int]) -> Scaling:
+        """That of :func:`scale_index`."""
+        factor = np.divide(to_size, from_size)[::-1].astype(np.float32)
+        return cls(factor, (factor - 1) / 2)
+
+    @property
+    def inverse(self) -> Scaling:
+        """The map back."""
+        return Scaling(1 / self.factor, -self.shift / self.factor)
+
+    @property
+    def zoom(self) -> float:
+        """The mean of both factors."""
+        return float(self.factor.mean())
+
+    def of(self, xy: np.ndarray) -> np.ndarray:
+        """Map points [..., 2]."""
+        return self.factor * xy + self.shift
+
+    def then(self, other: Scaling) -> Scaling:
+        """This map, followed by another."""
+        return Scaling(other.factor * self.factor, other.of(self.shift))
 
 
 def queries_to_index(queries: np.ndarray, original: tuple[int, int], size: tuple[int, int]) -> np.ndarray:

@@ -7,6 +7,8 @@ from typing import NamedTuple
 
 import numpy as np
 
+NEARLY_EQUAL = 0.9  # ratio of two confidences
+
 
 class TrackArrays(NamedTuple):
     """Tracks of N queries over T frames, in index coordinates of the working frame."""
@@ -118,6 +120,18 @@ def empty_tracks(frames: int, queries: np.ndarray) -> TrackArrays:
 def cut(tracks: TracksWithError, frames: range, columns: np.ndarray | list[int]) -> TracksWithError:
     """A copy of some frames and columns of tracks [T, N]."""
     return TracksWithError(*(of[frames.start : frames.stop][:, columns] for of in tracks))
+
+
+def most_confident_frames(
+    tracks: TrackArrays | TracksWithError, times: np.ndarray, near: int
+) -> tuple[np.ndarray, np.ndarray]:
+    """In which of the frames ``times`` each track is most confident, int [N], and whether any shows it, bool [N].
+
+    Of frames with nearly equal confidences, the nearest to the frame ``near`` counts.
+    """
+    visible, confidence = tracks.visible[times], tracks.confidence[times]
+    is_good = visible & (confidence >= NEARLY_EQUAL * confidence.max(0, where=visible, initial=0))
+    return times[np.where(is_good, np.abs(times - near)[:, None], np.inf).argmin(0)], is_good.any(0)
 
 
 def cheapest_path(price: np.ndarray, jumps: Callable[[int], np.ndarray]) -> np.ndarray:

@@ -11,26 +11,23 @@ SNAKEMAKES_MB = 400  # of a cluster job besides its stage: srun, and two Snakema
 NOTES = 1500  # bytes of the description of one result
 
 # Limits that the trackers keep and the estimates assume.
-WINDOW_FRAMES = 96  # of a tracker's temporal window
-OVERLAP_FRAMES = 16  # of two neighbouring windows; the sweeps bridge longer occlusions
-SINGLE_WINDOW_FRAMES = 160  # of a video that is not divided
-WINDOW_MB = 500.0  # of all frames of a window, also those between its key frames, which the tracker reads many times
-SPILL_BYTES = 2e9  # of flows on disk, and again of features, for the windows that are passed in both directions
-POINTS_AT_ONCE = 16384  # 800 MB in a window
-POINTS_PER_SWEEP = 256  # that are searched together from window to window; each takes 80 kB
+STEP_FRAMES = 64  # key frames that `quick` and `best` read in one step of their sweep
+LAG_FRAMES = 16  # among them, the look-ahead, which the next step decides
+SINGLE_STEP_FRAMES, LARGE_SINGLE_STEP_FRAMES = 160, 96  # key frames of a video that is tracked at once
+STEP_MB = 500.0  # of all frames of a step, also those between its key frames, which the tracker reads many times
+SPILL_BYTES = 2e9  # of flows on disk, and again of features, for the steps that are passed in both directions
+SWEPT_POINTS_AT_ONCE = 4096  # of `quick` in a long video; each takes 230 kB
+POINTS_AT_ONCE = 16384  # 800 MB in a short video
+POINTS_PER_SWEEP = 256  # that pass a long video together, and share a checkpoint
 LIVE_POINTS_PER_PASS = 4096  # of `live` through a video; each takes 32 kB
-LARGE_PIXELS = 1_100_000  # of a frame, above which the flows of two windows exceed HELD_MB
+LARGE_PIXELS = 1_100_000  # of a frame, above which the flows of SINGLE_STEP_FRAMES exceed HELD_MB
 HELD_MB = 3300.0  # of flows in memory: all pairs of the default plan for 256 frames at 854x854
 CONTEXTS_HELD = 100  # frames with queries: RAFT's context takes half a second to make, and 3 MB at 854x480
 
 
-def longest_single_window(pixels: int) -> int:
-    """The most key frames that ``quick`` and ``best`` track as one window, if a frame has so many pixels.
-
-    Two neighbouring windows are in memory together, so one in their place needs no more, and has no seam.
-    With large frames, the flows of so long a window would exceed ``HELD_MB`` and be computed repeatedly.
-    """
-    return WINDOW_FRAMES if pixels > LARGE_PIXELS else SINGLE_WINDOW_FRAMES
+def longest_single_step(pixels: int) -> int:
+    """The most key frames that ``quick`` and ``best`` track at once, if a frame has so many pixels."""
+    return LARGE_SINGLE_STEP_FRAMES if pixels > LARGE_PIXELS else SINGLE_STEP_FRAMES
 
 
 class Size(NamedTuple):

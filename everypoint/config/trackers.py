@@ -181,8 +181,8 @@ class WalkPreset(FlowPreset):
     )
     semantic_everywhere: Added[bool | None] = Field(
         None,
-        description="False: search with DINOv2 only in frames of at least 84,000 pixels, and in a long video only in "
-        "the temporal window of a point's query. Null: true with `direct`, as in `best`.",
+        description="False: search with DINOv2 only in frames of at least 84,000 pixels, and only in videos that are "
+        "short enough to be tracked at once. Null: true with `direct`, as in `best`.",
     )
     direct: Added[DirectOptions | None] = Field(
         None, description="With `patches`: RAFT's direct matches, as further candidates of the selection. Null: none."
@@ -198,7 +198,7 @@ class WalkPreset(FlowPreset):
     focus: Added[bool] = Field(
         False,
         description="Track only the region in which the frames change if that is small, and in long videos skip the "
-        "windows in which template alignment alone is certain. Needs a cheap flow such as `dis`, and `features`.",
+        "steps in which template alignment alone is certain. Needs a cheap flow such as `dis`, and `features`.",
     )
     every_frame: Added[bool] = Field(
         False, description="With `focus`: run all steps on every frame, instead of on key frames chosen by motion."
@@ -222,7 +222,7 @@ class WalkPreset(FlowPreset):
 
     @property
     def searches_everywhere(self) -> bool:
-        """Whether DINOv2 also searches small frames, and all temporal windows."""
+        """Whether DINOv2 also searches small frames and long videos."""
         return self.direct is not None if self.semantic_everywhere is None else self.semantic_everywhere
 
     def has_semantic_search(self, size: tuple[int, int]) -> bool:

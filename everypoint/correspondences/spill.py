@@ -1,4 +1,4 @@
-"""A disk cache for the flows and features of the temporal windows that are passed in both directions of time."""
+"""A disk cache for the flows and features of the steps that are passed in both directions of time."""
 
 from __future__ import annotations
 
@@ -23,18 +23,18 @@ logger = logging.getLogger(__name__)
 
 
 class Spill(NamedTuple):
-    """The cache of the windows whose first key frames lie in ``starts``. What does not fit is computed again."""
+    """The cache of the steps whose first key frames lie in ``starts``. What does not fit is computed again."""
 
     folder: Path
     starts: range
     max_bytes: float  # of the flows, and again of the features
 
     def flow_cache(self, times: np.ndarray) -> KeptFlows | None:
-        """The cache for the flows of the window with the key frames ``times``; None if it is passed only once."""
+        """The cache for the flows of the step with the key frames ``times``; None if it is passed only once."""
         return KeptFlows(self.folder, self.max_bytes) if int(times[0]) in self.starts else None
 
     def features(self, times: np.ndarray, compute: Callable[[], np.ndarray]) -> np.ndarray:
-        """The features of the window with the key frames ``times``: from the cache, or computed and then cached."""
+        """The features of the step with the key frames ``times``: from the cache, or computed and then cached."""
         path = self.folder / f"features-{times[0]}-{times[-1]}.npz"
         if path.is_file():
             with contextlib.suppress(ArtifactError):

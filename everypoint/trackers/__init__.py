@@ -3,11 +3,11 @@
 quick/, live/, draft/, chain   one place per method; ``best`` is ``quick`` with RAFT
 trained/                       PIPs++, CoTracker, AllTracker and plug-ins
 alignment/, chaining/, confidence/, redetection/, rigid/, selection/, windows/   shared with the motion models
-sweep/                         leads ``live`` and ``draft`` through a video, and keeps their checkpoints
+sweep/                         leads ``live``, ``draft`` and ``quick`` through a video, and keeps their checkpoints
 revisit/                       finds points again by matching whole frames
 flight/                        follows small things by their motion, for ``quick``
 bundled                        lets newly trained weights stand in for the bundled ones
-corrections, dense, refill     what can be done with any tracker
+blocks, corrections, dense, refill   what can be done with any tracker
 causal, exposure               the interface of trackers that follow a stream, and their guard against bad exposure
 
 Begin with ``clip``, which opens a preset's tracker for a video, and then ``quick/quick_and_best``.

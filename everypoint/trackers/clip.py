@@ -5,10 +5,7 @@ It is the engine of :class:`everypoint.pipeline.clip.clip.Clip`, through which a
 
 from __future__ import annotations
 
-import contextlib
 import functools
-import itertools
-import math
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -23,11 +20,9 @@ from everypoint.base.artifacts.stored_dense import Dense
 from everypoint.base.artifacts.stored_tracks import Tracks, describe
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.base.track_arrays import Follow, TracksWithError, cut
-from everypoint.config.cost import OVERLAP_FRAMES, WINDOW_FRAMES, WINDOW_MB, longest_single_window
 from everypoint.config.presets import second_preset
 from everypoint.config.trackers import FlowPreset, Preset, WalkPreset
 from everypoint.config.tracking.semantic import MIN_SIDE_PX
-from everypoint.data.video.array import FrameArray
 from everypoint.data.video.views import enlarged, window
 from everypoint.errors import InputError, TrainingError
 from everypoint.geometry import queries_to_index, scale_index, tracks_to_original
@@ -36,43 +31,15 @@ from everypoint.trackers.corrections import correct, pin, with_queries
 from everypoint.trackers.dense import dense_tracks, followed
 from everypoint.trackers.growing import GrowingPoints
 from everypoint.trackers.quick.preparation import FlowPreparation, Preparation
-from everypoint.trackers.quick.quick_and_best import points_at_once
+from everypoint.trackers.quick.tracker import QuickTracker
 from everypoint.trackers.redetection.semantic.search import without_search
 from everypoint.trackers.track_inputs import TrackInputs
-from everypoint.trackers.windows.checkpoint import Checkpoints
-from everypoint.trackers.windows.entries import search_in
-from everypoint.trackers.windows.ranges import Windows, windows_of
-from everypoint.trackers.windows.tracker import WindowedTracker
 
 if TYPE_CHECKING:
     import torch
 
 DENSE = 256  # frames through which every pixel can be tracked: their flows fit in memory
-SPARE_FRAMES = 16  # that are cached beside those of a window, such as the frames of queries
 FEW = 8  # points that may need neither all frames nor support points
-
-
-def tracked_windows(frames: int, size: tuple[int, ...] = (0, 0)) -> Windows:
-    """The temporal windows of ``quick`` and ``best`` for frames of ``size`` (H, W).
-
-    Their flows bridge a short insert, so cuts end none.
-    """
-    if frames <= longest_single_window(size[0] * size[1]):
-        return Windows([range(frames)])
-    return windows_of(frames, WINDOW_FRAMES, overlap=OVERLAP_FRAMES)
-
-
-def counted_frames(key_times: np.ndarray, frame_bytes: int) -> np.ndarray:
-    """The frames that temporal windows count: the key frames, and others in the longer gaps between them.
-
-    ``WINDOW_FRAMES`` of them span at most ``WINDOW_MB`` of frames.
-
-    >>> counted_frames(np.array([0, 1, 9, 11]), 854 * 480 * 3).tolist()
-    [0, 1, 5, 9, 11]
-    """
-    longest_gap = max(1, int(1e6 * WINDOW_MB / (WINDOW_FRAMES * frame_bytes)))
-    before_last = (np.arange(first, end, longest_gap) for first, end in itertools.pairwise(key_times))
-    return np.concatenate([*before_last, key_times[-1:]])
 
 
 class ClipTracker:
@@ -155,7 +122,7 @@ class ClipTracker:
             self.preparation.at_once = self.preparation.in_advance = True
         _ = self._follow
         if self.grows:
-            self._windowed.prepare()
+            self._quick.prepare()
         if self._second:
             self._second.prepare()
 
@@ -224,14 +191,14 @@ class ClipTracker:
     @property
     def _within(self) -> Callable[[np.ndarray, range], TracksWithError] | None:
         """What tracks through some frames in less time than through all, if the preset can."""
-        windows = self.preset.reads_on_demand or (self.grows and len(self._windowed.windows) > 1)
+        windows = self.preset.reads_on_demand or (self.grows and len(self._quick.steps) > 1)
         return self._follow_within if windows else getattr(self._follow, "within", None)
 
     def grow(self, queries: np.ndarray, corrections: Corrections = NO_CORRECTIONS) -> GrowingPoints:
         """The same tracks, window by window, for presets that compute cheap flows."""
         if not self.grows:
             raise InputError(f"the preset {self.name} cannot track in temporal windows", cure="use quick")
-        return GrowingPoints(self._windowed, self._images, *self._to_index(queries, corrections))
+        return GrowingPoints(self._quick, self._images, *self._to_index(queries, corrections))
 
     @property
     def grows(self) -> bool:
@@ -321,20 +288,11 @@ class ClipTracker:
     @property
     def _follow(self) -> Follow:
         """The tracker of the whole video. A cached bound method would be a reference cycle."""
-        return self._follow_in_windows if self.grows else self._without_windows
+        return self._quick if self.grows else self._without_windows
 
     @functools.cached_property
     def _without_windows(self) -> Follow:
         return self._open(self._images, 0)
-
-    def _follow_in_windows(self, queries: np.ndarray) -> TracksWithError:
-        """Track in temporal windows. Those between the queries are opened twice, so their inputs are cached on disk."""
-        windows = self._windowed.windows
-        homes = np.unique(windows.at(queries[:, 0]))
-        if len(homes) < 2 or self._keep >= len(windows):
-            return self._windowed(queries)
-        with self.preparation.spilling(range(windows[homes[0]].start, windows[homes[-1]].start)):
-            return self._windowed(queries)
 
     def _open(self, frames: np.ndarray, first: int) -> Follow:
         """The tracker of the successive ``frames`` that begin with the number ``first``."""
@@ -354,36 +312,18 @@ class ClipTracker:
         if len(frames) == len(self.frames):
             return TracksWithError.of(self._follow(queries))
         if self.grows:
-            return self._windowed.within(queries, frames)
+            return self._quick.within(queries, frames)
         follow = self._open(window(self._images, frames), frames.start)
         return TracksWithError.of(follow(queries - np.float32([frames.start, 0, 0])))
 
     @functools.cached_property
-    def _windowed(self) -> WindowedTracker:
-        """The tracker of ``quick`` or ``best``, which pass a video in temporal windows. A short video is one window."""
-        prepared = self.preparation
-        counted = counted_frames(prepared.key_times, math.prod(self.frames.shape[1:]))
-        windows = tracked_windows(len(counted), prepared.images.shape[1:3]).in_frames(counted)
-        longest = max(map(len, windows))
-        if isinstance(self.frames, FrameArray):
-            self.frames.cache_at_least(longest + SPARE_FRAMES)
-        checkpoints = None
+    def _quick(self) -> QuickTracker:
+        """The tracker of ``quick`` or ``best``."""
         if self._unfinished:
             objects = labels_key(self._inputs.labels, self.meta)
-            key = fingerprint_of(self.made | {"frames": len(self.frames), "seams": windows.seams, "objects": objects})
-            checkpoints = Checkpoints(self._unfinished, key, points_at_once(longest))
-            prepared.job_folder = self._unfinished / key[:16]
-        return WindowedTracker(
-            prepared.images,
-            windows,
-            prepared.open,
-            search_in(TrackInputs(prepared.images, threads=self.threads, unfinished=prepared.job_folder)),
-            checkpoints,
-            keep=self._keep,
-            lazy=prepared.focuses,  # flows and features then wait until a point needs them
-            merge=True,
-            away_from_query=contextlib.nullcontext if prepared.searches_everywhere else without_search,
-        )
+            key = fingerprint_of(self.made | {"frames": len(self.frames), "objects": objects})
+            self.preparation.job_folder = self._unfinished / key[:16]
+        return QuickTracker(self.preparation, self._keep)
 
 
 Clip = ClipTracker  # its former name

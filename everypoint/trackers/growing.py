@@ -1,12 +1,10 @@
-"""Tracks that become final window by window, from where a person looks outwards.
+"""Tracks that become final step by step, from where a person looks outwards.
 
-The result is that of :meth:`.tracker.WindowedTracker`: a point passes from window to window in
-the same way, whatever the order in which windows are tracked.
+Both sweeps of a point advance on demand, so the result does not depend on the order of the steps.
 """
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import NamedTuple
 
 import numpy as np
@@ -14,27 +12,55 @@ import numpy as np
 from everypoint.base.artifacts.points import Corrections
 from everypoint.base.track_arrays import TracksWithError, cut
 from everypoint.trackers.corrections import Places, joined
-from everypoint.trackers.windows.tracker import WindowedPoints, WindowedTracker
-
-
-@dataclass
-class Group:
-    """Places that are tracked together because they begin in the same window."""
-
-    rows: np.ndarray  # int [n], which places
-    home: int  # the number of that window
-    reach: range  # frames through which they are tracked
-    points: WindowedPoints
-    done: range = range(0)  # the numbers of the windows that have been tracked
+from everypoint.trackers.quick.tracker import QuickTracker
 
 
 class Piece(NamedTuple):
-    """The tracks of some points in successive frames."""
+    """The final tracks of some points in successive frames."""
 
     columns: np.ndarray  # int [n], which points
     first: int  # frame
     tracks: TracksWithError  # [F, n], in index coordinates of the working frame
-    final: bool  # whether no better ones will come
+
+
+class Group:
+    """Some ``rows`` of all places, which begin in the same step. They are tracked through the frames ``reach``."""
+
+    def __init__(self, tracker: QuickTracker, rows: np.ndarray, places: np.ndarray, reach: range) -> None:
+        self.rows, self.reach, self._tracker, self._places = rows, reach, tracker, places
+        self._sweeps = tracker.start(places) if len(tracker.steps) > 1 else None
+        self.tracks = self._sweeps.tracks if self._sweeps else TracksWithError.empty(tracker.length, places)
+        self._next = {1: int(places[:, 0].min()), -1: int(places[:, 0].max()) - 1}  # frame of each sweep
+
+    @property
+    def final(self) -> range:
+        """The frames that both sweeps have passed."""
+        return range(self._next[-1] + 1, self._next[1])
+
+    def wanted(self, within: range) -> range:
+        """Those of the frames ``within`` through which it is tracked."""
+        return range(max(within.start, self.reach.start), min(within.stop, self.reach.stop))
+
+    def steps_left(self, within: range, direction: int) -> range:
+        """The numbers of the steps that one sweep needs to reach the frames ``within``."""
+        frames, first = self.wanted(within)[::direction], self._next[direction]
+        if not frames or direction * (frames[-1] - first) < 0:
+            return range(0)
+        number, last = self._tracker.steps.at([first, frames[-1]], direction)
+        return range(number, last + direction, direction)
+
+    def next_frames(self, direction: int) -> range:
+        """The frames that the next step of one sweep decides, in its direction."""
+        steps, first = self._tracker.steps, self._next[direction]
+        return range(first, steps.last_decided(steps.at(first, direction), direction) + direction, direction)
+
+    def extend(self, direction: int) -> None:
+        """Take that step. A short video is tracked in both directions at once."""
+        if self._sweeps:
+            self._sweeps.reach(frames := self.next_frames(direction), np.arange(len(self.rows)))
+            self._next[direction] = frames.stop
+        else:
+            self.tracks, self._next = self._tracker(self._places), {1: self._tracker.length, -1: -1}
 
 
 class GrowingPoints:
@@ -48,77 +74,58 @@ class GrowingPoints:
     """
 
     def __init__(
-        self, tracker: WindowedTracker, images: np.ndarray, queries: np.ndarray, corrections: Corrections
+        self, tracker: QuickTracker, images: np.ndarray, queries: np.ndarray, corrections: Corrections
     ) -> None:
-        self._tracker, self._windows, self._images, self._queries = tracker, tracker.windows, images, queries
+        self._images, self._queries = images, queries
         self._given = given = Places(queries, corrections, len(images))
         needed = np.flatnonzero(np.diff(given.spans))
-        home, self._groups = self._windows.at(given.places[needed, 0]), list[Group]()
-        for number in np.unique(home).tolist():
-            rows = needed[home == number]
+        home, self._groups = tracker.steps.at(given.places[needed, 0], 1), list[Group]()
+        for rows in (needed[home == number] for number in np.unique(home)):
             reach = range(given.spans[rows, 0].min(), given.spans[rows, 1].max())
-            self._groups.append(Group(rows, number, reach, tracker.start(given.places[rows])))
+            self._groups.append(Group(tracker, rows, given.places[rows], reach))
         self._joined = range(0)  # frames in which corrected points are final
 
     def distance(self, look: int, within: range) -> int | None:
-        """How many frames the next window is away from the frame ``look``; None: all is done."""
+        """How many frames the next step is away from the frame ``look``; None: all is done."""
         if steps := self._steps(look, within):
             return min(steps)[0]
         return 0 if self._given.corrected and self._joined != self._common(within) else None
 
     def windows_left(self, within: range) -> int:
-        """An estimate of how many windows must still be prepared, for the progress bar.
+        """An estimate of how many steps must still be prepared, for the progress bar.
 
-        Groups that all span the whole video share their windows. Otherwise each group counts for itself.
+        Groups that all span the whole video share their steps. Otherwise each group counts for itself.
         """
-        left = [len(set(self._needed(group, within)).difference(group.done)) for group in self._groups]
+        left = [len({*group.steps_left(within, 1), *group.steps_left(within, -1)}) for group in self._groups]
         return sum(left) if any(len(of.reach) < len(self._images) for of in self._groups) else max(left, default=0)
 
     def extend(self, look: int, within: range) -> list[Piece]:
-        """Track the nearest window to the frame ``look`` that leads to the frames ``within``; return what is new."""
+        """Take the nearest step to the frame ``look`` that leads to the frames ``within``; return what is new."""
         if not (steps := self._steps(look, within)):
             return [self._corrected(within)]
-        _, nearest, number = min(steps)
+        _, nearest, direction = min(steps)
         group = self._groups[nearest]
-        before, rows, direction = self._final(group), group.rows, 1 if number >= group.home else -1
-        self._tracker.extend(group.points, number, direction)
-        group.done = range(min([number, *group.done]), max([number, *group.done]) + 1)
-        after, own = self._final(group), (rows < len(self._queries)) & ~np.isin(rows, list(self._given.corrected))
-        final = [range(after.start, before.start), range(before.stop, after.stop)] if before else [after]
-        return [
-            Piece(rows[own], frames.start, cut(group.points.tracks, frames, own), final=k > 0)
-            for k, frames in enumerate([self._windows[number], *final])
-            if frames and own.any()
-        ]
-
-    def _needed(self, group: Group, within: range) -> range:
-        """The numbers of the windows that lead a group to the frames ``within``; none if it does not reach them."""
-        frames = range(max(within.start, group.reach.start), min(within.stop, group.reach.stop))
-        windows = self._windows.covering(frames)
-        return range(min(windows.start, group.home), max(windows.stop, group.home + 1)) if frames else range(0)
+        before, rows = group.final, group.rows
+        group.extend(direction)
+        after, own = group.final, (rows < len(self._queries)) & ~np.isin(rows, list(self._given.corrected))
+        new = [range(after.start, before.start), range(before.stop, after.stop)] if before else [after]
+        return [Piece(rows[own], of.start, cut(group.tracks, of, own)) for of in new if of and own.any()]
 
     def _steps(self, look: int, within: range) -> list[tuple[int, int, int]]:
-        """What can be tracked next: its distance from the frame ``look``, and the numbers of group and window."""
-        windows = self._windows
+        """What can be tracked next: its distance from the frame ``look``, the group's number and the direction."""
         return [
-            (max(windows[number].start - look, look - windows[number][-1], 0), k, number)
-            for k, group in enumerate(self._groups)
-            for number in ([group.done.start - 1, group.done.stop] if group.done else [group.home])
-            if number in self._needed(group, within)
+            (max(min(frames := group.next_frames(direction)) - look, look - max(frames), 0), number, direction)
+            for number, group in enumerate(self._groups)
+            for direction in (1, -1)
+            if group.steps_left(within, direction)
         ]
-
-    def _final(self, group: Group) -> range:
-        """The frames in which no further window changes the tracks of a group."""
-        windows, done = self._windows, group.done
-        first = 0 if done.start == 0 else windows[done.start - 1].stop
-        return range(first, len(self._images) if done.stop == len(windows) else windows[done.stop].start)
 
     def _common(self, within: range) -> range:
         """The frames around ``within`` in which all tracks are final."""
         start, stop = 0, len(self._images)
         for group in self._groups:
             beside = range(group.reach.stop, stop) if group.reach.stop <= within.start else range(group.reach.start)
-            final = self._final(group) if self._needed(group, within) else beside
+            final = group.final if group.wanted(within) else beside
             start = max(start, final.start if final.start > group.reach.start else 0)
             stop = min(stop, final.stop if final.stop < group.reach.stop else stop)
         return range(start, stop)
@@ -126,10 +133,10 @@ class GrowingPoints:
     def _corrected(self, within: range) -> Piece:
         """The corrected points, joined from the tracks of all their places."""
         paths = {
-            row: cut(group.points.tracks, range(*self._given.spans[row]), [k])
+            row: cut(group.tracks, range(*self._given.spans[row]), [k])
             for group in self._groups
             for k, row in enumerate(group.rows.tolist())
         }
         found = joined(TracksWithError.empty(len(self._images), self._queries), self._given, paths, self._images)
         self._joined, columns = self._common(within), np.array(list(self._given.corrected))
-        return Piece(columns, self._joined.start, cut(found, self._joined, columns), final=True)
+        return Piece(columns, self._joined.start, cut(found, self._joined, columns))

@@ -1,4 +1,4 @@
-"""Tracks that people see while they are computed: first a draft, then the final ones, window by window.
+"""Tracks that people see while they are computed: first a draft, then the final ones, step by step.
 
 ``Clip.follow``, napari and the viewer all collect them in :class:`LiveTracks`.
 """
@@ -23,7 +23,7 @@ class Rank(IntEnum):
 
     UNKNOWN = 0
     DRAFT = 1
-    BETTER = 2  # of the final tracker, but the next window may still change it
+    BETTER = 2  # of the final tracker, but not yet final; only the viewer's saved work can have it
     FINAL = 3
 
 

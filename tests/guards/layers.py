@@ -44,7 +44,7 @@ ORDERS = {
         "pips_training",
         "reference",
     ),
-    "everypoint.base": ("host track_arrays", "numerics", "artifacts", "networks"),
+    "everypoint.base": ("array_trees host track_arrays", "numerics", "artifacts", "networks"),
     "everypoint.data": ("scenes video", "assets", "points", "marks"),
     "everypoint.correspondences": ("features flow", "filter spill"),
     "everypoint.evaluate": (
@@ -59,10 +59,10 @@ ORDERS = {
         "alignment bundled causal track_inputs",
         "base chaining confidence exposure resized sweep trained",
         "revisit",
-        "chain corrections draft live redetection rigid selection",
+        "blocks chain corrections draft live redetection rigid selection",
         "averaged flight preview refill windows",
-        "growing quick",
-        "dense model_with_flows",
+        "quick",
+        "dense growing model_with_flows",
         "clip",
     ),
     "everypoint.motion": (

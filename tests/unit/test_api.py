@@ -24,7 +24,7 @@ from everypoint.errors import EverypointError
 from everypoint.pipeline.stages import frames as frames_stage
 from everypoint.pipeline.stages import queries as queries_stage
 from everypoint.pipeline.stages import tracks as tracks_stage
-from tests.unit.trackers.windows.short import shorten_windows
+from tests.unit.trackers.quick.short_steps import shorten_steps
 
 SIZE, FRAMES = (48, 64), 6
 
@@ -77,7 +77,7 @@ def test_tracks_equal_those_of_the_workflow_byte_for_byte(video, tmp_path):
 
 @pytest.mark.slow
 def test_a_shrunk_video_is_tracked_at_its_own_size_in_all_its_parts(monkeypatch):
-    shorten_windows(monkeypatch, 5, overlap=2)
+    shorten_steps(monkeypatch, 5, lag=2)
     scene = presets.preset("two_planes", (384, 384), 40)
     large, points = render(scene, range(8), samples=1), [(1, x, y) for x in (80, 190, 300) for y in (50, 90, 230)]
     true = ground_truth(scene, points)[0][:8]

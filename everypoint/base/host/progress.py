@@ -7,6 +7,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import CancelledError
 from contextlib import contextmanager
 from contextvars import ContextVar
 from types import TracebackType
@@ -18,10 +19,15 @@ listeners: list[Callable[[float], None]] = []  # are called with the finished sh
 
 
 _share: ContextVar[tuple[float, float]] = ContextVar("share", default=(0.0, 1.0))  # of the whole that a loop fills
+_cancelled: ContextVar[threading.Event | None] = ContextVar("cancelled", default=None)  # see `in_background`
 
 
 def tell(done: int, total: int) -> None:
     """Tell the listeners how far a loop is; what was finished before it started does not count."""
+    if (cancelled := _cancelled.get()) is not None:
+        if cancelled.is_set():
+            raise CancelledError
+        return
     first, last = _share.get()
     for listener in listeners:
         listener(first + (last - first) * done / max(total, 1))
@@ -43,6 +49,16 @@ def within(first: float, last: float) -> Iterator[None]:
         yield
     finally:
         _share.reset(token)
+
+
+@contextmanager
+def in_background(cancelled: threading.Event) -> Iterator[None]:
+    """Loops in this context have no bar and no listeners. They raise ``CancelledError`` once the event is set."""
+    token = _cancelled.set(cancelled)
+    try:
+        yield
+    finally:
+        _cancelled.reset(token)
 
 
 class Progress:
@@ -74,7 +90,7 @@ class Progress:
         self._logger = logger or logging.getLogger(__name__)
         self._started = self._last_logged = clock()
         self._bar: Any = None
-        if sys.stderr.isatty():
+        if sys.stderr.isatty() and _cancelled.get() is None:
             from tqdm import tqdm
 
             self._bar = tqdm(total=total, initial=skipped, desc=label, unit=f" {unit}")
@@ -119,7 +135,7 @@ class Progress:
     ) -> None:
         if self._bar is not None:
             self._bar.close()
-        elif kind is None:
+        elif kind is None and not (_cancelled.get() and sys.stderr.isatty()):  # a line would break the bars
             spent = duration(self._clock() - self._started)
             self._logger.info("%s: %d %s in %s", self._label, self.done, self._unit, spent)
 

@@ -6,7 +6,7 @@ its surfaces apart, and one threshold of the cosine suits every kind of features
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from typing import NamedTuple
 
 import numpy as np
 import torch
@@ -20,32 +20,43 @@ LENGTH = 127  # of a vector
 SAMPLES = 20_000  # cells from which the components are estimated, at least
 
 
+class Projection(NamedTuple):
+    """Maps features to their strongest components, which are divided by a power of their variance."""
+
+    mean: torch.Tensor  # [C]
+    basis: torch.Tensor  # [C, channels]
+
+    @classmethod
+    def fitted(cls, features: np.ndarray, channels: int = MATCHED, power: float = 0.5) -> Projection:
+        """That of maps [T, h, w, C]. The defaults whiten in full."""
+        cells = features.reshape(-1, features.shape[-1])
+        some = torch.from_numpy(cells[:: max(1, len(cells) // SAMPLES) | 1].astype(np.float64))
+        with one_thread(some):  # the last bits depend on their number
+            mean = some.mean(0)
+            variance, directions = torch.linalg.eigh((some - mean).T @ (some - mean) / len(some))
+            return cls(mean.float(), (directions / variance.clamp(min=1e-10) ** power)[:, -channels:].float())
+
+    def of(self, maps: np.ndarray) -> torch.Tensor:
+        """One map [h, w, C] as unit vectors."""
+        with one_thread(self.basis):
+            return F.normalize((torch.from_numpy(np.array(maps)).float() - self.mean) @ self.basis, dim=-1)
+
+
 def compact(features: np.ndarray) -> np.ndarray:
     """Features int8 [T, h, w, CHANNELS] of length ``LENGTH``, from maps [T, h, w, C]."""
-    found = np.zeros((*features.shape[:3], CHANNELS), np.int8)
-    for t, reduced in enumerate(_reduced(features, CHANNELS, 0.25)):
+    found, projection = np.zeros((*features.shape[:3], CHANNELS), np.int8), Projection.fitted(features, CHANNELS, 0.25)
+    for t, reduced in enumerate(map(projection.of, features)):
         found[t, ..., : reduced.shape[-1]] = (LENGTH * reduced).round().numpy()
     return found
 
 
-def whitened(features: np.ndarray) -> np.ndarray:
-    """Unit features float16 [T, h, w, MATCHED] that are whitened in full, from maps [T, h, w, C]."""
-    found = np.empty((*features.shape[:3], min(MATCHED, features.shape[3])), np.float16)
-    for t, reduced in enumerate(_reduced(features, MATCHED, 0.5)):
-        found[t] = reduced.half().numpy()
+def whitened(features: np.ndarray, projection: Projection | None = None) -> np.ndarray:
+    """Unit features float16 [T, h, w, MATCHED] from maps [T, h, w, C]. By default, they are whitened in full."""
+    projection = projection or Projection.fitted(features)
+    found = np.empty((*features.shape[:3], projection.basis.shape[1]), np.float16)
+    for t, maps in enumerate(features):
+        found[t] = projection.of(maps).half().numpy()
     return found
-
-
-def _reduced(features: np.ndarray, channels: int, power: float) -> Iterator[torch.Tensor]:
-    """Each map as unit vectors of its strongest components, which are divided by a power of their variance."""
-    cells = features.reshape(-1, features.shape[-1])
-    some = torch.from_numpy(cells[:: max(1, len(cells) // SAMPLES) | 1].astype(np.float64))
-    with one_thread(some):  # the last bits depend on their number
-        mean = some.mean(0)
-        variance, directions = torch.linalg.eigh((some - mean).T @ (some - mean) / len(some))
-        basis = (directions / variance.clamp(min=1e-10) ** power)[:, -channels:].float()
-        for maps in features:
-            yield F.normalize((torch.from_numpy(np.array(maps)).float() - mean.float()) @ basis, dim=-1)
 
 
 def as_features(appearance: np.ndarray) -> np.ndarray | None:

@@ -9,11 +9,13 @@ from __future__ import annotations
 import functools
 import itertools
 from collections.abc import Iterator
+from threading import Lock
 from typing import NamedTuple
 
 import cv2
 import numpy as np
 
+from everypoint.base.host.threads import in_threads
 from everypoint.base.numerics import bilinear
 from everypoint.correspondences.flow.coarse import CoarseFlow, pack, scaled
 from everypoint.correspondences.flow.compiled_dis import CompiledDis
@@ -30,6 +32,7 @@ CACHED_BLOCKS = 22
 FASTEST_PX, FASTEST_CELLS = 28.0, 32  # the motion that so many cells reach,
 MEAN_PX = 3.0  # the mean motion of all cells,
 UNEXPLAINED_CELLS = 120  # and cells whose change the flow does not explain
+PAN_SHARE = 1 / 3  # that the camera's own motion counts in a long video, whose time matters more
 NOISE_LEVELS, CLEAR_LEVELS = 8, 40  # of a change in grey that counts as motion, and that the flow must explain
 THING_CELLS = 8  # of the smallest thing that counts if the flow misses it
 JUMP, REST = 2.0, 0.25  # an interval ends before an amount above JUMP, unless the one before it was at most REST
@@ -68,13 +71,16 @@ class Interval(NamedTuple):
 class KeyMotion:
     """The key frames of ``images`` uint8 [T, H, W, 3], which are scanned on demand. Unless ``enabled``, all are.
 
-    ``chosen`` are the :meth:`times` of an earlier scan, which then stay as they are.
+    ``chosen`` are the :meth:`times` of an earlier scan, which then stay as they are. With ``sparse``, a motion of the
+    whole image needs fewer key frames.
     """
 
-    def __init__(self, images: np.ndarray, enabled: bool = True, chosen: np.ndarray | None = None) -> None:
+    def __init__(
+        self, images: np.ndarray, enabled: bool = True, chosen: np.ndarray | None = None, *, sparse: bool = False
+    ) -> None:
         self._frames = len(images)
         self.enabled = enabled and len(images) > SHORT_FRAMES
-        self._block = functools.lru_cache(CACHED_BLOCKS)(functools.partial(_scan_block, images, chosen))
+        self._block = functools.lru_cache(CACHED_BLOCKS)(functools.partial(_scan_block, images, chosen, sparse, Lock()))
 
     def times(self, frames: range) -> np.ndarray:
         """The numbers int [K] of the key frames among some successive frames."""
@@ -82,6 +88,12 @@ class KeyMotion:
             return np.array(frames)
         ends = {t for interval in self._touching(frames) for t in (interval.first, interval.last)}
         return np.array(sorted(ends.intersection(frames)), int)
+
+    def scan(self, threads: int) -> Iterator[np.ndarray]:
+        """Yield the :meth:`times` of the whole video, ``BLOCK_FRAMES`` at a time."""
+        frames = range(self._frames)
+        blocks = [frames[first : first + BLOCK_FRAMES] for first in frames[::BLOCK_FRAMES]]
+        return in_threads(self.times, blocks, threads)
 
     def intervals(self, frames: range) -> list[Interval]:
         """The intervals that have some of these frames between their key frames."""
@@ -101,15 +113,18 @@ def half_size_luma(image: np.ndarray) -> np.ndarray:
     return cv2.resize(grey, sides, interpolation=cv2.INTER_AREA)
 
 
-def _scan_block(images: np.ndarray, chosen: np.ndarray | None, number: int) -> list[Interval]:
+def _scan_block(
+    images: np.ndarray, chosen: np.ndarray | None, sparse: bool, reading: Lock, number: int
+) -> list[Interval]:
     """The intervals of one block, up to the first frame of the next."""
     size, start = (images.shape[1], images.shape[2]), number * BLOCK_FRAMES
-    greys = [half_size_luma(images[t]) for t in range(start, min(start + BLOCK_FRAMES + 1, len(images)))]
+    with reading:  # so that threads do not make a decoder jump between their blocks
+        greys = [half_size_luma(images[t]) for t in range(start, min(start + BLOCK_FRAMES + 1, len(images)))]
     search, intervals, key = CompiledDis(*LEAN, SMOOTHNESS_NEAR), [], 0
     span = min(MAX_SPAN_FRAMES, max(MAX_GAP_FRAMES, len(images) // 4))  # a frozen clip needs several key frames too
     while key < len(greys) - 1:
         last = key + span if chosen is None else chosen[chosen > start + key][0] - start
-        intervals.append(_next_interval(search, greys[key : last + 1], start + key, size, chosen is None))
+        intervals.append(_next_interval(search, greys[key : last + 1], start + key, size, chosen is None, sparse))
         key = intervals[-1].last - start
     if chosen is None and len(intervals) > MAX_KEY_SHARE * key:
         return [Interval(start + t, [], np.array([0, 1], np.float32), size) for t in range(key)]
@@ -117,7 +132,7 @@ def _scan_block(images: np.ndarray, chosen: np.ndarray | None, number: int) -> l
 
 
 def _next_interval(
-    search: CompiledDis, greys: list[np.ndarray], first: int, size: tuple[int, int], may_end: bool
+    search: CompiledDis, greys: list[np.ndarray], first: int, size: tuple[int, int], may_end: bool, sparse: bool
 ) -> Interval:
     """The interval that begins with ``greys[0]``, which is the key frame ``first``. It ``may_end`` before the last."""
     flows: list[CoarseFlow] = []
@@ -130,7 +145,7 @@ def _next_interval(
             amounts.append(amounts[-1])
             continue
         flow = search.calc(greys[0], grey, None)
-        amount = amount_of_motion(greys[0], grey, flow)
+        amount = amount_of_motion(greys[0], grey, flow, sparse)
         if may_end and amount > JUMP and amounts[-1] > REST:  # the frame before makes this step shorter
             break
         flows.append(pack(cv2.resize(scaled(flow, size), None, fx=0.5, fy=0.5, interpolation=cv2.INTER_AREA)))
@@ -141,16 +156,28 @@ def _next_interval(
     return Interval(first, flows if len(flows) > 1 else [], (progress / progress[-1]).astype(np.float32), size)
 
 
-def amount_of_motion(key: np.ndarray, grey: np.ndarray, flow: np.ndarray) -> float:
-    """How much has moved between two grey images, given their ``flow`` in cells. From 1 on, a key frame is due."""
+def amount_of_motion(key: np.ndarray, grey: np.ndarray, flow: np.ndarray, sparse: bool = False) -> float:
+    """How much has moved between two grey images, given their ``flow`` in cells. From 1 on, a key frame is due.
+
+    With ``sparse``, the median motion of the image counts only by ``PAN_SHARE``.
+    """
     change = cv2.absdiff(key, grey)
-    speeds = 2 * length(flow[change > NOISE_LEVELS])  # elsewhere the flow is a guess
-    fastest = np.partition(speeds, -FASTEST_CELLS)[-FASTEST_CELLS] if len(speeds) >= FASTEST_CELLS else 0.0
+    moved = flow[change > NOISE_LEVELS]  # elsewhere the flow is a guess
+    speed = _amount_of_speed(moved, key.size)
+    if sparse:
+        against_camera = _amount_of_speed(moved - np.median(flow[::4, ::4], (0, 1)), key.size)
+        speed = np.clip(against_camera, PAN_SHARE * speed, speed)
     places = flow + np.indices(key.shape, np.float32)[::-1].transpose(1, 2, 0)
     residual = cv2.absdiff(key, bilinear.read(grey, places))
     unexplained = (cv2.erode(residual, np.ones((3, 3), np.uint8)) > CLEAR_LEVELS).sum()  # without mere outlines
-    amount = fastest / FASTEST_PX + speeds.sum() / key.size / MEAN_PX + unexplained / UNEXPLAINED_CELLS
-    return float(amount + _misses_a_thing(change, residual))
+    return float(speed + unexplained / UNEXPLAINED_CELLS + _misses_a_thing(change, residual))
+
+
+def _amount_of_speed(flow: np.ndarray, cells: int) -> float:
+    """The part of :func:`amount_of_motion` that the flows [n, 2] of some among so many cells make."""
+    speeds = 2 * length(flow)
+    fastest = np.partition(speeds, -FASTEST_CELLS)[-FASTEST_CELLS] if len(speeds) >= FASTEST_CELLS else 0.0
+    return fastest / FASTEST_PX + speeds.sum() / cells / MEAN_PX
 
 
 def _misses_a_thing(change: np.ndarray, residual: np.ndarray) -> bool:

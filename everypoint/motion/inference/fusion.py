@@ -17,14 +17,14 @@ from scipy.special import softmax
 from everypoint.base.track_arrays import TracksWithError, batches, concatenate_tracks
 from everypoint.motion.inference.confidence import ConfidenceEstimator
 from everypoint.motion.inference.selection import ModelSelection
+from everypoint.motion.inputs.long_tracks.by_mutual_match import ByMutualMatch
 from everypoint.motion.inputs.long_tracks.consensus import Consensus
+from everypoint.motion.inputs.long_tracks.redetection import redetect
 from everypoint.trackers.alignment.appearance import Appearance
 from everypoint.trackers.alignment.full_resolution import POINTS_PER_DECODING, at_full_resolution
 from everypoint.trackers.alignment.templates import TemplateFits, align_templates
 from everypoint.trackers.confidence.regression import Predictors, weighted
 from everypoint.trackers.quick.proposal import Proposal
-from everypoint.trackers.redetection.by_mutual_match import ByMutualMatch
-from everypoint.trackers.redetection.loop import redetect
 from everypoint.trackers.track_inputs import TrackInputs
 
 SMOOTH_FRAMES = 7  # over which predictors are averaged, so that a track does not flicker between its sources

@@ -14,7 +14,9 @@ from everypoint.correspondences.features.key_frames import stored_key_frames
 from everypoint.data.video.views import window
 from everypoint.errors import ArtifactError
 from everypoint.motion.files import load_model
+from everypoint.motion.inference.across_windows import WindowedTracker
 from everypoint.motion.inference.confidence import ConfidenceEstimator
+from everypoint.motion.inference.entries import search_in
 from everypoint.motion.inference.excerpt import Excerpt
 from everypoint.motion.inference.fusion import RefinedModelTracker
 from everypoint.motion.inference.legacy import Refinement
@@ -26,8 +28,6 @@ from everypoint.motion.model import VideoModel, covers
 from everypoint.motion.windows import WindowedModel
 from everypoint.trackers.resized import at_size
 from everypoint.trackers.track_inputs import TrackInputs, needed
-from everypoint.trackers.windows.entries import search_in
-from everypoint.trackers.windows.tracker import WindowedTracker
 
 
 def open_tracker(preset: ModelPreset, inputs: TrackInputs, device: torch.device | str) -> Follow:
@@ -64,7 +64,7 @@ def _in_windows(model: WindowedModel, preset: ModelPreset, inputs: TrackInputs, 
         return _single(single, preset, inputs.of_frames(frames, first), own)
 
     search = search_in(inputs) if preset.windows.align else None
-    return WindowedTracker(inputs.frames, model.windows, open_window, search, undo_drift=True)
+    return WindowedTracker(inputs.frames, model.windows, open_window, search)
 
 
 class OneModel:

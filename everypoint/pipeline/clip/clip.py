@@ -44,11 +44,12 @@ from everypoint.pipeline.clip.queries import Request
 from everypoint.pipeline.jobs import costs, devices
 from everypoint.pipeline.jobs.device import torch_device
 from everypoint.results import Dense, Geometry, Tracks
-from everypoint.trackers.clip import ClipTracker, tracked_windows
+from everypoint.trackers.clip import ClipTracker
 from everypoint.trackers.corrections import with_queries
 from everypoint.trackers.growing import GrowingPoints
 from everypoint.trackers.preview import LiveTracks, Rank, fields_of, rated_of
 from everypoint.trackers.quick.preparation import Preparation
+from everypoint.trackers.quick.steps import Steps
 from everypoint.trackers.refill import refilled
 from everypoint.trackers.track_inputs import TrackInputs
 
@@ -453,8 +454,8 @@ class Clip:
         live.write(0, rated_of(draft), Rank.DRAFT)
         while growing.distance(look, frames) is not None:
             with default_modes():
-                for columns, first, tracks, final in growing.extend(look, frames):
-                    live.write(first, self.in_original(tracks), Rank.FINAL if final else Rank.BETTER, columns)
+                for columns, first, tracks in growing.extend(look, frames):
+                    live.write(first, self.in_original(tracks), Rank.FINAL, columns)
             yield replace(draft, **fields_of(live.rows), meta=self.tracker.made), live.final
 
     @default_modes()
@@ -477,6 +478,6 @@ class Clip:
 
 def _windows_that_fit(frames: np.ndarray, preset: Preset) -> int:
     """How many temporal windows of a long video can be cached in the free memory."""
-    windows = tracked_windows(len(frames), frames.shape[1:3])
-    one = costs.tracks(Size(max(map(len, windows)), *frames.shape[1:3]), preset, costs.POINTS_AT_ONCE)
-    return min(len(windows), int(free_memory() / (1e6 * one.megabytes)))
+    steps = Steps(np.arange(len(frames)), frames.shape[1:3], frame_bytes=1)  # at most; not all are key frames
+    one = costs.tracks(Size(len(steps.frames(0)), *frames.shape[1:3]), preset, costs.POINTS_AT_ONCE)
+    return min(len(steps), int(free_memory() / (1e6 * one.megabytes)))

@@ -14,14 +14,14 @@ from everypoint.trackers.preview import rated_of
 
 
 class WindowedAnswer:
-    """Tracks that become final window by window. See :class:`GrowingPoints`; positions are original pixels here."""
+    """Tracks that become final step by step. See :class:`GrowingPoints`; positions are original pixels here."""
 
     def __init__(self, tracker: ClipTracker, request: Request) -> None:
         self._tracker, self._growing = tracker, tracker.grow(request.queries, request.corrections)
         self.distance, self.windows_left = self._growing.distance, self._growing.windows_left
 
     def extend(self, look: int, within: range) -> list[Piece]:
-        """Track the next window, and return what is new."""
+        """Track the next step, and return what is new."""
         pieces = self._growing.extend(look, within)
         return [piece._replace(tracks=self._tracker.in_original(piece.tracks)) for piece in pieces]
 
@@ -37,13 +37,13 @@ class WholeAnswer:
         return None if self._is_done else 0
 
     def windows_left(self, within: range) -> int:
-        """The whole video counts as one window."""
+        """The whole video counts as one step."""
         return int(not self._is_done)
 
     def extend(self, look: int, within: range) -> list[Piece]:
         """Compute the final tracks."""
         tracks, self._is_done = self._compute(), True
-        return [Piece(np.arange(len(tracks.queries)), 0, rated_of(tracks), final=True)]
+        return [Piece(np.arange(len(tracks.queries)), 0, rated_of(tracks))]
 
 
 Answer = WindowedAnswer | WholeAnswer

@@ -16,19 +16,20 @@ import math
 from everypoint.config.cost import (
     CUDA_MB,
     HELD_MB,
+    LAG_FRAMES,
     NOTES,
-    OVERLAP_FRAMES,
     PLAIN_MB,
     POINTS_AT_ONCE,
     POINTS_PER_SWEEP,
     START,
     START_TORCH,
+    STEP_FRAMES,
+    STEP_MB,
+    SWEPT_POINTS_AT_ONCE,
     TORCH_MB,
-    WINDOW_FRAMES,
-    WINDOW_MB,
     Cost,
     Size,
-    longest_single_window,
+    longest_single_step,
 )
 from everypoint.config.cotracker_cost import source_cost
 from everypoint.config.features import ResNet
@@ -295,7 +296,7 @@ def tracks(size: Size, preset: Preset, points: int) -> Cost:
     cost = _tracking(size._replace(height=height, width=width), preset, points)
     search = preset.semantic_search  # a model has stored DINOv2's features
     if search and isinstance(preset, WalkPreset) and preset.has_semantic_search((size.height, size.width)):
-        frames = min(2 * size.frames, KEPT_WINDOWS * WINDOW_FRAMES)  # a frame lies in two windows at most
+        frames = min(2 * size.frames, KEPT_WINDOWS * STEP_FRAMES)  # a frame lies in two steps at most
         held = search.megabytes(size._replace(frames=frames))
         cost = cost._replace(seconds=cost.seconds + search.seconds(size), megabytes=cost.megabytes + held)
     cost = _with_second_tracker(cost, size, preset, points)
@@ -314,13 +315,14 @@ def _with_second_tracker(cost: Cost, size: Size, preset: Preset, points: int) ->
 def _tracking(size: Size, preset: Preset, points: int) -> Cost:
     if own := preset.tracking_cost(size, points):
         return own
-    if preset.grows and size.frames > longest_single_window(size.pixels):
-        parts = (size.frames - OVERLAP_FRAMES) / (WINDOW_FRAMES - OVERLAP_FRAMES)
-        one = _tracking(size._replace(frames=WINDOW_FRAMES), preset, points)
-        two = 2 * one.megabytes - TORCH_MB  # the next part takes over flows of the one before
-        frames = min(WINDOW_MB, 3 * size.frames * size.megapixels)  # a window of a slow video has more than its keys
-        whole = two + frames + 60e-6 * size.frames * points  # with the tracks themselves
-        return _with_sweeps(one.repeated(parts)._replace(megabytes=whole), size, points)
+    if preset.grows and size.frames > longest_single_step(size.pixels):
+        parts = (size.frames - LAG_FRAMES) / (STEP_FRAMES - LAG_FRAMES)
+        swept = max(1, min(points, SWEPT_POINTS_AT_ONCE))
+        one = _tracking(size._replace(frames=STEP_FRAMES), preset, swept)
+        steps = 3 * one.megabytes - 2 * TORCH_MB  # the step before is still open while the next one is read ahead
+        frames = min(2 * STEP_MB, 3 * size.frames * size.megapixels)  # a slow video has more than its key frames
+        whole = steps + frames + 0.23 * swept + 60e-6 * size.frames * points  # with the points' state and tracks
+        return one.repeated(parts * math.ceil(max(1, points) / swept))._replace(megabytes=whole)
     if isinstance(preset, WalkPreset) and preset.alltracker is not None:
         walk = _tracking(size, preset.model_copy(update={"alltracker": None}), points)
         seconds = walk.seconds + TRAINED * size.frames * size.megapixels

@@ -100,7 +100,13 @@ class Appearance:
 
     def __init__(self, features: FeatureVolume | None, queries: np.ndarray) -> None:
         self._features = features
-        self._own = self.at(queries[:, 0].astype(int), queries[:, 1:])  # [N, C]
+        self.own = self.at(queries[:, 0].astype(int), queries[:, 1:])  # [N, C]
+
+    def with_features(self, own: np.ndarray) -> Appearance:
+        """Compares points with other unit features [n, C] in place of those of the queries."""
+        other = copy.copy(self)
+        other.own = own
+        return other
 
     @property
     def knows(self) -> bool:
@@ -111,7 +117,7 @@ class Appearance:
         """Cosine similarity [n] of index points ``xy`` [n, 2] in frame t with the queries ``rows`` [n]; 1 without."""
         if self._features is None:
             return np.ones(len(xy), np.float32)
-        return np.vecdot(self._own[rows], self.at(t, xy))
+        return np.vecdot(self.own[rows], self.at(t, xy))
 
     def best_around(self, rows: np.ndarray, xy: np.ndarray, t: int, radius: float) -> np.ndarray:
         """Largest similarity [n] with the queries ``rows`` [n] of any cell within ``radius`` px of index points [n, 2].
@@ -120,7 +126,7 @@ class Appearance:
         """
         if self._features is None:
             return np.ones(len(xy), np.float32)
-        return np.einsum("nkc,nc->nk", self._features.around(t, xy, radius), self._own[rows]).max(1)
+        return np.einsum("nkc,nc->nk", self._features.around(t, xy, radius), self.own[rows]).max(1)
 
     def typical(self, tracks: TrackArrays) -> np.ndarray:
         """The unit features [N, C] of the queries' tracks where they are sure to be seen.
@@ -129,18 +135,16 @@ class Appearance:
         """
         if self._features is None:
             return np.zeros((tracks.visible.shape[1], 0), np.float32)
-        total = self._own.copy()
+        total = self.own.copy()
         for first, features in self._along(tracks.tracks):
-            sure = tracks.visible[first : first + len(features)] & (np.vecdot(features, self._own) >= SURE_COSINE)
+            sure = tracks.visible[first : first + len(features)] & (np.vecdot(features, self.own) >= SURE_COSINE)
             for there, some in zip(features, sure, strict=True):
                 total[some] += there[some]
         return total / np.maximum(np.linalg.norm(total, axis=-1, keepdims=True), 1e-6)
 
     def as_tracked(self, tracks: TrackArrays) -> Appearance:
         """Compares points with their :meth:`typical` features instead of their queries'."""
-        other = copy.copy(self)
-        other._own = self.typical(tracks)
-        return other
+        return self.with_features(self.typical(tracks))
 
     def likeness(self, typical: np.ndarray, places: np.ndarray) -> np.ndarray:
         """Cosine similarity [T, N] of index points [T, N, 2] with :meth:`typical` features [N, C]; 1 without any."""
@@ -150,7 +154,7 @@ class Appearance:
 
     def like_queries(self, places: np.ndarray) -> np.ndarray:
         """The :meth:`likeness` [T, N] of index points [T, N, 2] with the queries themselves."""
-        return self.likeness(self._own, places)
+        return self.likeness(self.own, places)
 
     def _along(self, places: np.ndarray) -> Iterator[tuple[int, np.ndarray]]:
         """Features [F, N, C] of points [T, N, 2] in successive frames, each time with the first one's number."""
@@ -179,11 +183,11 @@ class Appearance:
         if self._features is None:
             return Compared(np.ones(len(rows), np.float32), np.zeros(len(rows), np.float32), np.ones(len(rows), bool))
         there = self.at(*after)
-        similarity, fall = np.vecdot(self._own[rows], there), np.zeros(len(rows), np.float32)
+        similarity, fall = np.vecdot(self.own[rows], there), np.zeros(len(rows), np.float32)
         same = similarity >= options.appearance_threshold
         unsure = np.flatnonzero(holds & (similarity < max(ALIKE_COSINE, options.appearance_threshold)))
         here = self.at(*(of[unsure] for of in before))
-        fall[unsure] = np.vecdot(self._own[rows[unsure]], here) - similarity[unsure]
+        fall[unsure] = np.vecdot(self.own[rows[unsure]], here) - similarity[unsure]
         same[unsure] |= np.vecdot(here, there[unsure]) >= options.step_appearance_threshold
         return Compared(similarity, fall, same)
 

@@ -19,11 +19,12 @@ from typing import TYPE_CHECKING, Protocol
 import numpy as np
 from scipy.linalg import solveh_banded
 
+from everypoint.base.array_trees import take
 from everypoint.base.track_arrays import TrackArrays, TracksWithError, batches, concatenate_tracks
 from everypoint.errors import InputError
 from everypoint.geometry import index_to_raster, inside_index, length, raster_to_index
 from everypoint.trackers.alignment.patch_loops import align
-from everypoint.trackers.alignment.patches import Patches, cut, warps, windows
+from everypoint.trackers.alignment.patches import Patches, cut, gathered, warps, windows
 
 if TYPE_CHECKING:
     from everypoint.data.video.originals import Originals
@@ -70,24 +71,55 @@ def unless_moved() -> Iterator[None]:
 
 
 def at_full_resolution(
-    found: TracksWithError, queries: np.ndarray, shapes: np.ndarray | None, video: Video
+    found: TracksWithError, queries: np.ndarray, shapes: np.ndarray | None, video: Video, known: Patches | None = None
 ) -> TracksWithError:
     """Tracks [T, N] of queries [N, 3] (t, x, y index), as exact as the original frames allow.
 
     ``shapes`` [T, N, 2, 2] deform the patches of the queries. The tracks stay as they are if the frames were not
-    shrunk, or if the video can no longer be read.
+    shrunk, or if the video can no longer be read. Queries that lie outside these frames need their ``known``
+    :func:`original_patches`.
     """
     if video.originals is None:
         return found
     size, own = (video.frames.shape[1], video.frames.shape[2]), queries[:, 0].astype(int)
     shapes = np.broadcast_to(np.eye(2), (*found.tracks.shape, 2)) if shapes is None else shapes
-    groups = [_Group(found.columns(of), own[of], shapes[:, of], size) for of in batches(len(own), POINTS_AT_ONCE)]
+    own = own if known is None else np.full(len(own), -1)  # as if all queries had passed
+    groups = [
+        _Group(found.columns(rows), own[rows], shapes[:, rows], size, known and take(known, rows))
+        for rows in batches(len(own), POINTS_AT_ONCE)
+    ]
     frames = np.flatnonzero(found.visible.any(1)).tolist()
     with unless_moved(), ThreadPoolExecutor(video.threads) as pool:
         for t, image in zip(frames, video.originals(frames), strict=True):
             list(pool.map(_Group.measure, groups, [t] * len(groups), [image] * len(groups)))
         found = concatenate_tracks(group.adjusted() for group in groups)
     return found._replace(visible=found.visible & inside_index(found.tracks, *size))
+
+
+def original_patches(queries: np.ndarray, video: Video) -> Patches | None:
+    """The patches of queries [N, 3] in the original frames; None if there are none, or if they cannot be read."""
+    if video.originals is not None:
+        own, size = queries[:, 0].astype(int), (video.frames.shape[1], video.frames.shape[2])
+        with unless_moved():
+            frames = zip(times := np.unique(own).tolist(), video.originals(times), strict=True)
+            return gathered([_cut(image, _warps(queries[own == t, 1:], size, image)) for t, image in frames], own)
+    return None
+
+
+def _warps(xy: np.ndarray, size: tuple[int, int], image: np.ndarray, shapes: np.ndarray | None = None) -> np.ndarray:
+    """Warps [n, 2, 3] into an original ``image``, to index points [n, 2] of a working frame of ``size`` (H, W)."""
+    scale = _scale(size, image)
+    there = raster_to_index(index_to_raster(xy) * scale)
+    return warps(there, _spacing(scale) * scale[:, None] * (np.eye(2) if shapes is None else shapes))
+
+
+def _scale(size: tuple[int, int], image: np.ndarray) -> np.ndarray:
+    return np.divide(image.shape[:2], size)[::-1]
+
+
+def _spacing(scale: np.ndarray) -> float:
+    """Larger frames get patches that show less of the scene, and so lie on one surface nearer to its edge."""
+    return float(np.clip(ORIGINAL_SPACING_PX / scale.max(), *SPACING_PX))
 
 
 def _cut(image: np.ndarray, warp: np.ndarray, kept: np.ndarray | None = None) -> Patches:
@@ -101,9 +133,11 @@ def _cut(image: np.ndarray, warp: np.ndarray, kept: np.ndarray | None = None) ->
 class _Group:
     """What the original frames say of some tracks."""
 
-    def __init__(self, found: TracksWithError, own: np.ndarray, shapes: np.ndarray, size: tuple[int, int]) -> None:
+    def __init__(
+        self, found: TracksWithError, own: np.ndarray, shapes: np.ndarray, size: tuple[int, int], known: Patches | None
+    ) -> None:
         self._found, self._own, self._shapes, self._size = found, own, shapes, size
-        self._queries: Patches | None = None  # valid for those that have passed
+        self._queries = known  # valid for those that have passed
         self._waiting: dict[int, list[tuple[int, int, np.ndarray]]] = defaultdict(list)  # frame, row and window
         self._before: tuple[np.ndarray, Patches] | None = None  # unconfirmed points of the last frame
         # By how much a place should move [T, N, 2], and by how much more than that before; the errors [T, N] of both.
@@ -154,24 +188,15 @@ class _Group:
             tracks=(self._found.tracks + moved).astype(np.float32), error=error.astype(np.float32)
         )
 
-    def _scale(self, image: np.ndarray) -> np.ndarray:
-        return np.divide(image.shape[:2], self._size)[::-1]
-
-    def _spacing(self, image: np.ndarray) -> float:
-        """Larger frames get patches that show less of the scene, and so lie on one surface nearer to its edge."""
-        return float(np.clip(ORIGINAL_SPACING_PX / self._scale(image).max(), *SPACING_PX))
-
     def _warps(
         self, t: int | np.ndarray, rows: np.ndarray, image: np.ndarray, shapes: np.ndarray | None = None
     ) -> np.ndarray:
         """Warps [n, 2, 3] to where some points are tracked in an original frame."""
-        scale = self._scale(image)
-        xy = raster_to_index(index_to_raster(self._found.tracks[t, rows]) * scale)
-        return warps(xy, self._spacing(image) * scale[:, None] * (np.eye(2) if shapes is None else shapes))
+        return _warps(self._found.tracks[t, rows], self._size, image, shapes)
 
     def _aligned(self, patches: Patches, image: np.ndarray, start: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
         """How far an alignment moves points [n, 2], and its error [n]; inf where it does not confirm them."""
-        found = align(patches, image, start)
-        moved, deviation = (found.xy - start[..., 2]) / self._scale(image), self._spacing(image) * found.deviation
+        found, scale = align(patches, image, start), _scale(self._size, image)
+        moved, deviation = (found.xy - start[..., 2]) / scale, _spacing(scale) * found.deviation
         counts = (found.relit < MAX_MISFIT) & (deviation < PLACED_PX) & (length(moved) < MAX_MOVE_PX)
         return np.where(counts[:, None], moved, 0), np.where(counts, UNDERRATED * deviation, np.inf)

@@ -10,14 +10,16 @@ A patch alone is a worse tracker than the flows. It replaces them only where it 
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import NamedTuple
 
 import numpy as np
 from scipy import ndimage
 
+from everypoint.base.array_trees import concatenated, copied, overwrite, take
 from everypoint.base.host.threads import in_threads
 from everypoint.base.track_arrays import TrackArrays
-from everypoint.geometry import inside_index, length
+from everypoint.geometry import Scaling, inside_index, length
 from everypoint.trackers.alignment.appearance import Appearance
 from everypoint.trackers.alignment.lines import slid
 from everypoint.trackers.alignment.patch_loops import align, sample, search
@@ -65,27 +67,61 @@ class TemplateFits(NamedTuple):
 
 def align_templates(images: np.ndarray, queries: np.ndarray, tracks: np.ndarray, threads: int = 1) -> TemplateFits:
     """Follow the patches of queries [N, 3] (t, x, y index) beside tracks [T, N, 2] through frames [T, H, W, 3]."""
-    groups = np.array_split(np.arange(len(queries)), -(-len(queries) // POINTS_AT_ONCE))
-    parts = in_threads(lambda rows: _aligned(images, queries[rows], tracks[:, rows]), groups, threads)
-    return TemplateFits(*map(np.hstack, zip(*parts, strict=True)))
+
+    def fits_of(rows: np.ndarray) -> TemplateFits:
+        start = TemplateState.start(query_patches(images, queries[rows]), warps(queries[rows, 1:]))
+        return _followed(start, images, queries[rows, 0], tracks[:, rows])[0]
+
+    return _joined(list(in_threads(fits_of, _groups(len(queries)), threads)))
 
 
-def _aligned(images: np.ndarray, queries: np.ndarray, tracks: np.ndarray) -> TemplateFits:
+def continue_templates(
+    start: TemplateState, images: np.ndarray, times: np.ndarray, tracks: np.ndarray, last: int, threads: int = 1
+) -> tuple[TemplateFits, TemplateState]:
+    """The same from their states in the frames ``times`` [N]. Also returns their states in the frame ``last``."""
+
+    def followed(rows: np.ndarray) -> tuple[TemplateFits, TemplateState]:
+        return _followed(take(start, rows), images, times[rows], tracks[:, rows], last)
+
+    fits, states = zip(*in_threads(followed, _groups(len(times)), threads), strict=True)
+    return _joined(fits), concatenated(*states)
+
+
+def query_patches(images: np.ndarray, queries: np.ndarray) -> Patches:
+    """The patches of queries [N, 3] (t, x, y index)."""
     own = queries[:, 0].astype(int)
-    first = gathered([cut(images[t], warps(queries[own == t, 1:]), RADIUS_PX) for t in np.unique(own)], own)
-    fits = TemplateFits(warps(tracks), *np.ones((4, *tracks.shape[:2]), np.float32))
+    return gathered([cut(images[t], warps(queries[own == t, 1:]), RADIUS_PX) for t in np.unique(own)], own)
+
+
+def _groups(count: int) -> list[np.ndarray]:
+    return np.array_split(np.arange(count), -(-count // POINTS_AT_ONCE))
+
+
+def _joined(groups: Sequence[TemplateFits]) -> TemplateFits:
+    return TemplateFits(*map(np.hstack, zip(*groups, strict=True)))
+
+
+def _followed(
+    start: TemplateState, images: np.ndarray, times: np.ndarray, tracks: np.ndarray, last: int | None = None
+) -> tuple[TemplateFits, TemplateState]:
+    """See :func:`continue_templates`."""
+    own, zoom, kept = times.astype(int), start.zoom[:, None, None], copied(start)
+    fits = TemplateFits(warps(tracks, zoom * np.eye(2)), *np.ones((4, *tracks.shape[:2]), np.float32))
     for values in fits[1:]:
         values[own, np.arange(len(own))] = 0
     near = inside_index(tracks, *images.shape[1:3])
     for direction in (1, -1):
-        templates = _Templates(first, queries[:, 1:])
+        state = copied(start)
         for t in range(len(tracks))[::direction]:
-            rows = np.flatnonzero(((t - own) * direction > 0) & (near[t] | (templates.lost < PATIENCE_FRAMES)))
-            if len(rows):
-                for whole, part in zip(fits, templates.step(images[t], rows, tracks[t, rows]), strict=True):
+            has_begun = (t - own) * direction > 0
+            if len(rows := np.flatnonzero(has_begun & (near[t] | (state.lost < PATIENCE_FRAMES)))):
+                for whole, part in zip(fits, state.step(images[t], rows, tracks[t, rows]), strict=True):
                     whole[t, rows] = part
-    fits.deviation[:, first.contrast < PLAIN / 2] = 1  # a plain patch fits anywhere
-    return fits
+            if t == last:
+                overwrite(kept, state, has_begun)
+    fits.deviation[:, start.first.contrast < PLAIN / 2] = 1  # a plain patch fits anywhere
+    fits.warp[..., :2] /= zoom
+    return fits, kept
 
 
 def placed(
@@ -134,39 +170,65 @@ def averaged(fits: TemplateFits, tracks: np.ndarray) -> np.ndarray:
     return np.where(near[..., None], (xy + tracks) / 2, tracks)
 
 
-class _Templates:
-    """Patches on their way from their queries [N, 2] in one direction of time."""
+class TemplateState(NamedTuple):
+    """N patches on their way from their queries in one direction of time. The arrays are updated in place."""
 
-    def __init__(self, first: Patches, xy: np.ndarray) -> None:
-        self._first, self._renewed = first, first.of(np.arange(len(xy)))
-        self._belongs = np.ones_like(first.core)  # how much each pixel has moved with the point
-        self._warp, self._motion = warps(xy), np.zeros_like(xy, np.float32)
-        self._spin = np.zeros(len(xy), np.float32)  # radians per frame
-        self._begun = np.zeros(len(xy), bool)  # whether it has left the frame of its query
-        self._away = np.zeros(len(xy), bool)  # from the track
-        self._steady = np.zeros(len(xy), bool)  # whether it has fitted in the last two frames, so its motion is known
-        self.lost = np.zeros(len(xy), int)  # for so many frames
+    first: Patches  # of the queries
+    renewed: Patches
+    belongs: np.ndarray  # [N, P], how much each pixel has moved with the point
+    zoom: np.ndarray  # px of the frames per px of those from which the patches were cut
+    warp: np.ndarray  # [N, 2, 3], including that zoom
+    motion: np.ndarray  # [N, 2], px per frame
+    spin: np.ndarray  # radians per frame
+    begun: np.ndarray  # whether it has left the frame of its query
+    away: np.ndarray  # whether it has left the track
+    steady: np.ndarray  # whether it has fitted in the last two frames, so its motion is known
+    lost: np.ndarray  # for so many frames
+
+    @classmethod
+    def start(cls, first: Patches, warp: np.ndarray) -> TemplateState:
+        """The patches of some queries, which lie at the warps [N, 2, 3]."""
+        count = len(warp)
+        return cls(
+            first=first,
+            renewed=copied(first),
+            belongs=np.ones_like(first.core),
+            zoom=np.ones(count, np.float32),
+            warp=warp.astype(np.float32),
+            motion=np.zeros((count, 2), np.float32),
+            spin=np.zeros(count, np.float32),
+            begun=np.zeros(count, bool),
+            away=np.zeros(count, bool),
+            steady=np.zeros(count, bool),
+            lost=np.zeros(count, int),
+        )
+
+    def scaled(self, scaling: Scaling) -> TemplateState:
+        """The state in other coordinates."""
+        warp, zoom = warps(scaling.of(self.warp[..., 2]), scaling.zoom * self.warp[..., :2]), scaling.zoom * self.zoom
+        return self._replace(warp=warp, zoom=zoom, motion=scaling.zoom * self.motion)
 
     def step(self, image: np.ndarray, rows: np.ndarray, tracked: np.ndarray) -> TemplateFits:
         """Carry some patches into the next frame, where the flows have their points at ``tracked`` [n, 2]."""
-        self._warp[rows, :, :2] = turned(self._warp[rows, :, :2], self._spin[rows])
-        patches, belongs, shape = self._renewed.of(rows), self._belongs[rows] + 1e-3, self._warp[rows, :, :2]
+        self.warp[rows, :, :2] = turned(self.warp[rows, :, :2], self.spin[rows])
+        patches, belongs, shape = self.renewed.of(rows), self.belongs[rows] + 1e-3, self.warp[rows, :, :2]
         core = patches.core * belongs
         patches = patches._replace(weight=patches.weight * belongs**2, core=core / core.sum(1, keepdims=True))
-        query = patches._replace(colours=self._first.colours[rows])
+        query = patches._replace(colours=self.first.colours[rows])
         best = align(patches, image, warps(tracked, shape))
-        unshaped = sample(image, warps(tracked), RADIUS_PX)  # the shape is wrong if the patch has gone astray
+        # The shape is wrong if the patch has gone astray.
+        unshaped = sample(image, warps(tracked, self.zoom[rows, None, None] * np.eye(2)), RADIUS_PX)
         on_track = np.minimum(query.misfit(best.colours), query.misfit(unshaped))
         self._try_elsewhere(patches, image, rows, tracked, best)
         turn = angle(shape, best.warp[..., :2])
         deformed = np.abs(best.warp[..., :2] - turned(shape, turn)).max((1, 2)) > MAX_DEFORMATION
         deformed |= np.abs(turn) > MAX_TURN_RAD
         holds, goes_on = (best.misfit < LOOSE_MISFIT) & ~deformed, self.lost[rows] == 0
-        spin = self._spin[rows] + turn * (holds & (best.misfit < GOOD_MISFIT))
-        self._spin[rows], self._begun[rows] = spin * (goes_on & (np.abs(spin) > MIN_SPIN_RAD)), True
-        self._warp[rows[~holds], :, 2] += self._motion[rows[~holds]]
+        spin = self.spin[rows] + turn * (holds & (best.misfit < GOOD_MISFIT))
+        self.spin[rows], self.begun[rows] = spin * (goes_on & (np.abs(spin) > MIN_SPIN_RAD)), True
+        self.warp[rows[~holds], :, 2] += self.motion[rows[~holds]]
         self.lost[rows[~holds]] += 1
-        self._steady[rows] = goes_on & holds
+        self.steady[rows] = goes_on & holds
         self._learn(image, rows[holds], tracked[holds], Aligned(*(of[holds] for of in best)))
         misfits = best.misfit + deformed, query.misfit(best.colours), on_track
         return TemplateFits(best.warp, *misfits, best.deviation)
@@ -178,12 +240,12 @@ class _Templates:
 
         Among places that fit equally well, such as the fingers of a hand, the one that continues the motion wins.
         """
-        enough = np.where(self._away[rows], STAY_AWAY_SHARE, LEAVE_SHARE) * best.misfit
-        expected = warps(self._warp[rows, :, 2] + self._motion[rows], self._warp[rows, :, :2])
+        enough = np.where(self.away[rows], STAY_AWAY_SHARE, LEAVE_SHARE) * best.misfit
+        expected = warps(self.warp[rows, :, 2] + self.motion[rows], self.warp[rows, :, :2])
         apart = length(expected[..., 2] - best.xy)
-        jolted, patient = self._steady[rows] & (apart > JOLT_PX), self.lost[rows] < PATIENCE_FRAMES
+        jolted, patient = self.steady[rows] & (apart > JOLT_PX), self.lost[rows] < PATIENCE_FRAMES
         for searches, turn in ((False, 0), (True, 0), (True, TURN_RAD), (True, -TURN_RAD)):
-            unclear = (best.misfit > CLEAR_MISFIT) & patient & ((turn == 0) | ~self._begun[rows])
+            unclear = (best.misfit > CLEAR_MISFIT) & patient & ((turn == 0) | ~self.begun[rows])
             some = np.flatnonzero(unclear if searches else jolted | (unclear & (apart > SAME_PX / 2)))
             if not len(some):
                 continue
@@ -203,13 +265,13 @@ class _Templates:
 
     def _learn(self, image: np.ndarray, rows: np.ndarray, tracked: np.ndarray, found: Aligned) -> None:
         """Remember where patches that hold are now, and how they look."""
-        steady = self._steady[rows]
-        self._motion[rows[steady]] = (found.xy - self._warp[rows, :, 2])[steady]
-        self._warp[rows], self.lost[rows] = found.warp, 0
-        self._away[rows] = length(found.xy - tracked) > 1.5 * SAME_PX
-        self._belongs[rows] += LEARN_SHARE * (found.fits - self._belongs[rows])
+        steady = self.steady[rows]
+        self.motion[rows[steady]] = (found.xy - self.warp[rows, :, 2])[steady]
+        self.warp[rows], self.lost[rows] = found.warp, 0
+        self.away[rows] = length(found.xy - tracked) > 1.5 * SAME_PX
+        self.belongs[rows] += LEARN_SHARE * (found.fits - self.belongs[rows])
         changed = rows[found.misfit > GOOD_MISFIT / 2]  # the others stay as they are, and so cannot drift
         if len(changed):
-            new = cut(image, self._warp[changed], RADIUS_PX)
-            for old, now in ((self._renewed.colours, new.colours), (self._renewed.changes, new.changes)):
+            new = cut(image, self.warp[changed], RADIUS_PX)
+            for old, now in ((self.renewed.colours, new.colours), (self.renewed.changes, new.changes)):
                 old[changed] += LEARN_SHARE * (now - old[changed])

@@ -37,18 +37,27 @@ class Arrivals(NamedTuple):
 
 
 def walk_tracks(
-    evidence: Evidence, queries: np.ndarray, frames: int, at_once: int = 0, *, only_visible: bool = False
+    evidence: Evidence,
+    queries: np.ndarray,
+    frames: int,
+    at_once: int = 0,
+    *,
+    only_visible: bool = False,
+    appearance: Appearance | None = None,
+    is_shown: np.ndarray | bool = True,
 ) -> TrackArrays:
     """Track queries [N, 3] (t, x, y index) through ``frames`` frames, forwards and backwards in time.
 
     Every interval of the evidence's options that its flows hold is used. ``at_once`` replaces ``ROWS_AT_ONCE``.
     With ``only_visible``, occluded positions are meaningless, which saves time; the visible ones stay the same.
+    Points that continue from earlier frames bring their ``appearance``, and whether each ``is_shown`` at its start.
     """
     out = empty_tracks(frames, queries)
     cost = np.full((frames, len(queries)), np.inf, np.float32)
     start = queries[:, 0].astype(int)
     cost[start, np.arange(len(queries))] = 0
-    appearance = evidence.appearance(queries)
+    out.visible[start, np.arange(len(queries))] = is_shown
+    appearance = appearance or evidence.appearance(queries)
     for away in range(1, frames):  # frames from the query, both ways at once
         ahead, back = np.flatnonzero(start + away < frames), np.flatnonzero(start >= away)
         rows = np.concatenate([ahead, back])

@@ -17,6 +17,7 @@ from everypoint.trackers import bundled
 
 WEIGHTS = Path(__file__).with_name("weights.json")
 RIGHT_SHARE = 8 / 854  # of the frame's longer side: a point that is nearer to its place is right
+REDETECTED_CONFIDENCE = 0.5  # of a point that was lost and found again, at most
 MODEL_VISIBLE_ABOVE = 0.25  # confidence of a model's point; it is then more often slightly off than occluded
 
 Predictors = dict[str, np.ndarray]  # each of the same shape

@@ -103,6 +103,12 @@ class Points:
         for kept, new in zip(self._templates, made, strict=True):
             kept.put(rows, new)
 
+    def replace_templates(self, rows: np.ndarray, templates: list[Patches], shapes: np.ndarray) -> None:
+        """Give points that have just begun the templates of earlier queries, which have these shapes [n, 2, 2] now."""
+        self.warp[rows] = _unsheared(warps(self.xy[rows], shapes))
+        for kept, earlier in zip(self._templates, templates, strict=True):
+            kept.put(rows, earlier)
+
     def carry(self, rows: np.ndarray, here: Levels, there: Levels, similarity: float) -> None:
         """Take some points from the frame ``here`` to its neighbour ``there``. Those long occluded mostly rest."""
         resting = ((self.hidden[rows] >= REST) & (self.hidden[rows] % EVERY != 0)) | self.is_given_up[rows]

@@ -12,8 +12,8 @@ from everypoint.base.track_arrays import TracksWithError
 from everypoint.trackers.alignment import patches
 from everypoint.trackers.causal import Estimates
 from everypoint.trackers.confidence.regression import Weights, predicted, weights_of
-from everypoint.trackers.draft.frames import Pyramids
-from everypoint.trackers.draft.points import Align, Points
+from everypoint.trackers.draft.frames import Pyramids, pyramid
+from everypoint.trackers.draft.points import RADIUS, Align, Points
 from everypoint.trackers.sweep.checkpoint import Checkpoints, State
 from everypoint.trackers.sweep.driver import Sweep, SweepTracker, steps
 
@@ -40,10 +40,16 @@ class DraftSweeper:
     """The ``points`` of some queries as a :class:`.sweep.driver.Sweeper`."""
 
     def __init__(
-        self, frames: Pyramids, queries: np.ndarray, align: Align, similarity: float, weights: Weights
+        self,
+        frames: Pyramids,
+        queries: np.ndarray,
+        align: Align,
+        similarity: float,
+        weights: Weights,
+        give_up_below: float = 0.0,
     ) -> None:
         self._frames, self._queries, self._similarity, self._weights = frames, queries, similarity, weights
-        self.give_up_below = 0.0  # confidence at which a point stays occluded for good
+        self._give_up_below = give_up_below
         self.points, self._rows, self._t = Points(len(queries), align), np.zeros(0, int), 0
 
     def step(self, t: int) -> Estimates:
@@ -53,7 +59,7 @@ class DraftSweeper:
             points.carry(rows, self._frames[self._t], self._frames[t], self._similarity)
         self._t = t
         confidence, error = predicted(points.predictors(rows), self._weights)
-        points.is_given_up[rows] |= confidence < self.give_up_below
+        points.is_given_up[rows] |= confidence < self._give_up_below
         return Estimates(points.xy[rows], points.hidden[rows] == 0, confidence, error)
 
     def begin(self, rows: np.ndarray) -> None:
@@ -78,12 +84,17 @@ class Draft:
         images: ``images[t]`` is uint8 [H, W, 3] RGB at working size. A frame is read only when a point arrives there.
         options: of the preset.
         compiled: whether to wait for the compiled alignment even for a few points. It differs by rounding errors.
+        give_up_below: the confidence at which a point stays occluded for good, and is no longer searched.
     """
 
     def __init__(
-        self, images: Sequence[np.ndarray] | np.ndarray, options: DraftOptions, compiled: bool = False
+        self,
+        images: Sequence[np.ndarray] | np.ndarray,
+        options: DraftOptions,
+        compiled: bool = False,
+        give_up_below: float = 0.0,
     ) -> None:
-        self._images, self._options, self._compiled = images, options, compiled
+        self._images, self._options, self._compiled, self._give_up_below = images, options, compiled, give_up_below
         self._frames = Pyramids(images, options.memory_mb)
 
     def outward(self, queries: np.ndarray, direction: int) -> Iterator[Arrived]:
@@ -102,6 +113,10 @@ class Draft:
             if len(rows):
                 yield Arrived(t, *estimates), rows
 
+    def track(self, queries: np.ndarray) -> TracksWithError:
+        """The tracks of queries [N, 3] in both directions of time."""
+        return SweepTracker(self.open_sweeper, len(self._images), POINTS_AT_ONCE, shows_progress=False)(queries)
+
     def states(self, queries: np.ndarray, direction: int) -> Iterator[tuple[int, Points, np.ndarray]]:
         """Yield each frame of a :meth:`sweep` with the unrated state of all points, and the rows that have joined."""
         sweep = Sweep.of(queries, direction, len(self._images))
@@ -111,7 +126,28 @@ class Draft:
     def open_sweeper(self, sweep: Sweep, weights: Weights | None = None) -> DraftSweeper:
         """The points of a sweep, none of which has begun. By default, the bundled regressions rate them."""
         align, similarity = self._aligner(len(sweep.queries)), self._options.similarity
-        return DraftSweeper(self._frames, sweep.queries, align, similarity, weights or weights_of("draft"))
+        weights = weights or weights_of("draft")
+        return DraftSweeper(self._frames, sweep.queries, align, similarity, weights, self._give_up_below)
+
+    def continued(
+        self, starts: np.ndarray, templates: list[patches.Patches], shapes: np.ndarray, direction: int, last: int
+    ) -> tuple[TracksWithError, np.ndarray]:
+        """Follow points from ``starts`` [N, 3] to the frame ``last``, by the ``templates`` of their earlier queries.
+
+        These have the ``shapes`` [N, 2, 2] at the starts. Returns the tracks, and the shapes [T, N, 2, 2].
+        """
+        sweep = Sweep.of(starts, direction, len(self._images))
+        sweep = sweep._replace(frames=range(sweep.frames.start, last + direction, direction))
+        sweeper, tracks = self.open_sweeper(sweep), TracksWithError.empty(len(self._images), starts).through(starts)
+        all_shapes = np.tile(shapes, (len(self._images), 1, 1, 1))
+        for t, rows, estimates in steps(sweeper, sweep):
+            for whole, values in zip(
+                (*tracks, all_shapes), (*estimates, sweeper.points.warp[rows, :, :2]), strict=True
+            ):
+                whole[t, rows] = values
+            if len(new := np.flatnonzero(starts[:, 0] == t)):
+                sweeper.points.replace_templates(new, [of.of(new) for of in templates], shapes[new])
+        return tracks, all_shapes
 
     def _aligner(self, count: int) -> Align:
         if count <= FEW and not self._compiled:
@@ -121,18 +157,12 @@ class Draft:
         return align
 
 
-def track_until_unsure(
-    images: np.ndarray, queries: np.ndarray, options: DraftOptions, min_confidence: float
-) -> TracksWithError:
-    """The tracks of queries [N, 3] until their confidence falls below a minimum. No lost point is searched."""
-    draft = Draft(images, options, compiled=True)
-
-    def open_sweeper(sweep: Sweep) -> DraftSweeper:
-        sweeper = draft.open_sweeper(sweep)
-        sweeper.give_up_below = min_confidence
-        return sweeper
-
-    return SweepTracker(open_sweeper, len(images), POINTS_AT_ONCE, shows_progress=False)(queries)
+def wide_patches(images: np.ndarray, queries: np.ndarray) -> patches.Patches:
+    """The templates that queries [N, 3] have at half the size of their frames."""
+    own, halved = queries[:, 0].astype(int), patches.warps(queries[:, 1:] / 2)
+    return patches.gathered(
+        [patches.cut(pyramid(images[t]).colour[1], halved[own == t], RADIUS) for t in np.unique(own)], own
+    )
 
 
 def open_tracker(preset: DraftOptions, inputs: TrackInputs, device: object = "cpu") -> SweepTracker:

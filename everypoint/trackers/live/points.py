@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Any, NamedTuple
 
 import numpy as np
 
+from everypoint.base.array_trees import concatenated, copied, take
+from everypoint.geometry import Scaling
 from everypoint.trackers.alignment.patches import Patches, warps
 from everypoint.trackers.live import templates
 from everypoint.trackers.live.scene import GAPS, Observation
@@ -38,7 +39,7 @@ class Points(NamedTuple):
     departed_frames: np.ndarray  # since its thing has flown away from it, or 0
     is_absent: np.ndarray  # whether it has left the frame or the shot, and has not been found again
     was_absent: np.ndarray  # whether that has ever happened
-    may_be_twin: np.ndarray  # whether it has left the frame, or has returned from another shot in another place
+    may_be_twin: np.ndarray  # whether it has left the frame, or returned elsewhere from another shot; see `revisits`
     in_sight: np.ndarray  # the probability that it is visible, wherever it is
     jump: np.ndarray  # px by which it was found away from where its motion led; this fades
     usual: np.ndarray  # [N, len(USUAL)]
@@ -53,13 +54,14 @@ class Points(NamedTuple):
     view_warps: np.ndarray  # [N, VIEWS, 2, 3], its shape and position in each
 
     @classmethod
-    def start(cls, seen: Observation, xy: np.ndarray) -> Points:
-        """Points with the queries float32 [N, 2] in a frame."""
+    def start(cls, seen: Observation, xy: np.ndarray, shape: np.ndarray | None = None) -> Points:
+        """Points with the queries float32 [N, 2] in a frame. Their surroundings may have a ``shape`` already."""
 
         def each(value: Any, dtype: type = np.float32) -> np.ndarray:
             return np.full((len(xy), *np.shape(value)), value, dtype)
 
-        template, descriptors = templates.cut(seen, xy, each(np.eye(2))), seen.descriptors.at(xy)
+        shape = each(np.eye(2)) if shape is None else shape.astype(np.float32)
+        template, descriptors = templates.cut(seen, xy, shape), seen.descriptors.at(xy)
         points = cls(
             first=each(seen.t, int),
             query=xy,
@@ -80,17 +82,17 @@ class Points(NamedTuple):
             in_sight=each(1),
             jump=each(0),
             usual=each(list(USUAL.values())),
-            shape=each(np.eye(2)),
+            shape=shape,
             template=template,
             recent_template=template,
             renewed=each(seen.t, int),
             descriptors=descriptors,
             recent_descriptors=descriptors,
             support=Support.around(xy),
-            views=each([seen.t] * VIEWS, int),
-            view_warps=warps(xy[:, None].repeat(VIEWS, 1)),
+            views=each([seen.view] * VIEWS, int),
+            view_warps=warps(xy, shape)[:, None].repeat(VIEWS, 1),
         )
-        return _map_arrays(np.ndarray.copy, points)  # so that no two fields share an array
+        return copied(points)  # so that no two fields share an array
 
     @property
     def coasting(self) -> np.ndarray:
@@ -99,11 +101,34 @@ class Points(NamedTuple):
 
     def of(self, rows: np.ndarray | slice) -> Points:
         """Some points. A slice gives views, through which they can be updated."""
-        return _map_arrays(lambda array: array[rows], self)
+        return take(self, rows)
 
     def joined(self, other: Points) -> Points:
         """These points, followed by the others."""
-        return _map_arrays(lambda *arrays: np.concatenate(arrays), self, other)
+        return concatenated(self, other)
+
+    def move(self, rows: np.ndarray, xy: np.ndarray) -> None:
+        """Put some points at other places [n, 2], and let them forget how they have looked since their queries."""
+        self.xy[rows], self.rest[rows], self.past_xy[rows], self.jump[rows] = xy, xy, xy[:, None], 0
+        self.recent_template.put(rows, self.template.of(rows))
+        self.recent_descriptors[rows] = self.descriptors[rows]
+
+    def scaled(self, scaling: Scaling) -> Points:
+        """The points in other coordinates. Each of their views keeps its own."""
+        places: dict[str, Any] = {name: scaling.of(getattr(self, name)) for name in ("query", "xy", "past_xy", "rest")}
+        lengths: dict[str, Any] = {
+            "velocity": scaling.factor * self.velocity,
+            "shape": scaling.factor[:, None] * self.shape,
+        }
+        return self._replace(**places, **lengths, support=self.support.scaled(scaling))
+
+    def with_queries_of(self, other: Points) -> Points:
+        """These points, which start again somewhere, with what the ``other`` ones know of their queries.
+
+        One that has been absent may have come back on a twin, until the matches confirm it again.
+        """
+        names = "first", "query", "template", "descriptors", "views", "view_warps", "was_absent"
+        return self._replace(**{name: getattr(other, name) for name in names}, may_be_twin=other.was_absent)
 
     def state(self) -> State:
         """The arrays by name, for a checkpoint."""
@@ -113,10 +138,3 @@ class Points(NamedTuple):
     def from_state(cls, state: State) -> Points:
         """The inverse of :meth:`state`."""
         return cls(**state | {name: kind(**state[name]) for name, kind in NESTED.items()})
-
-
-def _map_arrays(function: Callable[..., np.ndarray], *trees: Any) -> Any:
-    """Apply a function to the corresponding arrays of nested named tuples."""
-    if isinstance(trees[0], np.ndarray):
-        return function(*trees)
-    return trees[0]._make(_map_arrays(function, *parts) for parts in zip(*trees, strict=True))

@@ -20,7 +20,9 @@ SUPPORTED_SCORE = 0.27  # above which it gets new support points
 JUMP_PX, JUMP_SCORE = 8.0, 0.1  # a point that moves farther from where its motion leads needs this score
 JUMP_FADING = 0.95  # per frame
 RETURN_SCORE = 0.55  # above which a point that has left the frame or the shot is found again
-MAX_RETURN_CONFIDENCE = 0.8  # from then on, because a thing that looks the same may have entered in its place
+MAX_RETURN_CONFIDENCE = (
+    0.8  # until matches confirm it, because a thing that looks the same may have entered in its place
+)
 OUTSIDE_PX = 2.0  # beyond the frame's edge, where a point has left it
 FITTING_CORRELATION = 0.8  # of a template from which the shape is taken
 STALE_CORRELATION, MIN_TEMPLATE_FRAMES = 0.93, 3  # below and after which the recent template is renewed

@@ -11,7 +11,7 @@ from typing import NamedTuple
 import numpy as np
 
 from everypoint.base.numerics.compiled import compiled
-from everypoint.geometry import inside_index
+from everypoint.geometry import Scaling, inside_index
 from everypoint.trackers.live.scene import CONSISTENT_PX, Observation
 
 COUNT = 64
@@ -57,6 +57,11 @@ class Support(NamedTuple):
         """Replace those of some points by new ones around other places [n, 2]."""
         for mine, new in zip(self, Support.around(xy), strict=True):
             mine[rows] = new
+
+    def scaled(self, scaling: Scaling) -> Support:
+        """The support points in other coordinates."""
+        position, offset = scaling.of(_real(self.position)), scaling.factor * _real(self.offset)
+        return self._replace(position=_complex(position), offset=_complex(offset))
 
     def advance(self, seen: Observation, last: np.ndarray) -> Prediction:
         """Carry them into a new frame. A point without any moves on from ``last`` [N, 2] with the camera.

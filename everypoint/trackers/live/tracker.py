@@ -147,10 +147,11 @@ def open_causal(preset: LivePreset, device: torch.device | str, history: int, th
 def open_tracker(preset: LivePreset, inputs: TrackInputs, device: torch.device | str = "cpu") -> SweepTracker:
     """See :func:`everypoint.trackers.base.open_tracker`. It tracks forwards and backwards from each query."""
     networks = load_networks(preset.features, device)
-    checkpoints = Checkpoints(inputs.unfinished, _weights_digest()) if inputs.unfinished else None
+    checkpoints = Checkpoints(inputs.unfinished, weights_digest()) if inputs.unfinished else None
     open_sweeper = functools.partial(LiveSweeper, networks, inputs)
     return SweepTracker(open_sweeper, len(inputs.frames), LIVE_POINTS_PER_PASS, checkpoints)
 
 
-def _weights_digest() -> str:
+def weights_digest() -> str:
+    """Identifies the weights in use, for a checkpoint."""
     return "".join(sha256_of(bundled.in_use(FOLDER / name)) for name in (DESCRIPTORS, CHOICE))

@@ -10,6 +10,7 @@ from everypoint.base.track_arrays import TrackArrays
 from everypoint.config.trackers import ModelPreset, WalkPreset
 from everypoint.config.tracking.walk import CompanionOptions
 from everypoint.correspondences.flow.live import LiveFlows
+from everypoint.trackers.alignment.appearance import Appearance
 from everypoint.trackers.chaining.evidence import Evidence
 from everypoint.trackers.chaining.intervals import walk_tracks
 from everypoint.trackers.quick.refinement.steps import refine_tracks
@@ -46,13 +47,22 @@ class FlowChains:
         """Follow queries [N, 3] (t, x, y index), given their tracks by a model, if any."""
         return self.refine(self.chain(queries), queries, proposed)
 
-    def chain(self, queries: np.ndarray) -> TrackArrays:
-        """The first step of :meth:`track`."""
-        return walk_tracks(self.evidence, queries, self._frames)
+    def chain(
+        self, queries: np.ndarray, appearance: Appearance | None = None, is_shown: np.ndarray | bool = True
+    ) -> TrackArrays:
+        """The first step of :meth:`track`; see :func:`walk_tracks`."""
+        return walk_tracks(self.evidence, queries, self._frames, appearance=appearance, is_shown=is_shown)
 
-    def refine(self, chained: TrackArrays, queries: np.ndarray, proposed: TrackArrays | None = None) -> TrackArrays:
+    def refine(
+        self,
+        chained: TrackArrays,
+        queries: np.ndarray,
+        proposed: TrackArrays | None = None,
+        appearance: Appearance | None = None,
+    ) -> TrackArrays:
         """The second step of :meth:`track`."""
-        return refine_tracks(chained, proposed, self.evidence, queries, self._readout, self.support, self._matcher)
+        helps = self.support, self._matcher, appearance
+        return refine_tracks(chained, proposed, self.evidence, queries, self._readout, *helps)
 
 
 def track_support_points(evidence: Evidence, frames: int, options: CompanionOptions, threads: int = 1) -> list[Block]:

@@ -1,9 +1,9 @@
 """Flows and features only where and when a point needs them.
 
 If the camera stands still and only a small region of the frames changes, that region is tracked as a video of its own,
-at a higher resolution. Template alignment (``draft``) is enough for the points outside it. In the temporal windows of a
-long video, it also finishes the points of which it is certain in every frame. A thing that is too faint to shape the
-region is tracked in the whole frames.
+at a higher resolution. Template alignment (``draft``) is enough for the points outside it. In each step of a long
+video, it also gives all points a ``head_start``. A thing that is too faint to shape the region is tracked in the whole
+frames.
 
 The region depends on the frames alone, and each point's way on its own query. So no track depends on the other points.
 """
@@ -21,16 +21,15 @@ import numpy as np
 
 from everypoint.base.artifacts.long_tracks import Labels
 from everypoint.base.track_arrays import Follow, TracksWithError
-from everypoint.config.tracking.draft import DraftOptions
 from everypoint.geometry import index_to_raster
 from everypoint.trackers.alignment.full_resolution import at_full_resolution, unless_moved
-from everypoint.trackers.draft.tracker import track_until_unsure
+from everypoint.trackers.blocks import open_and_follow
 from everypoint.trackers.flight.launch import changes_in_middle
+from everypoint.trackers.quick.head_start import CERTAIN, certain_draft, head_start
+from everypoint.trackers.quick.past import Past
 from everypoint.trackers.quick.video import Placement
 from everypoint.trackers.track_inputs import TrackInputs
-from everypoint.trackers.windows.tracker import open_and_follow
 
-CERTAIN = 0.9  # confidence of template alignment
 CELL_PX = 4  # side of the squares in which colours are averaged, which removes most of the noise
 CHANGE_LEVELS = 10  # by which the colour of such a cell must vary over time to count as changing
 STILL_EDGES = 16  # between cells that do not change, from which the camera is known to stand still
@@ -117,7 +116,6 @@ class Focused:
         inputs: the frames and their originals.
         open_region: opens the tracker of a region.
         whole: opens that of the whole frames.
-        skip: whether template alignment alone may finish a point that moves.
         key_times: the frames that are cut to the region, if not all.
     """
 
@@ -126,33 +124,45 @@ class Focused:
         inputs: TrackInputs,
         open_region: Open,
         whole: Callable[[], Follow],
-        skip: bool,
         key_times: np.ndarray | None = None,
     ) -> None:
         self._keys = inputs if key_times is None else inputs.of_times(key_times)
-        self._inputs, self._open_region, self._open_whole, self._skip = inputs, open_region, whole, skip
+        self._inputs, self._open_region, self._open_whole = inputs, open_region, whole
         self._sides = np.array(inputs.frames.shape[2:0:-1])
+        self._key_times = np.arange(len(inputs.frames)) if key_times is None else key_times
 
-    def __call__(self, queries: np.ndarray) -> TracksWithError:
-        """Follow queries [N, 3] (t, x, y index)."""
-        found = TracksWithError.empty(len(self._inputs.frames), queries)
-        left, size = np.ones(len(queries), bool), self._inputs.frames.shape[1:3]  # points without a track so far
-        if self._skip:
-            left[self._align(found, queries, np.flatnonzero(left))] = False
+    def __call__(self, queries: np.ndarray, past: Past | None = None) -> TracksWithError:
+        """Follow queries [N, 3] (t, x, y index); see :meth:`FlowTracker.track`."""
+        if past is None:
+            return self._tracked(queries, None, np.ones(len(queries), bool))
+        ahead = head_start(self._inputs, self._key_times, queries, past, lambda: self._changes is not None)
+        found = self._tracked(ahead.queries, ahead.past, ~ahead.is_finished)
+        ahead.write_into(found)
+        return found
+
+    def _tracked(self, queries: np.ndarray, past: Past | None, left: np.ndarray) -> TracksWithError:
+        """The tracks of the points that are ``left``, bool [N], each by the cheapest tracker that can follow it."""
+        found, size = TracksWithError.empty(len(self._inputs.frames), queries), self._inputs.frames.shape[1:3]
+
+        def follow(chosen: np.ndarray, open_tracker: Callable[[], Follow]) -> None:
+            found.put(chosen, open_and_follow(open_tracker, size, queries[chosen], past and past.part(chosen)))
+
         if left.any() and (changes := self._changes) is not None:
             inside = left & changes.region.grown(MARGIN_PX / 2, self._sides).contains(queries[:, 1:])
+            if past is not None and changes.region.share(self._sides):
+                inside |= left & ~past.starts.decided.visible  # it may return wherever something changes
             outside = left & ~inside
             resting = outside & ~changes.near_faint_change(queries[:, 1:], self._sides)
-            found.visible[:, resting], found.confidence[:, resting] = True, CERTAIN
-            found.error[:, resting], left[resting] = RESTING_ERROR_PX, False
-            if not self._skip:
+            _rest(found, resting, past)
+            left[resting] = False
+            if past is None:
                 left[self._align(found, queries, np.flatnonzero(outside))] = False
             if inside.any():
-                found.put(inside, open_and_follow(lambda: self._in_region, queries[inside], size))
+                follow(inside, lambda: self._in_region)
                 core = changes.region.grown(MARGIN_PX - EDGE_PX, self._sides)
                 left[inside] = (found.visible & ~core.contains(found.tracks)).any(0)[inside]
         if left.any():
-            found.put(left, open_and_follow(lambda: self._in_whole_frames, queries[left], size))
+            follow(left, lambda: self._in_whole_frames)
         return found
 
     def prepare(self) -> None:
@@ -168,7 +178,7 @@ class Focused:
 
     def _align(self, found: TracksWithError, queries: np.ndarray, rows: np.ndarray) -> np.ndarray:
         """Write the tracks of those ``rows`` of which template alignment is certain in all frames, and return them."""
-        drafted = track_until_unsure(self._inputs.frames, queries[rows], DraftOptions(memory_mb=32), CERTAIN)
+        drafted = certain_draft(self._inputs.frames).track(queries[rows])
         certain = (drafted.visible & (drafted.confidence >= CERTAIN)).all(0)
         if certain.any():  # a template hardly notices a tiny thing leave
             frames, xy = self._inputs.frames, drafted.tracks[:, certain]
@@ -185,12 +195,22 @@ class Focused:
     def _in_region(self) -> Follow:
         region = cast(Changes, self._changes).region.grown(MARGIN_PX, self._sides)
         share = region.share(self._sides)
-        gc.collect()  # loading compiled loops leaves cycles, which hold the flows of the window before
+        gc.collect()  # loading compiled loops leaves cycles, which hold the flows of the step before
         cut = None
         with unless_moved():
             cut = _cut(self._keys, region, share)
         inputs, placement = cut or _cut(replace(self._keys, originals=None), region, share)
         return self._open_region(inputs, share, placement)
+
+
+def _rest(found: TracksWithError, resting: np.ndarray, past: Past | None) -> None:
+    """Write the ratings of points around which nothing changes. In a long video, none is better than at its start."""
+    found.visible[:, resting], found.confidence[:, resting], found.error[:, resting] = True, CERTAIN, RESTING_ERROR_PX
+    if past is not None:
+        decided = past.part(resting).starts.decided
+        found.visible[:, resting], found.confidence[:, resting] = decided.visible, decided.confidence.clip(max=CERTAIN)
+        found.error[:, resting] = np.fmax(decided.error, RESTING_ERROR_PX)
+        past.memory.hold(past.starts.rows[resting])
 
 
 def _cut(inputs: TrackInputs, region: Region, share: float) -> tuple[TrackInputs, Placement]:
@@ -205,7 +225,9 @@ def _cut(inputs: TrackInputs, region: Region, share: float) -> tuple[TrackInputs
     size = np.rint(sides * min(1.0, max(1.0, (SHARP / share) ** 0.5) / scale.max())).astype(int)
     cut = np.stack([cv2.resize(image[box], size, interpolation=cv2.INTER_AREA) for image in images])
     labels = inputs.labels and _labels_in(inputs.labels, region, np.array(frames.shape[2:0:-1]))
-    return replace(inputs, frames=cut, originals=None, labels=labels), Placement(sides / size / scale, first / scale)
+    return replace(inputs, frames=cut, originals=None, labels=labels), Placement(
+        sides / size / scale, first / scale, is_region=True
+    )
 
 
 def _labels_in(labels: Labels, region: Region, sides: np.ndarray) -> Labels:

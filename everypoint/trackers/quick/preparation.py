@@ -14,14 +14,15 @@ import numpy as np
 
 from everypoint.base.artifacts import atomic
 from everypoint.base.host import progress
-from everypoint.base.track_arrays import Follow, batches
-from everypoint.config.cost import OVERLAP_FRAMES, WINDOW_FRAMES
+from everypoint.base.host.background import ReadAhead
+from everypoint.base.track_arrays import Follow
+from everypoint.config.cost import LAG_FRAMES, STEP_FRAMES
 from everypoint.config.features import FeatureMethod
 from everypoint.config.trackers import FlowPreset, WalkPreset
 from everypoint.config.tracking.semantic import KEPT_WINDOWS
 from everypoint.correspondences.features.cache import FeatureCache
 from everypoint.correspondences.features.key_frames import KeyFrame, LiveKeyFrames
-from everypoint.correspondences.flow.key_motion import KeyMotion
+from everypoint.correspondences.flow.key_motion import BLOCK_FRAMES, KeyMotion
 from everypoint.correspondences.flow.live import LiveFlows
 from everypoint.correspondences.flow.pairs import plan_pairs
 from everypoint.correspondences.spill import Spill, open_spill
@@ -32,23 +33,24 @@ from everypoint.trackers.quick.between_keys import WindowKeys
 from everypoint.trackers.quick.focus import Focused
 from everypoint.trackers.quick.quick_and_best import FlowTracker
 from everypoint.trackers.quick.video import AllFrames, KeyVideo, Placement
-from everypoint.trackers.track_inputs import TrackInputs
-from everypoint.trackers.windows.tracker import in_blocks
+from everypoint.trackers.track_inputs import TrackInputs, needed
 
 if TYPE_CHECKING:
     import torch
 
     from everypoint.correspondences.features.base import FeatureBackend
+    from everypoint.correspondences.features.compact import Projection
     from everypoint.correspondences.flow.kept_flows import KeptFlows
 
 Times = np.ndarray  # int [n], the numbers that some frames have in the whole video
-SCANNED_AT_ONCE = 480  # frames; the search for key frames reports its progress in longer videos
+WHITENED_FRAMES = 16  # spread over a long video, from which the whitening of its features is estimated
+LONG_FRAMES = 256  # of a video, above which a pan gets fewer key frames, and their search shows its progress
 NOT_SEARCHED = "not-searched"  # an empty file among the checkpoints
 FLOWS_DONE, FEATURES_DONE = 0.55, 0.91  # shares of the time until points are followed
 
 
 class FlowPreparation:
-    """Prepares one video for a tracker that reads flows alone: all frames, or a temporal window.
+    """Prepares one video for a tracker that reads flows alone: all frames, or some successive ones.
 
     Args:
         inputs: the frames, and what earlier stages have stored.
@@ -63,13 +65,14 @@ class FlowPreparation:
         self._stored, self._preset, self._device = inputs, preset, device
         self.images = enlarged(inputs.frames, size)
         self.kept_flows: KeptFlows | None = None  # where flows are kept for the next time
-        self.spill: Spill | None = None  # for the windows that the backward pass opens again
-        self.cut_threshold: float | None = None  # by which each window finds its cuts, if the video's are unknown
+        self.spill: Spill | None = None  # for the steps that the backward sweep opens again
+        self.cut_threshold: float | None = None  # by which each step finds its cuts, if the video's are unknown
         self._opened = weakref.WeakKeyDictionary[LiveFlows, Times]()
 
     def open(self, frames: np.ndarray, first: int) -> Follow:
         """The tracker of the successive ``frames`` of ``images`` that begin with the number ``first``."""
-        prepared = self._uncropped(self._inputs_of(frames, first), first + np.arange(len(frames)))
+        inputs, times = self._inputs_of(frames, first), first + np.arange(len(frames))
+        prepared = self._prepared(inputs, times) if len(frames) < len(self.images) else self.whole
         with progress.within(FEATURES_DONE, 1.0):
             return open_tracker(self._preset, prepared, self._device)
 
@@ -91,10 +94,6 @@ class FlowPreparation:
             return inputs
         return replace(inputs, cuts=tuple(find_cuts(inputs.frames, self.cut_threshold)))
 
-    def _uncropped(self, inputs: TrackInputs, times: Times) -> TrackInputs:
-        """Prepare all frames or a temporal window without cropping them to a region."""
-        return self._prepared(inputs, times) if len(inputs.frames) < len(self.images) else self.whole
-
     def _prepared(self, inputs: TrackInputs, times: Times, *, cropped: bool = False) -> TrackInputs:
         """The inputs of the frames ``times``, with their flows. Only uncropped frames share and keep them."""
         inputs = replace(inputs, frames=inputs.frames[:])
@@ -114,7 +113,7 @@ class FlowPreparation:
         return LiveFlows(inputs.frames, flow, plan)
 
     def _complete(self, live: LiveFlows, times: Times, threads: int) -> None:
-        """Compute those flows of a window that no open window has, and that were not kept the last time."""
+        """Compute those flows of a step that no open step has, and that were not kept the last time."""
         for flows, theirs in list(self._opened.items()):
             _, here, there = np.intersect1d(times, theirs, return_indices=True)
             if len(here) and np.ptp(here) == np.ptp(there) == len(here) - 1:  # neither has further frames between
@@ -138,31 +137,33 @@ class Preparation(FlowPreparation):
         self, inputs: TrackInputs, size: tuple[int, int], preset: WalkPreset, device: torch.device | str
     ) -> None:
         super().__init__(inputs, size, preset, device)
-        self.focuses, self.searches_everywhere = preset.focuses, preset.searches_everywhere
-        self.job_folder: Path | None = None  # of a job's checkpoints, for these very options and windows
+        self.focuses, self.stored_frames, self.threads = preset.focuses, inputs.frames, inputs.threads
+        self.job_folder: Path | None = None  # of a job's checkpoints, for these very options
         self._lacks_weights = False
-        self.in_advance = False  # whether a window is prepared when it opens, and not when a point needs it
+        self.following: range | None = None  # the frames of the next step, which are prepared in the background
+        self.read_ahead = ReadAhead[Callable[[], KeyVideo]]()
+        self.in_advance = False  # whether a step is prepared when it opens, and not when a point needs it
         self.at_once = False  # whether what only some points need is computed before the first of them is followed
         self._backend: Callable[[FeatureMethod], FeatureBackend] = functools.cache(lambda method: method.open(device))
-        self.motion = KeyMotion(self.images, preset.uses_key_frames)
-        self._shared_maps = FeatureCache[np.ndarray](OVERLAP_FRAMES)
+        self.motion = KeyMotion(self.images, preset.uses_key_frames, sparse=len(self.images) > LONG_FRAMES)
+        self._shared_maps = FeatureCache[np.ndarray](LAG_FRAMES)
         every = preset.semantic.every if preset.semantic else 1
-        self._semantic_frames = FeatureCache[KeyFrame](KEPT_WINDOWS * WINDOW_FRAMES // every)
+        self._semantic_frames = FeatureCache[KeyFrame](KEPT_WINDOWS * STEP_FRAMES // every)
 
     def open(self, frames: np.ndarray, first: int) -> Follow:
-        every, is_window = self.with_key_frames(frames, first), len(frames) < len(self.images)
+        every = self.with_key_frames(frames, first)
         uncropped = functools.partial(self._open_uncropped, every, first)
         if not self.focuses:
-            return in_blocks(uncropped())
+            return uncropped()
         region = functools.partial(self._open_region, every, first)
-        focused = Focused(every.inputs, region, uncropped, skip=is_window, key_times=every.keys.times)
+        focused = Focused(every.inputs, region, uncropped, key_times=every.keys.times)
         if self.in_advance:
             focused.prepare()
         return focused
 
     @contextlib.contextmanager
     def spilling(self, starts: range) -> Iterator[None]:
-        """Within the block, cache the flows and features of the windows that begin in these frames on disk."""
+        """Within the block, cache the flows and features of the steps that begin in these frames on disk."""
         with open_spill(starts, self.job_folder) as spill:
             self.spill = spill
             try:
@@ -174,6 +175,11 @@ class Preparation(FlowPreparation):
     def lacks_weights(self) -> bool:
         """Whether lost points could not be searched with DINOv2, also before the job was resumed."""
         return self._lacks_weights or bool(self.job_folder and (self.job_folder / NOT_SEARCHED).exists())
+
+    @functools.cached_property
+    def whole_frames(self) -> AllFrames:
+        """All frames of the video, with nothing prepared."""
+        return self.all_frames(self._stored.of_frames(self.images, 0), range(len(self.images)))
 
     def all_frames(self, inputs: TrackInputs, numbers: range) -> AllFrames:
         """The ``inputs`` of the frames ``numbers``, all of which are key frames."""
@@ -187,24 +193,45 @@ class Preparation(FlowPreparation):
 
     def key_video(self, frames: AllFrames, first: int) -> KeyVideo:
         """Prepare the uncropped key frames of the ``frames`` that begin with the number ``first``."""
-        keys = self._uncropped(frames.inputs.of_times(frames.keys.times), first + frames.keys.times)
+        if len(frames.keys.times) == len(self.images):
+            return self._key_video_of(self.whole)
+        return self.read_ahead.take(first, functools.partial(self._begin_key_video, frames, first))()
+
+    def _begin_key_video(self, frames: AllFrames, first: int) -> Callable[[], KeyVideo]:
+        """The part of :meth:`key_video` that may run in the background; the result does the rest.
+
+        Features on a GPU are left for that, because torch's settings of precision hold for all threads.
+        """
+        times = first + frames.keys.times
+        keys = super()._prepared(frames.inputs.of_times(frames.keys.times), times)
+        finish = functools.cache(lambda: self._key_video_of(self._with_features(keys, times, cropped=False)))
+        if str(self._device) == "cpu":
+            finish()
+        return finish
+
+    def _key_video_of(self, keys: TrackInputs) -> KeyVideo:
         with progress.within(FEATURES_DONE, 1.0):
             return KeyVideo.of(self._preset, keys, self._device)
 
     def _open_uncropped(self, frames: AllFrames, first: int) -> Follow:
-        return FlowTracker(self.key_video(frames, first), frames).track
+        """The tracker of whole frames. The next step will probably need them too, so a further core begins it."""
+        video = self.key_video(frames, first)
+        if (numbers := self.following) and self.threads > 1:
+            later = self.with_key_frames(window(self.images, numbers), numbers.start)
+            self.read_ahead.start(numbers.start, functools.partial(self._begin_key_video, later, numbers.start))
+        return FlowTracker(video, frames).track
 
     @functools.cached_property
     def key_times(self) -> Times:
-        """The key frames of the whole video, which temporal windows count."""
-        frames = range(len(self.images))
-        if len(frames) <= SCANNED_AT_ONCE:
-            return self.motion.times(frames)
+        """The key frames of the whole video."""
+        blocks, count = self.motion.scan(self.threads), len(self.images)
+        if count <= LONG_FRAMES:
+            return np.concatenate(list(blocks))
         found = []
-        with progress.within(0.0, 0.0), progress.Progress(len(frames), "key frames", unit="frames") as bar:
-            for some in batches(len(frames), SCANNED_AT_ONCE):
-                found.append(self.motion.times(frames[some]))
-                bar.advance(len(frames[some]))
+        with progress.within(0.0, 0.0), progress.Progress(count, "key frames", unit="frames") as bar:
+            for times in blocks:
+                found.append(times)
+                bar.advance(min(BLOCK_FRAMES, count - bar.done))
         return np.concatenate(found)
 
     def _open_region(self, frames: AllFrames, first: int, cut: TrackInputs, share: float, place: Placement) -> Follow:
@@ -218,33 +245,51 @@ class Preparation(FlowPreparation):
 
     def _prepared(self, inputs: TrackInputs, times: Times, *, cropped: bool = False) -> TrackInputs:
         """The inputs with flows, features and the frames of the semantic search."""
-        inputs = replace(inputs, frames=inputs.frames[:], at_once=self.at_once)
-        inputs = super()._prepared(inputs, times, cropped=cropped)
-        with progress.within(FLOWS_DONE, FEATURES_DONE):
-            features = self._features(inputs, None if cropped or np.ptp(times) + 1 == len(self.images) else times)
-        atomic.release(inputs.frames)  # what follows reads few of them
-        return self._with_semantic_frames(replace(inputs, features=features), times, cropped)
+        return self._with_features(super()._prepared(inputs, times, cropped=cropped), times, cropped)
 
-    def _features(self, inputs: TrackInputs, shared: Times | None) -> np.ndarray | None:
-        """The appearance features, if any. ``shared`` numbers the frames if other windows may need them too."""
+    def _with_features(self, inputs: TrackInputs, times: Times, cropped: bool) -> TrackInputs:
+        with progress.within(FLOWS_DONE, FEATURES_DONE):
+            features = self._features(inputs, times, cropped)
+        atomic.release(inputs.frames)  # what follows reads few of them
+        return self._with_semantic_frames(replace(inputs, features=features, at_once=self.at_once), times, cropped)
+
+    def _features(self, inputs: TrackInputs, times: Times, cropped: bool) -> np.ndarray | None:
+        """The appearance features of the frames ``times``, if the preset has any."""
         if (method := self._preset.features) is None:
             return inputs.features
         from everypoint.correspondences.features.compact import whitened  # torch is needed for networks only
 
-        if shared is None:
+        if not self._is_step(times):
             return whitened(self._maps(method, inputs.frames))
+        if cropped:
+            return whitened(self._maps(method, inputs.frames), self._projection)
 
         def compute() -> np.ndarray:
-            return whitened(self._cached_maps(method, shared.tolist(), inputs.frames))
+            return whitened(self._cached_maps(method, times.tolist(), inputs.frames), self._projection)
 
-        return self.spill.features(shared, compute) if self.spill else compute()
+        return self.spill.features(times, compute) if self.spill else compute()
+
+    @functools.cached_property
+    def _projection(self) -> Projection:
+        """The whitening of a long video, which all steps share so that they can compare points with their queries."""
+        from everypoint.correspondences.features.compact import Projection
+
+        times = np.unique(np.linspace(0, len(self.images) - 1, WHITENED_FRAMES).astype(int)).tolist()
+        with progress.within(0.0, 0.0):
+            return Projection.fitted(
+                self._maps(needed(self._preset.features, "features"), picked(self.images, times)[:])
+            )
+
+    def _is_step(self, times: Times) -> bool:
+        """Whether these key frames are only a part of the video."""
+        return bool(np.ptp(times) + 1 < len(self.images))
 
     def _maps(self, method: FeatureMethod, frames: np.ndarray) -> np.ndarray:
         with progress.Progress(len(frames), "features", unit="frames") as bar:
             return self._backend(method).features(frames, bar.advance)
 
     def _cached_maps(self, method: FeatureMethod, times: Sequence[int], frames: np.ndarray) -> np.ndarray:
-        """The maps of some uncropped ``frames`` with the numbers ``times``, which the next window may share."""
+        """The maps of some uncropped ``frames`` with the numbers ``times``, which the next step may share."""
 
         def compute(missing: list[int]) -> list[np.ndarray]:
             maps = self._maps(method, picked(frames, missing))
@@ -255,13 +300,15 @@ class Preparation(FlowPreparation):
     def _with_semantic_frames(self, inputs: TrackInputs, times: Times, cropped: bool) -> TrackInputs:
         """The inputs with all that the semantic search needs. Its frames are encoded when a lost point needs them.
 
-        They outlast their window, since points that are tracked backwards, such as corrections, open it again.
+        They outlast their step, since points that are tracked backwards, such as corrections, open it again.
         """
         size = self._stored.frames.shape[1], self._stored.frames.shape[2]
         if (options := self._preset.semantic_search) is None or not self._preset.has_semantic_search(size):
             return inputs
+        if self._is_step(times) and not self._preset.searches_everywhere:
+            return inputs
         options = options.for_frames(size)
-        region = times[0] if cropped else None  # each window has its own
+        region = times[0] if cropped else None  # each step has its own
         names = [(region, t) for t in times]
         offset = -int(np.searchsorted(self.key_times, times[0])) % options.every
         keys = LiveKeyFrames(

@@ -16,7 +16,8 @@ from everypoint.base.host import progress
 from everypoint.base.track_arrays import in_query_frames, in_shots_of
 from everypoint.geometry import length
 from everypoint.trackers.quick.between_keys import Extension
-from everypoint.trackers.quick.sources.base import Source, propose
+from everypoint.trackers.quick.past import KeyPast
+from everypoint.trackers.quick.sources.base import KeySource
 from everypoint.trackers.quick.video import AllFrames
 from everypoint.trackers.rigid.matching import same_within_px
 from everypoint.trackers.selection.candidates import Candidate, tracked
@@ -34,12 +35,14 @@ class Proposal(NamedTuple):
     extension: Extension  # the same candidates in all frames
     rivals: list[Candidate]  # of the sources that read every frame
     is_disputed: np.ndarray  # bool [T, N], where a rival shows a point that the track has elsewhere or occluded
+    past: KeyPast | None = None  # in a long video; the queries are then where the points start a step
 
     def columns(self, rows: np.ndarray | slice) -> Proposal:
         """The proposal for some of its points."""
         on_keys, rivals = ([one.part(np.s_[:, rows]) for one in of] for of in (self.on_keys, self.rivals))
         asked = self.queries[rows], self.key_queries[rows], self.is_confirmed[rows]
-        return Proposal(*asked, on_keys, self.extension.columns(rows), rivals, self.is_disputed[:, rows])
+        past = self.past and self.past.part(rows)
+        return Proposal(*asked, on_keys, self.extension.columns(rows), rivals, self.is_disputed[:, rows], past)
 
     @property
     def key_xy(self) -> np.ndarray:
@@ -72,21 +75,33 @@ class Sources:
     """The sources of one video. Each module ``of_every_frame`` has a function ``open_source``."""
 
     def __init__(
-        self, frames: AllFrames, of_keys: Sequence[Source] = (), of_every_frame: Sequence[ModuleType] = ()
+        self, frames: AllFrames, of_keys: Sequence[KeySource] = (), of_every_frame: Sequence[ModuleType] = ()
     ) -> None:
         self._frames, self._of_keys = frames, of_keys
         self._of_every_frame = [source.open_source(frames.not_enlarged) for source in of_every_frame]
 
     @progress.within(0.0, PROPOSED)
-    def propose(self, queries: np.ndarray, given: Sequence[Candidate] = ()) -> Proposal:
+    def propose(self, queries: np.ndarray, given: Sequence[Candidate] = (), past: KeyPast | None = None) -> Proposal:
         """The candidates of queries [N, 3] (t, x, y index), after any that are ``given`` for the key frames."""
         key_queries, is_confirmed = self._frames.on_key_frames(queries)
-        on_keys = propose(self._of_keys, key_queries, given)
+        on_keys = list(given)
+        for source in self._of_keys:
+            on_keys += source(key_queries, on_keys, past)
+            on_keys.sort(key=lambda candidate: candidate.kind != "track")
         extension = self._frames.extend(on_keys, queries)
         is_held = np.zeros(extension.xy.shape[1:3], bool)  # a bounce may lie between two key frames
         is_held[extension.times] = on_keys[0].cue("held")
         track = tracked("track", extension.xy[0], extension.shows(on_keys[0].visible)).with_cues({"held": is_held})
-        return Proposal(queries, key_queries, is_confirmed, on_keys, extension, *self._rivals(track, queries))
+        rivals = self._rivals(track, queries) if past is None else self._rivals_from_anchors(track, past)
+        return Proposal(queries, key_queries, is_confirmed, on_keys, extension, *rivals, past)
+
+    def _rivals_from_anchors(self, track: Candidate, past: KeyPast) -> tuple[list[Candidate], np.ndarray]:
+        """:meth:`_rivals` in a step of a long video. They follow what is at its anchor, so a lost point has none."""
+        chosen, is_disputed = past.starts.is_anchored, np.zeros_like(track.visible)
+        if not chosen.any():
+            return [], is_disputed
+        rivals, is_disputed[:, chosen] = self._rivals(track.part(np.s_[:, chosen]), past.starts.anchors[chosen])
+        return [of.among(track, chosen) for of in rivals], is_disputed
 
     def _rivals(self, track: Candidate, queries: np.ndarray) -> tuple[list[Candidate], np.ndarray]:
         """Ask the sources of every frame. Returns their candidates, and where [T, N] any of them disputes the track.
@@ -95,7 +110,9 @@ class Sources:
         """
         frames, inputs = self._frames, self._frames.not_enlarged
         track = frames.in_not_enlarged(track)
-        rivals = propose(self._of_every_frame, frames.not_enlarged_queries(queries), [track])[1:]
+        rivals: list[Candidate] = []
+        for source in self._of_every_frame:
+            rivals += source(frames.not_enlarged_queries(queries), [track, *rivals])
         is_disputed, in_shot = np.zeros_like(track.visible), in_shots_of(queries, inputs.cuts, len(track.xy))
         rivals = [of._replace(xy=np.where(in_shot[..., None], of.xy, track.xy)) for of in rivals]
         for rival in rivals:

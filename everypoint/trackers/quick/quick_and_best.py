@@ -10,13 +10,14 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from everypoint.base.host import progress
-from everypoint.base.track_arrays import Follow, TrackArrays, TracksWithError, batches, concatenate_tracks
+from everypoint.base.track_arrays import Follow, TrackArrays, TracksWithError, rows_of
 from everypoint.config.trackers import WalkPreset
 from everypoint.data.video.originals import started
 from everypoint.trackers.alignment.full_resolution import POINTS_PER_DECODING, at_full_resolution
 from everypoint.trackers.quick.flow_chains import flow_threads
+from everypoint.trackers.quick.past import KeyPast, Past
 from everypoint.trackers.quick.proposal import Sources
-from everypoint.trackers.quick.sources import flows, live_passes, moving, networks, rigid, textureless
+from everypoint.trackers.quick.sources import corrected, flows, live_passes, moving, networks, rigid, textureless
 from everypoint.trackers.quick.video import AllFrames, KeyVideo
 from everypoint.trackers.track_inputs import TrackInputs
 
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
 
     from everypoint.trackers.quick.selection import Selection
 
-KEY_FRAME_SOURCES = (flows, networks, live_passes, textureless)
+KEY_FRAME_SOURCES = (flows, corrected, networks, live_passes, textureless)
 EVERY_FRAME_SOURCES = (rigid, moving)  # key frames skip a bounce, and flows miss a ball
 POSITIONS_AT_ONCE = 2**16  # whose candidates and ratings are in memory, about 1 kB each; then a job saves them
 
@@ -36,12 +37,12 @@ def open_tracker(preset: WalkPreset, inputs: TrackInputs, device: torch.device |
 
 
 def points_at_once(frames: int) -> int:
-    """How many points pass the three steps together, in a video or temporal window of so many frames."""
+    """How many points pass the three steps together, in a video or step of so many frames."""
     return min(POINTS_PER_DECODING, 1 + POSITIONS_AT_ONCE // frames)
 
 
 class FlowTracker:
-    """The tracker of one video or temporal window. docs/quick.md describes its steps under the same names."""
+    """The tracker of a short video, or of one step of a long one. docs/quick.md describes it under the same names."""
 
     def __init__(self, video: KeyVideo, frames: AllFrames) -> None:
         self._video, self._frames, preset = video, frames, video.preset
@@ -50,31 +51,43 @@ class FlowTracker:
         of_every_frame = EVERY_FRAME_SOURCES if preset.patches and preset.features else ()
         self._sources = Sources(frames, [source.open_source(video) for source in of_keys], of_every_frame)
 
-    def track(self, queries: np.ndarray) -> TracksWithError:
-        """Follow queries [N, 3] (t, x, y index). Each step treats every point as if it were the only one."""
+    def track(self, queries: np.ndarray, past: Past | None = None) -> TracksWithError:
+        """Follow queries [N, 3] (t, x, y index), each as if it were the only one.
+
+        In a step of a long video, the points have a ``past``, and the queries are where they start that step.
+        """
         inputs, count = self._frames.inputs, len(self._frames.inputs.frames)
         if not len(queries):
             return TracksWithError.empty(count, queries)
+        known, is_needed = None, np.ones(len(queries), bool)
+        if past is not None:
+            starts = self._frames.on_key_frames(queries)[0]
+            known = live_passes.with_fine_pass(self._video, KeyPast.of(past, self._frames, self._video, starts), starts)
+            is_needed = live_passes.may_be_in_view(known)
         if not self._selects:
-            return self._frames.filled(self._without_selection, queries)
-        parts, found = batches(len(queries), points_at_once(count)), []
+            return self._frames.filled(functools.partial(self._without_selection, past=known), queries)
+        found = TracksWithError.empty(count, queries) if known is None else live_passes.drifting(known)
+        parts = rows_of(is_needed, points_at_once(count))
         with started(inputs.originals, count) if inputs.originals else contextlib.nullcontext() as originals:
             for number, rows in enumerate(parts):
                 with progress.within(number / len(parts), (number + 1) / len(parts)):
-                    found.append(self._propose_select_refine(queries[rows], replace(inputs, originals=originals)))
+                    some = queries[rows], known.part(rows) if known else None
+                    found.put(rows, self._propose_select_refine(*some, replace(inputs, originals=originals)))
                     progress.tell(1, 1)
-        return concatenate_tracks(found)
+        return found
 
-    def _without_selection(self, queries: np.ndarray) -> TrackArrays:
-        return live_passes.redetected(self._video, queries, self._video.chains.track(queries))
+    def _without_selection(self, queries: np.ndarray, past: KeyPast | None) -> TrackArrays:
+        found = corrected.refined(self._video, flows.chains_of(self._video, queries, past), queries, past)
+        return live_passes.redetected(self._video, queries, found, past)
 
-    def _propose_select_refine(self, queries: np.ndarray, inputs: TrackInputs) -> TracksWithError:
-        proposal = self._sources.propose(queries)
-        tracks = self._selection.select(proposal)
-        return at_full_resolution(tracks, queries, proposal.in_all_frames("template").shape, inputs)
+    def _propose_select_refine(self, queries: np.ndarray, past: KeyPast | None, inputs: TrackInputs) -> TracksWithError:
+        proposal = self._sources.propose(queries, past=past)
+        tracks, shapes = self._selection.select(proposal), proposal.in_all_frames("template").shape
+        return at_full_resolution(tracks, queries, shapes, inputs, past.looks("original") if past else None)
 
     @functools.cached_property
     def _selection(self) -> Selection:
         from everypoint.trackers.quick.selection import Selection  # torch is needed for networks only
 
-        return Selection(self._frames, self._video.cues(), self._video.inputs, flow_threads(self._video.inputs))
+        video, keys = self._video, self._video.inputs
+        return Selection(self._frames, video.cues(), keys, flow_threads(keys))

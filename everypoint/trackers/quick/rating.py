@@ -48,7 +48,8 @@ class Rater:
         """The cues [C, K, N] of the C candidates of the K key frames."""
         if len(self._key_images) == 1:  # it has only the queries
             return {VOTE: np.ones(proposal.key_xy.shape[:-1], np.float32)}
-        cues, shape = self._in_keys.of(proposal.on_keys, proposal.key_queries), proposal.key_xy.shape[:-1]
+        origin, shape = proposal.past.origin() if proposal.past else None, proposal.key_xy.shape[:-1]
+        cues = self._in_keys.of(proposal.on_keys, proposal.key_queries, origin)
         return {name: np.broadcast_to(values, shape) for name, values in cues.items()}
 
     def cues_in_all_frames(self, proposal: Proposal, key_cues: Predictors) -> Predictors:
@@ -62,7 +63,8 @@ class Rater:
         # If all are key frames, the C candidates need no new cues. But some cues compare a rival with the track.
         extended = [proposal.in_all_frames(of.kind) for of in proposal.on_keys[: count if len(between) else 1]]
         measured = [self._frames.in_not_enlarged(of) for of in (*extended, *proposal.rivals)]
-        of_pixels = self._in_all_frames.of(measured, self._frames.not_enlarged_queries(proposal.queries))
+        origin = proposal.past.not_enlarged_origin() if proposal.past else None
+        of_pixels = self._in_all_frames.of(measured, self._frames.not_enlarged_queries(proposal.queries), origin)
         shape = count + len(proposal.rivals), *proposal.is_disputed.shape
         cues = {name: np.zeros(shape, np.float32) for name in key_cues | of_pixels}
         for name, values in key_cues.items():

@@ -1,4 +1,4 @@
-"""What the sources of ``quick`` may read of a video or of a temporal window: its key frames, and all its frames."""
+"""What the sources of ``quick`` may read of a video or of one step of it: its key frames, and all its frames."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import numpy as np
 
 from everypoint.base.track_arrays import Follow, TrackArrays, TracksWithError
 from everypoint.config.trackers import WalkPreset
-from everypoint.geometry import index_to_raster, inside_index, raster_to_index, scale_index
+from everypoint.geometry import Scaling, index_to_raster, inside_index, raster_to_index, scale_index
 from everypoint.trackers.alignment.appearance import FeatureVolume
 from everypoint.trackers.quick.between_keys import UNCONFIRMED_CONFIDENCE, BetweenKeys, Extension, WindowKeys
 from everypoint.trackers.quick.flow_chains import FlowChains
@@ -50,11 +50,17 @@ class Placement(NamedTuple):
 
     per_pixel: np.ndarray = np.ones(2)  # (x, y), the size of one of their pixels
     corner: np.ndarray = np.zeros(2)  # raster point
+    is_region: bool = False
 
     @property
     def scale(self) -> float:
         """The px of the whole frames per px of the key frames."""
         return float(self.per_pixel.max())
+
+    @property
+    def to_keys(self) -> Scaling:
+        """:meth:`in_keys` as a map that can be inverted and composed."""
+        return Scaling((1 / self.per_pixel).astype(np.float32), self.in_keys(np.zeros(2)))
 
     def in_keys(self, xy: np.ndarray) -> np.ndarray:
         """Index points [..., 2] of the whole frames as those of the key frames."""

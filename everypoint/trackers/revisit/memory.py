@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 import cv2
 import numpy as np
 
@@ -20,10 +22,10 @@ class ViewMemory:
     A frame's keypoints are detected when they are first needed. No result depends on which other views it holds.
     """
 
-    def __init__(self, size: tuple[int, int]) -> None:
+    def __init__(self, size: tuple[int, int], known: Mapping[int, Keypoints] | None = None) -> None:
         self._size, self._image_size = size, (round(ZOOM * size[0]), round(ZOOM * size[1]))
         self._images: dict[int, np.ndarray] = {}
-        self._keypoints: dict[int, Keypoints] = {}
+        self._keypoints = dict(known or {})
 
     def add(self, t: int, frame: np.ndarray) -> None:
         """Remember a frame uint8 [h, w, 3] of any size."""
@@ -45,6 +47,10 @@ class ViewMemory:
             rows = views == view
             found[rows], counts[rows] = carried(warps[rows], self._keypoints_of(view), self._keypoints_of(t))
         return found, counts
+
+    def keypoints(self, views: np.ndarray) -> dict[int, Keypoints]:
+        """Those of some views, which another memory may get as ``known``."""
+        return {view: self._keypoints_of(view) for view in np.unique(views).tolist()}
 
     def state(self) -> State:
         """The keypoints of all views, for a checkpoint."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import cv2
 import numpy as np
@@ -45,6 +45,24 @@ class Candidate(NamedTuple):
         cues = {name: values[index] for name, values in (self.cues or {}).items()}
         shape, *limits = (None if of is None else of[index] for of in (self.shape, self.visible_above, self.min_merit))
         return Candidate(self.kind, self.xy[index], shape, cues, *limits)
+
+    def among(self, track: Candidate, chosen: np.ndarray) -> Candidate:
+        """This candidate of the ``chosen`` points, bool [N], as one of all. The others keep to the ``track``."""
+
+        def padded(values: np.ndarray | None, others: np.ndarray | float) -> Any:
+            if values is None:
+                return None
+            whole = np.empty((len(values), len(chosen), *values.shape[2:]), np.float32)
+            whole[:], whole[:, chosen] = others, values
+            return whole
+
+        cues = {name: padded(values, 0) for name, values in (self.cues or {}).items()}
+        limits = padded(self.visible_above, np.nan), padded(self.min_merit, np.nan)
+        return Candidate(self.kind, padded(self.xy, track.xy), padded(self.shape, np.eye(2)), cues, *limits)
+
+    def deformed(self, before: np.ndarray) -> Candidate:
+        """The candidate for points whose surroundings had the shapes [N, 2, 2] already where it starts."""
+        return self if self.shape is None else self._replace(shape=self.shape @ before)
 
     def scaled(self, size: tuple[int, int], new_size: tuple[int, int]) -> Candidate:
         """The candidate of frames of ``size`` (H, W) in frames of a ``new_size``."""

@@ -9,10 +9,12 @@ from __future__ import annotations
 import functools
 import itertools
 from collections.abc import Sequence
+from typing import NamedTuple
 
 import cv2
 import numpy as np
 
+from everypoint.base.array_trees import take
 from everypoint.geometry import length, scale_index
 from everypoint.trackers.alignment.appearance import Appearance, FeatureVolume
 from everypoint.trackers.alignment.patch_loops import sample
@@ -22,7 +24,7 @@ from everypoint.trackers.confidence.regression import Predictors
 from everypoint.trackers.selection.candidates import Candidate
 from everypoint.trackers.selection.outline import Outlines
 from everypoint.trackers.selection.support import SupportBlock, support_cues
-from everypoint.trackers.selection.twins import twin_cues
+from everypoint.trackers.selection.twins import colours_at, twin_cues
 
 UNIT_CELLS = 256  # a unit of length is a pixel of a frame with this many pixels squared, as in TAP-Vid's metrics
 RADIUS_SAMPLES = 4  # of a patch
@@ -47,6 +49,31 @@ def unit_px(size: Sequence[int]) -> float:
     return float(np.sqrt(size[0] * size[1]) / UNIT_CELLS)
 
 
+class Looks(NamedTuple):
+    """How the surroundings of N queries look."""
+
+    fine: np.ndarray  # [N, 3, P], the colours of their patches
+    coarse: np.ndarray
+    middle: np.ndarray  # see `twins.colours_at`
+    outlines: Outlines
+
+
+class Origin(NamedTuple):
+    """What is remembered of N queries that may lie far outside the frames in which their candidates are rated."""
+
+    looks: Looks
+    zoom: float  # px of these frames per px of the queries' own
+    xy: np.ndarray  # [N, 2], the queries in these frames' coordinates
+    age: np.ndarray  # [N], frames from the queries to those in which the candidates start
+    thumbnail: np.ndarray | None  # of each query's frame, unless these frames show only a region
+    features: np.ndarray | None = None  # [N, C]
+
+    def part(self, rows: np.ndarray | slice) -> Origin:
+        """That of some points."""
+        thumbnail, features = (None if of is None else of[rows] for of in (self.thumbnail, self.features))
+        return Origin(take(self.looks, rows), self.zoom, self.xy[rows], self.age[rows], thumbnail, features)
+
+
 class Cues:
     """Computes the cues of candidates in ``images`` uint8 [T, H, W, 3]. All other evidence is optional."""
 
@@ -61,22 +88,32 @@ class Cues:
         self.size = images.shape[1], images.shape[2]
         self.unit = unit_px(self.size)
 
-    def of(self, candidates: Sequence[Candidate], queries: np.ndarray) -> Predictors:
-        """The cues of the candidates for queries [N, 3] (t, x, y index). Their kinds differ; the track is first."""
+    def looks(self, queries: np.ndarray) -> Looks:
+        """How queries [N, 3] (t, x, y index) of these frames look."""
+        own, xy, unshaped = queries[:, 0].astype(int), queries[:, 1:], np.eye(2, dtype=np.float32)
+        fine, coarse = (_patches_of(*of, own) for of in self._patch_warps(xy, unshaped))
+        return Looks(fine, coarse, colours_at(self.images, queries), Outlines.around(self.images, queries))
+
+    def of(self, candidates: Sequence[Candidate], queries: np.ndarray, origin: Origin | None = None) -> Predictors:
+        """The cues of candidates that start at the queries [N, 3]. Their kinds differ; the track is first.
+
+        With an ``origin``, they are compared with that instead of these queries.
+        """
         xy, own = np.array([of.xy for of in candidates], np.float32), queries[:, 0].astype(int)
+        origin = origin or Origin(self.looks(queries), 1.0, queries[:, 1:], np.zeros(len(own), int), None)
         unshaped = np.broadcast_to(np.eye(2, dtype=np.float32), (*xy.shape[1:], 2))
         shapes = np.array([unshaped if of.shape is None else of.shape for of in candidates], np.float32)
-        shapes = shapes.clip(-MAX_STRETCH, MAX_STRETCH)
-        cues = self._of_paths(xy, queries) | self._of_frames(own) | twin_cues(self.images, xy, queries, self.unit)
+        shapes, looks = shapes.clip(-MAX_STRETCH, MAX_STRETCH), origin.looks
+        cues = self._of_paths(xy, own, origin) | self._of_frames(own, origin.thumbnail)
+        cues |= twin_cues(self.images, xy, queries, self.unit, looks.middle)
         cues["deformed"] = np.sqrt(np.abs(shapes - unshaped).max((-2, -1)))
-        cues |= _of_patches("fine", self.images, queries, warps(xy, FINE_SPACING_PX * shapes))
-        coarse = functools.partial(scale_index, from_size=self.size, to_size=self._small.shape[1:3])
-        starts = np.column_stack([own, coarse(queries[:, 1:])])
-        coarse_warps = warps(coarse(xy), COARSE_SPACING_PX / COARSE_SHRINK * shapes)
-        cues |= _of_patches("coarse", self._small, starts, coarse_warps)
-        cues |= self._of_outlines(Outlines.around(self.images, queries), xy, shapes)
+        fine, coarse = self._patch_warps(xy, origin.zoom * shapes)
+        cues |= _of_patches("fine", *fine, looks.fine, own) | _of_patches("coarse", *coarse, looks.coarse, own)
+        cues |= self._of_outlines(looks.outlines.zoomed(origin.zoom), xy, shapes)
         if self._features is not None:
-            cues |= _of_features(Appearance(self._features, queries), xy, own)
+            appearance = Appearance(self._features, queries)
+            appearance = appearance if origin.features is None else appearance.with_features(origin.features)
+            cues |= _of_features(appearance, xy, own)
         if self._flows is not None:
             cues |= self._of_flows(self._flows, xy, own)
         if self._support:
@@ -89,15 +126,20 @@ class Cues:
                 cues[f"{candidate.kind}: {name}"] = is_own * values
         return cues
 
-    def _of_paths(self, xy: np.ndarray, queries: np.ndarray) -> Predictors:
+    def _patch_warps(self, xy: np.ndarray, shapes: np.ndarray) -> list[tuple[np.ndarray, np.ndarray]]:
+        """The images and the warps of the fine and of the coarse patches at index points with some shapes."""
+        coarse = warps(scale_index(xy, self.size, self._small.shape[1:3]), COARSE_SPACING_PX / COARSE_SHRINK * shapes)
+        return [(self.images, warps(xy, FINE_SPACING_PX * shapes)), (self._small, coarse)]
+
+    def _of_paths(self, xy: np.ndarray, own: np.ndarray, origin: Origin) -> Predictors:
         """Where candidates [K, T, N, 2] lie, and how they move."""
-        own, steps = queries[:, 0].astype(int), np.diff(xy, axis=1)
+        steps = np.diff(xy, axis=1)
         margin = np.minimum(xy + 0.5, np.array(self.size[::-1], np.float32) - 0.5 - xy).min(-1) / self.unit
         return {
-            "time": np.log1p(np.abs(np.arange(xy.shape[1])[:, None] - own)) / 2 - 1,
+            "time": np.log1p(np.abs(np.arange(xy.shape[1])[:, None] - own) + origin.age) / 2 - 1,
             "inside": np.tanh(margin / 2),
             "margin": np.tanh(margin / 16),
-            "from the query": self._logged(xy - queries[:, 1:]),
+            "from the query": self._logged(xy - origin.xy),
             "from the track": self._logged(xy - xy[0]),
             "jolt": self._logged(np.diff(np.pad(steps, ((0, 0), (1, 1), (0, 0), (0, 0)), "edge"), axis=1)),
             **_on_both_sides("speed", self._logged(steps), own),
@@ -129,25 +171,18 @@ class Cues:
             **_on_both_sides("flows vary", self._logged(around - around.mean(0)).mean(0, keepdims=True), own),
         }
 
-    def _of_frames(self, own: np.ndarray) -> Predictors:
+    def _of_frames(self, own: np.ndarray, thumbnail: np.ndarray | None) -> Predictors:
         """How much of the image's detail is where it was in the queries' frames, and in the adjacent frames."""
-        frames, column = np.unique(own, return_inverse=True)
-        since_query = np.column_stack([self._unchanged(t, slice(None)) for t in frames])[:, column]
+        of_queries = self.thumbnails[own] if thumbnail is None else thumbnail
+        by_bytes = {one.tobytes(): one for one in of_queries}  # most queries share their frames
+        unchanged = {key: _unchanged(one[None], self.thumbnails) for key, one in by_bytes.items()}
+        since_query = np.column_stack([unchanged[one.tobytes()] for one in of_queries])
         return {"image unchanged": since_query, **_on_both_sides("image still", self._stillness[None, :, None], own)}
 
     @functools.cached_property
     def _stillness(self) -> np.ndarray:
-        """:meth:`_unchanged` [T - 1] from each frame to the next, which all batches of points share."""
-        return self._unchanged(slice(None, -1), slice(1, None))
-
-    def _unchanged(self, first: np.ndarray | slice, second: slice) -> np.ndarray:
-        """The share of the detail of the frames ``first`` that is unchanged in the frames ``second``, as a cue."""
-        thumbnails, detail = self._thumbnails
-        change = np.abs(thumbnails[second] - thumbnails[first]) / (detail[first] + NOISE_LEVELS)
-        is_unchanged = 1 / (1 + (change / CHANGED_SHARE) ** 2)
-        weight = np.minimum(detail[first], CLEAR_DETAIL_LEVELS) ** 2 + 1e-3  # noise has little weight
-        share = (weight * is_unchanged).sum(-1) / weight.sum(-1)
-        return 4 * share - 2
+        """:func:`_unchanged` [T - 1] from each frame to the next, which all batches of points share."""
+        return _unchanged(self.thumbnails[:-1], self.thumbnails[1:])
 
     def _logged(self, offsets: np.ndarray) -> np.ndarray:
         """The lengths of offsets [..., 2] as a cue."""
@@ -160,13 +195,20 @@ class Cues:
         return np.array([cv2.resize(image, sides, interpolation=cv2.INTER_AREA) for image in self.images])
 
     @functools.cached_property
-    def _thumbnails(self) -> tuple[np.ndarray, np.ndarray]:
-        """Small grey frames without their low frequencies, and the local contrast of each pixel; both [T, P]."""
+    def thumbnails(self) -> np.ndarray:
+        """Small grey frames without their low frequencies, [T, THUMBNAIL, THUMBNAIL]."""
         sides = THUMBNAIL, THUMBNAIL
         greys = [cv2.resize(image.mean(-1, np.float32), sides, interpolation=cv2.INTER_AREA) for image in self._small]
-        sharp = [grey - cv2.blur(grey, (5, 5)) for grey in greys]
-        detail = [cv2.blur(np.abs(image), (3, 3)) for image in sharp]
-        return np.reshape(sharp, (len(greys), -1)), np.reshape(detail, (len(greys), -1))
+        return np.array([grey - cv2.blur(grey, (5, 5)) for grey in greys])
+
+
+def _unchanged(first: np.ndarray, second: np.ndarray) -> np.ndarray:
+    """The share [T] of the detail of some thumbnails that is unchanged in others, as a cue."""
+    detail = np.reshape([cv2.blur(np.abs(image), (3, 3)) for image in first], (len(first), -1))
+    change = np.abs(second - first).reshape(len(second), -1) / (detail + NOISE_LEVELS)
+    is_unchanged = 1 / (1 + (change / CHANGED_SHARE) ** 2)
+    weight = np.minimum(detail, CLEAR_DETAIL_LEVELS) ** 2 + 1e-3  # noise has little weight
+    return 4 * (weight * is_unchanged).sum(-1) / weight.sum(-1) - 2
 
 
 def _on_both_sides(name: str, steps: np.ndarray, own: np.ndarray) -> Predictors:
@@ -193,13 +235,16 @@ def _of_features(appearance: Appearance, xy: np.ndarray, own: np.ndarray) -> Pre
     }
 
 
-def _of_patches(scale: str, images: np.ndarray, queries: np.ndarray, warp: np.ndarray) -> Predictors:
-    """Compare the patches at warps [K, T, N, 2, 3] with those of the queries, and with those of the frame before."""
-    own, columns = queries[:, 0].astype(int), np.arange(len(queries))
-    start = warps(queries[:, 1:], warp[0, own, columns, :, :2])
-    first = np.empty((len(own), 3, len(_BELL)), np.float32)
+def _patches_of(images: np.ndarray, warp: np.ndarray, own: np.ndarray) -> np.ndarray:
+    """The colours [N, 3, P] at warps [N, 2, 3] of the frames ``own`` [N]."""
+    colours = np.empty((len(own), 3, len(_BELL)), np.float32)
     for t in np.unique(own):
-        first[own == t] = sample(images[t], start[own == t], RADIUS_SAMPLES)
+        colours[own == t] = sample(images[t], warp[own == t], RADIUS_SAMPLES)
+    return colours
+
+
+def _of_patches(scale: str, images: np.ndarray, warp: np.ndarray, first: np.ndarray, own: np.ndarray) -> Predictors:
+    """Compare the patches at warps [K, T, N, 2, 3] with the ``first`` ones, and with those of the frame before."""
     query, compared, changes, before = _QueryPatches(first), [], [], None
     for t in range(warp.shape[1]):
         colours = sample(images[t], warp[:, t].reshape(-1, 2, 3), RADIUS_SAMPLES).reshape(len(warp), *first.shape)

@@ -16,7 +16,7 @@ import numpy as np
 
 from everypoint.base.numerics import bilinear
 from everypoint.geometry import inside_index, length
-from everypoint.trackers.alignment.patches import COLOURS
+from everypoint.trackers.alignment.patches import COLOURS, warps
 from everypoint.trackers.chaining.cycle import Flows
 from everypoint.trackers.confidence.regression import Predictors
 from everypoint.trackers.selection.candidates import Candidate
@@ -70,6 +70,10 @@ class Outlines(NamedTuple):
         """The outlines of some queries."""
         return Outlines(*(values[rows] for values in self))
 
+    def zoomed(self, factor: float) -> Outlines:
+        """The outlines in frames that are enlarged by a factor."""
+        return self._replace(radius=factor * self.radius)
+
     def poses(self, xy: np.ndarray, shape: np.ndarray) -> np.ndarray:
         """The poses [..., N, 3, 2] of points [..., N, 2] whose surroundings have a ``shape`` as in ``Candidate``."""
         linear = self.radius[:, None, None] * shape.swapaxes(-1, -2)
@@ -103,9 +107,15 @@ class Outlines(NamedTuple):
 
 def by_outline(images: np.ndarray, flows: Flows, queries: np.ndarray) -> Candidate:
     """Where their outlines take queries [N, 3] (t, x, y index) through ``images`` uint8 [T, H, W, 3]."""
-    outlines, own = Outlines.around(images, queries), queries[:, 0].astype(int)
-    start = outlines.poses(queries[:, 1:], np.eye(2))
-    poses, found = np.tile(start, (len(images), 1, 1, 1)), np.ones((len(images), len(queries)), np.float32)
+    return follow_outlines(Outlines.around(images, queries), images, flows, queries[:, 0], warps(queries[:, 1:]))
+
+
+def follow_outlines(
+    outlines: Outlines, images: np.ndarray, flows: Flows, times: np.ndarray, warp: np.ndarray
+) -> Candidate:
+    """The same for known outlines, whose shapes and positions in the frames ``times`` [N] are the warps [N, 2, 3]."""
+    own, start = times.astype(int), outlines.poses(warp[..., 2], warp[..., :2])
+    poses, found = np.tile(start, (len(images), 1, 1, 1)), np.ones((len(images), len(own)), np.float32)
     for direction in (1, -1):
         trust = np.ones_like(outlines.weight)  # falls for edges of other things, such as an occluder's
         for t in range(len(images))[::direction]:

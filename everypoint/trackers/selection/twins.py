@@ -13,13 +13,15 @@ RADIUS_SAMPLES, SPACING_PX = 1, 2.0  # of the patches that are compared
 MAX_JOLT_UNITS = 256
 
 
-def twin_cues(images: np.ndarray, xy: np.ndarray, queries: np.ndarray, unit: float) -> Predictors:
+def twin_cues(
+    images: np.ndarray, xy: np.ndarray, queries: np.ndarray, unit: float, colours: np.ndarray | None = None
+) -> Predictors:
     """Cues [K, T, N] of candidates [K, T, N, 2] for queries [N, 3], with a ``unit`` of length in px.
 
     A resting twin was already in its place in the query's frame. Jumping to a moving twin changes the velocity
-    abruptly, which is called a jolt.
+    abruptly, which is called a jolt. ``colours`` replace the :func:`colours_at` the queries.
     """
-    was_unlike, has_changed = _of_places(images, xy, queries)
+    was_unlike, has_changed = _of_places(images, xy, queries, colours)
     steps = np.pad(np.diff(xy, axis=1), ((0, 0), (1, 1), (0, 0), (0, 0)), "edge")
     jolt = np.log1p((length(np.diff(steps, axis=1)) / unit).clip(max=MAX_JOLT_UNITS))
     worst_jolt = highest_so_far(jolt, queries)
@@ -40,14 +42,23 @@ def on_resting_twin(images: np.ndarray, xy: np.ndarray, queries: np.ndarray, own
     return is_equal & (length(xy - queries[:, 1:]) > own_px)
 
 
-def _of_places(images: np.ndarray, xy: np.ndarray, queries: np.ndarray) -> list[np.ndarray]:
+def colours_at(images: np.ndarray, queries: np.ndarray) -> np.ndarray:
+    """The few colours [N, P] at queries [N, 3] by which twins are recognised."""
+    own = queries[:, 0].astype(int)
+    colours = np.empty((len(own), 3 * (2 * RADIUS_SAMPLES + 1) ** 2), np.float32)
+    for t in np.unique(own):
+        colours[own == t] = _colours(images[t], queries[own == t, 1:])
+    return colours
+
+
+def _of_places(
+    images: np.ndarray, xy: np.ndarray, queries: np.ndarray, colours: np.ndarray | None = None
+) -> list[np.ndarray]:
     """Two cues: how places [K, T, N, 2] in the query's frame differ from the query, and from their own frames."""
     own, now = queries[:, 0].astype(int), np.stack([_colours(images[t], xy[:, t]) for t in range(xy.shape[1])], 1)
-    in_query_frame, query_colours = np.empty_like(now), np.empty_like(now[0, 0])
+    in_query_frame, query_colours = np.empty_like(now), colours_at(images, queries) if colours is None else colours
     for t in np.unique(own):
-        rows = own == t
-        in_query_frame[:, :, rows] = _colours(images[t], xy[:, :, rows])
-        query_colours[rows] = _colours(images[t], queries[rows, 1:])
+        in_query_frame[:, :, own == t] = _colours(images[t], xy[:, :, own == t])
     return [np.log1p(np.abs(in_query_frame - other).mean(-1)) - 2 for other in (query_colours, now)]
 
 

@@ -41,14 +41,6 @@ class Windows(list[range]):
         """The frames that two windows share; none at a cut."""
         return range(max(self[one].start, self[other].start), min(self[one].stop, self[other].stop))
 
-    def in_frames(self, times: np.ndarray) -> Windows:
-        """Convert windows that count the key frames ``times`` to windows of the video's own frames.
-
-        >>> windows_of(6, 4).in_frames(np.array([0, 8, 9, 10, 12, 20]))
-        [range(0, 11), range(9, 21)]
-        """
-        return Windows(range(times[window.start], times[window[-1]] + 1) for window in self)
-
     def of_job(self, job: int, jobs: int) -> list[range]:
         """The windows of one of several jobs, counted from 0. Jobs get about equally many frames.
 

@@ -11,8 +11,8 @@ from everypoint.correspondences.features import key_frames
 from everypoint.trackers.redetection.semantic.search import SemanticSearch
 from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.motion.inputs.long_tracks.made import small
+from tests.unit.trackers.quick.short_steps import shorten_steps
 from tests.unit.trackers.walker import FOOT, HEAD, HIP, SIZE, colour_network, walker
-from tests.unit.trackers.windows.short import shorten_windows
 
 pytestmark = pytest.mark.slow
 
@@ -52,7 +52,7 @@ def assert_independent(open_tracker):
 
 @pytest.mark.parametrize(("pan", "window"), [(3, FRAMES), (0, FRAMES), (0, 6)], ids=["pan", "region", "windows"])
 def test_quick(searched, tmp_path, monkeypatch, pan, window):
-    shorten_windows(monkeypatch, window, overlap=2)
+    shorten_steps(monkeypatch, window, lag=2)
     options = CHEAP | {"features": {"weights": random_resnet(tmp_path)[1]}}
     assert_independent(lambda: everypoint.open_clip(walker(FRAMES, pan), options=options, on_cut="ignore"))
     assert searched
@@ -72,7 +72,7 @@ def test_a_window_that_is_opened_again_encodes_no_key_frame_again(tmp_path, monk
     """Corrections are tracked backwards through all windows, and DINOv2 takes most of a window's time."""
     network = mock.Mock(side_effect=colour_network)
     monkeypatch.setattr(key_frames, "open_network", lambda *_: network)
-    shorten_windows(monkeypatch, 6, overlap=2)
+    shorten_steps(monkeypatch, 6, lag=2)
     options = CHEAP | {"features": {"weights": random_resnet(tmp_path)[1]}}
     clip = everypoint.open_clip(walker(14, pan=0), options=options, on_cut="ignore", reuse=False)
     queries = np.column_stack([np.arange(14), np.random.default_rng(0).normal(FOOT, 10, (14, 2))])

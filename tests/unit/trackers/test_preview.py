@@ -16,7 +16,7 @@ from everypoint.data.scenes import presets
 from everypoint.data.scenes.render import render
 from everypoint.trackers.preview import FIELDS, LiveTracks, Rank
 from tests.unit.test_examples import CHEAP
-from tests.unit.trackers.windows.short import shorten_windows
+from tests.unit.trackers.quick.short_steps import shorten_steps
 
 GIVEN = Corrections(np.array([1, 1]), np.float32([[1, 50, 60], [5, np.nan, np.nan]]), np.array([True, False]))
 
@@ -54,7 +54,7 @@ def test_final_frames_go_through_what_was_given():
 
 @pytest.mark.slow
 def test_follow_begins_with_the_draft_and_ends_with_the_tracks(monkeypatch):
-    shorten_windows(monkeypatch, 6, overlap=2)
+    shorten_steps(monkeypatch, 6, lag=2)
     monkeypatch.setattr(WalkPreset, "tracked_size", lambda _, size: size)
     monkeypatch.setattr("everypoint.config.variants.load_preset", lambda name, *_: load_preset(name, {"quick": CHEAP}))
     frames = render(presets.preset("two_planes", (64, 64), 12), samples=1)

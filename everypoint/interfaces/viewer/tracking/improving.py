@@ -159,9 +159,8 @@ class Improver:
             keys = min(self._unfinished(wanted))[1]
             self._started = time.monotonic()
             self._parts = self._growing[keys].windows_left(wanted.within)
-            for columns, first, tracks, final in self._growing[keys].extend(wanted.look, wanted.within):
-                rank = Rank.FINAL if final else Rank.BETTER
-                self._tell(Tracked([keys[n] for n in columns], first, tracks, rank))
+            for columns, first, tracks in self._growing[keys].extend(wanted.look, wanted.within):
+                self._tell(Tracked([keys[n] for n in columns], first, tracks, Rank.FINAL))
         except EverypointError as error:
             self._tell(Failed(str(error)))
             with self._changed:  # try again when something else is wanted

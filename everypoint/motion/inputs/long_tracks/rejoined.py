@@ -18,15 +18,15 @@ from everypoint.base.track_arrays import TracksWithError, before_and_after, in_s
 from everypoint.config.tracking.long_tracks import JOINED_ABOVE
 from everypoint.correspondences.features.compact import as_features
 from everypoint.geometry import inside_index, length
-from everypoint.motion.inputs.long_tracks.consensus import consensus
-from everypoint.trackers.alignment.appearance import Appearance, FeatureVolume
-from everypoint.trackers.redetection.by_mutual_match import (
+from everypoint.motion.inputs.long_tracks.by_mutual_match import (
     MUTUAL_PX,
     SMOOTH_FRAMES,
     ByMutualMatch,
     median_track_similarity,
 )
-from everypoint.trackers.redetection.loop import redetect
+from everypoint.motion.inputs.long_tracks.consensus import consensus
+from everypoint.motion.inputs.long_tracks.redetection import redetect
+from everypoint.trackers.alignment.appearance import Appearance, FeatureVolume
 
 MIN_VISIBLE_FRAMES = 3  # of a track that is searched
 NEIGHBOURS, MIN_EVIDENCE = 32, 0.7  # long tracks that a match follows, and their evidence from which it is visible

@@ -40,6 +40,7 @@ def adjust(
     evidence: Evidence,
     queries: np.ndarray,
     options: ReadoutOptions,
+    appearance: Appearance | None = None,
 ) -> TrackArrays:
     """Move the visible positions of tracks to where the flows between them agree.
 
@@ -47,14 +48,14 @@ def adjust(
         found: tracks of queries [N, 3] (t, x, y index).
         evidence: the flows, and what judges them.
         options: ``agreement`` scales the robust loss.
+        appearance: of the points, if not that at their queries.
     """
-    pairs = evidence.pairs(len(found.tracks))
+    pairs, appearance = evidence.pairs(len(found.tracks)), appearance or evidence.appearance(queries)
     at_once = max(1, NUMBERS_AT_ONCE // max(1, len(pairs[0])))
     tracks = found.tracks.copy()
     for part in (slice(n, n + at_once) for n in range(0, len(queries), at_once)):
-        appearance, own = evidence.appearance(queries[part]), queries[part, 0].astype(int)
-        here = found.columns(part)
-        measured = measure(here, pairs, evidence, options, appearance)
+        here, own = found.columns(part), queries[part, 0].astype(int)
+        measured = measure(here, pairs, evidence, options, appearance.with_features(appearance.own[part]))
         solved = solve(here.tracks, own, measured, options.agreement)
         tracks[:, part] = np.where(here.visible[..., None], solved, here.tracks)
     return found._replace(tracks=tracks.astype(np.float32))

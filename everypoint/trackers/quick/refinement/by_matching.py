@@ -27,14 +27,20 @@ SLOWER = 0.9  # a hidden point is expected to keep this share of its motion from
 
 
 def redetect_by_matching(
-    found: TrackArrays, queries: np.ndarray, matcher: Matcher, evidence: Evidence, predicted: np.ndarray | None = None
+    found: TrackArrays,
+    queries: np.ndarray,
+    matcher: Matcher,
+    evidence: Evidence,
+    predicted: np.ndarray | None = None,
+    appearance: Appearance | None = None,
 ) -> TrackArrays:
     """Search the occluded positions of the tracks [T, N] of queries [N, 3] (t, x, y index) near their expected places.
 
     ``predicted``, bool [T, N], marks visible positions that a match replaces if it is more similar to the point.
     """
     searched = ~found.visible if predicted is None else ~found.visible | predicted
-    search = _Search(queries, matcher, evidence, evidence.appearance(queries).as_tracked(found), searched)
+    typical = (appearance or evidence.appearance(queries)).as_tracked(found)
+    search = _Search(queries, matcher, evidence, typical, searched)
     return search.outwards(search.outwards(found, 1), -1)
 
 

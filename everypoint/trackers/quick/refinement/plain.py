@@ -47,12 +47,13 @@ def steady(found: TrackArrays, images: np.ndarray, queries: np.ndarray, support:
     tracks, goals = found.tracks.copy(), np.full_like(found.tracks, np.nan)
     misfit, side = np.full(found.visible.shape, np.inf), max(images.shape[1:3])
     smooth = functools.cache(lambda t: cv2.GaussianBlur(images[t], (0, 0), BLUR))
-    for r in np.unique(start[surfaces.plain]).tolist():
+    is_plain = surfaces.plain & found.visible[start, np.arange(len(start))]  # a lost point starts on another surface
+    for r in np.unique(start[is_plain]).tolist():
         grey, seen = grey_of(images[r]), seen_in(support, r)
         noise = noise_of(grey)
         ratio = texture(grey, noise, SUPPORT_WINDOW_PX, FEIGNED)
         (every, textured), plain = _groups(seen, r, ratio), (ratio < PLAIN).astype(np.float32)
-        asked = found.visible & surfaces.plain & (start == r) & (np.arange(len(tracks)) != r)[:, None]
+        asked = found.visible & is_plain & (start == r) & (np.arange(len(tracks)) != r)[:, None]
         lines, paint = asked & surfaces.line, asked & ~surfaces.line
         goals[lines] = motions(found.tracks, found.visible, lines, r, textured, side, VOTERS, surfaces.along)[:, 0]
         (times, points), with_frame = np.nonzero(paint), queries[:, 1:] + _of_frame(seen, r, len(tracks))

@@ -41,24 +41,27 @@ def refine_tracks(
     options: ReadoutOptions,
     support: Iterable[Block] | None = None,
     matcher: Matcher | None = None,
+    appearance: Appearance | None = None,
 ) -> TrackArrays:
     """Refine the chained tracks of queries [N, 3] (t, x, y index).
 
-    All else is optional: a model's ``proposal``, support points, and a matcher.
+    All else is optional: a model's ``proposal``, support points, a matcher, and the points' ``appearance`` if
+    their queries lie before these frames.
     """
-    around = _Around(evidence, queries, evidence.appearance(queries), options, proposal, support)
+    appearance = appearance or evidence.appearance(queries)
+    around = _Around(evidence, queries, appearance, options, proposal, support)
     found = walked if support is None else around.with_support_points(walked)
     if matcher is None:
         found = around.recovery(found)
     else:
         predicted = (found.visible & ~walked.visible) | (found.tracks != walked.tracks).any(-1)
-        found = redetect_by_matching(found, queries, matcher, evidence, predicted)  # matches of single points
+        found = redetect_by_matching(found, queries, matcher, evidence, predicted, appearance)
     if proposal is not None:
         found = _hiding(found, covered(found, proposal))  # the depth order of a model
-    found = adjust(found, evidence, queries, options)
+    found = adjust(found, evidence, queries, options, appearance)
     if support is not None and proposal is None and evidence.images is not None:
         found = steady(found, evidence.images, queries, support)  # plain surfaces
-        found = _hiding(found, dragged_by_occluder(found, queries, evidence, around.appearance))  # squeezed points
+        found = _hiding(found, dragged_by_occluder(found, queries, evidence, appearance))  # squeezed points
     return around.hidden_places(found)
 
 

@@ -1,4 +1,4 @@
-"""The flows' track, and the candidates that arise with it: the plain chain, the templates and the neighbours."""
+"""The first source: chains of flows over several intervals, without any correction."""
 
 from __future__ import annotations
 
@@ -6,34 +6,31 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from everypoint.trackers.alignment.templates import align_templates, placed
-from everypoint.trackers.alignment.texture import surfaces_of
-from everypoint.trackers.quick.refinement.coherent_neighbours import affine_tracks
-from everypoint.trackers.quick.sources.base import Source
+from everypoint.base.track_arrays import TrackArrays
+from everypoint.trackers.alignment.appearance import Appearance
+from everypoint.trackers.quick.past import KeyPast
+from everypoint.trackers.quick.sources.base import KeySource
 from everypoint.trackers.quick.video import KeyVideo
-from everypoint.trackers.selection.candidates import Candidate, by_neighbours, by_templates, tracked
-
-NEIGHBOURS, NEIGHBOURS_RADIUS = 24, 0.15  # support points that make a candidate, within this share of the longer side
+from everypoint.trackers.selection.candidates import Candidate, tracked
 
 
-def open_source(video: KeyVideo) -> Source:
-    """The first source.
+def open_source(video: KeyVideo) -> KeySource:
+    """Proposes the candidate "chained"."""
 
-    The track's cue "exact" tells where the query's template has measured it, and "held" where a renewed one agrees.
-    """
-    images, evidence, support = video.inputs.frames, video.chains.evidence, video.chains.support
-
-    def propose(queries: np.ndarray, _: Sequence[Candidate]) -> list[Candidate]:
-        chained = video.chains.chain(queries)
-        found = video.chains.refine(chained, queries)
-        fits = align_templates(images, queries, found.tracks, video.inputs.threads)
-        found, is_exact = placed(fits, found, images, evidence.appearance(queries), surfaces_of(images, queries))
-        cues = {"exact": is_exact, "held": found.visible & fits.holds(found.tracks)}
-        track = tracked("track", found.tracks, found.visible).with_cues(cues)
-        candidates = [track, tracked("chained", *chained), by_templates(fits)]
-        if support is not None:
-            motion = affine_tracks(found, queries, support, NEIGHBOURS_RADIUS * max(evidence.size), NEIGHBOURS)
-            candidates.append(by_neighbours(*motion, found.tracks))
-        return candidates
+    def propose(queries: np.ndarray, _: Sequence[Candidate], past: KeyPast | None = None) -> list[Candidate]:
+        return [tracked("chained", *chains_of(video, queries, past))]
 
     return propose
+
+
+def chains_of(video: KeyVideo, queries: np.ndarray, past: KeyPast | None) -> TrackArrays:
+    """The chains of queries [N, 3]. In a step of a long video they begin at the anchors, and a lost point drifts."""
+    if past is None:
+        return video.chains.chain(queries)
+    return video.chains.chain(past.key_anchors, appearance_of(video, queries, past), past.starts.is_anchored)
+
+
+def appearance_of(video: KeyVideo, queries: np.ndarray, past: KeyPast | None) -> Appearance:
+    """What compares places with the features of the points."""
+    appearance = video.chains.evidence.appearance(queries)
+    return appearance if past is None else appearance.with_features(past.features)

@@ -1,74 +1,103 @@
 """Two passes of the live tracker, which renews its templates and so keeps what turns, grows or shrinks.
 
-They read the flows and features that are already there. Each follows only the points on which the others disagree.
-The fine one also follows those that leave the picture, and finds them again by matching whole frames.
+Each follows only the points on which the other sources disagree. The fine one also follows those that leave the
+picture, and finds them again by matching whole frames. In a long video it follows all points, since any may leave.
 """
 
 from __future__ import annotations
 
-import functools
-from collections import defaultdict
-from collections.abc import Iterator, Sequence
-from typing import NamedTuple
+from collections.abc import Sequence
+from dataclasses import replace
 
-import cv2
 import numpy as np
+from scipy.interpolate import make_interp_spline
 
-from everypoint.base.host.threads import ahead
-from everypoint.base.track_arrays import TrackArrays, rows_of
+from everypoint.base.track_arrays import TrackArrays, TracksWithError, most_confident_frames, rows_of
 from everypoint.config.cost import LIVE_POINTS_PER_PASS
-from everypoint.geometry import inside_index, length, scale_index
+from everypoint.geometry import inside_index, length
 from everypoint.trackers.alignment.texture import surfaces_of
-from everypoint.trackers.chaining.cycle import Flows
-from everypoint.trackers.live.descriptors import DescriptorMap, unit
-from everypoint.trackers.live.frames import resized, working_size
-from everypoint.trackers.live.networks import FEATURE_LENGTH, Networks, load_networks
-from everypoint.trackers.live.points import Points
-from everypoint.trackers.live.revisits import revisit
-from everypoint.trackers.live.scene import Observation, overall_motion
+from everypoint.trackers.confidence.regression import REDETECTED_CONFIDENCE
+from everypoint.trackers.live.networks import load_networks
 from everypoint.trackers.live.step import SURE_SCORE
-from everypoint.trackers.live.tracker import advance_all
-from everypoint.trackers.quick.flow_chains import flow_threads
-from everypoint.trackers.quick.sources.base import Source
+from everypoint.trackers.quick.past import KeyPast
+from everypoint.trackers.quick.sources.base import KeySource
+from everypoint.trackers.quick.sources.live_pass import FINE, MAY_BE_TWIN, WORKING_SIDES, LivePass, score_and_confidence
 from everypoint.trackers.quick.video import KeyVideo
-from everypoint.trackers.redetection.loop import REDETECTED_CONFIDENCE
-from everypoint.trackers.revisit.memory import ViewMemory
 from everypoint.trackers.selection.candidates import Candidate, tracked
 from everypoint.trackers.selection.cues import unit_px
 from everypoint.trackers.selection.twins import on_resting_twin
-from everypoint.trackers.track_inputs import TrackInputs, needed
 
-FINE, COARSE = "fine pass", "coarse pass"
-WORKING_SIDES = {FINE: 320, COARSE: 192}
-GAPS = (4, 16, 8, 16)  # frames that the long flow bridges, one after another
-FEATURE_CHANNELS = 48  # of the whitened features, whose strongest components come last
 SAME_UNITS = 1.0  # between two candidates that agree; see `unit_px`
 OWN_PX = 12.0  # between two places on the same thing
 CLEAR_JUMP = 1.0  # of the cue "jump", which means 7 px of a pass
 ABSENT_FRAMES = 16  # key frames
 UNSURE_SHARE = 0.05  # of its frames, above which a point is followed
+RETURN_CONFIDENCE = 0.7  # of a place at which the flows take a lost point up again
 
 
-def open_source(video: KeyVideo) -> Source:
+def open_source(video: KeyVideo) -> KeySource:
     """The passes need features; without these, they propose nothing."""
     inputs, networks = video.inputs, load_networks()
     passes = [LivePass(kind, inputs, networks) for kind in WORKING_SIDES if video.preset.features]
 
-    def propose(queries: np.ndarray, others: Sequence[Candidate]) -> list[Candidate]:
+    def propose(queries: np.ndarray, others: Sequence[Candidate], past: KeyPast | None = None) -> list[Candidate]:
         track, candidates = others[0], []
         compared = [of for of in others if of.kind in ("chained", "template")]
-        on_line = surfaces_of(inputs.frames, queries).line  # renewed templates would slide along it
+        on_line = surfaces_of(inputs.frames, queries if past is None else past.key_anchors).line
+        on_line &= past is None or past.starts.is_anchored  # renewed templates would slide along a line
         for live in passes:
-            is_needed = needs_pass(track, compared, inputs.frames.shape[1:3])
-            is_needed |= live.matches_frames & is_often_absent(track.visible)
-            compared = [live.candidate(queries, track, np.flatnonzero(is_needed & ~on_line))]
+            if past is not None and live.kind == FINE:
+                compared = [_withdrawn(past.fine_pass, track, on_line | (past.fine_pass.cue("followed") == 0))]
+            else:
+                is_needed = needs_pass(track, compared, inputs.frames.shape[1:3])
+                is_needed |= live.matches_frames & is_often_absent(track.visible)
+                compared = [live.candidate(queries, track, np.flatnonzero(is_needed & ~on_line), past)]
             candidates += compared
-        return [
-            _withdrawn(one, track, doubtful_jumps(one, other, inputs.frames, queries))
-            for one, other in zip(candidates, candidates[::-1], strict=True)
+        doubts = [
+            doubtful_jumps(*pair, inputs.frames, queries) for pair in zip(candidates, candidates[::-1], strict=True)
         ]
+        if past is not None and doubts:
+            doubts[0] &= past.starts.decided.visible | ~_has_returned(candidates[0])
+        return [_withdrawn(one, track, where) for one, where in zip(candidates, doubts, strict=True)]
 
     return propose
+
+
+def with_fine_pass(video: KeyVideo, past: KeyPast, key_queries: np.ndarray) -> KeyPast:
+    """Run the fine pass in a step of a long video, and anchor the points that it finds again.
+
+    A point that is anchored already moves only from what may be a twin, to a place that the matches confirm.
+    """
+    every, order = np.arange(len(key_queries)), np.arange(len(video.inputs.frames))[:: past.step.direction]
+    fine = LivePass(FINE, video.inputs, load_networks()).candidate(key_queries, past.fine_pass, every, past)
+    (score, confidence), may_be_twin = score_and_confidence(fine), fine.cue(MAY_BE_TWIN) > 0
+    is_suspect = may_be_twin[past.key_anchors[:, 0].astype(int), every]
+    is_back = _has_returned(fine) & (score > SURE_SCORE) & (confidence >= RETURN_CONFIDENCE)
+    is_back &= ~past.starts.is_anchored | (is_suspect & ~may_be_twin)
+    keys, is_found = most_confident_frames(TrackArrays(fine.xy, is_back, confidence), order, order[0])
+    return replace(past.anchored_at(is_found, keys, fine.xy[keys, every]), fine_pass=fine)
+
+
+def may_be_in_view(past: KeyPast) -> np.ndarray:
+    """The points, bool [N], that are not lost outside the picture for the whole step. The others need no more work."""
+    xy = past.to_keys.inverse.of(past.fine_pass.xy)
+    return np.asarray(past.starts.is_anchored | inside_index(xy, *past.frames.size).any(0))
+
+
+def drifting(past: KeyPast) -> TracksWithError:
+    """Occluded tracks in all frames of a step, which drift with the fine pass."""
+    frames, times = np.arange(len(past.frames.inputs.frames)), past.frames.keys.times
+    xy = make_interp_spline(times, past.to_keys.inverse.of(past.fine_pass.xy), k=1)(frames).astype(np.float32)
+    shape = xy.shape[:2]
+    return TracksWithError(xy, np.zeros(shape, bool), np.zeros(shape, np.float32), np.full(shape, np.nan, np.float32))
+
+
+def _has_returned(live: Candidate) -> np.ndarray:
+    """Where [T, N] a pass may be believed after a loss: the matches confirm it, or the point had left the picture.
+
+    Any other jump mostly ends on a look-alike.
+    """
+    return np.asarray((live.cue("was absent") > 0) | (live.cue(MAY_BE_TWIN) == 0))
 
 
 def is_often_absent(visible: np.ndarray) -> np.ndarray:
@@ -76,16 +105,21 @@ def is_often_absent(visible: np.ndarray) -> np.ndarray:
     return np.asarray((~visible).sum(0) >= ABSENT_FRAMES)
 
 
-def redetected(video: KeyVideo, queries: np.ndarray, found: TrackArrays) -> TrackArrays:
+def redetected(video: KeyVideo, queries: np.ndarray, found: TrackArrays, past: KeyPast | None = None) -> TrackArrays:
     """Tracks whose occluded positions are filled in where the fine pass is sure, for presets without a selection."""
-    if not video.preset.features or not (is_searched := is_often_absent(found.visible)).any():
-        return found
-    live, out = LivePass(FINE, video.inputs, load_networks()), TrackArrays(*map(np.array, found))
-    for rows in rows_of(is_searched, LIVE_POINTS_PER_PASS):
-        again = live.candidate(queries[rows], tracked("track", *found.columns(rows)[:2]), np.arange(len(rows)))
-        t, n = np.nonzero(~found.visible[:, rows] & (again.cue("score") > _score_cue(SURE_SCORE)))
-        for whole, values in zip(out, (again.xy[t, n], True, REDETECTED_CONFIDENCE), strict=True):
+    out = TrackArrays(*map(np.array, found))
+
+    def fill(rows: np.ndarray, fine: Candidate) -> None:
+        t, n = np.nonzero(~found.visible[:, rows] & (score_and_confidence(fine)[0] > SURE_SCORE))
+        for whole, values in zip(out, (fine.xy[t, n], True, REDETECTED_CONFIDENCE), strict=True):
             whole[t, rows[n]] = values
+
+    if past is not None:
+        fill(np.arange(len(queries)), past.fine_pass)
+    elif video.preset.features:
+        for rows in rows_of(is_often_absent(found.visible), LIVE_POINTS_PER_PASS):
+            live, track = LivePass(FINE, video.inputs, load_networks()), tracked("track", *found.columns(rows)[:2])
+            fill(rows, live.candidate(queries[rows], track, np.arange(len(rows))))
     return out
 
 
@@ -109,97 +143,3 @@ def needs_pass(track: Candidate, others: Sequence[Candidate], size: tuple[int, i
     """The points, bool [N], whose track is often occluded or away from one of the ``others``, inside the frame."""
     differs = np.any([length(of.xy - track.xy) > SAME_UNITS * unit_px(size) for of in others], axis=0)
     return ((differs | ~track.visible) & inside_index(track.xy, *size)).mean(0) > UNSURE_SHARE
-
-
-class LivePass:
-    """The live tracker at the working size of one ``kind`` of pass."""
-
-    def __init__(self, kind: str, inputs: TrackInputs, networks: Networks) -> None:
-        self.kind, self._inputs, self._networks = kind, inputs, networks
-        self._flows = needed(inputs.flows, "flows")
-        self._size = working_size(self._flows.size, WORKING_SIDES[kind])
-        self.matches_frames = kind == FINE
-
-    def candidate(self, queries: np.ndarray, track: Candidate, rows: np.ndarray) -> Candidate:
-        """Follow some ``rows`` of the queries both ways in time. The others keep to the ``track``, with cues of 0."""
-        xy, times = track.xy.copy(), range(len(track.xy))
-        cues = defaultdict[str, np.ndarray](lambda: np.zeros(xy.shape[:2], np.float32))
-        shape = np.tile(np.eye(2, dtype=np.float32), (*xy.shape[:2], 1, 1))
-        for order in (times, times[::-1]):
-            for t, begun, points in self._sweep(queries[rows], order):
-                at = t, rows[begun]
-                xy[at], shape[at] = scale_index(points.xy, self._size, self._flows.size), points.shape
-                for name, values in _cues_of(points).items():
-                    cues[name][at] = values
-        return Candidate(self.kind, xy, shape, dict(cues))
-
-    def _sweep(self, queries: np.ndarray, order: range) -> Iterator[tuple[int, np.ndarray, Points]]:
-        """Yield each frame from the first query on, with the rows and the state of the points that have begun."""
-        starts, begun = np.abs(queries[:, 0].astype(int) - order[0]), np.zeros(0, int)
-        points: Points | None = None
-        memory = ViewMemory(self._size) if self.matches_frames else None
-        steps, threads = range(starts.min(initial=len(order)), len(order)), flow_threads(self._inputs)
-        for step, seen in zip(steps, ahead(functools.partial(self._observe, order), steps, threads), strict=True):
-            new = np.flatnonzero(starts == step)
-            if points is not None:
-                advance_all(points, seen, self._networks.choose, threads)
-                if memory:
-                    revisit(points, seen, memory)
-            if points is None or len(new):
-                xy = scale_index(queries[new, 1:].astype(np.float32), self._flows.size, self._size)
-                points = Points.start(seen, xy) if points is None else points.joined(Points.start(seen, xy))
-                begun = np.append(begun, new)
-                if memory:
-                    memory.add(seen.t, seen.detail)
-            yield order[step], begun, points
-
-    def _observe(self, order: range, step: int) -> Observation:
-        """The frame ``order[step]``. The tracker counts steps, so it cannot tell that time may run backwards."""
-        frames, t, before = self._inputs.frames, order[step], order[max(step - 1, 0)]
-        working, detail = resized(np.ascontiguousarray(frames[t]), self._size)
-        own = unit(self._networks.describe(working, detail))
-        features = needed(self._inputs.features, "features")[t, ..., -FEATURE_CHANNELS:].astype(np.float32)
-        cells = np.dstack([own, FEATURE_LENGTH * unit(np.atleast_3d(cv2.resize(features, own.shape[1::-1])))])
-        earlier = range(max(step - GAPS[step % len(GAPS)], 0), step)
-        far_step = next((other for other in earlier if self._flows.has(order[other], t)), step)
-        near, far = (_SharedFlows(self._flows, (source, t), self._size) for source in (before, order[far_step]))
-        motion = overall_motion(near, self._size, frames[before], frames[t])
-        return Observation(step, self._size, detail, DescriptorMap(cells, self._size), near, far, far_step, *motion)
-
-
-def _cues_of(points: Points) -> dict[str, np.ndarray]:
-    return {
-        "followed": np.ones(1),
-        "score": _score_cue(points.score),
-        "in sight": 2 * points.in_sight - 1,
-        "doubt": np.log(1.01 - points.confidence) / 2 + 1,
-        "error": np.log(0.2 + points.error.clip(max=30)),
-        "jump": np.log1p(points.jump / 4),
-        "was absent": points.was_absent,
-    }
-
-
-def _score_cue(score: np.ndarray | float) -> np.ndarray:
-    return 4 * np.asarray(score) - 2
-
-
-class _SharedFlows(NamedTuple):
-    """The ``flows`` of a ``pair`` of frames, as a :class:`.live.scene.Motion` in frames of ``size`` (H, W)."""
-
-    flows: Flows
-    pair: tuple[int, int]
-    size: tuple[int, int]
-
-    def follow(self, xy: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-        there = self._moved(xy, *self.pair)
-        return there, length(self.origin(there) - xy)
-
-    def origin(self, xy: np.ndarray) -> np.ndarray:
-        return self._moved(xy, *self.pair[::-1])
-
-    def _moved(self, xy: np.ndarray, source: int, target: int) -> np.ndarray:
-        if source == target:
-            return xy
-        points = scale_index(xy.reshape(-1, 2), self.size, self.flows.size)
-        moved = points + np.nan_to_num(self.flows.sample(source, target, points))
-        return scale_index(moved, self.flows.size, self.size).reshape(xy.shape)

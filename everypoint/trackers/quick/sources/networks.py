@@ -8,12 +8,13 @@ import numpy as np
 
 from everypoint.config.trackers import AllTrackerPreset
 from everypoint.trackers import base
-from everypoint.trackers.quick.sources.base import Source
+from everypoint.trackers.quick.past import KeyPast
+from everypoint.trackers.quick.sources.base import KeySource
 from everypoint.trackers.quick.video import KeyVideo
 from everypoint.trackers.selection.candidates import Candidate, tracked
 
 
-def open_source(video: KeyVideo) -> Source:
+def open_source(video: KeyVideo) -> KeySource:
     """Load the networks."""
     preset, inputs, trained, direct = video.preset, video.inputs, None, None
     if preset.alltracker is not None:
@@ -23,8 +24,16 @@ def open_source(video: KeyVideo) -> Source:
 
         direct = DirectMatches.by_raft(inputs.frames, video.chains.evidence.store, preset.direct, video.device)
 
-    def propose(queries: np.ndarray, others: Sequence[Candidate]) -> list[Candidate]:
-        candidates = [direct.candidate(queries, others[0].xy, others[0].visible)] if direct else []
+    def from_queries(queries: np.ndarray, track: Candidate) -> list[Candidate]:
+        candidates = [direct.candidate(queries, track.xy, track.visible)] if direct else []
         return candidates + ([tracked("trained", *trained(queries)[:2])] if trained else [])
+
+    def propose(queries: np.ndarray, others: Sequence[Candidate], past: KeyPast | None = None) -> list[Candidate]:
+        if past is None:
+            return from_queries(queries, others[0])
+        if not (chosen := past.starts.is_anchored).any():
+            return []
+        found = from_queries(past.key_anchors[chosen], others[0].part(np.s_[:, chosen]))
+        return [of.deformed(past.starts.shapes[chosen]).among(others[0], chosen) for of in found]
 
     return propose

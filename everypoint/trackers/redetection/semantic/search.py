@@ -33,8 +33,14 @@ from everypoint.correspondences.features.key_frames import KeyFrames
 from everypoint.correspondences.flow.live import LiveFlows
 from everypoint.correspondences.flow.pairs import plan_pairs
 from everypoint.geometry import inside_index, length, scale_index
-from everypoint.trackers.confidence.regression import Predictors, Weights, predicted, weighted, weights_of
-from everypoint.trackers.redetection.loop import REDETECTED_CONFIDENCE
+from everypoint.trackers.confidence.regression import (
+    REDETECTED_CONFIDENCE,
+    Predictors,
+    Weights,
+    predicted,
+    weighted,
+    weights_of,
+)
 from everypoint.trackers.redetection.semantic.candidates import Candidates, candidates_of
 from everypoint.trackers.redetection.semantic.shifts import shifts_of
 

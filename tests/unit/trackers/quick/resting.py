@@ -13,7 +13,7 @@ def leave_points_at_rest(monkeypatch):
     """Replace the sources of the key frames by one whose tracks stay at their queries, and are called visible."""
 
     def open_source(video):
-        def propose(queries, _):
+        def propose(queries, *_):
             xy = np.array(at_rest(queries, len(video.inputs.frames)).xy)
             visible = np.ones(xy.shape[:2], bool)
             track = tracked("track", xy, visible).with_cues({"exact": ~visible, "held": ~visible})

@@ -15,8 +15,8 @@ from everypoint.trackers.selection.candidates import Candidate
 from everypoint.trackers.track_inputs import TrackInputs
 from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.correspondences.flow.test_key_motion import panned
+from tests.unit.trackers.quick.short_steps import shorten_steps
 from tests.unit.trackers.test_independence import CHEAP, TOLERANCE_PX
-from tests.unit.trackers.windows.short import shorten_windows
 
 TIMES, KEYS = np.arange(25), np.arange(0, 25, 6)
 SWING = 0.5 * np.sin(2 * np.pi * TIMES / 3)  # at rest in all key frames
@@ -135,7 +135,7 @@ def options(tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize("window", [96, 6], ids=["whole", "windows"])
 def test_quick_keeps_a_swing_and_tracks_points_independently(options, monkeypatch, window):
-    shorten_windows(monkeypatch, window, overlap=window // 3)
+    shorten_steps(monkeypatch, window, lag=window // 3)
     monkeypatch.setattr("everypoint.trackers.quick.focus.CERTAIN", 2)  # template alignment finishes no point alone
     wave = np.sin(2 * np.pi * np.arange(48) / 3)
     shifts = 0.5 * wave + 0.1 * np.arange(48)
@@ -169,7 +169,7 @@ def test_the_tracks_do_not_depend_on_the_number_of_threads(options, monkeypatch)
 @pytest.mark.slow
 @pytest.mark.parametrize("every_frame", [False, True])
 def test_overlapping_windows_encode_each_key_frame_once(options, monkeypatch, every_frame):
-    shorten_windows(monkeypatch, 8, overlap=3)
+    shorten_steps(monkeypatch, 8, lag=3)
     monkeypatch.setattr("everypoint.trackers.quick.focus.CERTAIN", 2)  # no window is skipped
     calls, forward = [], Trunk.forward
     monkeypatch.setattr(Trunk, "forward", lambda *given: calls.append(1) or forward(*given))

@@ -1,4 +1,4 @@
-"""Regions and skipped windows, with a tracker that follows the brightest spot of whatever frames it gets."""
+"""Regions and skipped steps, with a tracker that follows the brightest spot of whatever frames it gets."""
 
 import cv2
 import numpy as np
@@ -10,7 +10,10 @@ from everypoint.base.track_arrays import TrackArrays, TracksWithError
 from everypoint.trackers.base import TrackInputs
 from everypoint.trackers.flight.launch import keeps_colours
 from everypoint.trackers.quick.focus import Focused
-from everypoint.trackers.quick.video import Placement
+from everypoint.trackers.quick.steps import Steps
+from everypoint.trackers.quick.sweeper import QuickSweeper
+from everypoint.trackers.quick.video import AllFrames, Placement
+from everypoint.trackers.sweep.driver import Sweep
 
 SIZE, FRAMES = (400, 600), 6
 PATH = np.float32([200, 150]) + np.arange(FRAMES, dtype=np.float32)[:, None] * np.float32([3.25, 1.5])
@@ -32,7 +35,7 @@ class Opened(list):
     def open(self, inputs: TrackInputs, _: float = 1.0, placement: Placement = WHOLE):
         self.append(inputs.frames.shape[1:3])
 
-        def follow(queries: np.ndarray) -> TrackArrays:
+        def follow(queries: np.ndarray, _=None) -> TrackArrays:
             sums = [cv2.moments(frame[..., 0].astype(np.float32) + 1e-6) for frame in inputs.frames]
             xy = np.float32([[[one["m10"] / one["m00"], one["m01"] / one["m00"]]] for one in sums])
             xy[[one["m00"] < 99 for one in sums]] = -9  # it has left
@@ -41,8 +44,20 @@ class Opened(list):
 
         return follow
 
-    def focused(self, inputs: TrackInputs, skip: bool = False) -> Focused:
-        return Focused(inputs, self.open, lambda: self.open(inputs), skip)
+    def focused(self, inputs: TrackInputs) -> Focused:
+        return Focused(inputs, self.open, lambda: self.open(inputs))
+
+    def in_a_step(self, frames: np.ndarray):
+        """The tracker of frames that are the first step of a sweep."""
+        focused, video = self.focused(inputs := TrackInputs(frames)), AllFrames.of(inputs)
+
+        def follow(queries: np.ndarray) -> TracksWithError:
+            sweep, found = Sweep.of(queries, 1, len(frames)), []
+            steps = Steps(np.arange(len(frames)), frames.shape[1:3], 1)
+            QuickSweeper(video, steps, lambda _, *given: found.append(focused(*given)) or found[0], sweep).step(0)
+            return found[0]
+
+        return follow
 
 
 @pytest.mark.parametrize("scale", [1, 2, pytest.param(4, marks=pytest.mark.slow)])
@@ -117,7 +132,7 @@ def test_a_region_has_its_part_of_the_objects():
     frames, regions = spots(PATH), []
     labels = (frames[:, 1::4, 1::4, 0] > 100).astype(np.uint8)
     inputs = TrackInputs(frames, labels=lambda some: labels[some])
-    Focused(inputs, lambda cut, *more: regions.append(cut) or Opened().open(cut, *more), None, skip=False)(QUERY)
+    Focused(inputs, lambda cut, *more: regions.append(cut) or Opened().open(cut, *more), None)(QUERY)
     images = regions[0].frames[..., 0] > 100, regions[0].labels(range(FRAMES))
     in_frames, in_labels = (np.argwhere(of[-1]).mean(0) / of.shape[1:] for of in images)
     np.testing.assert_allclose(in_labels, in_frames, atol=0.03)  # a cell of the labels
@@ -126,7 +141,7 @@ def test_a_region_has_its_part_of_the_objects():
 @pytest.mark.slow
 def test_no_tracker_is_opened_for_points_of_which_templates_are_certain():
     opened, queries = Opened(), np.vstack([QUERY, [[0, 200, 185]]]).astype(np.float32)  # the second lies on black
-    focused = opened.focused(TrackInputs(spots(PATH)), skip=True)
+    focused = opened.in_a_step(spots(PATH))
     alone = focused(QUERY)
     assert not opened
     np.testing.assert_allclose(alone.tracks[:, 0], PATH, atol=0.15)
@@ -157,10 +172,11 @@ def test_progress_covers_the_preparation(monkeypatch):
 def test_a_certain_template_finishes_a_point_only_if_its_colours_stay(monkeypatch):
     def at_rest(_, queries, *__):
         certain = np.ones((FRAMES, len(queries)), np.float32)
-        return TracksWithError(np.tile(queries[:, 1:], (FRAMES, 1, 1)), certain > 0, certain, 0 * certain)
+        tracks = TracksWithError(np.tile(queries[:, 1:], (FRAMES, 1, 1)), certain > 0, certain, 0 * certain)
+        return tracks, np.tile(np.eye(2, dtype=np.float32), (FRAMES, len(queries), 1, 1))
 
-    monkeypatch.setattr("everypoint.trackers.quick.focus.track_until_unsure", at_rest)
-    focused = (opened := Opened()).focused(TrackInputs(spots(PATH)), skip=True)
+    monkeypatch.setattr("everypoint.trackers.draft.tracker.Draft.continued", at_rest)
+    focused = (opened := Opened()).in_a_step(spots(PATH))
     focused(np.float32([[0, 520, 320]]))  # on the square
     assert not opened
     np.testing.assert_allclose(focused(QUERY).tracks[:, 0], PATH, atol=0.05)
@@ -171,7 +187,7 @@ def test_a_turning_corner_is_finished_by_its_template():
     turns = [cv2.getRotationMatrix2D((79.5, 79.5), 2 * t, 1) for t in range(FRAMES)]
     frames = np.array([cv2.warpAffine(np.dstack(3 * [board]), turn, (160, 160)) for turn in turns])
     queries = np.float32([[0, 79.5, 79.5]])
-    found = (opened := Opened()).focused(TrackInputs(frames), skip=True)(queries)
+    found = (opened := Opened()).in_a_step(frames)(queries)
     assert not keeps_colours(frames, queries, found.tracks).all()
     assert not opened
     np.testing.assert_allclose(found.tracks, 79.5, atol=0.1)

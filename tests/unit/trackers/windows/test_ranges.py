@@ -5,9 +5,6 @@ import itertools
 import numpy as np
 import pytest
 
-from everypoint.config.cost import HELD_MB, LARGE_PIXELS, Size
-from everypoint.config.presets import load_preset
-from everypoint.trackers.clip import tracked_windows
 from everypoint.trackers.windows.ranges import sliding_windows, windows_around, windows_of
 
 
@@ -51,10 +48,3 @@ def test_windows_are_as_long_as_their_users_need(size):
         for t, window in enumerate(around[number] for number in around.at(range(frames))):
             assert set(range(max(0, t - size), min(frames, t + size + 1))) <= set(window)
             assert len(window) <= 3 * size
-
-
-def test_quick_joins_two_windows_if_their_flows_fit_in_memory():
-    size = 1000, LARGE_PIXELS // 1000
-    assert [len(tracked_windows(frames, size)) for frames in (1, 97, 160, 161)] == [1, 1, 1, 2]
-    assert load_preset("quick").live_flow.cost_in_memory(Size(160, *size))[1] < HELD_MB
-    assert len(tracked_windows(97, (1080, 1920))) == 2

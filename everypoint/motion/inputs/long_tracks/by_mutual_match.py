@@ -14,8 +14,7 @@ from everypoint.base.artifacts.stored_tracks import DOUBTFUL
 from everypoint.base.track_arrays import TracksWithError
 from everypoint.geometry import length
 from everypoint.trackers.alignment.appearance import Appearance, FeatureVolume
-from everypoint.trackers.confidence.regression import MODEL_VISIBLE_ABOVE
-from everypoint.trackers.redetection.loop import REDETECTED_CONFIDENCE
+from everypoint.trackers.confidence.regression import MODEL_VISIBLE_ABOVE, REDETECTED_CONFIDENCE
 from everypoint.trackers.redetection.matcher import FeatureMatcher
 
 SEARCH_EVERY_FRAMES, MIN_LOST_FRAMES = 3, 8

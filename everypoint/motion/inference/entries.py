@@ -2,7 +2,7 @@
 
 The sweeps are those of ``draft`` and ``live``. A point keeps its state in them through the whole video, so its query's
 template is never replaced, and ``live`` searches it by matching whole frames. They propose a place, from which the
-window's own tracker follows the point both ways. ``quick`` and ``best`` then merge both tracks; see ``merging``.
+window's own model follows the point both ways.
 """
 
 from __future__ import annotations
@@ -14,18 +14,16 @@ from typing import NamedTuple
 
 import numpy as np
 
-from everypoint.base.track_arrays import TracksWithError, beyond_queries, cut
+from everypoint.base.track_arrays import TracksWithError, cut, most_confident_frames
 from everypoint.config.cost import POINTS_PER_SWEEP
 from everypoint.config.trackers import LivePreset
 from everypoint.config.tracking.draft import DraftOptions
 from everypoint.trackers import draft
 from everypoint.trackers.alignment.texture import surfaces_of
-from everypoint.trackers.selection.cues import unit_px
 from everypoint.trackers.sweep.driver import Sweeps, SweepTracker
 from everypoint.trackers.track_inputs import TrackInputs
-from everypoint.trackers.windows.merging import MIN_CONFIDENCE, merged
 
-CONFIDENT_SHARE = 0.9  # of its highest confidence in some frames, which a point needs in the frame of its entry
+MIN_CONFIDENCE = 0.5  # of a sweep's position that is used
 SURE = 0.9  # confidence from which no further sweep is asked
 UNCONFIRMED = 0.8  # the highest confidence of a tracked entry, since the window before may not have seen its query
 
@@ -48,13 +46,13 @@ class Entries(NamedTuple):
 
         Where its confidence is low, a point may lie on an occluder, which the next window would follow.
         """
-        entries, times = cls.at(np.full((len(rows), 3), np.nan), 0), np.array(frames, int)
-        visible, confidence = tracks.visible[times][:, rows], tracks.confidence[times][:, rows]
-        is_good = visible & (confidence >= CONFIDENT_SHARE * confidence.max(0, where=visible, initial=0))
-        if (is_seen := is_good.any(0)).any():
-            t = times[np.where(is_good, np.abs(times - seam)[:, None], np.inf).argmin(0)][is_seen]
-            at = t, rows[is_seen]
-            entries.put(is_seen, cls(np.column_stack([t, tracks.tracks[at]]), tracks.confidence[at], tracks.error[at]))
+        entries = cls.at(np.full((len(rows), 3), np.nan), 0)
+        if frames:
+            shared = cut(tracks, range(min(frames), max(frames) + 1), rows)
+            t, is_seen = most_confident_frames(shared, np.array(frames) - min(frames), seam - min(frames))
+            at = min(frames) + t[is_seen], rows[is_seen]
+            places = np.column_stack([at[0], tracks.tracks[at]])
+            entries.put(is_seen, cls(places, tracks.confidence[at], tracks.error[at]))
         return entries
 
     @property
@@ -93,21 +91,6 @@ class SweepSearch:
             is_surer = found.confidence >= np.maximum(entries.confidence[asked], MIN_CONFIDENCE)
             entries.put(asked[is_surer], found.of(is_surer))
         return entries
-
-    def merge(self, found: TracksWithError, rows: np.ndarray, frames: range, direction: int) -> None:
-        """Merge the sweeps of one direction into the tracks ``found`` of some points in a window, in place.
-
-        A sweep is asked only for the textured points that are still unsure in any of the ``frames``. Only the last
-        one, which is the best, fills in occluded positions.
-        """
-        is_usable = beyond_queries(self._queries[rows], np.array(frames), direction) & ~self._is_plain[rows]
-        for sweeps in self._sweeps:
-            asked = np.flatnonzero((is_usable & (found.confidence < SURE)).any(0))
-            sweeps.reach(frames[::direction], rows[asked])
-            swept = cut(sweeps.tracks, frames, rows[asked])
-            may_change = is_usable & (found.visible | (sweeps is self._sweeps[-1]))
-            swept = swept._replace(visible=swept.visible & may_change[:, asked])
-            found.put(asked, merged(found.columns(asked), swept, unit_px(self._images.shape[1:3])))
 
     @functools.cached_property
     def _is_plain(self) -> np.ndarray:

@@ -5,9 +5,9 @@ import pytest
 
 from everypoint.base.track_arrays import TracksWithError
 from everypoint.geometry import inside_index
+from everypoint.motion.inputs.long_tracks.by_mutual_match import ByMutualMatch
+from everypoint.motion.inputs.long_tracks.redetection import redetect
 from everypoint.trackers.alignment.appearance import FeatureVolume
-from everypoint.trackers.redetection.by_mutual_match import ByMutualMatch
-from everypoint.trackers.redetection.loop import redetect
 
 FRAMES, SIZE, CELL = 16, (64, 256), 8
 TIMES = np.arange(FRAMES)[:, None]

@@ -1,21 +1,17 @@
-"""Long videos in parts, and many points in blocks: the same tracks as in one piece, and lost points come back."""
+"""Models in windows: the same tracks as in one piece, and lost points come back."""
 
 from __future__ import annotations
 
-import contextlib
-import weakref
 from types import SimpleNamespace
 
 import numpy as np
 import pytest
 
 from everypoint.base.host import progress
-from everypoint.base.track_arrays import TrackArrays, TracksWithError, empty_tracks
-from everypoint.trackers.windows import tracker
-from everypoint.trackers.windows.checkpoint import Checkpoints
-from everypoint.trackers.windows.entries import Entries
+from everypoint.base.track_arrays import TrackArrays, TracksWithError
+from everypoint.motion.inference.across_windows import WindowedTracker
+from everypoint.motion.inference.entries import Entries
 from everypoint.trackers.windows.ranges import Windows
-from everypoint.trackers.windows.tracker import WindowedTracker, in_blocks
 
 FRAMES, SIZE = 50, (40, 60)
 
@@ -76,33 +72,6 @@ def test_every_window_is_opened_once_where_all_queries_are_in_the_first_frame():
     opened = []
     WindowedTracker(numbered(), WINDOWS, open_exact(opened=opened))(some_queries([0, 0]))
     assert opened == WINDOWS
-
-
-def test_windows_that_are_kept_are_opened_once():
-    opened, queries = [], some_queries([0, 49])
-    kept = WindowedTracker(numbered(), WINDOWS, open_exact(opened=opened), keep=len(WINDOWS))
-    kept.prepare()
-    assert opened == WINDOWS
-    for mine, theirs in zip(kept(queries), TracksWithError.of(truth(queries)), strict=True):
-        np.testing.assert_allclose(mine, theirs, atol=1e-4)
-    assert opened == WINDOWS
-
-
-@pytest.mark.parametrize("lazy", [False, True])
-def test_the_window_before_is_open_while_the_next_one_is_prepared_and_no_other(lazy):
-    exact, alive, counts = open_exact(), weakref.WeakSet(), []
-
-    def open_window(*part):
-        def follow(queries):
-            counts.extend([len(alive) - 1] * lazy)
-            return exact(*part)(queries)
-
-        counts.extend([len(alive)] * (not lazy))
-        alive.add(follow)
-        return follow
-
-    WindowedTracker(numbered(), WINDOWS, open_window, lazy=lazy)(some_queries([0]))
-    assert counts == [0] + [1] * (len(WINDOWS) - 1)
 
 
 def test_no_track_is_surer_than_where_it_comes_from():
@@ -183,72 +152,6 @@ def test_a_track_fades_from_one_window_into_the_next():
     np.testing.assert_allclose(off, 0.5 * np.array([0, 0, 1 / 5, 4 / 5, 9 / 5, 16 / 5, 5, 6]), atol=1e-4)
 
 
-def test_only_points_from_other_windows_are_followed_in_the_given_context():
-    exact, away, calls = open_exact(), [], []
-
-    @contextlib.contextmanager
-    def context():
-        away.append(True)
-        yield
-        away.pop()
-
-    def open_window(images, first):
-        return lambda places: calls.append((first, len(places), bool(away))) or exact(images, first)(places)
-
-    windows = Windows([range(30), range(20, 50)])
-    WindowedTracker(numbered(), windows, open_window, away_from_query=context)(some_queries([0, 1, 49]))
-    assert calls == [(0, 2, False), (20, 1, False), (20, 2, True), (0, 1, True)]
-
-
-def test_a_stopped_job_continues_after_its_last_window(tmp_path):
-    queries, opened = some_queries([0, 49]), []
-    exact = open_exact(opened=opened)
-
-    def stopped(*part):
-        if len(opened) == 3:
-            raise KeyboardInterrupt
-        return exact(*part)
-
-    with pytest.raises(KeyboardInterrupt):
-        WindowedTracker(numbered(), WINDOWS, stopped, checkpoints=Checkpoints(tmp_path, "a", 9))(queries)
-    found = WindowedTracker(numbered(), WINDOWS, exact, checkpoints=Checkpoints(tmp_path, "a", 9))(queries)
-    steps = 2 * len(WINDOWS) - 1  # both ways in time
-    assert len(opened) == steps
-    for mine, theirs in zip(found, TracksWithError.of(truth(queries)), strict=True):
-        np.testing.assert_allclose(mine, theirs, atol=1e-4)
-    WindowedTracker(numbered(), WINDOWS, exact, checkpoints=Checkpoints(tmp_path, "b", 9))(queries)  # of other options
-    assert len(opened) == 2 * steps
-    for path in tmp_path.iterdir():
-        path.write_bytes(b"damaged")
-    assert WindowedTracker(numbered(), WINDOWS, exact, checkpoints=Checkpoints(tmp_path, "a", 9))(queries).visible.all()
-
-
-@pytest.mark.parametrize("windows", [WINDOWS, Windows([range(FRAMES)])], ids=["five windows", "one"])
-def test_a_stopped_job_continues_after_its_last_block_of_points(tmp_path, windows):
-    queries, blocks = some_queries([0, 49, 25, 7, 0, 33, 13]), []
-
-    def tracked(folder, stop=None):
-        def open_window(*part):
-            def follow(places):
-                if len(blocks) == stop:
-                    raise KeyboardInterrupt
-                blocks.append(len(places))
-                return open_exact()(*part)(places)
-
-            return follow
-
-        return WindowedTracker(numbered(), windows, open_window, checkpoints=Checkpoints(folder, "a", 2))(queries)
-
-    expected, every = tracked(tmp_path / "whole"), blocks.copy()
-    blocks.clear()
-    with pytest.raises(KeyboardInterrupt):
-        tracked(tmp_path, stop=3)
-    np.testing.assert_equal(tracked(tmp_path), expected)
-    assert blocks == every
-    assert max(blocks) == 2
-    np.testing.assert_allclose(expected.tracks, truth(queries).tracks, atol=1e-4)
-
-
 def test_progress_grows_steadily_from_window_to_window(monkeypatch):
     told, exact = [], open_exact()
     monkeypatch.setattr(progress, "listeners", [told.append])
@@ -263,17 +166,3 @@ def test_progress_grows_steadily_from_window_to_window(monkeypatch):
     assert told == sorted(told)
     assert told[-1] == 1
     assert max(np.diff(told)) < 1 / steps
-
-
-def test_blocks_of_points_change_nothing(monkeypatch):
-    monkeypatch.setattr(tracker, "POINTS_AT_ONCE", 3)
-    queries, sizes = some_queries(np.arange(8)), []
-
-    def follow(some: np.ndarray) -> TrackArrays:
-        sizes.append(len(some))
-        return truth(some)
-
-    for mine, theirs in zip(in_blocks(follow)(queries), TracksWithError.of(truth(queries)), strict=True):
-        np.testing.assert_array_equal(mine, theirs)
-    assert sizes == [3, 3, 2]
-    assert in_blocks(lambda some: empty_tracks(5, some))(queries[:0]).visible.shape == (5, 0)

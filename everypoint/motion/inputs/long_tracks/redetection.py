@@ -9,7 +9,6 @@ import numpy as np
 
 from everypoint.base.track_arrays import TrackArrays, TracksWithError
 
-REDETECTED_CONFIDENCE = 0.5  # of a point that was lost and found again, at most
 Found = TypeVar("Found", TrackArrays, TracksWithError)
 
 

@@ -1,0 +1,49 @@
+"""Nested named tuples of arrays that have one row per point, such as the state of a tracker."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import Any, TypeVar, cast
+
+import numpy as np
+
+Tree = TypeVar("Tree")  # an array, None, or a named tuple of trees
+
+
+def map_arrays(function: Callable[..., np.ndarray], *trees: Tree) -> Tree:
+    """Apply a function to the corresponding arrays of some trees."""
+    if (first := cast(Any, trees[0])) is None:
+        return trees[0]
+    if isinstance(first, np.ndarray):
+        return function(*trees)  # type: ignore[return-value]
+    return first._make(map_arrays(function, *parts) for parts in zip(*trees, strict=True))  # type: ignore[call-overload]
+
+
+def arrays_in(tree: Any) -> Iterator[np.ndarray]:
+    """All arrays of a tree, in the order in which :func:`map_arrays` visits them."""
+    if isinstance(tree, np.ndarray):
+        yield tree
+    elif tree is not None:
+        for part in tree:
+            yield from arrays_in(part)
+
+
+def take(tree: Tree, rows: np.ndarray | slice) -> Tree:
+    """Some rows. As in numpy, a slice gives views."""
+    return map_arrays(lambda array: array[rows], tree)
+
+
+def copied(tree: Tree) -> Tree:
+    """A copy of all arrays."""
+    return map_arrays(np.ndarray.copy, tree)
+
+
+def concatenated(*trees: Tree) -> Tree:
+    """The rows of several trees, one after another."""
+    return map_arrays(lambda *arrays: np.concatenate(arrays), *trees)
+
+
+def overwrite(tree: Tree, other: Tree, where: np.ndarray) -> None:
+    """Replace the rows ``where``, bool [N], by the same rows of another tree."""
+    for mine, theirs in zip(arrays_in(tree), arrays_in(other), strict=True):
+        mine[where] = theirs[where]

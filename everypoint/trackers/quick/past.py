@@ -1,0 +1,168 @@
+"""What the sources and the selection know of the frames before a step of the sweep. A short video has no such past."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import Any, NamedTuple, cast
+
+import numpy as np
+
+from everypoint.base.array_trees import copied, overwrite, take
+from everypoint.geometry import Scaling, length
+from everypoint.trackers.alignment.patches import warps
+from everypoint.trackers.causal import Estimates
+from everypoint.trackers.quick.memory import LAST, NEVER, Memory
+from everypoint.trackers.quick.query_looks import QueryLooks
+from everypoint.trackers.quick.video import AllFrames, KeyVideo
+from everypoint.trackers.selection.candidates import Candidate, at_rest
+from everypoint.trackers.selection.cues import Origin, unit_px
+
+SURE = 0.5  # confidence from which a decided position can restart a source
+ASTRAY_UNITS = 8.0  # from such a position, beyond which a source has lost its point; see `unit_px`
+MAX_AGE = 64  # key frames since a query; the selection's training has hardly any longer tracks
+TEMPLATE, FEATURES = "template", "features"  # names in the memory
+
+
+def warps_name(kind: str) -> str:
+    """The name under which the memory has the position and shape of a candidate."""
+    return f"{kind} warp"
+
+
+class Step(NamedTuple):
+    """One step of a sweep. Its key frames are counted from 0, in the order of time."""
+
+    direction: int
+    handover: int  # the key frame in which the next step starts, and for which the sources save their state
+    elapsed: int  # key frames of the video before the step's start, in its direction
+
+
+class Starts(NamedTuple):
+    """Where n points begin a step: at their queries, or where the step before has put them."""
+
+    rows: np.ndarray  # int, among the points of the sweep
+    query: np.ndarray  # [n, 2], wherever its frame is
+    age: np.ndarray  # key frames since then
+    is_new: np.ndarray  # whether that frame belongs to this step
+    decided: Estimates  # in the frame of the start
+    shapes: np.ndarray  # [n, 2, 2], how the surroundings have deformed from the query to there
+    anchors: np.ndarray  # [n, 3] (t, x, y index), a confident place in the step, from which flows are chained
+    is_anchored: np.ndarray  # else the point is lost, and its anchor is its start
+
+    @property
+    def is_sure(self) -> np.ndarray:
+        """Whether the decided position is good enough to restart a source from it."""
+        return np.asarray(self.decided.visible & (self.decided.confidence >= SURE))
+
+
+@dataclass(frozen=True)
+class Past:
+    """The past of n points in one step. ``all_looks`` and ``memory`` have rows for all points of the sweep.
+
+    These have the coordinates of the whole frames, since the key frames of each step may show another region.
+    """
+
+    step: Step
+    starts: Starts
+    all_looks: QueryLooks
+    memory: Memory
+
+    def part(self, chosen: np.ndarray | slice) -> Past:
+        """That of some points."""
+        return replace(self, starts=take(self.starts, chosen))
+
+    def started_later(self, chosen: np.ndarray, places: np.ndarray, decided: Estimates, shapes: np.ndarray) -> Past:
+        """The past if the ``chosen`` points, bool [n], start at ``places`` [n, 3] up to which they are tracked."""
+        starts = copied(self.starts)
+        overwrite(starts, starts._replace(anchors=places, is_anchored=chosen, decided=decided, shapes=shapes), chosen)
+        return replace(self, starts=starts)
+
+    def looks(self, name: str) -> Any:
+        """One field of :class:`QueryLooks`."""
+        return take(getattr(self.all_looks, name), self.starts.rows)
+
+    def has_saved(self, name: str) -> np.ndarray:
+        """Which points have a state of this name, from any step; bool [n]."""
+        return np.asarray(self.memory.saved_in(name, self.starts.rows) != NEVER)
+
+    def is_current(self, name: str) -> np.ndarray:
+        """Which points have such a state for the start of this step; bool [n]."""
+        return np.asarray(self.memory.saved_in(name, self.starts.rows) == LAST)
+
+    def load(self, name: str, into: Any, where: np.ndarray) -> None:
+        """See :meth:`Memory.load`."""
+        self.memory.load(name, self.starts.rows, into, where)
+
+    def save(self, name: str, tree: Any) -> None:
+        """See :meth:`Memory.save`."""
+        self.memory.save(name, self.starts.rows, tree)
+
+    def save_warps(self, kind: str, warp: np.ndarray) -> None:
+        """Save the shapes and positions [n, 2, 3] that a source has at the handover, in the whole frames."""
+        self.save(warps_name(kind), warp)
+
+
+@dataclass(frozen=True)
+class KeyPast(Past):
+    """The past as the sources of some key frames need it. The further fields have the coordinates of those."""
+
+    frames: AllFrames
+    key_anchors: np.ndarray  # [n, 3]
+    features: np.ndarray  # [n, C], taken once, at the anchor of the first step in which a point has needed any
+    fine_pass: Candidate  # it runs before the other sources, because it finds anchors for lost points
+
+    @classmethod
+    def of(cls, past: Past, frames: AllFrames, video: KeyVideo, key_queries: np.ndarray) -> KeyPast:
+        """The past for the prepared key frames ``video`` of some ``frames``, before the fine pass has moved a point."""
+        anchors = frames.on_key_frames(past.starts.anchors)[0]
+        features = video.chains.evidence.appearance(anchors).own
+        past.load(FEATURES, features, past.has_saved(FEATURES))
+        past.save(FEATURES, features)
+        unmoved = at_rest(key_queries, len(frames.keys.times))
+        return cls(past.step, past.starts, past.all_looks, past.memory, frames, anchors, features, unmoved)
+
+    @property
+    def to_keys(self) -> Scaling:
+        """From the coordinates of the whole frames to those of the key frames."""
+        return self.frames.placement.to_keys
+
+    def part(self, chosen: np.ndarray | slice) -> KeyPast:
+        starts, anchors, features = take(self.starts, chosen), self.key_anchors[chosen], self.features[chosen]
+        fine_pass = self.fine_pass.part(np.s_[:, chosen])
+        return replace(self, starts=starts, key_anchors=anchors, features=features, fine_pass=fine_pass)
+
+    def anchored_at(self, chosen: np.ndarray, keys: np.ndarray, xy: np.ndarray) -> KeyPast:
+        """The past if the ``chosen`` points, bool [n], get new anchors: ``xy`` [n, 2] in the key frames ``keys``."""
+        starts, key_anchors = copied(self.starts), self.key_anchors.copy()
+        key_anchors[chosen] = np.column_stack([keys, xy])[chosen]
+        starts.anchors[chosen] = np.column_stack([self.frames.keys.times[keys], self.to_keys.inverse.of(xy)])[chosen]
+        starts.is_anchored[chosen] = True
+        return replace(self, starts=starts, key_anchors=key_anchors)
+
+    def resume(self, kind: str, key_queries: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        """The warps [n, 2, 3] at which a source starts, and the points, bool [n], for which they are its own.
+
+        It starts again at the decided position if it has skipped a point in the step before, or has lost it.
+        """
+        own, is_current = warps(self.starts.decided.xy), self.is_current(warps_name(kind))
+        self.load(warps_name(kind), own, is_current)
+        is_far = length(own[..., 2] - self.starts.decided.xy) > ASTRAY_UNITS * unit_px(self.frames.size)
+        continues = is_current & ~(is_far & self.starts.is_sure)
+        carried = warps(self.to_keys.of(own[..., 2]), own[..., :2])
+        return np.where(continues[:, None, None], carried, warps(key_queries[:, 1:], self.starts.shapes)), continues
+
+    def save_candidate(self, candidate: Candidate) -> None:
+        """Save where a candidate with shapes lies at the handover, for :meth:`resume`."""
+        xy, shape = candidate.xy[self.step.handover], cast(np.ndarray, candidate.shape)[self.step.handover]
+        self.save_warps(candidate.kind, warps(self.to_keys.inverse.of(xy), shape))
+
+    def origin(self) -> Origin:
+        """What the cues of the key frames compare with."""
+        thumbnail = None if self.frames.placement.is_region else self.looks("thumbnail")
+        xy, age = self.to_keys.of(self.starts.query), self.starts.age.clip(max=MAX_AGE)
+        return Origin(self.looks("looks"), self.to_keys.zoom, xy, age, thumbnail, self.features)
+
+    def not_enlarged_origin(self) -> Origin:
+        """The same for the cues of all frames."""
+        xy = Scaling.between(self.frames.size, self.frames.not_enlarged.frames.shape[1:3]).of(self.starts.query)
+        age = self.starts.age.clip(max=MAX_AGE)
+        return Origin(self.looks("not_enlarged_looks"), 1.0, xy, age, self.looks("thumbnail"))

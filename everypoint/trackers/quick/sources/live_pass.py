@@ -1,0 +1,213 @@
+"""One pass of the live tracker through the key frames, on the flows and features that are already there."""
+
+from __future__ import annotations
+
+import functools
+import itertools
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from typing import NamedTuple
+
+import cv2
+import numpy as np
+
+from everypoint.base.array_trees import copied, overwrite
+from everypoint.base.host.threads import ahead
+from everypoint.geometry import Scaling, length, scale_index
+from everypoint.trackers.alignment.patches import warps
+from everypoint.trackers.chaining.cycle import Flows
+from everypoint.trackers.live.descriptors import DescriptorMap, unit
+from everypoint.trackers.live.frames import resized, working_size
+from everypoint.trackers.live.networks import FEATURE_LENGTH, Networks
+from everypoint.trackers.live.points import Points
+from everypoint.trackers.live.revisits import revisit
+from everypoint.trackers.live.scene import Observation, overall_motion
+from everypoint.trackers.live.templates import without_shear
+from everypoint.trackers.live.tracker import advance_all
+from everypoint.trackers.quick.flow_chains import flow_threads
+from everypoint.trackers.quick.memory import VIEWS
+from everypoint.trackers.quick.past import KeyPast
+from everypoint.trackers.revisit.memory import ViewMemory
+from everypoint.trackers.selection.candidates import Candidate
+from everypoint.trackers.track_inputs import TrackInputs, needed
+
+FINE, COARSE = "fine pass", "coarse pass"
+WORKING_SIDES = {FINE: 320, COARSE: 192}
+GAPS = (4, 16, 8, 16)  # frames that the long flow bridges, one after another
+FEATURE_CHANNELS = 48  # of the whitened features, whose strongest components come last
+MAY_BE_TWIN = "may be twin"  # a cue in long videos, which the networks do not read
+MAX_ZOOM = 1.3  # from one region to another, beyond which descriptors no longer match
+
+
+class Passed(NamedTuple):
+    """The points of a pass in the frame ``t``."""
+
+    t: int
+    rows: np.ndarray  # of those that have begun
+    points: Points
+    shapes: np.ndarray  # since their queries
+
+
+class LivePass:
+    """The live tracker at the working size of one ``kind`` of pass."""
+
+    def __init__(self, kind: str, inputs: TrackInputs, networks: Networks) -> None:
+        self.kind, self._inputs, self._networks = kind, inputs, networks
+        self._flows = needed(inputs.flows, "flows")
+        self._size = working_size(self._flows.size, WORKING_SIDES[kind])
+        self.matches_frames = kind == FINE
+
+    def candidate(
+        self, queries: np.ndarray, track: Candidate, rows: np.ndarray, past: KeyPast | None = None
+    ) -> Candidate:
+        """Follow some ``rows`` of the queries. The others keep to the ``track``, with cues of 0.
+
+        They are followed both ways in time, but in a step of a long video only in its direction.
+        """
+        xy, times = track.xy.copy(), range(len(track.xy))
+        cues = defaultdict[str, np.ndarray](lambda: np.zeros(xy.shape[:2], np.float32))
+        shape = np.tile(np.eye(2, dtype=np.float32), (*xy.shape[:2], 1, 1))
+        if past is None:
+            sweeps = [self._from_queries(queries[rows], order) for order in (times, times[::-1])]
+        else:
+            rows = rows[(past.starts.is_anchored | past.is_current(self.kind))[rows]]
+            sweeps = [self._from_memory(queries[rows], times[:: past.step.direction], past.part(rows))]
+        for t, begun, points, shapes in itertools.chain(*sweeps):
+            at = t, rows[begun]
+            xy[at], shape[at] = scale_index(points.xy, self._size, self._flows.size), shapes
+            for name, values in _cues_of(points).items():
+                cues[name][at] = values
+            if past is not None:
+                cues[MAY_BE_TWIN][at] = points.may_be_twin
+        return Candidate(self.kind, xy, shape, dict(cues))
+
+    def _from_queries(self, queries: np.ndarray, order: range) -> Iterator[Passed]:
+        memory = ViewMemory(self._size) if self.matches_frames else None
+        return self._sweep(queries, order, memory, None, lambda seen, xy, _: Points.start(seen, xy))
+
+    def _from_memory(self, queries: np.ndarray, order: range, past: KeyPast) -> Iterator[Passed]:
+        """Continue from the points' saved state, and save it again at the handover.
+
+        A point that the pass has skipped or lost starts again at its anchor, and keeps its template and descriptors.
+        These are replaced only if they were made for a region of a very different size.
+        """
+        to_pass = past.to_keys.then(Scaling.between(self._flows.size, self._size))
+        memory = ViewMemory(self._size, past.memory.views) if self.matches_frames else None
+        first_zoom, is_saved = np.full(len(queries), to_pass.zoom, np.float32), past.has_saved(self.kind)
+        past.load(f"{self.kind} zoom", first_zoom, is_saved)
+        is_saved &= ~past.starts.is_anchored | (np.abs(np.log(to_pass.zoom / first_zoom)) < np.log(MAX_ZOOM))
+        first_zoom[~is_saved] = to_pass.zoom
+        zoom, continues = (to_pass.zoom / first_zoom)[:, None, None], is_saved & past.resume(self.kind, queries)[1]
+
+        def start(seen: Observation, xy: np.ndarray, rows: np.ndarray) -> Points:
+            new = Points.start(seen, xy, zoom[rows] * without_shear(past.starts.shapes[rows]))
+            past.part(rows).load(self.kind, saved := copied(new), is_saved[rows])
+            saved = saved.scaled(to_pass)
+            overwrite(new, new.with_queries_of(saved), is_saved[rows])
+            overwrite(new, saved, continues[rows])
+            new.may_be_twin[~past.starts.is_anchored[rows]] = True  # wherever a lost point is found
+            return new
+
+        places = np.where(continues[:, None], queries, past.key_anchors)
+        for passed in self._sweep(places, order, memory, past, start):
+            if passed.t == past.step.handover:
+                _save(
+                    self.kind,
+                    passed.points.scaled(to_pass.inverse),
+                    first_zoom[passed.rows],
+                    memory,
+                    past.part(passed.rows),
+                )
+            yield passed._replace(shapes=passed.shapes / zoom[passed.rows])
+
+    def _sweep(
+        self,
+        queries: np.ndarray,
+        order: range,
+        memory: ViewMemory | None,
+        past: KeyPast | None,
+        start: Callable[[Observation, np.ndarray, np.ndarray], Points],
+    ) -> Iterator[Passed]:
+        """Yield each frame from the first query on. ``start`` makes the points of some positions and rows."""
+        starts, begun = np.abs(queries[:, 0].astype(int) - order[0]), np.zeros(0, int)
+        xy = scale_index(queries[:, 1:].astype(np.float32), self._flows.size, self._size)
+        points: Points | None = None
+        steps, threads = range(starts.min(initial=len(order)), len(order)), flow_threads(self._inputs)
+        for step, seen in zip(steps, ahead(functools.partial(self._observe, order, past), steps, threads), strict=True):
+            if points is not None:
+                advance_all(points, seen, self._networks.choose, threads)
+                if memory:
+                    revisit(points, seen, memory)
+            rows = np.flatnonzero(starts == step)
+            if points is None or len(rows):
+                new = start(seen, xy[rows], rows)
+                points, begun = new if points is None else points.joined(new), np.append(begun, rows)
+                if memory:
+                    memory.add(seen.view, seen.detail)
+            yield Passed(order[step], begun, points, points.shape)
+
+    def _observe(self, order: range, past: KeyPast | None, step: int) -> Observation:
+        """The frame ``order[step]``. The tracker counts steps, so it cannot tell that time may run backwards."""
+        frames, t, before = self._inputs.frames, order[step], order[max(step - 1, 0)]
+        elapsed, is_region = (0, False) if past is None else (past.step.elapsed, past.frames.placement.is_region)
+        working, detail = resized(np.ascontiguousarray(frames[t]), self._size)
+        cells = unit(self._networks.describe(working, detail))
+        if self._inputs.features is not None:
+            features = self._inputs.features[t, ..., -FEATURE_CHANNELS:].astype(np.float32)
+            cells = np.dstack([cells, FEATURE_LENGTH * unit(np.atleast_3d(cv2.resize(features, cells.shape[1::-1])))])
+        earlier = range(max(step - GAPS[(elapsed + step) % len(GAPS)], 0), step)
+        far_step = next((other for other in earlier if self._flows.has(order[other], t)), step)
+        near, far = (_SharedFlows(self._flows, (source, t), self._size) for source in (before, order[far_step]))
+        motion = overall_motion(near, self._size, frames[before], frames[t])
+        shared = self._size, detail, DescriptorMap(cells, self._size), near, far
+        return Observation(elapsed + step, *shared, elapsed + far_step, *motion, is_region)
+
+
+def _save(kind: str, points: Points, first_zoom: np.ndarray, memory: ViewMemory | None, past: KeyPast) -> None:
+    """Save the points of a pass in the coordinates of the whole frames, with the views that they remember."""
+    past.save(kind, points)
+    past.save(f"{kind} zoom", first_zoom)
+    past.save_warps(kind, warps(points.xy))
+    if memory:
+        past.save(VIEWS, points.views)
+        past.memory.views |= memory.keypoints(points.views)
+
+
+def score_and_confidence(candidate: Candidate) -> tuple[np.ndarray, np.ndarray]:
+    """Those [T, N] of :class:`Points`, from the cues of a pass. Both are 0 where it has not followed a point."""
+    is_followed = candidate.cue("followed") > 0
+    return is_followed * (candidate.cue("score") + 2) / 4, is_followed * (1.01 - np.exp(2 * candidate.cue("doubt") - 2))
+
+
+def _cues_of(points: Points) -> dict[str, np.ndarray]:
+    return {
+        "followed": np.ones(1),
+        "score": 4 * points.score - 2,
+        "in sight": 2 * points.in_sight - 1,
+        "doubt": np.log(1.01 - points.confidence) / 2 + 1,
+        "error": np.log(0.2 + points.error.clip(max=30)),
+        "jump": np.log1p(points.jump / 4),
+        "was absent": points.was_absent,
+    }
+
+
+class _SharedFlows(NamedTuple):
+    """The ``flows`` of a ``pair`` of frames, as a :class:`.live.scene.Motion` in frames of ``size`` (H, W)."""
+
+    flows: Flows
+    pair: tuple[int, int]
+    size: tuple[int, int]
+
+    def follow(self, xy: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        there = self._moved(xy, *self.pair)
+        return there, length(self.origin(there) - xy)
+
+    def origin(self, xy: np.ndarray) -> np.ndarray:
+        return self._moved(xy, *self.pair[::-1])
+
+    def _moved(self, xy: np.ndarray, source: int, target: int) -> np.ndarray:
+        if source == target:
+            return xy
+        points = scale_index(xy.reshape(-1, 2), self.size, self.flows.size)
+        moved = points + np.nan_to_num(self.flows.sample(source, target, points))
+        return scale_index(moved, self.flows.size, self.size).reshape(xy.shape)
