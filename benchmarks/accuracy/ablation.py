@@ -53,7 +53,7 @@ def unchanged(found: TrackArrays, *_: Any) -> TrackArrays:
     return found
 
 
-def unfollowed(live: Any, _: np.ndarray, track: Candidate, __: np.ndarray) -> Candidate:
+def unfollowed(live: Any, _: np.ndarray, track: Candidate, *__: Any) -> Candidate:
     """Replaces a pass of the live tracker by one that has followed no point."""
     return Candidate(live.kind, track.xy)
 
@@ -83,9 +83,12 @@ STEPS: dict[str, tuple[str, Callable[..., Any]]] = {
     "least-squares adjustment": (f"{REFINEMENT}.adjust", unchanged),
     "textureless surfaces": (f"{REFINEMENT}.steady", unchanged),
     "squeeze check": (f"{REFINEMENT}.dragged_by_occluder", lambda found, *_: np.zeros_like(found.visible)),
-    "search in whole frames": (f"{SOURCES}.live_passes.revisit", lambda *_: None),
-    "placing by templates": (f"{SOURCES}.flows.placed", lambda _, found, *__: (found, np.zeros_like(found.visible))),
-    "passes of live": (f"{SOURCES}.live_passes.LivePass.candidate", unfollowed),
+    "search in whole frames": (f"{SOURCES}.live_pass.revisit", lambda *_: None),
+    "placing by templates": (
+        f"{SOURCES}.corrected.templates.placed",
+        lambda _, found, *__: (found, np.zeros_like(found.visible)),
+    ),
+    "passes of live": (f"{SOURCES}.live_pass.LivePass.candidate", unfollowed),
     "rigid templates": (f"{SOURCES}.rigid.rigid_matches", unmatched),
     "small moving things": (f"{SOURCES}.moving.Flights.things_at", lambda *_: {}),
     "DINOv2's matches": (f"{SOURCES}.semantic.SemanticSource.propose", lambda *_: None),
@@ -96,7 +99,7 @@ INPUTS = {
     "flows": "everypoint.correspondences.flow.live.LiveFlows.prepare",
     "ResNet": "everypoint.correspondences.features.base.FeatureBackend.features",
     "support points": "everypoint.trackers.quick.flow_chains.track_support_points",
-    "template alignment": f"{SOURCES}.flows.align_templates",
+    "template alignment": f"{SOURCES}.corrected.templates.align_templates",
     "paths of moving things": f"{SOURCES}.moving.Flights.follow",
 }
 

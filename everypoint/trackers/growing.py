@@ -24,10 +24,10 @@ class Piece(NamedTuple):
 
 
 class Group:
-    """Some ``rows`` of all places, which begin in the same step. They are tracked through the frames ``reach``."""
+    """Some ``rows`` of all places, which begin in the same step. They are tracked through the frames ``span``."""
 
-    def __init__(self, tracker: QuickTracker, rows: np.ndarray, places: np.ndarray, reach: range) -> None:
-        self.rows, self.reach, self._tracker, self._places = rows, reach, tracker, places
+    def __init__(self, tracker: QuickTracker, rows: np.ndarray, places: np.ndarray, span: range) -> None:
+        self.rows, self.span, self._tracker, self._places = rows, span, tracker, places
         self._sweeps = tracker.start(places) if len(tracker.steps) > 1 else None
         self.tracks = self._sweeps.tracks if self._sweeps else TracksWithError.empty(tracker.length, places)
         self._next = {1: int(places[:, 0].min()), -1: int(places[:, 0].max()) - 1}  # frame of each sweep
@@ -39,7 +39,7 @@ class Group:
 
     def wanted(self, within: range) -> range:
         """Those of the frames ``within`` through which it is tracked."""
-        return range(max(within.start, self.reach.start), min(within.stop, self.reach.stop))
+        return range(max(within.start, self.span.start), min(within.stop, self.span.stop))
 
     def steps_left(self, within: range, direction: int) -> range:
         """The numbers of the steps that one sweep needs to reach the frames ``within``."""
@@ -81,8 +81,8 @@ class GrowingPoints:
         needed = np.flatnonzero(np.diff(given.spans))
         home, self._groups = tracker.steps.at(given.places[needed, 0], 1), list[Group]()
         for rows in (needed[home == number] for number in np.unique(home)):
-            reach = range(given.spans[rows, 0].min(), given.spans[rows, 1].max())
-            self._groups.append(Group(tracker, rows, given.places[rows], reach))
+            span = range(given.spans[rows, 0].min(), given.spans[rows, 1].max())
+            self._groups.append(Group(tracker, rows, given.places[rows], span))
         self._joined = range(0)  # frames in which corrected points are final
 
     def distance(self, look: int, within: range) -> int | None:
@@ -97,7 +97,7 @@ class GrowingPoints:
         Groups that all span the whole video share their steps. Otherwise each group counts for itself.
         """
         left = [len({*group.steps_left(within, 1), *group.steps_left(within, -1)}) for group in self._groups]
-        return sum(left) if any(len(of.reach) < len(self._images) for of in self._groups) else max(left, default=0)
+        return sum(left) if any(len(of.span) < len(self._images) for of in self._groups) else max(left, default=0)
 
     def extend(self, look: int, within: range) -> list[Piece]:
         """Take the nearest step to the frame ``look`` that leads to the frames ``within``; return what is new."""
@@ -124,10 +124,10 @@ class GrowingPoints:
         """The frames around ``within`` in which all tracks are final."""
         start, stop = 0, len(self._images)
         for group in self._groups:
-            beside = range(group.reach.stop, stop) if group.reach.stop <= within.start else range(group.reach.start)
+            beside = range(group.span.stop, stop) if group.span.stop <= within.start else range(group.span.start)
             final = group.final if group.wanted(within) else beside
-            start = max(start, final.start if final.start > group.reach.start else 0)
-            stop = min(stop, final.stop if final.stop < group.reach.stop else stop)
+            start = max(start, final.start if final.start > group.span.start else 0)
+            stop = min(stop, final.stop if final.stop < group.span.stop else stop)
         return range(start, stop)
 
     def _corrected(self, within: range) -> Piece:

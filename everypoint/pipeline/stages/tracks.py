@@ -22,7 +22,7 @@ from everypoint.pipeline.jobs.device import prepare
 from everypoint.pipeline.stages.framework.declaration import ENTRY, JOB_OPTIONS, SEED, Frames, Stage, Step
 from everypoint.pipeline.stages.framework.video import job_footage
 
-VERSION = 36
+VERSION = 37
 
 logger = logging.getLogger(__name__)
 

@@ -70,12 +70,12 @@ class Observation(NamedTuple):
     camera: np.ndarray  # [2], the median motion since the frame before
     consistent: float  # share of the frame in which the near flow is trusted
     is_cut: bool
-    is_cropped: bool = False  # whether it shows only a region of the video's frame
+    view_offset: int = 0  # tells the views of a region from those of the whole frames and of other regions
 
     @property
     def view(self) -> int:
-        """Its number in a :class:`ViewMemory`, which may hold both a frame and a region of it."""
-        return -1 - self.t if self.is_cropped else self.t
+        """Its number in a :class:`ViewMemory`."""
+        return self.view_offset + self.t
 
 
 class Scene:

@@ -149,10 +149,11 @@ class Focused:
 
         if left.any() and (changes := self._changes) is not None:
             inside = left & changes.region.grown(MARGIN_PX / 2, self._sides).contains(queries[:, 1:])
-            if past is not None and changes.region.share(self._sides):
-                inside |= left & ~past.starts.decided.visible  # it may return wherever something changes
+            is_hidden = np.zeros_like(left) if past is None else ~past.starts.decided.visible
+            is_lost = np.zeros_like(left) if past is None else ~past.starts.is_anchored
+            inside |= left & is_hidden & is_lost & (changes.region.share(self._sides) > 0)  # it may return there
             outside = left & ~inside
-            resting = outside & ~changes.near_faint_change(queries[:, 1:], self._sides)
+            resting = outside & ~changes.near_faint_change(queries[:, 1:], self._sides) & (is_lost | ~is_hidden)
             _rest(found, resting, past)
             left[resting] = False
             if past is None:
@@ -162,6 +163,8 @@ class Focused:
                 core = changes.region.grown(MARGIN_PX - EDGE_PX, self._sides)
                 left[inside] = (found.visible & ~core.contains(found.tracks)).any(0)[inside]
         if left.any():
+            if past is not None:
+                past.memory.discard(past.starts.rows[left])  # of those that have left the region
             follow(left, lambda: self._in_whole_frames)
         return found
 

@@ -19,6 +19,7 @@ from everypoint.trackers.causal import Estimates
 from everypoint.trackers.draft.tracker import Draft
 from everypoint.trackers.flight.launch import changes_in_middle
 from everypoint.trackers.quick.past import TEMPLATE, Past
+from everypoint.trackers.quick.sources.live_pass import FINE
 from everypoint.trackers.track_inputs import TrackInputs
 
 CERTAIN = 0.9  # confidence of template alignment
@@ -54,16 +55,16 @@ def head_start(
     slides unnoticed, as it does on a textureless surface. They also do so if they have state for the step's start.
     """
     direction, handover, frames = past.step.direction, key_times[past.step.handover], inputs.frames
-    last_decided = key_times[np.clip(past.step.handover + direction, 0, len(key_times) - 1)]
+    last = key_times[np.clip(past.step.handover + direction, 0, len(key_times) - 1)]  # the step decides up to here
     templates = [past.looks("template"), past.looks("wide_template")]
-    tracks, shapes = certain_draft(frames).continued(queries, templates, past.starts.shapes, direction, last_decided)
-    is_certain = _certain_so_far(tracks, frames, queries, past, last_decided)
-    is_finished = is_certain[last_decided]
+    tracks, shapes = certain_draft(frames).continued(queries, templates, past.starts.shapes, direction, last)
+    is_certain = _certain_so_far(tracks, frames, queries, past, last)
+    is_finished = is_certain[last]
     past.part(is_finished).save_warps(TEMPLATE, warps(tracks.tracks[handover], shapes[handover])[is_finished])
 
     keys = key_times[::-direction]
     latest = keys[is_certain[keys].argmax(0)]
-    starts_later = ~is_finished & is_certain[keys].any(0) & ~past.is_current(TEMPLATE)
+    starts_later = ~is_finished & is_certain[keys].any(0) & ~past.is_current(FINE)
     starts_later &= starts_later.any() and camera_is_still()
     starts_later[starts_later] = ~surfaces_of(frames, queries[starts_later]).plain
     is_final = is_certain & (

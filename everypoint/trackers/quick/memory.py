@@ -42,6 +42,12 @@ class Memory:
         """Keep a copy of a tree of some points for later steps."""
         self._pending.append((name, rows, [array.copy() for array in arrays_in(tree)]))
 
+    def discard(self, rows: np.ndarray) -> None:
+        """Drop what this step has saved of some points so far."""
+        for number, (name, saved, arrays) in enumerate(self._pending):
+            kept = ~np.isin(saved, rows)
+            self._pending[number] = name, saved[kept], [array[kept] for array in arrays]
+
     def hold(self, rows: np.ndarray) -> None:
         """Let this step leave the state of some points as it is, since nothing has changed around them."""
         self._is_held[rows] = True

@@ -112,7 +112,10 @@ class KeyPast(Past):
 
     @classmethod
     def of(cls, past: Past, frames: AllFrames, video: KeyVideo, key_queries: np.ndarray) -> KeyPast:
-        """The past for the prepared key frames ``video`` of some ``frames``, before the fine pass has moved a point."""
+        """The past for the prepared key frames ``video`` of some ``frames``, before the fine pass has moved a point.
+
+        This saves the features of the points that have none yet.
+        """
         anchors = frames.on_key_frames(past.starts.anchors)[0]
         features = video.chains.evidence.appearance(anchors).own
         past.load(FEATURES, features, past.has_saved(FEATURES))
@@ -138,7 +141,7 @@ class KeyPast(Past):
         starts.is_anchored[chosen] = True
         return replace(self, starts=starts, key_anchors=key_anchors)
 
-    def resume(self, kind: str, key_queries: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+    def start_warps(self, kind: str, key_queries: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
         """The warps [n, 2, 3] at which a source starts, and the points, bool [n], for which they are its own.
 
         It starts again at the decided position if it has skipped a point in the step before, or has lost it.
@@ -151,7 +154,7 @@ class KeyPast(Past):
         return np.where(continues[:, None, None], carried, warps(key_queries[:, 1:], self.starts.shapes)), continues
 
     def save_candidate(self, candidate: Candidate) -> None:
-        """Save where a candidate with shapes lies at the handover, for :meth:`resume`."""
+        """Save where a candidate with shapes lies at the handover, for :meth:`start_warps`."""
         xy, shape = candidate.xy[self.step.handover], cast(np.ndarray, candidate.shape)[self.step.handover]
         self.save_warps(candidate.kind, warps(self.to_keys.inverse.of(xy), shape))
 

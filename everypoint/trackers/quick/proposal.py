@@ -17,7 +17,7 @@ from everypoint.base.track_arrays import in_query_frames, in_shots_of
 from everypoint.geometry import length
 from everypoint.trackers.quick.between_keys import Extension
 from everypoint.trackers.quick.past import KeyPast
-from everypoint.trackers.quick.sources.base import KeySource
+from everypoint.trackers.quick.sources.base import KeySource, propose
 from everypoint.trackers.quick.video import AllFrames
 from everypoint.trackers.rigid.matching import same_within_px
 from everypoint.trackers.selection.candidates import Candidate, tracked
@@ -110,9 +110,7 @@ class Sources:
         """
         frames, inputs = self._frames, self._frames.not_enlarged
         track = frames.in_not_enlarged(track)
-        rivals: list[Candidate] = []
-        for source in self._of_every_frame:
-            rivals += source(frames.not_enlarged_queries(queries), [track, *rivals])
+        rivals = propose(self._of_every_frame, frames.not_enlarged_queries(queries), [track])[1:]
         is_disputed, in_shot = np.zeros_like(track.visible), in_shots_of(queries, inputs.cuts, len(track.xy))
         rivals = [of._replace(xy=np.where(in_shot[..., None], of.xy, track.xy)) for of in rivals]
         for rival in rivals:

@@ -26,7 +26,7 @@ class Steps:
 
     def __init__(self, times: np.ndarray, size: tuple[int, ...], frame_bytes: int) -> None:
         self._times, most_frames = times, 1e6 * STEP_MB / frame_bytes
-        is_short = _counted(times, most_frames) <= longest_single_step(size[0] * size[1])
+        is_short = _weighted_key_count(times, most_frames) <= longest_single_step(size[0] * size[1])
         self._keys = [range(len(times))] if is_short else _key_ranges(times, most_frames)
         self._firsts, self._lasts = (times[[keys[end] for keys in self._keys]] for end in (0, -1))
 
@@ -42,13 +42,16 @@ class Steps:
         return np.searchsorted(self._firsts, t, "right") - 1 if direction == 1 else np.searchsorted(self._lasts, t)
 
     def last_decided(self, number: int, direction: int) -> int:
-        """The last of the frames that belong :meth:`at` a step."""
+        """The last frame before the start of the next step, or that of the video."""
         if 0 <= number + direction < len(self):
             return self.frames(number + direction)[::direction][0] - direction
         return self.frames(number)[::direction][-1]
 
     def shared_keys(self, number: int, direction: int) -> np.ndarray:
-        """The key frames that a step shares with the one before, from its start on; at least the first two."""
+        """The frame numbers of the keys that a step shares with the one before, in the order of the sweep.
+
+        For the first step, those are its first two.
+        """
         keys, before = self._keys[number], number - direction
         shared = len(set(keys).intersection(self._keys[before])) if 0 <= before < len(self) else 2
         return self._times[keys[::direction][:shared]]
@@ -68,7 +71,7 @@ class Steps:
         return np.abs(np.searchsorted(self._times, first) - np.searchsorted(self._times, second))
 
 
-def _counted(times: np.ndarray, most_frames: float) -> int:
+def _weighted_key_count(times: np.ndarray, most_frames: float) -> int:
     """The number of key frames, in which a long gap counts as several, since its frames need memory too."""
     longest_gap = max(1, int(most_frames / LARGE_SINGLE_STEP_FRAMES))
     return 1 + sum(len(range(first, end, longest_gap)) for first, end in itertools.pairwise(times))

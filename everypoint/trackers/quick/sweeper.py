@@ -1,7 +1,7 @@
 """The sweep of ``quick`` and ``best`` through a long video, in which a point keeps its state.
 
 The sweep advances in steps. A step reads some key frames beyond those that it decides, and the next one starts where
-its decisions end. The sources continue from their saved state there, and all compare a point with its own query.
+its decisions end. The sources continue from their saved state there, and the selection compares with the query.
 """
 
 from __future__ import annotations
@@ -23,6 +23,7 @@ from everypoint.trackers.quick.video import AllFrames
 from everypoint.trackers.sweep.checkpoint import State
 from everypoint.trackers.sweep.driver import Sweep
 
+QUERY_FRAMES_AT_ONCE = 16  # that are in memory while the looks of their points are cut
 MIN_ANCHOR_CONFIDENCE = 0.3  # a less sure position may lie on an occluder, which the flows would follow
 
 
@@ -105,14 +106,17 @@ class QuickSweeper:
 
     def _looks_of(self, rows: np.ndarray) -> QueryLooks:
         """Those of all points, of which these rows are filled."""
-        if len(rows := rows[~self._has_looks[rows]]):
-            new = QueryLooks.of(self._video, self._queries[rows])
+        missing = rows[~self._has_looks[rows]]
+        times, numbers = np.unique(self._queries[missing, 0], return_inverse=True)
+        for first in range(0, len(times), QUERY_FRAMES_AT_ONCE):
+            some = missing[(numbers >= first) & (numbers < first + QUERY_FRAMES_AT_ONCE)]
+            new = QueryLooks.of(self._video, self._queries[some])
             looks = self._looks or take(new, np.zeros(len(self._queries), int))
             if looks.original is None or new.original is None:  # the video has been moved
                 looks, new = looks._replace(original=None), new._replace(original=None)
             for whole, part in zip(arrays_in(looks), arrays_in(new), strict=True):
-                whole[rows] = part
-            self._looks, self._has_looks[rows] = looks, True
+                whole[some] = part
+            self._looks, self._has_looks[some] = looks, True
         return cast(QueryLooks, self._looks)
 
 

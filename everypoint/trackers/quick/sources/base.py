@@ -13,3 +13,11 @@ from everypoint.trackers.selection.candidates import Candidate
 Source = Callable[[np.ndarray, Sequence[Candidate]], list[Candidate]]
 # Those of the key frames also get the past of a step in a long video.
 KeySource = Callable[[np.ndarray, Sequence[Candidate], KeyPast | None], list[Candidate]]
+
+
+def propose(sources: Sequence[Source], queries: np.ndarray, given: Sequence[Candidate] = ()) -> list[Candidate]:
+    """The ``given`` candidates, followed by those of each source in turn."""
+    candidates = list(given)
+    for source in sources:
+        candidates += source(queries, candidates)
+    return candidates

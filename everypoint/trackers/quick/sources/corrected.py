@@ -67,7 +67,7 @@ def _template_fits(
     state = templates.TemplateState.start(
         past.looks("template"), warps(to_frames.of(queries[:, 1:]), past.starts.shapes)
     )
-    continues = past.resume(TEMPLATE, queries)[1] & past.is_current(TEMPLATE)
+    continues = past.start_warps(TEMPLATE, queries)[1] & past.is_current(TEMPLATE)
     past.load(TEMPLATE, state[1:], continues)  # the first field is the query's own patch
     fits, state = templates.continue_templates(
         state.scaled(past.to_keys), images, queries[:, 0], tracks, handover, threads

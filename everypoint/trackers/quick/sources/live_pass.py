@@ -36,6 +36,7 @@ WORKING_SIDES = {FINE: 320, COARSE: 192}
 GAPS = (4, 16, 8, 16)  # frames that the long flow bridges, one after another
 FEATURE_CHANNELS = 48  # of the whitened features, whose strongest components come last
 MAY_BE_TWIN = "may be twin"  # a cue in long videos, which the networks do not read
+REGION_VIEWS = 2**32  # numbers of views that are reserved for each step's region
 MAX_ZOOM = 1.3  # from one region to another, beyond which descriptors no longer match
 
 
@@ -89,21 +90,17 @@ class LivePass:
         """Continue from the points' saved state, and save it again at the handover.
 
         A point that the pass has skipped or lost starts again at its anchor, and keeps its template and descriptors.
-        These are replaced only if they were made for a region of a very different size.
         """
         to_pass = past.to_keys.then(Scaling.between(self._flows.size, self._size))
         memory = ViewMemory(self._size, past.memory.views) if self.matches_frames else None
-        first_zoom, is_saved = np.full(len(queries), to_pass.zoom, np.float32), past.has_saved(self.kind)
-        past.load(f"{self.kind} zoom", first_zoom, is_saved)
-        is_saved &= ~past.starts.is_anchored | (np.abs(np.log(to_pass.zoom / first_zoom)) < np.log(MAX_ZOOM))
-        first_zoom[~is_saved] = to_pass.zoom
-        zoom, continues = (to_pass.zoom / first_zoom)[:, None, None], is_saved & past.resume(self.kind, queries)[1]
+        zoom, is_reused = self._reused(to_pass.zoom, past)
+        continues = is_reused & past.start_warps(self.kind, queries)[1]
 
         def start(seen: Observation, xy: np.ndarray, rows: np.ndarray) -> Points:
-            new = Points.start(seen, xy, zoom[rows] * without_shear(past.starts.shapes[rows]))
-            past.part(rows).load(self.kind, saved := copied(new), is_saved[rows])
+            new = Points.start(seen, xy, zoom[rows, None, None] * without_shear(past.starts.shapes[rows]))
+            past.part(rows).load(self.kind, saved := copied(new), is_reused[rows])
             saved = saved.scaled(to_pass)
-            overwrite(new, new.with_queries_of(saved), is_saved[rows])
+            overwrite(new, new.with_queries_of(saved), is_reused[rows])
             overwrite(new, saved, continues[rows])
             new.may_be_twin[~past.starts.is_anchored[rows]] = True  # wherever a lost point is found
             return new
@@ -114,11 +111,23 @@ class LivePass:
                 _save(
                     self.kind,
                     passed.points.scaled(to_pass.inverse),
-                    first_zoom[passed.rows],
+                    to_pass.zoom / zoom[passed.rows],
                     memory,
                     past.part(passed.rows),
                 )
-            yield passed._replace(shapes=passed.shapes / zoom[passed.rows])
+            yield passed._replace(shapes=passed.shapes / zoom[passed.rows, None, None])
+
+    def _reused(self, scale: float, past: KeyPast) -> tuple[np.ndarray, np.ndarray]:
+        """How much larger each point appears than in its template [n], and whether it keeps that, bool [n].
+
+        The pass sees the whole frames at this ``scale``, which differs from region to region. After a large change,
+        a point gets a new template and new descriptors, unless it is lost.
+        """
+        first_scale, is_saved = np.full(len(past.key_anchors), scale, np.float32), past.has_saved(self.kind)
+        past.load(f"{self.kind} scale", first_scale, is_saved)
+        zoom = scale / first_scale
+        is_reused = is_saved & (~past.starts.is_anchored | (np.abs(np.log(zoom)) < np.log(MAX_ZOOM)))
+        return np.where(is_reused, zoom, 1), is_reused
 
     def _sweep(
         self,
@@ -149,7 +158,8 @@ class LivePass:
     def _observe(self, order: range, past: KeyPast | None, step: int) -> Observation:
         """The frame ``order[step]``. The tracker counts steps, so it cannot tell that time may run backwards."""
         frames, t, before = self._inputs.frames, order[step], order[max(step - 1, 0)]
-        elapsed, is_region = (0, False) if past is None else (past.step.elapsed, past.frames.placement.is_region)
+        elapsed = 0 if past is None else past.step.elapsed
+        view_offset = REGION_VIEWS * (1 + elapsed) if past is not None and past.frames.placement.is_region else 0
         working, detail = resized(np.ascontiguousarray(frames[t]), self._size)
         cells = unit(self._networks.describe(working, detail))
         if self._inputs.features is not None:
@@ -160,13 +170,13 @@ class LivePass:
         near, far = (_SharedFlows(self._flows, (source, t), self._size) for source in (before, order[far_step]))
         motion = overall_motion(near, self._size, frames[before], frames[t])
         shared = self._size, detail, DescriptorMap(cells, self._size), near, far
-        return Observation(elapsed + step, *shared, elapsed + far_step, *motion, is_region)
+        return Observation(elapsed + step, *shared, elapsed + far_step, *motion, view_offset)
 
 
-def _save(kind: str, points: Points, first_zoom: np.ndarray, memory: ViewMemory | None, past: KeyPast) -> None:
+def _save(kind: str, points: Points, first_scale: np.ndarray, memory: ViewMemory | None, past: KeyPast) -> None:
     """Save the points of a pass in the coordinates of the whole frames, with the views that they remember."""
     past.save(kind, points)
-    past.save(f"{kind} zoom", first_zoom)
+    past.save(f"{kind} scale", first_scale)
     past.save_warps(kind, warps(points.xy))
     if memory:
         past.save(VIEWS, points.views)

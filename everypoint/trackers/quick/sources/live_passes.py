@@ -57,7 +57,7 @@ def open_source(video: KeyVideo) -> KeySource:
             doubtful_jumps(*pair, inputs.frames, queries) for pair in zip(candidates, candidates[::-1], strict=True)
         ]
         if past is not None and doubts:
-            doubts[0] &= past.starts.decided.visible | ~_has_returned(candidates[0])
+            doubts[0] &= past.starts.decided.visible | ~_is_credible(candidates[0])
         return [_withdrawn(one, track, where) for one, where in zip(candidates, doubts, strict=True)]
 
     return propose
@@ -72,7 +72,7 @@ def with_fine_pass(video: KeyVideo, past: KeyPast, key_queries: np.ndarray) -> K
     fine = LivePass(FINE, video.inputs, load_networks()).candidate(key_queries, past.fine_pass, every, past)
     (score, confidence), may_be_twin = score_and_confidence(fine), fine.cue(MAY_BE_TWIN) > 0
     is_suspect = may_be_twin[past.key_anchors[:, 0].astype(int), every]
-    is_back = _has_returned(fine) & (score > SURE_SCORE) & (confidence >= RETURN_CONFIDENCE)
+    is_back = _is_credible(fine) & (score > SURE_SCORE) & (confidence >= RETURN_CONFIDENCE)
     is_back &= ~past.starts.is_anchored | (is_suspect & ~may_be_twin)
     keys, is_found = most_confident_frames(TrackArrays(fine.xy, is_back, confidence), order, order[0])
     return replace(past.anchored_at(is_found, keys, fine.xy[keys, every]), fine_pass=fine)
@@ -92,7 +92,7 @@ def drifting(past: KeyPast) -> TracksWithError:
     return TracksWithError(xy, np.zeros(shape, bool), np.zeros(shape, np.float32), np.full(shape, np.nan, np.float32))
 
 
-def _has_returned(live: Candidate) -> np.ndarray:
+def _is_credible(live: Candidate) -> np.ndarray:
     """Where [T, N] a pass may be believed after a loss: the matches confirm it, or the point had left the picture.
 
     Any other jump mostly ends on a look-alike.

@@ -31,9 +31,13 @@ def open_source(video: KeyVideo) -> KeySource:
     def propose(queries: np.ndarray, others: Sequence[Candidate], past: KeyPast | None = None) -> list[Candidate]:
         if past is None:
             return from_queries(queries, others[0])
-        if not (chosen := past.starts.is_anchored).any():
-            return []
-        found = from_queries(past.key_anchors[chosen], others[0].part(np.s_[:, chosen]))
+        chosen = past.starts.is_anchored
+        track = others[0].part(np.s_[:, chosen])
+        if chosen.any():
+            found = from_queries(past.key_anchors[chosen], track)
+        else:  # a lost point gets the same candidates whichever others are tracked with it
+            found = [Candidate("direct", track.xy)] if direct else []
+            found += [tracked("trained", track.xy, track.visible)] if trained else []
         return [of.deformed(past.starts.shapes[chosen]).among(others[0], chosen) for of in found]
 
     return propose

@@ -23,9 +23,9 @@ def open_source(video: KeyVideo) -> KeySource:
             return [at_rest(queries, len(images)), with_camera(queries, camera), by_outline(images, flows, queries)]
         times, outlines = queries[:, 0], past.looks("looks").outlines.zoomed(past.to_keys.zoom)
         rest = at_rest(np.column_stack([times, past.to_keys.of(past.starts.query)]), len(images))
-        start = past.resume("camera", queries)[0]
+        start = past.start_warps("camera", queries)[0]
         by_camera = with_camera(np.column_stack([times, start[..., 2]]), camera).deformed(start[..., :2])
-        outline = follow_outlines(outlines, images, flows, times, past.resume("outline", queries)[0])
+        outline = follow_outlines(outlines, images, flows, times, past.start_warps("outline", queries)[0])
         past.save_candidate(by_camera)
         past.save_candidate(outline)
         return [rest, by_camera, outline]

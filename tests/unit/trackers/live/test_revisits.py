@@ -60,3 +60,19 @@ def test_a_point_keeps_only_a_few_views():
         tracker.keep(np.array([True, False][: t + 1]))
     tracker.step(wall)
     assert 1 < len(tracker.state()["memory"]) <= VIEWS
+
+
+def test_a_returned_point_that_lies_on_a_twin_moves_to_the_place_that_the_matches_confirm():
+    wall, point = texture(SIZE, 0), np.float32([[90, 95]])
+    wall[83:108, 148:173] = wall[83:108, 78:103]
+    tracker = LiveTracker(load_networks(), revisits=True)
+    tracker.step(wall)
+    tracker.add(point)
+    points = tracker._points
+    points.move(np.arange(1), points.xy + np.float32([70, 0]) * tracker._observations[-1].size[1] / SIZE[1])
+    points.support.restart(np.arange(1), points.xy)
+    points.may_be_twin[:] = True
+    for _ in range(14):
+        tracker.step(wall)
+    np.testing.assert_allclose(tracker.estimates().xy, point, atol=0.5)
+    assert tracker.estimates().confidence[0] > 0.9

@@ -43,9 +43,12 @@ def test_a_video_is_one_step_if_its_flows_and_frames_fit_in_memory():
 def test_what_a_step_saves_counts_from_the_next_one_on():
     memory, rows = Memory(4), np.arange(4)
     memory.save("a", rows[:3], np.array([1, 2, 3]))
-    memory.save("a", rows[:1], np.array([7]))  # in the whole frames, after a region
+    memory.save("b", rows[:2], np.array([1, 2]))
+    memory.discard(rows[:1])  # it has left the region, and is tracked again in the whole frames
+    memory.save("a", rows[:1], np.array([7]))
     assert (memory.saved_in("a", rows) == NEVER).all()
     memory.end_step()
+    assert memory.saved_in("b", rows).tolist() == [NEVER, LAST, NEVER, NEVER]
     memory.save("a", rows[:1], np.array([8]))
     memory.hold(rows[2:])
     memory.load("a", rows[::-1], found := np.zeros(4), np.array([False, True, True, True]))
