@@ -119,6 +119,9 @@ scripts:
     by_name: true
   cadex-schedule: {command: accuracy/configured.py benchmarks/configs/cadex_schedule.yaml short horsejump-high, by_name: true}
   robot-trainings: {command: accuracy/configured.py benchmarks/configs/robot_trainings.yaml robots stack-1, by_name: true}
+  long-steps: {command: accuracy/long_videos.py steps, trackers: [quick], by_name: true}
+  long-replay: {command: accuracy/long_videos.py replay, trackers: [quick], by_name: true}
+  long-cores: {command: accuracy/long_videos.py cores, trackers: [quick], timing: true, by_name: true}
   labels: {command: accuracy/labels.py --methods draft, trackers: [draft], by_name: true}
   measures: {command: accuracy/measures.py, trackers: [quick], by_name: true}
   cameras: {command: accuracy/geometry.py paths --colmap, by_name: true}

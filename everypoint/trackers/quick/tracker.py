@@ -96,7 +96,7 @@ class QuickTracker:
         with self._spilling(due), Progress(len(turns), "tracks", unit="steps", logger=logger) as progress:
             try:
                 for direction, number, run in turns:
-                    follows = (direction, number + direction) in due and self._keep < len(self.steps)
+                    follows = (direction, number + direction) in due
                     preparation.following = self.steps.frames(number + direction) if follows else None
                     with progress.item():
                         run.advance_to(abs(self.steps.last_decided(number, direction) - run.sweep.frames.start) + 1)

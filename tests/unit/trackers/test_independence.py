@@ -53,7 +53,7 @@ def assert_independent(open_tracker):
 @pytest.mark.parametrize(("pan", "window"), [(3, FRAMES), (0, FRAMES), (0, 6)], ids=["pan", "region", "windows"])
 def test_quick(searched, tmp_path, monkeypatch, pan, window):
     shorten_steps(monkeypatch, window, lag=2)
-    options = CHEAP | {"features": {"weights": random_resnet(tmp_path)[1]}}
+    options = CHEAP | {"features": {"weights": random_resnet(tmp_path)[1]}, "semantic_everywhere": True}
     assert_independent(lambda: everypoint.open_clip(walker(FRAMES, pan), options=options, on_cut="ignore"))
     assert searched
 
@@ -73,7 +73,7 @@ def test_a_window_that_is_opened_again_encodes_no_key_frame_again(tmp_path, monk
     network = mock.Mock(side_effect=colour_network)
     monkeypatch.setattr(key_frames, "open_network", lambda *_: network)
     shorten_steps(monkeypatch, 6, lag=2)
-    options = CHEAP | {"features": {"weights": random_resnet(tmp_path)[1]}}
+    options = CHEAP | {"features": {"weights": random_resnet(tmp_path)[1]}, "semantic_everywhere": True}
     clip = everypoint.open_clip(walker(14, pan=0), options=options, on_cut="ignore", reuse=False)
     queries = np.column_stack([np.arange(14), np.random.default_rng(0).normal(FOOT, 10, (14, 2))])
     first = clip.track(queries)

@@ -10,6 +10,7 @@ from everypoint.base.track_arrays import TracksWithError
 from everypoint.correspondences.features.resnet import Trunk
 from everypoint.correspondences.flow.key_motion import KeyMotion
 from everypoint.trackers.quick.between_keys import WindowKeys
+from everypoint.trackers.quick.preparation import WHITENED_FRAMES
 from everypoint.trackers.quick.video import AllFrames
 from everypoint.trackers.selection.candidates import Candidate
 from everypoint.trackers.track_inputs import TrackInputs
@@ -136,7 +137,7 @@ def options(tmp_path):
 @pytest.mark.parametrize("window", [96, 6], ids=["whole", "windows"])
 def test_quick_keeps_a_swing_and_tracks_points_independently(options, monkeypatch, window):
     shorten_steps(monkeypatch, window, lag=window // 3)
-    monkeypatch.setattr("everypoint.trackers.quick.focus.CERTAIN", 2)  # template alignment finishes no point alone
+    monkeypatch.setattr("everypoint.trackers.quick.head_start.CERTAIN", 2)  # template alignment finishes no point alone
     wave = np.sin(2 * np.pi * np.arange(48) / 3)
     shifts = 0.5 * wave + 0.1 * np.arange(48)
     clip = everypoint.open_clip(panned(shifts), options=options)
@@ -170,12 +171,12 @@ def test_the_tracks_do_not_depend_on_the_number_of_threads(options, monkeypatch)
 @pytest.mark.parametrize("every_frame", [False, True])
 def test_overlapping_windows_encode_each_key_frame_once(options, monkeypatch, every_frame):
     shorten_steps(monkeypatch, 8, lag=3)
-    monkeypatch.setattr("everypoint.trackers.quick.focus.CERTAIN", 2)  # no window is skipped
+    monkeypatch.setattr("everypoint.trackers.quick.head_start.CERTAIN", 2)  # no window is skipped
     calls, forward = [], Trunk.forward
     monkeypatch.setattr(Trunk, "forward", lambda *given: calls.append(1) or forward(*given))
     frames = panned(2 * np.arange(13), (64, 80)).repeat(2, 0)
     everypoint.track(frames, [(0, 20, 30)], options=options | {"every_frame": every_frame})
-    assert len(calls) == (26 if every_frame else 14)
+    assert len(calls) == (26 if every_frame else 14) + WHITENED_FRAMES
 
 
 def test_a_query_on_a_thin_thing_reaches_its_key_frame_although_the_flows_miss_it():
