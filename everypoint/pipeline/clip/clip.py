@@ -418,7 +418,7 @@ class Clip:
         query_frame: int = 0,
         objects: Objects | None = None,
     ) -> Iterator[Tracks]:
-        """The same as :meth:`track`, at once and then better: first a draft, then the final tracks window by window.
+        """The same as :meth:`track`, at once and then better: first a draft, then the final tracks step by step.
 
         Each item has all points and frames. The last one is what :meth:`track` returns. Windows become final from the
         first query outwards; stop whenever the tracks are good enough.
@@ -445,7 +445,7 @@ class Clip:
     def grown(
         self, draft: stored_tracks.Tracks, growing: GrowingPoints, corrections: Corrections
     ) -> Iterator[tuple[stored_tracks.Tracks, np.ndarray]]:
-        """Yield the tracks after each temporal window, with the frames, bool [T], in which all are final.
+        """Yield the tracks after each step, with the frames, bool [T], in which all are final.
 
         Frames that have not been tracked yet keep the tracks of ``draft``.
         """
@@ -477,7 +477,7 @@ class Clip:
 
 
 def _windows_that_fit(frames: np.ndarray, preset: Preset) -> int:
-    """How many temporal windows of a long video can be cached in the free memory."""
+    """How many steps of a long video can be cached in the free memory."""
     steps = Steps(np.arange(len(frames)), frames.shape[1:3], frame_bytes=1)  # at most; not all are key frames
     one = costs.tracks(Size(len(steps.frames(0)), *frames.shape[1:3]), preset, costs.POINTS_AT_ONCE)
     return min(len(steps), int(free_memory() / (1e6 * one.megabytes)))
