@@ -27,6 +27,7 @@ from everypoint.data.video.views import enlarged, window
 from everypoint.errors import InputError, TrainingError
 from everypoint.geometry import queries_to_index, scale_index, tracks_to_original
 from everypoint.trackers.base import open_tracker
+from everypoint.trackers.blocks import in_blocks
 from everypoint.trackers.corrections import correct, pin, with_queries
 from everypoint.trackers.dense import dense_tracks, followed
 from everypoint.trackers.growing import GrowingPoints
@@ -55,7 +56,7 @@ class ClipTracker:
         threads: of the flows that are computed here.
         unfinished: folder in which the tracks of a long video are kept until all is done, so that another process can
             continue; None: nowhere.
-        keep: how many windows of a long video stay in memory, with all that is prepared of them, for further calls.
+        keep: how many steps of a long video stay in memory, with all that is prepared of them, for further calls.
     """
 
     def __init__(
@@ -191,18 +192,18 @@ class ClipTracker:
     @property
     def _within(self) -> Callable[[np.ndarray, range], TracksWithError] | None:
         """What tracks through some frames in less time than through all, if the preset can."""
-        windows = self.preset.reads_on_demand or (self.grows and len(self._quick.steps) > 1)
-        return self._follow_within if windows else getattr(self._follow, "within", None)
+        sweeps = self.preset.reads_on_demand or (self.grows and len(self._quick.steps) > 1)
+        return self._follow_within if sweeps else getattr(self._follow, "within", None)
 
     def grow(self, queries: np.ndarray, corrections: Corrections = NO_CORRECTIONS) -> GrowingPoints:
-        """The same tracks, window by window, for presets that compute cheap flows."""
+        """The same tracks, step by step, for presets that compute cheap flows."""
         if not self.grows:
-            raise InputError(f"the preset {self.name} cannot track in temporal windows", cure="use quick")
+            raise InputError(f"the preset {self.name} cannot track step by step", cure="use quick")
         return GrowingPoints(self._quick, self._images, *self._to_index(queries, corrections))
 
     @property
     def grows(self) -> bool:
-        """Whether the preset can track window by window: it follows points along several flows, computed on the way."""
+        """Whether the preset can track step by step: it follows points along several flows, computed on the way."""
         return self.preset.grows
 
     @property
@@ -288,16 +289,16 @@ class ClipTracker:
     @property
     def _follow(self) -> Follow:
         """The tracker of the whole video. A cached bound method would be a reference cycle."""
-        return self._quick if self.grows else self._without_windows
+        return self._quick if self.grows else self._at_once
 
     @functools.cached_property
-    def _without_windows(self) -> Follow:
+    def _at_once(self) -> Follow:
         return self._open(self._images, 0)
 
     def _open(self, frames: np.ndarray, first: int) -> Follow:
         """The tracker of the successive ``frames`` that begin with the number ``first``."""
         if isinstance(self.preset, WalkPreset):
-            return self.preparation.open(frames, first)
+            return in_blocks(self.preparation.open(frames, first))
         if isinstance(self.preset, FlowPreset):
             return FlowPreparation(self._inputs, self._size, self.preset, self.device).open(frames, first)
         reads_on_demand = self.preset.reads_on_demand or hasattr(self._inputs.model, "windows")

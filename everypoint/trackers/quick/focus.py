@@ -228,9 +228,8 @@ def _cut(inputs: TrackInputs, region: Region, share: float) -> tuple[TrackInputs
     size = np.rint(sides * min(1.0, max(1.0, (SHARP / share) ** 0.5) / scale.max())).astype(int)
     cut = np.stack([cv2.resize(image[box], size, interpolation=cv2.INTER_AREA) for image in images])
     labels = inputs.labels and _labels_in(inputs.labels, region, np.array(frames.shape[2:0:-1]))
-    return replace(inputs, frames=cut, originals=None, labels=labels), Placement(
-        sides / size / scale, first / scale, is_region=True
-    )
+    placement = Placement(sides / size / scale, first / scale, is_region=True)
+    return replace(inputs, frames=cut, originals=None, labels=labels), placement
 
 
 def _labels_in(labels: Labels, region: Region, sides: np.ndarray) -> Labels:

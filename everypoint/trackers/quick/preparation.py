@@ -248,6 +248,7 @@ class Preparation(FlowPreparation):
         return self._with_features(super()._prepared(inputs, times, cropped=cropped), times, cropped)
 
     def _with_features(self, inputs: TrackInputs, times: Times, cropped: bool) -> TrackInputs:
+        """The part of :meth:`_prepared` that follows the flows."""
         with progress.within(FLOWS_DONE, FEATURES_DONE):
             features = self._features(inputs, times, cropped)
         atomic.release(inputs.frames)  # what follows reads few of them
@@ -276,9 +277,8 @@ class Preparation(FlowPreparation):
 
         times = np.unique(np.linspace(0, len(self.images) - 1, WHITENED_FRAMES).astype(int)).tolist()
         with progress.within(0.0, 0.0):
-            return Projection.fitted(
-                self._maps(needed(self._preset.features, "features"), picked(self.images, times)[:])
-            )
+            maps = self._maps(needed(self._preset.features, "features"), picked(self.images, times)[:])
+        return Projection.fitted(maps)
 
     def _is_step(self, times: Times) -> bool:
         """Whether these key frames are only a part of the video."""
