@@ -61,7 +61,8 @@ def run(snakemake: Any, stage: Callable[..., None], **arguments: Any) -> None:
             record_path(log).unlink(missing_ok=True)
         if failure:
             _note(log, rule, failure)
-            print(f"\n{name}: {failure} (log: {log})", file=sys.stderr)  # noqa: T201 - the one line for the terminal
+            # The line and its end go out in one write, since Snakemake writes to the same terminal.
+            sys.stderr.write(f"\n{name}: {failure} (log: {log})\n")
             sys.exit(1)
         logger.info("done by the process that this one has waited for" if done else "done")
 
