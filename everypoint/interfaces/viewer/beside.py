@@ -19,18 +19,6 @@ from everypoint.interfaces.viewer.opened import Opened
 from everypoint.interfaces.viewer.tracking.carried import carried, with_kept
 
 
-def saved_data(video: Opened) -> dict[str, Any]:
-    """The JSON of the saved points, the ids in use, the points that presets have tracked, and the cached view."""
-    with warnings() as notes:
-        labels = video.work.points.labels()
-        saved = video.work.points.marked(labels) if labels else []
-    tracked = {str(point[:2]) for point in video.run.points()}
-    made = [point.id for point in saved if str(point[:2]) in tracked]
-    known = {"points": points_data(saved), "ids": labels.rows.ids if labels else [], "made": made}
-    kept = {"kept": video.kept.page, "measure": video.work.measure.options(), "export": video.kept.last_export}
-    return known | kept | {"notes": [note for note in notes if "not in use" not in note]}
-
-
 def carried_data(video: Opened) -> dict[str, Any]:
     """The JSON of the saved points that have no label in this range of frames, after tracking them into it."""
     labels, meta = video.work.points.labels(), video.meta

@@ -5,16 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, BinaryIO, Literal, NamedTuple
 
-import numpy as np
-from pydantic import BaseModel, Field, NonNegativeInt, PositiveInt, TypeAdapter
+from pydantic import BaseModel, Field, NonNegativeInt
 from starlette.exceptions import HTTPException
 
-from everypoint.applications.propagate.layers import Position, rgba_of
-from everypoint.config.sections import PaintOptions
+from everypoint.applications.propagate.layers import rgba_of
 from everypoint.data.video.masks import encoded
-from everypoint.data.video.paths import shown
 from everypoint.errors import InputError
-from everypoint.interfaces.viewer.document.items import Change, Item, SentMark, points_data
+from everypoint.interfaces.viewer.document.items import Change, Item, points_data
 from everypoint.interfaces.viewer.document.paint_folder import layer_of
 from everypoint.interfaces.viewer.opened import Opened
 from everypoint.interfaces.viewer.take_away import cut_out, painted
@@ -27,14 +24,6 @@ class Asked(NamedTuple):
     path: Mapping[str, Any]
     query: Mapping[str, str]
     body: bytes
-
-    @property
-    def frame(self) -> int:
-        """The frame ``t`` of the query; -1 if there is none."""
-        t = int(self.query["t"]) if self.query.get("t", "").isdecimal() else -1
-        if t >= self.video.meta.frames:
-            raise HTTPException(404)
-        return t
 
 
 class SentEdit(BaseModel):
@@ -52,14 +41,6 @@ class SentExport(BaseModel, defer_build=True):
     format: str = ""
     names: list[str] | None = Field(None, min_length=1)
     layers: list[Item] | None = None
-
-
-class SentPaint(PaintOptions):
-    """An image's width, its frame, and its corners there."""
-
-    width: PositiveInt
-    t: NonNegativeInt
-    corners: list[tuple[Position, Position]] = Field(min_length=4, max_length=4)
 
 
 # ---------------------------------------------------------------------------------------------------- document
@@ -159,9 +140,8 @@ def follow_paint(asked: Asked) -> None:
 
 
 def paint_layer(asked: Asked) -> bytes:
-    """The PNG of one frame of the paint with the id ``result``; by default, wait for the top layer."""
-    paint, t = asked.video.paint, asked.path["t"]
-    data = paint.png(t, asked.query["result"]) if "result" in asked.query else paint.results()[-1].file(t)
+    """The PNG of one frame of the paint with the id ``result``."""
+    data = asked.video.paint.png(asked.path["t"], asked.query.get("result", ""))
     if data is None:
         raise HTTPException(404)
     return data
@@ -171,50 +151,6 @@ def export_paint(asked: Asked, *, images: bool = False) -> tuple[str, BinaryIO]:
     """Export the video with the layers that the tab sends, and with ``images`` their PNG images too."""
     layers = SentExport.model_validate_json(asked.body or "{}").layers
     return painted(asked.video, None if layers is None else list(map(layer_of, layers)), images=images)
-
-
-# ------------------------------------------------- for programs that use the addresses of earlier releases
-
-
-def objects(asked: Asked) -> Any:
-    """Return the marks and objects. First replace the marks if the request has a body, else encode frame ``t``."""
-    tool = asked.video.objects
-    if asked.body:
-        tool.mark([sent.mark() for sent in TypeAdapter(list[SentMark]).validate_json(asked.body)], asked.frame)
-    else:
-        tool.state()  # which begins to take the marks
-        if error := tool.look(max(asked.frame, 0)).future.result():
-            raise InputError(error)
-    state = tool.state()
-    return state | {
-        "marks": [mark._asdict() for mark in tool.marks],
-        "objects": [(row["number"], row["name"]) for row in state["rows"]],
-        "unsaved": "object" in asked.video.work.document.unsaved(),
-        "done": float(np.mean([row["final"] for row in state["rows"]] or 1)),
-    }
-
-
-def save_objects(asked: Asked) -> Any:
-    """Save the objects alone, and answer with the name of their file."""
-    work = asked.video.work
-    work.document.save(["object"])
-    return work.marks.path and shown(work.marks.path.name)
-
-
-def replace_paint(asked: Asked) -> Any:
-    """Follow an image of RGBA bytes instead of the one that was sent before. ``options`` is a :class:`SentPaint`."""
-    video, sent = asked.video, SentPaint.model_validate_json(asked.query.get("options", ""))
-    if sent.t >= video.meta.frames:
-        raise InputError(f"{video.video.name} has no frame {sent.t}")
-    if not asked.body or len(asked.body) % (4 * sent.width):
-        raise InputError("the image has arrived incomplete", cure="drop it again")
-    digest = video.work.images.add(encoded(np.frombuffer(asked.body, np.uint8).reshape(-1, sent.width, 4))[0])
-    item = {"kind": "paint", "name": "paint", "image": digest, "frame": video.meta.start + video.meta.stride * sent.t}
-    item |= sent.model_dump(include={"corners", "warp", "shading"}, exclude_unset=True)
-    document = video.work.document
-    document.edit(document.replacing("paint", [*document.of_kind("paint").values(), item]))
-    video.paint.follow()
-    return video.paint.state()
 
 
 ROUTES: list[tuple[str, str, Callable[[Asked], Any]]] = [  # bytes are a PNG, a tuple is a download, all else is JSON
@@ -234,9 +170,4 @@ ROUTES: list[tuple[str, str, Callable[[Asked], Any]]] = [  # bytes are a PNG, a 
     ("GET", "/paint/{t:int}.png", paint_layer),
     ("POST", "/paint/layers", lambda asked: export_paint(asked, images=True)),
     ("POST", "/paint/video", export_paint),
-    ("GET", "/objects", objects),
-    ("POST", "/objects", objects),
-    ("POST", "/objects/save", save_objects),
-    ("GET", "/paint", lambda asked: asked.video.paint.state()),
-    ("POST", "/paint", replace_paint),
 ]

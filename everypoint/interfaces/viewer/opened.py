@@ -246,13 +246,10 @@ class Opened:
         """See :meth:`ObjectTool.known`."""
         return self.objects.known(wait=wait)
 
-    def save(self, marked: Sequence[Marked] | None = None) -> list[str]:
-        """Save the document, or else write these points into their file. Returns the names of the files."""
-        if marked is None:
-            names = self.work.document.save()
-            marked = list(map(point_of, self.work.document.of_kind("point").values()))
-        else:
-            names = [self.work.points.write_points(marked)]
+    def save(self) -> list[str]:
+        """Save the document, and return the names of the files that were written."""
+        names = self.work.document.save()
         if names:
-            self.kept.write(lambda: self.tracks.keep_saved([point for point in marked if point.places]))
+            points = list(map(point_of, self.work.document.of_kind("point").values()))
+            self.kept.write(lambda: self.tracks.keep_saved(points))
         return names

@@ -38,7 +38,7 @@ from everypoint.config.applications.exports import DERIVED, FORMATS, PROGRAMS, S
 from everypoint.data.points.table import MOST_MB
 from everypoint.data.video.paths import shown
 from everypoint.errors import EverypointError, InputError
-from everypoint.interfaces.viewer.beside import carried_data, opened_data, saved_data
+from everypoint.interfaces.viewer.beside import carried_data, opened_data
 from everypoint.interfaces.viewer.editing import ROUTES, Asked
 from everypoint.interfaces.viewer.opened import Opened
 from everypoint.interfaces.viewer.python_code import python_text
@@ -95,7 +95,6 @@ def make_server(
         Route(one + "/truth", pages.truth),
         Route(one + "/mask/{t:int}", pages.masked),
         *(Route(one + path, pages.answering(answer), methods=[method]) for method, path, answer in ROUTES),
-        Route(one + "/points", pages.points),
         Route(one + "/carried", pages.carried),
         Route(one + "/labels", pages.labels, methods=["POST"]),
         Route(one + "/dense/{frame:int}", pages.dense),
@@ -103,10 +102,7 @@ def make_server(
         Route(one + "/dense/{frame:int}/stmaps", pages.stmaps, methods=["POST"]),
         Route(one + "/kept", pages.keep, methods=["POST"]),
         Route(one + "/follow", pages.follow, methods=["POST"]),
-        Route(one + "/track", pages.track, methods=["POST"]),
-        Route(one + "/save", pages.save, methods=["POST"]),
         Route(one + "/study", pages.study, methods=["POST"]),
-        Route(one + "/measure", pages.measure, methods=["POST"]),
         Route(one + "/templates", pages.templates, methods=["GET", "POST"]),
         Route(one + "/python", pages.python, methods=["POST"]),
         Route(one + "/export", pages.export, methods=["POST"]),
@@ -251,10 +247,6 @@ class Pages:
         """The video, the frame and the model in the address; the last may be empty."""
         return self._video(request), request.path_params["frame"], request.query_params.get("model", "")
 
-    def points(self, request: Request) -> Response:
-        """The points saved beside the video, the ids that are taken, and those of points that presets have tracked."""
-        return JSONResponse(saved_data(self._video(request)))
-
     def carried(self, request: Request) -> Response:
         """The saved points of other frames, followed into these."""
         return JSONResponse(carried_data(self._video(request)))
@@ -279,18 +271,6 @@ class Pages:
         video, asked = self._video(request), SentFollow.model_validate_json(await request.body())
         return JSONResponse(await run_in_threadpool(news_data, video, asked))
 
-    async def track(self, request: Request) -> Response:
-        """The exact tracks of some points, which may take minutes."""
-        video, points = self._video(request), POINTS.validate_json(await request.body())
-        tracks = await run_in_threadpool(video.track, points)
-        return JSONResponse(await run_in_threadpool(tracks_data, video, tracks))
-
-    async def save(self, request: Request) -> Response:
-        """Write points into the file beside the video."""
-        video, points = self._video(request), POINTS.validate_json(await request.body())
-        await run_in_threadpool(video.save, points)
-        return JSONResponse(shown(video.work.points.path))
-
     async def python(self, request: Request) -> Response:
         """The Python code that gives the same tracks."""
         video, points = self._video(request), POINTS.validate_json(await request.body())
@@ -308,11 +288,6 @@ class Pages:
         """Curves, and the motion of a surface."""
         video, sent = self._video(request), SentStudy.model_validate_json(await request.body())
         return JSONResponse(await run_in_threadpool(study_data, video, sent))
-
-    async def measure(self, request: Request) -> Response:
-        """Write the scale, distances and angles into the file beside the video."""
-        video, sent = self._video(request), SentStudy.model_validate_json(await request.body())
-        return JSONResponse(await run_in_threadpool(video.work.measure.write_options, sent.checked()))
 
     async def templates(self, request: Request) -> Response:
         """The groups that can be placed again, after those that are sent have been added."""

@@ -113,12 +113,6 @@ class Document:
                 self._future.clear()
             return step
 
-    def replacing(self, kind: str, items: Sequence[Item]) -> list[Change]:
-        """The changes that replace all items of one kind by ``items``."""
-        new = {item["name"]: item for item in items}
-        changes = [Change(key, old, new.pop(old["name"], None)) for key, old in self.of_kind(kind).items()]
-        return changes + [Change(f"{kind}:{secrets.token_hex(6)}", None, item) for item in new.values()]
-
     def undo(self) -> None:
         """Take back the last step. What has come from the files since then stays."""
         with self._lock:
@@ -225,14 +219,14 @@ class Document:
             if changed:
                 self._write_recovery()
 
-    def save(self, kinds: Sequence[str] = ()) -> list[str]:
-        """Write the changes of all kinds, or of some, into their files as these are now. Returns their names.
+    def save(self) -> list[str]:
+        """Write the changes into their files as these are now, and return the files' names.
 
         Raises :class:`InputError` if one cannot be read or written. The others are still saved.
         """
         names, failures = [], []
         with self._lock:
-            for kind in [kind for kind in kinds or self._stores if kind in self.unsaved()]:
+            for kind in [kind for kind in self._stores if kind in self.unsaved()]:
                 try:
                     names.append(self._save(kind))
                 except EverypointError as error:

@@ -91,13 +91,10 @@ class PointsFile(Sidecar):
         return point_items(points)
 
     def write(self, before: Sequence[Item], after: Sequence[Item]) -> str:
-        """Write the points that have changed."""
+        """Write the points that have changed, and return the file's name. Other points in it stay as they are."""
         old = {item["name"]: item for item in before}
         changed = [point_of(item) for item in after if item != old.pop(item["name"], None)]
-        return self.write_points(changed + [Marked(name, []) for name in old])
-
-    def write_points(self, points: Sequence[Marked]) -> str:
-        """Write some points, and return the file's name. Other points in it stay as they are."""
+        points = changed + [Marked(name, []) for name in old]
         path = writable_file(self._source("points"), self._meta)
         write_tracks(path, self._meta, {one.id: one.places for one in points}, {one.id: one.role for one in points})
         return shown(path.name)
@@ -134,13 +131,10 @@ class MeasureFile(Sidecar):
         return [{"kind": "measure", "name": "", "options": self.options()}]
 
     def write(self, before: Sequence[Item], after: Sequence[Item]) -> str:
-        """Write the item."""
-        return self.write_options(after[0]["options"] if after else {})
-
-    def write_options(self, options: dict[str, Any]) -> str:
         """Write the file, or delete it if there are no options. Returns its name."""
         import yaml
 
+        options = after[0]["options"] if after else {}
         path = measure_file(self._source("measures"))
         if options:
             text = yaml.safe_dump(options, sort_keys=False, default_flow_style=None, allow_unicode=True)

@@ -15,7 +15,7 @@ import numpy as np
 from everypoint.data.marks.mark import Mark
 from everypoint.errors import EverypointError, InputError
 from everypoint.interfaces.viewer.document.document import Document, Step
-from everypoint.interfaces.viewer.document.items import Change, Item, marks_of, object_items
+from everypoint.interfaces.viewer.document.items import Change, Item, marks_of
 from everypoint.interfaces.viewer.kept import Kept
 from everypoint.interfaces.viewer.tasks import Task, Tasks, rest, step, wait_for
 
@@ -68,11 +68,6 @@ class ObjectTool:
         with self._lock:
             self._sync()
             return self._start(t, self._document.edit(changes))
-
-    def mark(self, marks: Sequence[Mark], t: int = -1) -> None:
-        """Replace all marks, and wait for the mask of frame t. After an :class:`InputError` the earlier ones stay."""
-        if error := self.click(self._document.replacing("object", object_items(marks)), t).future.result():
-            raise InputError(error)
 
     def resume(self) -> None:
         """Go on after a stop or a failure."""

@@ -82,7 +82,7 @@ class PaintTool:
         return {key: layer_of(item) for key, item in items.items() if item["frame"] in self._used}
 
     def state(self) -> dict[str, Any]:
-        """Whether there is a model, how far the task is, and the ``rows`` of the layers that have been followed."""
+        """Whether there is a model, whether the task is running, and the ``rows`` of the followed layers."""
         task = self._task
         busy = task is not None and not task.future.done()
         rows = {
@@ -93,8 +93,6 @@ class PaintTool:
         return {
             "fitted": self._clip is not None or self._path.is_file(),
             "busy": busy,
-            "ready": task is not None and not busy,
-            "done": (task and task.share) or 0.0,
             "error": task.error if task else "",
             "rows": rows,
         }

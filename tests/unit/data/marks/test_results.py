@@ -6,7 +6,7 @@ import pytest
 import everypoint
 from everypoint.data.marks.reading import read_marks
 from tests.unit.applications.segmentation.made import ByColour, car, meta_of, overlap, saved, scene
-from tests.unit.interfaces.viewer.test_server import client
+from tests.unit.interfaces.viewer.test_server import client, put
 
 
 @pytest.mark.slow
@@ -33,9 +33,7 @@ def test_the_viewer_saves_beside_another_programs_file(tmp_path, monkeypatch):
     text = '[{"image_id": 0, "track_id": 7, "segmentation": [[4, 12, 20, 12, 20, 24]]}]'
     (tmp_path / "clip.objects.json").write_text(text)
     browser = client(saved(tmp_path / "clip", scene([4, 6])[0]))
-    marks = browser.get("videos/0/objects").json()["marks"]
-    browser.post("videos/0/objects?t=0", json=[*marks, {"object": "ball", "t": 0, "x": 12, "y": 40}])
-    browser.post("videos/0/objects/save")
+    put(browser, {"kind": "object", "name": "ball", "marks": [{"t": 0, "x": 12, "y": 40}]}, command="save")
     marks = read_marks(tmp_path / "clip.objects.csv")
     assert [(mark.object, bool(mark.segmentation)) for mark in marks] == [("7", True), ("ball", False)]
     assert (tmp_path / "clip.objects.json").read_text() == text

@@ -232,7 +232,7 @@ def test_drawn_paint_becomes_the_first_layer_and_its_file_stays(start, tmp_path)
     assert work.document.save() == ["clip.paint (which runs read instead of clip.propagate.png)"]
     document = start().document
     assert [item["name"] for item in document.of_kind("paint").values()] == ["clip.propagate", "logo"]
-    document.edit(document.replacing("paint", []))
+    document.edit([Change(key, item, None) for key, item in document.of_kind("paint").items()])
     document.save()
     assert not start().document.of_kind("paint")
     assert drawn.read_bytes() == png(7)

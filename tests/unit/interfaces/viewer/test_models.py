@@ -45,7 +45,7 @@ def test_the_server_answers_each_point_by_its_own_tracker(results):
     points = [{"id": "a", "places": place, "model": "cadex-fast"}, {"id": "b", "places": place}]
     table = client.post("0/export", json={"kind": "csv", "preset": None, "points": points[:1]}).text
     assert re.search(r"\b10\.0+,31\.0+\b", table)
-    client.post("0/track", json=points).raise_for_status()
+    client.post("0/export", json={"kind": "csv", "preset": None, "points": points}).raise_for_status()
     assert "clip', 'cadex-fast')" in client.post("0/python", json=points).text
     picture = cv2.imdecode(np.frombuffer(client.get("0/results/cadex-fast/depth/3.png").content, np.uint8), 0)
     assert picture[:, :20].min() > 200 > 50 > picture[:, 44:].max()

@@ -11,6 +11,7 @@ from everypoint.config.applications.exports import DERIVED, FORMATS, STMAP
 from everypoint.config.sections import FramesOptions
 from everypoint.data.points.queries_csv import Place
 from everypoint.interfaces.viewer import beside, videos
+from everypoint.interfaces.viewer.document.items import point_items
 from everypoint.interfaces.viewer.opened import Marked, Opened
 from tests.unit.interfaces.viewer import made, test_page
 from tests.unit.interfaces.viewer.test_page_study import answer, download
@@ -85,9 +86,10 @@ def test_a_later_range_has_the_videos_numbers_and_the_saved_points(visit, moving
 def test_points_go_on_from_the_tracks_that_were_on_screen(moving, monkeypatch):
     monkeypatch.setattr(made, "FRAMES", 6)
     first, later = (made.open_here(*videos.find_videos(moving, FramesOptions(start=t, max_frames=6))) for t in (0, 6))
-    points = [Marked("nose", [Place(0, 20.1, 24)])]
+    points = [Marked("nose", [Place(0, 20.100000381469727, 24)])]  # the page rounds to float32
     first.track(points)
-    first.save(points)
+    first.work.document.edit([("nose", None, *point_items(points))])
+    first.save()
     found = beside.carried_data(later)
     assert "from frame 5" in found["note"]
     assert found["points"][0]["places"] == [pytest.approx({"t": 0, "x": 32.1, "y": 24, "visible": True}, abs=0.1)]

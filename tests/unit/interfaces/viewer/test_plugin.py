@@ -123,7 +123,7 @@ def test_the_command_tracks_a_click_in_the_page(window, pan, environment):
             page.mouse.click(*at(page, 40.5, 30.5))
             expect(page.locator("#chosen p")).to_contain_text(f"by {NAME}", timeout=60_000)
             point = {"id": "a", "places": [{"t": 0, "x": 40.5, "y": 30.5, "visible": True}]}
-            page.request.post(f"{address}videos/0/track", data=json.dumps([point]), timeout=60_000)
+            expect(page.locator("#left")).to_be_empty()
             asked = json.dumps({"kind": "csv", "preset": None, "points": [point]})
             rows = page.request.post(f"{address}videos/0/export", data=asked).text().splitlines()[1:]
         finally:

@@ -25,6 +25,7 @@ from tests.unit.interfaces.viewer import made
 
 POINT = {"id": "nose", "places": [{"t": 2, "x": 20.5, "y": 10.25, "visible": True}]}
 CORRECTED = {"id": "nose", "places": [*POINT["places"], {"t": 5, "x": 40, "y": 12, "visible": True}]}
+HIDDEN = {"id": "a", "places": [*POINT["places"], {"t": 4, "x": None, "y": None, "visible": False}]}
 
 
 @pytest.fixture(autouse=True)
@@ -40,6 +41,57 @@ def client(path, **options) -> TestClient:
         base_url="http://127.0.0.1:1/token/",
         **options,
     )
+
+
+def state_of(browser, **sent) -> dict:
+    """The answer to a tab that sends an edit or a command, or only asks for news."""
+    return browser.post("videos/0/document", json=sent).json()
+
+
+def put(browser, *items, **more) -> dict:
+    """Add items to the document, or replace those of the same names."""
+    present = dict(state_of(browser)["items"])
+    keys = [f"{item['kind']}:{item['name']}" for item in items]
+    return state_of(
+        browser, changes=[[key, present.get(key), item] for key, item in zip(keys, items, strict=True)], **more
+    )
+
+
+def idle(browser, tool) -> dict:
+    """The state, as soon as the tool of "objects" or "paint" has nothing to do."""
+    while (state := state_of(browser))[tool]["busy"]:
+        time.sleep(0.01)
+    return state
+
+
+def item_of(point) -> dict:
+    return {"kind": "point", "name": point["id"], "places": point["places"]}
+
+
+def save(browser, *points) -> dict:
+    return put(browser, *map(item_of, points), command="save")
+
+
+def follow(browser, point, **within) -> dict:
+    """Ask for a point's track as the page does, until it is final or has failed. Returns all that is known then."""
+    asked, have = {"t": 0, **within}, 0
+    while True:
+        answer = browser.post("videos/0/follow", json=asked | {"points": [point | {"have": have}]}).json()
+        if answer["error"]:
+            return answer
+        if answer["done"]:
+            return browser.post("videos/0/follow", json=asked | {"points": [point]}).json()
+        have = answer["points"][0]["have"] if answer["points"] else have
+
+
+def on_screen(browser, point, **within) -> np.ndarray:
+    """The final positions [T, 2] of a point as the page gets them; NaN in other frames."""
+    xy = np.full((made.FRAMES, 2), np.nan)
+    for piece in follow(browser, point, **within)["points"][0]["pieces"]:
+        if piece["final"]:
+            found = positions(piece | {"size": (made.HEIGHT, made.WIDTH), "frames": piece["count"]})
+            xy[piece["first"] : piece["first"] + piece["count"]] = found[:, 0]
+    return xy
 
 
 @pytest.fixture
@@ -106,7 +158,7 @@ def test_every_answer_forbids_other_scripts_and_frames(results):
 def test_values_that_do_not_fit_are_refused(results):
     browser = client(results)
     for body in ("", "[]x", '[{"id": "a"}]', '[{"id": "", "places": []}]', '[{"id": "a", "places": [{"t": -1}]}]'):
-        answer = browser.post("videos/0/track", content=body)
+        answer = browser.post("videos/0/python", content=body)
         assert answer.status_code == 400
         assert "reload" in answer.json()["error"]
 
@@ -138,7 +190,7 @@ def test_looking_at_results_prepares_no_tracker(results, monkeypatch):
     """It would take minutes, and weights that may not be there."""
     monkeypatch.setattr(improving, "Clip", None)
     browser = client(results)
-    for address in ("frames/0.jpg", "results/quick", "truth", "points", ""):
+    for address in ("frames/0.jpg", "results/quick", "truth", "opening", ""):
         assert browser.get(f"videos/0/{address}".rstrip("/")).status_code == 200
     assert browser.get("videos/0").json()["stage"] == "ready"
 
@@ -150,9 +202,9 @@ def test_a_tracker_that_cannot_be_prepared_is_tried_again(results, monkeypatch):
     browser = client(results)
     with monkeypatch.context() as broken:
         broken.setattr(made.Moving, "answer_in_parts", fail)
-        assert browser.post("videos/0/track", json=[POINT]).json() == {"error": "there is no network."}
+        assert follow(browser, POINT)["error"] == "there is no network."
     assert browser.get("videos/0").json()["stage"] == "ready"
-    assert browser.post("videos/0/track", json=[POINT]).status_code == 200
+    assert follow(browser, CORRECTED)["done"]
 
 
 def test_every_pixel_of_a_frame_is_followed(results):
@@ -211,49 +263,38 @@ def test_an_empty_or_missing_folder_is_explained(tmp_path):
 
 def test_a_point_is_tracked_through_its_corrections(results):
     browser = client(results)
-    plain, corrected = (browser.post("videos/0/track", json=[point]).json() for point in (POINT, CORRECTED))
-    assert np.abs(positions(plain)[:, 0, 0] - (20.5 + made.STEP * (np.arange(made.FRAMES) - 2))).max() < 0.002
-    assert np.abs(positions(corrected)[5, 0] - [40, 12]).max() < 0.002
+    plain, corrected = (on_screen(browser, point) for point in (POINT, CORRECTED))
+    assert np.abs(plain[:, 0] - (20.5 + made.STEP * (np.arange(made.FRAMES) - 2))).max() < 0.002
+    assert np.abs(corrected[5] - [40, 12]).max() < 0.002
 
 
 @pytest.mark.slow
 def test_points_are_written_only_when_they_are_saved(results, tmp_path):
     browser, file = client(results), tmp_path / "videos" / "clip.queries.csv"
-    browser.post("videos/0/track", json=[CORRECTED])
+    put(browser, item_of(CORRECTED))
+    follow(browser, CORRECTED)
     browser.post("videos/0/export", json={"kind": "csv", "preset": None, "points": [CORRECTED]})
     before = sorted(tmp_path.rglob("*"))
     assert not file.exists()
-    assert browser.post("videos/0/save", json=[CORRECTED]).json() == str(file)
+    assert state_of(browser, command="save")["saved"] == [file.name]
     assert sorted(tmp_path.rglob("*")) == sorted([*before, file])
     again = client(results)  # a new start
-    expected = {
-        "points": [CORRECTED],
-        "ids": ["nose"],
-        "made": [],
-        "kept": None,
-        "measure": {},
-        "export": None,
-        "notes": [],
-    }
-    assert again.get("videos/0/points").json() == expected
-    again.post("videos/0/save", json=[{"id": "nose", "places": []}])
+    assert dict(state_of(again)["items"])["point:nose"] == item_of(CORRECTED)
+    state_of(again, changes=[["point:nose", item_of(CORRECTED), None]], command="save")
     assert not file.exists()
 
 
 @pytest.mark.slow
-def test_points_that_the_workflow_has_tracked_as_they_are_are_named(results):
-    hidden = {"id": "a", "places": [*POINT["places"], {"t": 4, "x": None, "y": None, "visible": False}]}
-    client(results).post("videos/0/save", json=[CORRECTED, hidden])
+def test_a_tab_learns_the_points_that_the_workflow_has_tracked(results):
+    save(client(results), CORRECTED, HIDDEN)
     made.track_saved(results, {})
-    assert client(results).get("videos/0/points").json()["made"] == ["nose", "a"]
-    client(results).post("videos/0/save", json=[POINT])
-    assert client(results).get("videos/0/points").json()["made"] == ["a"]
+    save(client(results), POINT)
+    assert client(results).get("videos/0/opening").json()["made"] == [CORRECTED, HIDDEN]
 
 
 def test_a_hidden_mark_keeps_its_missing_place(results):
-    hidden = {"id": "a", "places": [*POINT["places"], {"t": 4, "x": None, "y": None, "visible": False}]}
-    client(results).post("videos/0/save", json=[hidden])
-    assert client(results).get("videos/0/points").json()["points"] == [hidden]
+    save(client(results), HIDDEN)
+    assert dict(state_of(client(results))["items"])["point:a"] == item_of(HIDDEN)
 
 
 def test_the_browser_is_sent_to_an_address_that_works_once(results):
@@ -266,7 +307,7 @@ def test_the_browser_is_sent_to_an_address_that_works_once(results):
 def test_results_open_when_their_images_were_deleted(results, tmp_path):
     for image in (tmp_path / "videos" / "clip").iterdir():
         image.unlink()
-    assert client(results).post("videos/0/save", json=[POINT]).status_code == 400
+    assert "Not saved" in save(client(results), POINT)["error"]
 
 
 def test_a_folder_whose_name_is_no_text_is_saved_beside(tmp_path):
@@ -274,15 +315,13 @@ def test_a_folder_whose_name_is_no_text_is_saved_beside(tmp_path):
     browser = client(video)
     browser.get("videos/0/frames/0.jpg")
     assert browser.get("videos/0").json()["file"].endswith("caf\\udce9.queries.csv")
-    assert browser.post("videos/0/save", json=[POINT]).status_code == 200
+    assert save(browser, POINT)["saved"]
     assert video.with_name(f"{video.name}.queries.csv").is_file()
 
 
 def test_points_without_a_source_cannot_be_saved(tmp_path):
     browser = client(made.make_results(tmp_path, "clip"))
-    answer = browser.post("videos/0/save", json=[POINT])
-    assert answer.status_code == 400
-    assert "cannot be saved" in answer.json()["error"]
+    assert "cannot be saved" in save(browser, POINT)["error"]
 
 
 # ---------------------------------------------------------------------------------------------------- take away
@@ -340,5 +379,4 @@ def test_the_python_code_gives_the_same_tracks(tmp_path, point, monkeypatch):
     browser = client(video)
     names: dict = {}
     exec(browser.post("videos/0/python", json=[point]).text, names)
-    shown = positions(browser.post("videos/0/track", json=[point]).json())
-    assert np.abs(names["tracks"].xy - shown).max() < 0.002
+    assert np.abs(names["tracks"].xy[:, 0] - on_screen(browser, point)).max() < 0.002

@@ -11,6 +11,7 @@ from everypoint.applications.segmentation.prompts import Mark
 from everypoint.config.sections import FramesOptions
 from everypoint.data.points.queries_csv import Place
 from everypoint.errors import ConfigError, InputError
+from everypoint.interfaces.viewer.document.items import object_items
 from everypoint.interfaces.viewer.opened import Marked, Opened
 from everypoint.interfaces.viewer.python_code import python_text
 from everypoint.interfaces.viewer.sent import SentFollow, news_data
@@ -103,7 +104,7 @@ def test_the_viewer_agrees_with_python_on_a_video_without_results(folder, monkey
     monkeypatch.setattr(everypoint.Objects, "hold", lambda self, of: replace(self.label(of), xy=of.xy + 1))
     opened = Opened(find_videos(folder, FramesOptions(**FRAMES))[0], 0, in_a_thread)
     request.addfinalizer(opened.close)
-    opened.objects.mark([Mark("car", 1, *BOX[1:3], True, *BOX[3:])])
+    opened.work.document.edit([("car", None, *object_items([Mark("car", 1, *BOX[1:3], True, *BOX[3:])]))])
     points = [Marked("a", [Place(0, 20.0, 48.0)]), Marked("b", [Place(0, 100, 80)])]
     shown = opened.track(points)
     assert (shown.meta["cuts"], shown.meta["picture"]) == ([CUT], [0, BAR, 128, 120 - BAR])

@@ -21,11 +21,11 @@ from tests.unit.interfaces.viewer import made, test_page
 from tests.unit.interfaces.viewer.test_page import at
 from tests.unit.interfaces.viewer.test_page_study import download
 from tests.unit.interfaces.viewer.test_page_tracks import colour
-from tests.unit.interfaces.viewer.test_server import client
+from tests.unit.interfaces.viewer.test_server import client, idle, put, state_of
 
 visit, _quick = test_page.visit, test_page._quick
 FRAMES, PARTS = scene(range(4, 28, 2))
-CLICK = {"object": "car", "t": 0, "x": 8, "y": 18}
+CLICK = {"t": 0, "x": 8, "y": 18}
 
 
 @pytest.fixture
@@ -44,24 +44,27 @@ def test_an_object_is_followed_filled_kept_and_saved(video, tmp_path, monkeypatc
     monkeypatch.setenv("EVERYPOINT_ASSETS", str(tmp_path / "cache"))
     monkeypatch.setattr(made, "GIGABYTES", 1)
     browser = client(video)
-    assert browser.post("videos/0/objects?t=0", json=[CLICK]).json()["objects"] == [[1, "car"]]
+    put(browser, {"kind": "object", "name": "car", "marks": [CLICK]}, clicked=0)
+    assert [(row["number"], row["name"]) for row in idle(browser, "objects")["objects"]["rows"]] == [(1, "car")]
     assert overlap(shown(browser, 0), car(PARTS[0])) == 1
     x, y, t = np.array(browser.get("videos/0/objects/1/grid/0").json()).astype(int).T  # waits for all frames
     assert len(t) > 30
     assert car(PARTS)[t, y, x].mean() > 0.9
     assert overlap(shown(browser, 11), car(PARTS[11])) > 0.9
     for wrong, sentence in [({"x": 60}, "nothing was found"), ({"x": 99}, "outside"), ({"answer": 0}, "invalid")]:
-        answer = browser.post("videos/0/objects?t=0", json=[CLICK, CLICK | {"object": "b"} | wrong])
-        assert sentence in answer.json()["error"]
+        revision = state_of(browser)["revision"]
+        refused = put(browser, {"kind": "object", "name": "b", "marks": [CLICK | wrong]}, clicked=0).get("error")
+        idle(browser, "objects")
+        assert sentence in (refused or state_of(browser, since=revision)["notes"][0])
     assert browser.get("videos/0/objects/12.png").status_code == 404
     assert not (file := video.with_name("clip.objects.csv")).exists()
 
     monkeypatch.delattr(ByColour, "decode")
     again = client(video)
-    assert again.get("videos/0/objects").json()["unsaved"]
+    assert state_of(again)["unsaved"]
     assert again.get("videos/0/objects/1/grid/3").status_code == 200
-    assert again.post("videos/0/objects/save").json() == file.name
-    assert read_marks(file) == [Mark(**CLICK)]
+    assert state_of(again, command="save")["saved"] == [file.name]
+    assert read_marks(file) == [Mark("car", **CLICK)]
 
 
 @pytest.mark.slow

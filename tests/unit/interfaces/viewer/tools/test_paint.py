@@ -12,17 +12,19 @@ from playwright.sync_api import expect
 from everypoint.applications.propagate.layers import placed
 from everypoint.config.presets import load_preset
 from everypoint.config.user import Config
+from everypoint.data.video.masks import encoded
 from everypoint.interfaces.viewer.tools import painting
 from tests.unit.applications.segmentation.made import saved
 from tests.unit.interfaces.viewer import made, test_page
 from tests.unit.interfaces.viewer.test_page import at
 from tests.unit.interfaces.viewer.test_page_study import download
 from tests.unit.interfaces.viewer.test_page_tracks import drag
-from tests.unit.interfaces.viewer.test_server import client
+from tests.unit.interfaces.viewer.test_server import client, idle, put, state_of
 from tests.unit.motion.inputs.long_tracks import made as world
 
 visit, _quick = test_page.visit, test_page._quick
-RED, CORNERS = bytes([255, 0, 0, 255] * 144), [(30, 10), (42, 10), (42, 22), (30, 22)]
+RED = encoded(np.full((12, 12, 4), (255, 0, 0, 255), np.uint8))[0]
+CORNERS = [(30, 10), (42, 10), (42, 22), (30, 22)]
 DROP = """async ([x, y]) => {
     const image = new OffscreenCanvas(12, 12), dataTransfer = new DataTransfer();
     Object.assign(image.getContext("2d"), { fillStyle: "red" }).fillRect(0, 0, 12, 12);
@@ -55,20 +57,24 @@ def test_a_model_is_fitted_once_and_carries_the_paint(video, tmp_path, monkeypat
     monkeypatch.setattr(made, "GIGABYTES", 1)
     browser = client(video)
 
-    def follow(**changes):
-        options = json.dumps({"t": 0, "width": 12, "corners": CORNERS} | changes)
-        return browser.post("videos/0/paint", params={"options": options}, content=RED).json()["error"]
+    def refusal(**changes):
+        image = browser.post("videos/0/paint/images", content=RED).json()
+        layer = {"kind": "paint", "name": "red", "image": image, "frame": 0, "corners": CORNERS}
+        return put(browser, layer | changes).get("error")
 
-    assert not browser.get("videos/0/paint").json()["fitted"]
+    assert not state_of(browser)["paint"]["fitted"]
     assert "there is no paint" in browser.post("videos/0/paint/video").json()["error"]
-    assert "no frame 5" in follow(t=5)
-    assert "incomplete" in follow(width=7)
-    assert "folded" in follow(corners=[CORNERS[k] for k in (0, 2, 1, 3)])
-    assert "nothing of the image" in follow(corners=[(x + 99, y) for x, y in CORNERS])
-    assert not follow()
-    assert centre(browser.get("videos/0/paint/4.png").content) == pytest.approx((32, 18), abs=0.6)
+    assert browser.post("videos/0/paint/images", content=RED[:40]).status_code == 400
+    assert "folded" in refusal(corners=[CORNERS[k] for k in (0, 2, 1, 3)])
+    assert "nothing of the image" in refusal(corners=[(x + 99, y) for x, y in CORNERS])
+    assert not refusal()
+    browser.post("videos/0/paint/follow")
+    last = browser.get(
+        "videos/0/paint/4.png", params={"result": idle(browser, "paint")["paint"]["rows"]["paint:red"]["id"]}
+    )
+    assert centre(last.content) == pytest.approx((32, 18), abs=0.6)
     assert browser.post("videos/0/paint/video").content[4:8] == b"ftyp"
-    assert client(video).get("videos/0/paint").json()["fitted"]
+    assert state_of(client(video))["paint"]["fitted"]
 
 
 @pytest.mark.slow
