@@ -86,7 +86,7 @@ def test_a_later_range_has_the_videos_numbers_and_the_saved_points(visit, moving
 def test_points_go_on_from_the_tracks_that_were_on_screen(moving, monkeypatch):
     monkeypatch.setattr(made, "FRAMES", 6)
     first, later = (made.open_here(*videos.find_videos(moving, FramesOptions(start=t, max_frames=6))) for t in (0, 6))
-    points = [Marked("nose", [Place(0, 20.100000381469727, 24)])]  # the page rounds to float32
+    points = [Marked("nose", [Place(0, 20.100000381469727, 24.0)])]  # as the page sends it
     first.track(points)
     first.work.document.edit([("nose", None, *point_items(points))])
     first.save()
