@@ -6,8 +6,11 @@ dependencies:
   - python=3.11
   - pip
   - pip:
+      - av==19.2.0
+      - cachetools==8.0.5
       - filelock==4.2.11
       - huggingface-hub==2.4.0
+      - imagecodecs==2026.3.6
       - imageio-ffmpeg==0.8.1
       - jinja2==3.1.6
       - llvmlite==0.50.0
@@ -23,5 +26,7 @@ dependencies:
       - rich==15.0.0
       - scipy==1.17.1
       - sleap-io==0.9.5
+      - tifffile==2026.3.3
       - tqdm==4.70.1
       - truststore==0.10.5
+      - tzdata==2026.6

@@ -11,8 +11,11 @@ dependencies:
   - torchvision=0.25
   - pip
   - pip:
+      - av==19.2.0
+      - cachetools==8.0.5
       - filelock==4.2.11
       - huggingface-hub==2.4.0
+      - imagecodecs==2026.3.6
       - imageio-ffmpeg==0.8.1
       - llvmlite==0.50.0
       - numba==0.68.1
@@ -28,7 +31,9 @@ dependencies:
       - safetensors==0.8.0
       - scipy==1.17.1
       - tensorboard==2.21.0
+      - tifffile==2026.3.3
       - timm==1.0.31
       - tqdm==4.70.1
       - truststore==0.10.5
       - transformers==5.23.0
+      - tzdata==2026.6

@@ -6,8 +6,11 @@ dependencies:
   - python=3.11
   - pip
   - pip:
+      - av==19.2.0
+      - cachetools==8.0.5
       - filelock==4.2.11
       - huggingface-hub==2.4.0
+      - imagecodecs==2026.3.6
       - imageio-ffmpeg==0.8.1
       - llvmlite==0.50.0
       - numba==0.68.1
@@ -23,9 +26,11 @@ dependencies:
       - safetensors==0.8.0
       - scipy==1.17.1
       - tensorboard==2.21.0
+      - tifffile==2026.3.3
       - timm==1.0.31
       - torch==2.11.0
       - torchvision==0.26.0
       - tqdm==4.70.1
       - truststore==0.10.5
       - transformers==5.23.0
+      - tzdata==2026.6

@@ -47,7 +47,8 @@ def locked() -> dict[str, tuple[str, int]]:
     found = {}
     for entry in entries:
         if match := re.match(r"([A-Za-z0-9._-]+(?:\[[a-z,]+\])?)==(\S+)", entry):
-            found[normal(match[1])] = (match[2], len(re.findall(r"--hash=sha256:[0-9a-f]{64}\b", entry)))
+            hashes = len(re.findall(r"--hash=sha256:[0-9a-f]{64}\b", entry))
+            found.setdefault(normal(match[1]), (match[2], hashes))  # of several, that for the oldest Python
     return found
 
 
