@@ -194,8 +194,8 @@ def hidden_from(visible: np.ndarray, places: np.ndarray, marks: np.ndarray) -> n
     """Frames [T, K] of paths that are hidden because a person said so of the frames ``marks`` [M, 3].
 
     A mark without a place holds until the next place [K, 3], or until the tracker has lost the path and found it again:
-    what the path shows there is another surface. Before the first place it holds backwards. A mark with a place hides
-    the point in its own frame alone.
+    what the path shows there is another surface. Before the first place it hides all frames up to its own. A mark with
+    a place hides the point in its own frame alone.
     """
     hidden = np.zeros_like(visible)
     own = places[:, 0].astype(int)
@@ -203,8 +203,11 @@ def hidden_from(visible: np.ndarray, places: np.ndarray, marks: np.ndarray) -> n
         if np.isfinite(x):
             hidden[t] = True
             continue
+        if t < own.min():
+            hidden[: t + 1] = True
+            continue
         for k, start in enumerate(own):
-            later = range(t, start if start > t else len(visible)) if t > own.min() else range(0)
+            later = range(t, start if start > t else len(visible))
             earlier = range(t, -1, -1) if t < start else range(0)
             for way in (later, earlier):
                 hidden[list(itertools.takewhile(visible[:, k].__getitem__, way)), k] = True

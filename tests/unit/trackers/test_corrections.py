@@ -105,6 +105,14 @@ def test_a_mark_holds_until_the_next_one(places, mark, expected):
     assert corrected.visible[:, 0].astype(int).tolist() == expected
 
 
+def test_a_mark_before_the_query_hides_all_frames_up_to_it_whatever_the_tracker_sees_there():
+    visible = np.array([1, 1, 0, 1, 1, 1], bool)[:, None]
+    found = TrackArrays(np.full((6, 1, 2), 4, np.float32), visible, np.ones((6, 1), np.float32))
+    mark = Corrections(np.array([0]), np.float32([[3, np.nan, np.nan]]), np.array([False]))
+    corrected = correct(np.float32([[5, 4, 4]]), mark, lambda _: found, np.zeros((6, 9, 9, 3), np.uint8))
+    assert np.flatnonzero(corrected.visible).tolist() == [4, 5]
+
+
 def two_places(t: int, sure: tuple[float, float]) -> list[float]:
     """x of a point that was tracked at x = 10 from frame 0 and at x = 60 from frame t, with these confidences."""
 
