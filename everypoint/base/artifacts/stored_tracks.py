@@ -107,6 +107,34 @@ class Tracks:
             query_ids=np.asarray(self.query_ids)[columns],
         )
 
+    def between(self, first: int, last: int) -> Self:
+        """The same tracks in the frames ``first`` to ``last``, which are then counted from 0.
+
+        ``source_frames`` and the times in the source stay. A query in another frame is replaced by the track's nearest
+        visible position. Raises :class:`InputError` for frames that the tracks do not have.
+
+        >>> everypoint.track("clip.mp4", [(0, 30, 20)]).between(2, 4).source_frames.tolist()
+        [2, 3, 4]
+        """
+        if "horizon" in self.meta:
+            raise InputError("tracks with a horizon have no common frames", cure="call unrolled() first")
+        if not 0 <= first <= last < len(self.xy):
+            raise InputError(f"the tracks have no frames {first} to {last}", f"they have {len(self.xy)} frames")
+        names = ("xy", "visible", "confidence", "error", "frames", "final", "depth", "xyz")
+        arrays = {name: of[first : last + 1] for name in names if (of := getattr(self, name)) is not None}
+
+        distance = np.abs(np.arange(first, last + 1)[:, None] - self.queries[:, 0])
+        t = (distance + len(self.xy) * ~arrays["visible"]).argmin(0)
+        queries = np.column_stack([t, arrays["xy"][t, np.arange(len(t))]]).astype(np.float32)
+
+        meta = self.meta | {"start": int(self.source_frames[first])}
+        meta["cuts"] = [cut - first for cut in meta.get("cuts", ()) if first < cut <= last]
+        if times := meta.get("times"):
+            meta["times"] = [time - times[first] for time in times[first : last + 1]]
+        if times or "start_time" in meta:
+            meta["start_time"] = self.start_time + self.times[first]
+        return dataclasses.replace(self, **arrays, queries=queries, meta=meta)
+
     @property
     def roles(self) -> dict[str, Role]:
         """The group, lines and colour of the tracks that have any, by id."""
