@@ -226,7 +226,7 @@ shards:
   # The report shows this many random clips, and as many of the least confident ones.
   overlays: 6
 
-# Changed options of presets, by preset or for all: {best: {direct: {iterations: 6}}}.
+# Changed options of presets, by preset or for all: {omnimotion: {optimize: {steps: 500}}}.
 overrides: {}
 # Changed presets under names of your own: {short: {preset: cadex-fast, optimize: {steps: 300}}}.
 # Without the key methods, all of them run.

@@ -7,7 +7,6 @@ trackers:
   live: {preset: live, unused: [motion, trackers/selection, trackers/trained]}
   live-with-features: {preset: live, options: {features: {}}, unused: [motion, trackers/selection, trackers/trained]}
   quick: {preset: quick, unused: [motion, trackers/trained]}
-  best: {preset: best, unused: [motion, trackers/trained]}
   motion-model: {preset: motion-model, unused: [trackers/live, trackers/trained]}
   cadex-fast: {preset: cadex-fast, unused: [trackers/live, trackers/trained]}
   omnimotion-fast: {preset: omnimotion-fast, unused: [trackers/live, trackers/trained]}
@@ -25,7 +24,7 @@ trackers:
 suites:
   whole:
     clips: [&whole {source: whole, names: [india, judo, camel, bmx-trees], size: [256, 256]}]
-    trackers: [lucas-kanade, draft, chain, live, live-with-features, quick, best, motion-model, cadex-fast, omnimotion-fast]
+    trackers: [lucas-kanade, draft, chain, live, live-with-features, quick, motion-model, cadex-fast, omnimotion-fast]
     scores: [tapvid, occlusions, confidence]
   short:
     clips:

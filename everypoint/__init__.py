@@ -9,10 +9,7 @@ and interfaces. Each imports only from those before it, and its ``__init__.py`` 
 from __future__ import annotations
 
 import importlib
-import sys
 from typing import TYPE_CHECKING, Any
-
-from everypoint import legacy
 
 if TYPE_CHECKING:
     from everypoint.api import (
@@ -83,7 +80,6 @@ _MODULES = {  # of the names that api.py does not load
     "load_model": "fitted",
     "open_dataset": "pipeline.dataset.dataset",
 }
-sys.meta_path.append(legacy.Moved())
 
 
 def __getattr__(name: str) -> Any:

@@ -22,7 +22,6 @@ from everypoint.base.host import system
 from everypoint.base.numerics.modes import default_modes
 from everypoint.config.applications.reconstruction import GeometryOptions
 from everypoint.config.applications.segmentation import Segmentation
-from everypoint.config.legacy import successor
 from everypoint.config.trackers import ModelPreset
 from everypoint.data.video.decoding.decode import STILL_FPS
 from everypoint.data.video.lazy import LazyFrames
@@ -172,7 +171,7 @@ def open_clip(
             of a run, whose frames and options then replace the defaults, and whose masks and models are reused.
             Or one of the clips of :func:`list_clips`, or a list of the files of one recording (docs/clips.md).
             Frames may be any iterable, have their channels first, or be floats from 0 to 1 or to 255.
-        preset: ``quick``, ``best`` or any other. One with a motion model is fitted first; see :func:`everypoint.fit`.
+        preset: ``quick``, ``live`` or any other. One with a motion model is fitted first; see :func:`everypoint.fit`.
         device: ``auto``, ``cpu``, ``cuda``, ``cuda:1`` or a ``torch.device``.
         fps: frames per second of an array. Files have their own.
         checkpoint: a model of everypoint, OmniMotion or OmniTrackFast, which tracks instead of the preset.
@@ -196,7 +195,7 @@ def open_clip(
         if published:
             raise ConfigError(f"{checkpoint} is a model of everypoint", "it has no published options", "leave them out")
         return _with_model(video, Path(checkpoint), device, fps, frames, options, reuse=reuse)
-    name = successor(preset) if checkpoint is None else "imported"
+    name = preset if checkpoint is None else "imported"
     if not options and (model := finished_model(video, name)):
         return _with_model(video, model, device, fps, frames, None, reuse=reuse)
     chosen = preset_in_force(video, name, {**(published or {}), **(options or {})}, "open_clip")

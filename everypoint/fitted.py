@@ -19,7 +19,6 @@ from everypoint.base.artifacts.points import Corrections
 from everypoint.base.host import system
 from everypoint.base.numerics.modes import default_modes
 from everypoint.config.extensions.functions import Functions, passing
-from everypoint.config.legacy import successor
 from everypoint.config.trackers import ModelPreset
 from everypoint.data.video.decoding.decode import STILL_FPS
 from everypoint.data.video.masks import Picture
@@ -34,7 +33,6 @@ from everypoint.pipeline.clip.dense import dense_depth
 from everypoint.pipeline.clip.models import blank_footage, footage_for, open_model
 from everypoint.pipeline.clip.opening import Video, open_footage, preset_in_force
 from everypoint.pipeline.plan import in_process
-from everypoint.pipeline.plan.legacy import former_values
 from everypoint.results import Dense, Geometry, Tracks
 
 __all__ = ["Model", "fit", "load_model"]
@@ -174,16 +172,15 @@ def fit(
     Raises :class:`everypoint.errors.EverypointError` for a video, preset or option that cannot be used, and if the
     optimisation diverges.
     """
-    preset, device = successor(preset), checked_device(device)
+    device = checked_device(device)
     chosen = preset_in_force(video, preset, options, "fit")
     if not isinstance(chosen, ModelPreset):
         raise ConfigError(f"the preset {preset} has no model", cure="use everypoint.track, or fit motion-model")
     footage = open_footage(video, fps, frames, "fit", chosen).on(device)
     footage = footage if seed is None else footage.with_options(seed=seed)
     work = None if folder is None else Path(folder)
-    former = former_values(chosen, lambda: preset_in_force(video, preset, options, "fit"))
     with passing(plugins):
-        return Model(in_process.fit(footage, preset, chosen, objects, work, former=former))
+        return Model(in_process.fit(footage, preset, chosen, objects, work))
 
 
 @default_modes()
@@ -197,7 +194,6 @@ def load_model(
     """Read what :meth:`Model.save` has written, or a ``model.pt`` of the workflow.
 
     The file is all that the model needs. With its ``video``, tracks are also refined if they were before it was saved.
-    A second tracker, as that of ``best-model``, then needs the weights of its networks.
     An encoding or a network that was passed to :func:`fit` must be in ``plugins`` again.
     Raises :class:`everypoint.errors.EverypointError` for another file, or for another video than the model's.
     """

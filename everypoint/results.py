@@ -34,7 +34,7 @@ class Tracks(stored_tracks.Tracks):
     Attributes:
         xy: float32 [T, N, 2], raster coordinates (x, y) in pixels of the original frames.
         visible: bool [T, N].
-        confidence: float32 [T, N], 0..1. With ``quick`` and ``best`` it is the probability that the point is visible
+        confidence: float32 [T, N], 0..1. With ``quick`` it is the probability that the point is visible
             and within 8 px of its true position, in a frame whose longer side has 854.
         queries: float32 [N, 3], (t, x, y); each track is visible there and passes exactly through the point.
         query_ids: str [N].
@@ -237,8 +237,3 @@ def load_dense(path: str | os.PathLike[str]) -> Dense:
     (8, 1, 2)
     """
     return Dense(**vars(stored_dense.load_dense(path)))
-
-
-def __getattr__(name: str) -> Any:
-    """The other names of ``artifacts.tracks`` and ``artifacts.dense``, two former modules that lead here."""
-    return getattr(stored_dense if hasattr(stored_dense, name) else stored_tracks, name)

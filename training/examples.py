@@ -48,9 +48,6 @@ USES = {
     "crossing": Use(12, 2, 4),
     "twins": Use(5, 2, 1),
 }
-# These videos also get RAFT's direct matches, which take as long as all else.
-WITH_RAFT = videos.names(first=5, puppets=2, crowd=1, footage=2, workshop=2, table=2)
-DIRECT = {"anchors": 1, "weights": "raft-things"}
 
 
 def track_videos(job: Job) -> None:
@@ -66,7 +63,7 @@ def store_examples(job: Job, name: str) -> None:
     cv2.setNumThreads(1)
     case, use = videos.case_of(name), USES[name.partition(".")[0]]
     if len(case.queries):
-        options = {"features": FLOAT32, "semantic": None, "direct": DIRECT if name in WITH_RAFT else None}
+        options = {"features": FLOAT32, "semantic": None}
         size, proposal, rater = proposal_of(case, options, with_rivals=use.disputed_draws > 0)
         example_files.store_disputed(job.work / name, case, size, proposal, rater)
         if use.key_draws and len(times := proposal.extension.times) > 1:

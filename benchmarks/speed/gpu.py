@@ -87,7 +87,7 @@ def _step(name: str, arguments: argparse.Namespace) -> str:
 
 def presets(arguments: argparse.Namespace) -> Iterator[Measurement]:
     """Time and accuracy of whole runs."""
-    for name in arguments.methods or (["chain"] if arguments.tiny else ["quick", "best", "motion-model"]):
+    for name in arguments.methods or (["chain"] if arguments.tiny else ["quick", "motion-model"]):
         yield f"preset {name}", partial(_preset, name, arguments)
 
 

@@ -1,6 +1,6 @@
 """Time and memory that Snakemake needs to plan a run of many videos.
 
-    python benchmarks/speed/scale.py 100 1000 [--methods quick best]
+    python benchmarks/speed/scale.py 100 1000 [--methods quick draft]
 
 Each folder holds hard links to one clip of three frames. The columns are: a first dry run, which reads the header of
 every video; a second one, which remembers them; and the plan for one file, which every job on a cluster makes when it
@@ -72,7 +72,7 @@ def main() -> None:
     """Print the table."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("videos", type=int, nargs="+")
-    parser.add_argument("--methods", nargs="+", default=["quick", "best"])
+    parser.add_argument("--methods", nargs="+", default=["quick", "draft"])
     arguments = parser.parse_args()
     header = ["videos", "jobs", "first plan s", "second plan s", "MB", "one job's plan s", "MB"]
     rows = [measure(count, arguments.methods) for count in arguments.videos]

@@ -26,7 +26,7 @@ from everypoint.config.load import deep_merge
 from everypoint.config.presets import load_preset
 from everypoint.motion.fit import prepare
 
-PRESETS = ("planes", "omnimotion", "omnimotion-lite", "omnimotion-depth", "cadex", "cadex-nomatch")
+PRESETS = ("omnimotion", "omnimotion-lite", "omnimotion-depth", "cadex", "cadex-nomatch")
 PRESETS += ("motion-model", "cadex-fast", "omnimotion-fast")
 WARM_UP = 5  # steps that are not timed: three run as they are, then the graph is recorded and replayed
 

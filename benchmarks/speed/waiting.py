@@ -1,6 +1,6 @@
 """Processor time, memory and disk space of a whole run on 32 frames of 480p with a grid, on one core.
 
-    python benchmarks/speed/waiting.py [--methods quick best]
+    python benchmarks/speed/waiting.py [--methods quick draft]
 
 Each run includes the overlays and the report. A small run before them compiles the loops.
 """

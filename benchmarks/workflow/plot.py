@@ -20,7 +20,6 @@ OFFSETS = {
     "draft": (7, -3),
     "live": (7, -3),
     DEFAULT: (-14, 9),
-    "best": (-8, 8),
     "motion-model": (-70, -11),
     "cadex-fast": (-42, -13),
     "omnimotion-fast": (-12, -14),

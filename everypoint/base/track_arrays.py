@@ -55,14 +55,6 @@ class TracksWithError(NamedTuple):
         self.tracks[own], self.visible[own], self.confidence[own], self.error[own] = queries[:, 1:], True, 1, 0
         return self
 
-    def with_mean_of(self, first: TracksWithError, second: TracksWithError, where: np.ndarray) -> TracksWithError:
-        """These tracks with the mean positions, confidences and errors of two others ``where`` [T, N] is true."""
-        return self._replace(
-            tracks=np.where(where[..., None], (first.tracks + second.tracks) / 2, self.tracks),
-            confidence=np.where(where, (first.confidence + second.confidence) / 2, self.confidence),
-            error=np.where(where, (first.error + second.error) / 2, self.error),
-        )
-
 
 Follow = Callable[[np.ndarray], TrackArrays | TracksWithError]  # queries [N, 3] (t, x, y index) -> their tracks
 

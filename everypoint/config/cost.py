@@ -11,7 +11,7 @@ SNAKEMAKES_MB = 400  # of a cluster job besides its stage: srun, and two Snakema
 NOTES = 1500  # bytes of the description of one result
 
 # Limits that the trackers keep and the estimates assume.
-STEP_FRAMES = 64  # key frames that `quick` and `best` read in one step of their sweep
+STEP_FRAMES = 64  # key frames that `quick` reads in one step of its sweep
 LAG_FRAMES = 16  # among them, the look-ahead, which the next step decides
 SINGLE_STEP_FRAMES, LARGE_SINGLE_STEP_FRAMES = 160, 96  # key frames of a video that is tracked at once
 STEP_MB = 500.0  # of all frames of a step, also those between its key frames, which the tracker reads many times
@@ -26,7 +26,7 @@ CONTEXTS_HELD = 100  # frames with queries: RAFT's context takes half a second t
 
 
 def longest_single_step(pixels: int) -> int:
-    """The most key frames that ``quick`` and ``best`` track at once, if a frame has so many pixels."""
+    """The most key frames that ``quick`` tracks at once, if a frame has so many pixels."""
     return LARGE_SINGLE_STEP_FRAMES if pixels > LARGE_PIXELS else SINGLE_STEP_FRAMES
 
 

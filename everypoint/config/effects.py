@@ -5,11 +5,9 @@
 
 from __future__ import annotations
 
-import contextlib
 import functools
 import logging
 from collections.abc import Iterator, Mapping
-from contextvars import ContextVar
 from typing import Any
 
 from everypoint.config.base import Options
@@ -22,23 +20,10 @@ Rules = Iterator[tuple[list[str], str]]  # options or whole sections, and why th
 ON_TRACKS = "it learns from long tracks"
 
 _warn_once = functools.cache(logging.getLogger(__name__).warning)
-_warns = ContextVar("whether ignored options cause warnings", default=True)
-
-
-@contextlib.contextmanager
-def without_warnings() -> Iterator[None]:
-    """Silence :func:`warn_of_ignored` while a recipe is resolved that may never be used."""
-    token = _warns.set(False)
-    try:
-        yield
-    finally:
-        _warns.reset(token)
 
 
 def warn_of_ignored(name: str, base: Preset, preset: Preset) -> None:
     """Log the options in which ``preset`` differs from ``base`` without any effect."""
-    if not _warns.get():
-        return
     if base.grows and preset.tracker == base.tracker and not preset.grows:
         _warn_once(f"{name} stores this flow, so it uses no key frames, regions, temporal windows or enlarged frames.")
     by_reason: dict[str, list[str]] = {}
@@ -53,7 +38,7 @@ def why_ignored(preset: Preset, path: str) -> str:
     """Why an option such as ``model.losses.flow`` cannot change the results of a preset; empty if it can."""
     if not isinstance(preset, ModelPreset):
         return ""
-    rules = *_of_inputs(preset), *_of_features_and_depth(preset), *_of_refinement(preset), *_of_training(preset)
+    rules = *_of_inputs(preset), *_of_features_and_depth(preset), *_of_training(preset)
     for paths, why in rules:
         if any(f"{path}.".startswith(f"{ignored}.") for ignored in paths):
             return why
@@ -113,7 +98,7 @@ def _of_inputs(preset: ModelPreset) -> Rules:
         chaining = [f"long_tracks.{name}" for name in ("chaining", "per_frame", "moving_share", "selected")]
         yield [*filters, *chaining, "long_tracks.from_matches"], "flow is null"
     if not preset.chains_with_features:
-        yield ["semantic", "second_tracker"], "it needs long_tracks, features and a flow"
+        yield ["semantic"], "it needs long_tracks, features and a flow"
     if not (preset.matches.chain or preset.long_tracks):
         yield ["matches.chain_appearance", "matches.chain_colour"], "matches.chain is false"
     if not preset.matches.rescue_gap:
@@ -143,19 +128,6 @@ def _of_chaining(preset: ModelPreset, section: str, options: WalkOptions) -> Rul
     if not preset.features:
         names = "appearance_cost", "appearance_threshold", "step_appearance_threshold", "slip_fall"
         yield [f"{section}.{name}" for name in names], "features is null"
-
-
-def _of_refinement(preset: ModelPreset) -> Rules:
-    if preset.long_tracks or not preset.refine:
-        yield ["rival", "walk", "readout"], ON_TRACKS if preset.long_tracks else "refine is false"
-    if not preset.refine:
-        yield ["second_tracker"], "refine is false"
-    yield from _of_chaining(preset, "walk", preset.walk)
-    if not preset.readout.companions.every:
-        names = type(preset.readout.companions).model_fields.keys() - {"every"}
-        yield [f"readout.companions.{name}" for name in names], "readout.companions.every is 0"
-    if preset.needs_whole_video:
-        yield ["windows"], "it always fits the whole video"
 
 
 def _of_training(preset: ModelPreset) -> Rules:
@@ -211,10 +183,8 @@ def _on_matches(preset: ModelPreset) -> Rules:
     yield of_tracks, "it does not learn from long tracks"
     if isinstance(model, RayField):
         yield ["optimize.depth_learning_rate"], "its model has no depth maps"
-    if isinstance(model, (Planes, Cadex)):
-        yield ["optimize.gradient_clip"], f"the kind {model.kind} uses it only with long tracks"
-    if isinstance(model, Planes):
-        yield ["optimize.decay"], "the kind planes always follows a cosine"
+    if isinstance(model, Cadex):
+        yield ["optimize.gradient_clip"], "the kind cadex uses it only with long tracks"
     if isinstance(model, Cadex) and not preset.sparse.sources:
         yield ["model.losses.long_range", "model.sampler.long_points"], "it has no long-range matches"
     if isinstance(model, Cadex) and not model.losses.long_range:

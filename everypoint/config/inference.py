@@ -9,16 +9,11 @@ from typing import Any
 
 from everypoint.config.trackers import ModelPreset
 
-# Options of the training, and of refinement by stored flows, which a model's file does not contain.
-TRAINING = frozenset(
-    {"tracker", "flow", "rival", "features", "depth", "long_tracks", "matches", "sparse", "model", "walk", "readout"}
-)
+# Options of the training, which a model's file does not contain.
+TRAINING = frozenset({"tracker", "flow", "features", "depth", "long_tracks", "matches", "sparse", "model"})
 
 
 def inference_options(preset: ModelPreset) -> dict[str, Any]:
     """Those options of a preset that change the tracks of a finished model, as plain values."""
     options = {name: value for name, value in preset.depends().items() if name not in TRAINING}
-    if preset.second_tracker:  # with what it inherits, since the file omits features and long_tracks
-        resolved = preset.resolved_second_tracker
-        options["second_tracker"] = resolved and resolved.depends()
     return options | {"windows": {"align": preset.windows.align}, "optimize": {"matmul": preset.optimize.matmul}}

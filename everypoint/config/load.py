@@ -19,12 +19,7 @@ def parse_config(value: Mapping[str, Any], source: str = "the configuration") ->
     """The user's keys as a checked :class:`Config`; presets, overrides and per-video parts included."""
     from everypoint.config import presets, variants
 
-    if "pips" in value:
-        why = "the training of PIPs++ is now configured in pips_training/config.yaml"
-        raise ConfigError(
-            f"{source}: the section pips has moved", why, "move your changes there and delete the section"
-        )
-    config = checked(Config, presets.with_successors(value), source, {"overrides.PRESET": ModelPreset})
+    config = checked(Config, value, source, {"overrides.PRESET": ModelPreset})
     variants.check_variants(config, source)
     methods = [run.method for run in variants.runs_of(config, source).values()]
     if config.table.baseline not in (None, *methods):
@@ -34,7 +29,7 @@ def parse_config(value: Mapping[str, Any], source: str = "the configuration") ->
         if name not in known:
             raise ConfigError(f"{source}: overrides has the unknown preset {name!r}, {nearest(name, known)}")
         if name not in ("all", *config.methods, *config.variants):
-            presets.recipe_of(name, config.overrides, source)  # checks it without warning, since it is not in use
+            presets.overridden_preset(name, config.overrides, source)  # without warnings, since it is not in use
     presets.check_overrides_for_all(config.overrides.get("all", {}), source)
     if not any("random" in video.queries for video in config.per_video.values()):  # else some may use the grid
         refuse_ignored_queries(dict(config.queries), f"{source}: queries")

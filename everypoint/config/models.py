@@ -87,11 +87,10 @@ class PlanesLosses(Options):
 
 
 class Planes(_OnPlanes):
-    """Couplings on feature planes and a coarse depth map."""
+    """Couplings on feature planes and a coarse depth map. It learns from long tracks alone."""
 
     kind: Literal["planes"] = "planes"
     implementation: ClassVar[str] = "everypoint.motion.planes.model"
-    match_training: ClassVar[str] = "everypoint.motion.planes.training"
 
     motion_depth: Weight = Field(
         0.5, description="Initial depth difference between background and independently moving surfaces. 0: none."

@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterator, Mapping
 from typing import Any, ClassVar, Literal
 
-from pydantic import Field, PositiveFloat, ValidationInfo, field_validator, model_validator
+from pydantic import Field, PositiveFloat, model_validator
 
 from everypoint.config.base import Added, Options, Runtime
 from everypoint.config.cost import LIVE_POINTS_PER_PASS, PLAIN_MB, START, TORCH_MB, Cost, Size
@@ -14,17 +14,14 @@ from everypoint.config.cotracker_cost import tracking_cost
 from everypoint.config.depth import Depth, DepthFiles, DepthMethod
 from everypoint.config.features import FeatureMethod, Features, RaftEncoder, ResNet
 from everypoint.config.flow import Dis, Flow, FlowMethod, Raft, gaps_within
-from everypoint.config.legacy import RETIRED, warn_of_retired
 from everypoint.config.matches import CotrackerOptions, MatchOptions, MatchSource, SparseOptions
-from everypoint.config.models import MotionModel, Planes
+from everypoint.config.models import Cadex, MotionModel
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.config.published import PublishedOptions
-from everypoint.config.tracking.direct import DirectOptions
 from everypoint.config.tracking.draft import DraftOptions
 from everypoint.config.tracking.long_tracks import MOST_FRAMES, LongTrackOptions
-from everypoint.config.tracking.second_tracker import SecondTrackerOptions
 from everypoint.config.tracking.semantic import MIN_SIDE_PX, SMALL_FRAME_PX, SemanticOptions
-from everypoint.config.tracking.walk import PointOptions, ReadoutOptions, WalkOptions
+from everypoint.config.tracking.walk import ReadoutOptions, WalkOptions
 from everypoint.config.trained.alltracker import AllTrackerOptions
 from everypoint.config.trained.pips import PipsOptions
 from everypoint.config.trained.plugin import PluginOptions
@@ -174,18 +171,13 @@ class WalkPreset(FlowPreset):
         None,
         description="Appearance features, which check tracks and find lost points. Null: none.",
     )
-    points: PointOptions | None = Field(None, description="It has no effect; see `direct`.")
-    looks: Features | None = Field(None, description="It has no effect; see `semantic`.")
     semantic: Added[SemanticOptions | None] = Field(
         None, description="Search lost points with DINOv2. Needs `patches` and `features`. Null: do not."
     )
-    semantic_everywhere: Added[bool | None] = Field(
-        None,
+    semantic_everywhere: Added[bool] = Field(
+        False,
         description="False: search with DINOv2 only in frames of at least 84,000 pixels, and only in videos that are "
-        "short enough to be tracked at once. Null: true with `direct`, as in `best`.",
-    )
-    direct: Added[DirectOptions | None] = Field(
-        None, description="With `patches`: RAFT's direct matches, as further candidates of the selection. Null: none."
+        "short enough to be tracked at once.",
     )
     alltracker: AllTrackerOptions | None = Field(
         None, description="AllTracker, whose tracks are further candidates of the selection. Null: none."
@@ -206,29 +198,18 @@ class WalkPreset(FlowPreset):
     walk: WalkOptions = WalkOptions()
     readout: ReadoutOptions = ReadoutOptions()
 
-    @field_validator(*RETIRED, mode="before")
-    @classmethod
-    def _ignore_retired(cls, value: Any, info: ValidationInfo) -> None:
-        if value is not None:
-            warn_of_retired(info.field_name)
-
     @model_validator(mode="after")
     def _has_neighbours(self) -> WalkPreset:
-        return _needs_neighbours(self, self.flow) if self.features or self.direct else self
+        return _needs_neighbours(self, self.flow) if self.features else self
 
     @property
     def semantic_search(self) -> SemanticOptions | None:
         return self.semantic if self.patches and self.features else None
 
-    @property
-    def searches_everywhere(self) -> bool:
-        """Whether DINOv2 also searches small frames and long videos."""
-        return self.direct is not None if self.semantic_everywhere is None else self.semantic_everywhere
-
     def has_semantic_search(self, size: tuple[int, int]) -> bool:
         """Whether DINOv2 searches lost points in a video whose frames have the ``size`` (H, W)."""
         is_large = size[0] * size[1] >= SMALL_FRAME_PX
-        return bool(self.semantic_search) and min(size) >= MIN_SIDE_PX and (is_large or self.searches_everywhere)
+        return bool(self.semantic_search) and min(size) >= MIN_SIDE_PX and (is_large or self.semantic_everywhere)
 
     @property
     def focuses(self) -> bool:
@@ -242,7 +223,7 @@ class WalkPreset(FlowPreset):
     @property
     def needs_device(self) -> bool:
         large = None if isinstance(self.features, ResNet) else self.features  # the flows take longer than ResNet
-        return any(part is not None for part in (large, self.direct, self.alltracker))
+        return large is not None or self.alltracker is not None
 
     @property
     def uses_torch(self) -> bool:
@@ -258,9 +239,10 @@ class WalkPreset(FlowPreset):
 
 
 class ModelPreset(Preset):
-    """A motion model per video, fitted to long tracks or to a table of matches, alone or refined by the flows."""
+    """A motion model per video, fitted to long tracks or to a table of matches."""
 
     tracker: Literal["model"] = "model"
+    implementation: ClassVar[str] = "everypoint.motion.inference.tracker"
     fits_model: ClassVar[bool] = True
 
     faster: Runtime[str] = Field("", description="The preset that a run suggests if this one would take hours.")
@@ -271,15 +253,12 @@ class ModelPreset(Preset):
         "This sets `flow`, `features` and `sparse`, which further keys can change again.",
     )
     flow: Flow | None = Field(Raft(), description="Optical flow. Null: matches come from `sparse` alone.")
-    rival: Flow | None = Field(
-        None, description="Flows of a second network, which carry a point where they fit its surroundings better."
-    )
     features: Features | None = Field(RaftEncoder(), description="Appearance features. Null: none.")
     depth: Depth | None = Field(None, description="A depth prior. Null: none.")
     long_tracks: Added[LongTrackOptions | None] = Field(
         None,
         description="Learn from long tracks, starting from their camera and depth. Null: from `matches`, as published. "
-        "With them, `rival`, `walk`, `readout`, `sparse.mutual` and `sparse.xfeat` have no effect.",
+        "With them, `sparse.mutual` and `sparse.xfeat` have no effect.",
     )
     # On by default, so that finished models keep their keys. The version of the stage long_tracks tells them apart.
     semantic: Added[SemanticOptions | None] = Field(
@@ -289,34 +268,18 @@ class ModelPreset(Preset):
     )
     matches: MatchOptions = MatchOptions()
     sparse: SparseOptions = SparseOptions()
-    model: MotionModel = Field(Planes(), description="The motion model of each video.")
+    model: MotionModel = Field(Cadex(), description="The motion model of each video.")
     optimize: OptimizeOptions = OptimizeOptions()
     windows: Added[WindowOptions] = WindowOptions()
     refine: bool = Field(
-        True,
-        description="Refine the model's tracks by the flows; with long tracks, by these and by template alignment. "
+        False,
+        description="With `long_tracks`: refine the model's tracks by these and by template alignment. "
         "False: the model alone.",
     )
-    second_tracker: Added[SecondTrackerOptions | None] = Field(
-        None,
-        description="With `refine`, `long_tracks`, `features` and a flow: average the tracks with those of a tracker "
-        "without a model. Null: do not.",
-    )
-    walk: WalkOptions = WalkOptions()
-    readout: ReadoutOptions = ReadoutOptions()
-
-    @property
-    def implementation(self) -> str:  # type: ignore[override]
-        """Without long tracks, stored flows refine the model's tracks."""
-        by_flows = self.refine and not self.long_tracks
-        return "everypoint.trackers.model_with_flows" if by_flows else "everypoint.motion.inference.tracker"
 
     @property
     def stored_flows(self) -> dict[str, FlowMethod]:
-        if self.long_tracks:
-            return {} if self.flow is None or self.has_cheap_flow else {"flow": self.flow}
-        named = {"flow": self.flow, "rival": self.rival if self.refine else None}
-        return {name: flow for name, flow in named.items() if flow is not None}
+        return {} if self.flow is None or (self.long_tracks and self.has_cheap_flow) else {"flow": self.flow}
 
     @property
     def feature_maps(self) -> FeatureMethod | None:
@@ -330,19 +293,12 @@ class ModelPreset(Preset):
 
     @property
     def chains_with_features(self) -> bool:
-        """Whether its long tracks come from flows and features. DINOv2's search and a second tracker need that."""
+        """Whether its long tracks come from flows and features. DINOv2's search needs that."""
         return bool(self.long_tracks and self.features and self.flow)
 
     @property
     def semantic_search(self) -> SemanticOptions | None:
         return self.semantic if self.chains_with_features else None
-
-    @property
-    def resolved_second_tracker(self) -> SecondTrackerOptions | None:
-        """The option ``second_tracker`` with what it inherits from the model, even if ``refine`` is false."""
-        if not (self.second_tracker and self.chains_with_features):
-            return None
-        return self.second_tracker.inheriting(self.features, self.long_tracks.raft)
 
     @property
     def long_tracks_need_device(self) -> bool:
@@ -371,11 +327,6 @@ class ModelPreset(Preset):
         """Whether it learns from the user's own tracks or depth."""
         return bool(self.sparse.tracks or isinstance(self.depth, DepthFiles))
 
-    @property
-    def needs_whole_video(self) -> bool:
-        """Whether it has no temporal windows, because the flows that refine its tracks cover all frames."""
-        return self.refine and not self.long_tracks
-
     def fitted_size(self, size: tuple[int, int]) -> tuple[int, int]:
         """The size (H, W) at which a new model's tracks are made in frames of ``size``; see also ``enlarge``.
 
@@ -390,7 +341,7 @@ class ModelPreset(Preset):
             return False  # a table of matches cannot be divided
         if above is None:
             above = self.windows.frames or (MOST_FRAMES if self.long_tracks else PUBLISHED)
-        return frames > min(above, most) and not self.needs_whole_video
+        return frames > min(above, most)
 
     def work(self, frames: int) -> tuple[int, int]:
         """Steps and matches per step for a video of so many frames."""
@@ -424,8 +375,8 @@ class ModelPreset(Preset):
             return _needs_neighbours(self, self.flow) if self.flow else self
         if not self.model.match_training:
             raise ValueError(f"a model of kind {self.model.kind} learns from long tracks: set long_tracks to {{}}")
-        if self.flow is None and self.refine:
-            raise ValueError("its tracks are refined by flows: choose a flow, or set refine to false")
+        if self.refine:
+            raise ValueError("only a model of long tracks can be refined: set refine to false")
         if self.flow is None and not self.sparse.sources:
             raise ValueError("it has neither a flow nor a source in sparse, so there is nothing to optimise")
         return _needs_neighbours(self, self.flow) if self.matches.chain and self.flow else self

@@ -93,7 +93,7 @@ class Config(Options):
     )
     shards: ShardOptions = Field(ShardOptions(), description="Many clips per job, for data sets (docs/scale.md).")
     overrides: dict[str, dict[str, Any]] = Field(
-        {}, description="Changed options of presets, by preset or for all: {best: {direct: {iterations: 6}}}."
+        {}, description="Changed options of presets, by preset or for all: {omnimotion: {optimize: {steps: 500}}}."
     )
     variants: dict[str, Variant] = Field(
         {},

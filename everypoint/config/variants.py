@@ -10,8 +10,7 @@ from typing import NamedTuple
 
 from everypoint.config.depth import DepthFiles
 from everypoint.config.effects import changed_options, flat_options, warn_of_ignored
-from everypoint.config.legacy import RENAMED, successor
-from everypoint.config.presets import changed_preset, load_preset, offered, preset_names
+from everypoint.config.presets import changed_preset, load_preset, preset_names
 from everypoint.config.reading.file_names import windows_refuses
 from everypoint.config.trackers import ModelPreset, Preset
 from everypoint.config.user import Config
@@ -61,8 +60,8 @@ def preset_of(config: Config, name: str, source: str = "the configuration") -> P
     base = preset = load_preset(root, config.overrides, source)
     for variant in variants:
         base = preset.model_copy(update={"description": ""})
-        preset = changed_preset(base, root, config.variants[variant].changes, f"{source}: variants.{variant}")
-        preset = changed_preset(preset, root, config.overrides.get(variant, {}), f"{source}: overrides.{variant}")
+        preset = changed_preset(base, config.variants[variant].changes, f"{source}: variants.{variant}")
+        preset = changed_preset(preset, config.overrides.get(variant, {}), f"{source}: overrides.{variant}")
     warn_of_ignored(name, base, preset)
     return preset.model_copy(update={"description": preset.description or _description(config, name, base, preset)})
 
@@ -79,7 +78,7 @@ def check_variants(config: Config, source: str) -> None:
     known = [*preset_names(), *config.variants]
     for name in config.methods:
         if name not in known:
-            raise ConfigError(f"{source}: unknown preset {name!r}, {nearest(name, offered(known))}")
+            raise ConfigError(f"{source}: unknown preset {name!r}, {nearest(name, known)}")
     needs = {name: _needs(config, name) for name in config.variants}
     for name, others in needs.items():
         if not others:
@@ -133,7 +132,7 @@ def idle_options(config: Config, runs: Mapping[str, Run]) -> Iterator[str]:
 
 def _check_names(names: Iterable[str], source: str) -> None:
     """Results move between systems, so names must suit all of them, also where case does not count."""
-    taken = {name: f"the preset {name}" for name in (*preset_names(), *RENAMED)} | {"all": "overrides.all"}
+    taken = {name: f"the preset {name}" for name in preset_names()} | {"all": "overrides.all"}
     for name in names:
         what = f"{source}: a variant cannot be called {name!r}"
         if not NAME.fullmatch(name) or len(name.encode()) > MAX_NAME_BYTES:
@@ -151,7 +150,7 @@ def _check_names(names: Iterable[str], source: str) -> None:
 def _needs(config: Config, name: str) -> list[str]:
     """The methods that a variant names. It changes the first one."""
     variant = config.variants[name]
-    return [successor(other) for other in (variant.preset, variant.start_from) if other]
+    return [other for other in (variant.preset, variant.start_from) if other]
 
 
 def _lineage(config: Config, name: str) -> list[str]:

@@ -26,7 +26,6 @@ from everypoint.motion.probes import CURE, check_probes, mapped_probes
 from everypoint.motion.windows import WindowedModel
 
 SCHEMA_VERSION = 1  # of the file
-REVISION = 1  # of the presets. A file without one keeps the values in config.legacy.FORMER_VALUES.
 # The arrays of long tracks that a model keeps.
 ARRAYS = ("xy", "visible", "first", "appearance", "taught", "key_times", "key_edges", "key_cells", "luma")
 
@@ -55,8 +54,6 @@ def save_model(path: str | os.PathLike[str], model: VideoModel | WindowedModel) 
         content |= {"plugin_seed": model.plugin_seed, "probes": mapped_probes(model)}
     if model.loss_state:
         content["loss_state"] = {name: _on_host(state) for name, state in model.loss_state.items()}
-    if model.revision:
-        content["presets_revision"] = model.revision
     if model.long_tracks is not None:
         arrays = {name: getattr(model.long_tracks, name) for name in ARRAYS}
         content["long_tracks"] = {name: torch.from_numpy(of) for name, of in arrays.items() if of is not None}
@@ -104,7 +101,7 @@ def _load(file: str | os.PathLike[str] | BinaryIO, path: str | os.PathLike[str],
         if content["schema_version"] != SCHEMA_VERSION:
             raise ValueError(f"its schema version is {content['schema_version']}, not {SCHEMA_VERSION}")
         model = _rebuilt(content, path)
-        model.loss_state, model.revision = content.get("loss_state"), content.get("presets_revision", 0)
+        model.loss_state = content.get("loss_state")
         if "video" in content:
             model.video, model.preset = VideoMeta(**content["video"]), str(content["preset"])
         if "inference" in content:

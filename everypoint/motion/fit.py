@@ -25,7 +25,7 @@ from everypoint.config.trackers import ModelPreset
 from everypoint.correspondences.features.stored import load_features
 from everypoint.data.video.views import enlarged
 from everypoint.errors import ArtifactError, InputError
-from everypoint.motion.files import REVISION, check_reloading, load_model, save_model
+from everypoint.motion.files import check_reloading, load_model, save_model
 from everypoint.motion.inputs.depth.prior import load_depth
 from everypoint.motion.inputs.long_tracks.layers import with_objects
 from everypoint.motion.model import covers
@@ -118,7 +118,7 @@ def optimize(
         Fitting(trainer, checkpoints, Pictures(images, preset.optimize.pictures), snapshots).train()
     trainer.write_depth_maps()
     trainer.model.inference = inference_options(preset)
-    trainer.model.loss_state, trainer.model.revision = trainer.plugins.parameters.values(), REVISION
+    trainer.model.loss_state = trainer.plugins.parameters.values()
     save_model(out_folder / "model.pt", trainer.model)
     checkpoints.clear()
 

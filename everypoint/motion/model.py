@@ -61,7 +61,6 @@ class VideoModel(nn.Module):
     plugin_code: dict[str, str] | None = None  # digests of the plug-ins in its options, when it was fitted
     plugin_seed = 0  # from which these drew their random numbers when it was built
     loss_state: dict[str, dict[str, Tensor]] | None = None  # the parameters of the plug-in losses that trained it
-    revision = 0  # of the presets when it was fitted; see ``files.REVISION``
     point_bytes: int  # of one hidden layer for one point, which determines how many a read-out handles at once
 
     def __init__(self, frames: int, frame_size: tuple[int, int], options: Any) -> None:

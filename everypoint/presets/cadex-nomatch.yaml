@@ -13,4 +13,3 @@ optimize:
   steps: 22000
   decay: steps
   log_every: 100
-refine: false

@@ -12,4 +12,3 @@ optimize:
   depth_learning_rate: 1.0e-3
   decay: steps
   log_every: 100
-refine: false

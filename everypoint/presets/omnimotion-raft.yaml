@@ -24,4 +24,3 @@ optimize:
   gradient_clip: 10.0
   log_every: 100
   tensorboard: false
-refine: false

@@ -10,4 +10,3 @@ optimize:
   learning_rate: 1.0e-4
   decay: steps
   log_every: 100
-refine: false

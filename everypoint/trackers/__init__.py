@@ -1,6 +1,6 @@
 """Trackers that need no motion model. They import the folders from ``config`` to ``evaluate``.
 
-quick/, live/, draft/, chain   one place per method; ``best`` is ``quick`` with RAFT
+quick/, live/, draft/, chain   one place per method
 trained/                       PIPs++, CoTracker, AllTracker and plug-ins
 alignment/, chaining/, confidence/, redetection/, rigid/, selection/, windows/   shared with the motion models
 sweep/                         leads ``live``, ``draft`` and ``quick`` through a video, and keeps their checkpoints

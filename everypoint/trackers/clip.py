@@ -20,7 +20,6 @@ from everypoint.base.artifacts.stored_dense import Dense
 from everypoint.base.artifacts.stored_tracks import Tracks, describe
 from everypoint.base.artifacts.video import VideoMeta
 from everypoint.base.track_arrays import Follow, TracksWithError, cut
-from everypoint.config.presets import second_preset
 from everypoint.config.trackers import FlowPreset, Preset, WalkPreset
 from everypoint.config.tracking.semantic import MIN_SIDE_PX
 from everypoint.data.video.views import enlarged, window
@@ -79,7 +78,7 @@ class ClipTracker:
 
     @functools.cached_property
     def preparation(self) -> Preparation:
-        """Opens the trackers of ``quick`` and ``best``. Until its first use, ``preset`` may be replaced."""
+        """Opens the trackers of ``quick``. Until its first use, ``preset`` may be replaced."""
         if not isinstance(self.preset, WalkPreset):
             raise InputError(f"the preset {self.name} prepares no flows and features", cure="use quick")
         return Preparation(self._inputs, self._size, self.preset, self.device)
@@ -98,14 +97,10 @@ class ClipTracker:
         """The tracker that knows these objects. Motion models and the semantic search use them."""
         if self._inputs.model is None and not self.preset.semantic_search:
             return self
-        return self._sibling(replace(self._inputs, labels=labels), self.preset)
-
-    def _sibling(self, inputs: TrackInputs, preset: Preset) -> ClipTracker:
-        """Another tracker of the same video, on the same device. It shares nothing that this one has computed."""
         return ClipTracker(
-            inputs,
+            replace(self._inputs, labels=labels),
             self.meta,
-            preset,
+            self.preset,
             self.name,
             seed=self._seed,
             device=self.device,
@@ -124,8 +119,6 @@ class ClipTracker:
         _ = self._follow
         if self.grows:
             self._quick.prepare()
-        if self._second:
-            self._second.prepare()
 
     def track(self, queries: np.ndarray, ids: Sequence[str], corrections: Corrections | None = None) -> Tracks:
         """Follow queries [N, 3] (t, x, y), each named by an id, through all frames, both ways in time.
@@ -142,9 +135,9 @@ class ClipTracker:
         asked, corrected = self._to_index(queries, corrections)
         if len(corrections.column):
             excerpts = self.preset.fits_model  # a model's tracks depend on the frames that it sees
-            found = correct(asked, corrected, self._averaged, self._images, self._within, fixed_ranges=excerpts)
+            found = correct(asked, corrected, self._with_error, self._images, self._within, fixed_ranges=excerpts)
         else:
-            found = self._averaged(asked)
+            found = self._with_error(asked)
         positions, visible, confidence, error = found = self.in_original(found)
         pin(found, with_queries(queries, corrections), range(len(self.frames)))
         if not np.isfinite(positions).all():
@@ -173,21 +166,8 @@ class ClipTracker:
             found = cut(TracksWithError.of(self._follow(asked)), frames, np.arange(len(asked)))
         return found._replace(tracks=scale_index(found.tracks, self._size, self.meta.size))
 
-    def _averaged(self, queries: np.ndarray) -> TracksWithError:
-        """The tracks of index points through the whole video, averaged with those of a model's second tracker."""
-        found, second = TracksWithError.of(self._follow(queries)), self._second
-        if second is None or not len(queries):
-            return found
-        from everypoint.trackers.averaged import averaged
-        from everypoint.trackers.resized import ResizedTracker  # which the other presets never load
-
-        return averaged(found, ResizedTracker(second._follow, second._size, self._size)(queries), self._size)
-
-    @functools.cached_property
-    def _second(self) -> ClipTracker | None:
-        """The second tracker of a model, if it has one."""
-        preset = second_preset(self.preset)
-        return preset and self._sibling(replace(self._inputs, model=None), preset)
+    def _with_error(self, queries: np.ndarray) -> TracksWithError:
+        return TracksWithError.of(self._follow(queries))
 
     @property
     def _within(self) -> Callable[[np.ndarray, range], TracksWithError] | None:
@@ -258,8 +238,6 @@ class ClipTracker:
     def _expect_many_points(self) -> None:
         if isinstance(self.preset, WalkPreset):
             self.preparation.at_once = True
-        elif self._second:
-            self._second._expect_many_points()
 
     @functools.cached_property
     def _images(self) -> np.ndarray:
@@ -270,8 +248,7 @@ class ClipTracker:
     def made(self) -> dict[str, Any]:
         """What tracks record about their origin. A tracker notices missing DINOv2 weights only while it tracks."""
         made = describe(self.meta, self.name, self.preset, self._seed)
-        trackers = {"semantic": self, "second_tracker": self._second}
-        return made | {key: "not searched" for key, tracker in trackers.items() if tracker and tracker._lacks_search}
+        return made | ({"semantic": "not searched"} if self._lacks_search else {})
 
     @property
     def _lacks_search(self) -> bool:
@@ -319,12 +296,9 @@ class ClipTracker:
 
     @functools.cached_property
     def _quick(self) -> QuickTracker:
-        """The tracker of ``quick`` or ``best``."""
+        """The tracker of ``quick``."""
         if self._unfinished:
             objects = labels_key(self._inputs.labels, self.meta)
             key = fingerprint_of(self.made | {"frames": len(self.frames), "objects": objects})
             self.preparation.job_folder = self._unfinished / key[:16]
         return QuickTracker(self.preparation, self._keep)
-
-
-Clip = ClipTracker  # its former name

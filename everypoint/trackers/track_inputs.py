@@ -28,7 +28,6 @@ class TrackInputs:
 
     frames: np.ndarray  # uint8 [T, H, W, 3]
     flows: FlowStore | LiveFlows | None = None
-    rival: FlowStore | None = None  # flows of a second network
     features: np.ndarray | None = None  # float16 [T, h, w, C]
     model: Any = None  # the path of a file, or a motion model that is loaded
     at_once: bool = True  # whether what only some points need is computed when the tracker opens

@@ -22,7 +22,7 @@ from tests.unit.motion.training.test_no_sync import FROM_TRACKS, VARIANTS, train
 
 pytestmark = [pytest.mark.gpu, pytest.mark.skipif(not torch.cuda.is_available(), reason="there is no CUDA device")]
 
-PRESETS = ("planes", *VARIANTS, "cadex", "cadex-nomatch", *FROM_TRACKS)
+PRESETS = (*VARIANTS, "cadex", "cadex-nomatch", *FROM_TRACKS)
 STEPS = 50
 SLOW = {  # what rounding differs by grows with the rates
     "steps": STEPS, "learning_rate": 1e-4, "depth_learning_rate": 1e-4, "code_learning_rate": 1e-4,
@@ -76,7 +76,7 @@ def test_captured_steps_are_the_steps(name, caplog):
     assert not [record for record in caplog.records if "long_points has no effect" not in record.message]
 
 
-@pytest.mark.parametrize("name", ["planes", "omnimotion", "cadex-nomatch"])
+@pytest.mark.parametrize("name", ["omnimotion", "cadex-nomatch"])
 def test_a_graph_keeps_the_precision_that_it_was_recorded_in(name):
     """TF32 is near float32, and replayed steps are the plain ones of the same precision."""
     exact = losses(trainer_of(name, "cuda", capture="never", **SLOW), range(10))
@@ -116,7 +116,7 @@ def test_a_wait_is_noticed():
         values.sum().item()
 
 
-@pytest.mark.parametrize("name", ["planes", "cadex"])
+@pytest.mark.parametrize("name", ["cadex-nomatch", "cadex"])
 def test_a_resumed_run_is_the_run(name):
     whole, first, second = (trainer_of(name, "cuda", **SLOW) for _ in range(3))
     expected = losses(whole, range(30))

@@ -7,13 +7,12 @@ import functools
 import graphlib
 from collections.abc import Iterator, Mapping
 
-from everypoint.legacy import new_name
 from tests.guards import Finding
 
 # Each order goes from the lowest layer to the highest. Names in one string share a layer, and do not import each other.
 ORDERS = {
     "everypoint": (
-        "errors geometry legacy",
+        "errors geometry",
         "plugins",
         "config",
         "base",
@@ -34,7 +33,7 @@ ORDERS = {
         "cost extensions precision",
         "base",
         "depth experiment features flow models optimize published reading sections shards sources trained windows",
-        "applications legacy matches tracking",
+        "applications matches tracking",
         "cotracker_cost user",
         "trackers",
         "effects extensions.used inference",
@@ -60,9 +59,9 @@ ORDERS = {
         "base chaining confidence exposure resized sweep trained",
         "revisit",
         "blocks chain corrections draft live redetection rigid selection",
-        "averaged flight preview refill windows",
+        "flight preview refill windows",
         "quick",
-        "dense growing model_with_flows",
+        "dense growing",
         "clip",
     ),
     "everypoint.motion": (
@@ -79,7 +78,7 @@ ORDERS = {
     "everypoint.interfaces": ("commands napari_plugin viewer",),
 }
 # The packages from which everypoint/__init__.py offers names.
-OFFERED = ("api", "applications", "base", "data", "fitted", "legacy", "motion", "pipeline", "stream")
+OFFERED = ("api", "applications", "base", "data", "fitted", "motion", "pipeline", "stream")
 
 
 def module_of(path: str) -> str:
@@ -117,8 +116,6 @@ def upward_imports(path: str, tree: ast.Module) -> Iterator[Finding]:
     for node in _imports(tree):
         for objection in sorted({_objection(module_of(path), name) for name in _imported(node)} - {""}):
             yield Finding(node.lineno, objection)
-        if any(map(new_name, _imported(node))):
-            yield Finding(node.lineno, "a former import path, which may lead to any layer; see everypoint/moved.json")
         if isinstance(node, ast.ImportFrom) and node.level:
             yield Finding(node.lineno, "relative import")
 

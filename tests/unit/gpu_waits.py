@@ -10,9 +10,7 @@ from torch.overrides import _get_current_function_mode
 WAITS_PER_FRAME = {
     "quick": 1,
     "live": 2,  # with features, forwards and backwards
-    "best": 2,
-    "best-model": 4.5,
-    **dict.fromkeys(("motion-model", "cadex-fast", "omnimotion-fast", "planes"), 2.5),
+    **dict.fromkeys(("motion-model", "cadex-fast", "omnimotion-fast"), 2.5),
     **dict.fromkeys(("omnimotion", "omnimotion-depth", "omnimotion-lite", "cadex", "cadex-nomatch", "imported"), 1),
     "alltracker": 7,
     "pips2": 10,

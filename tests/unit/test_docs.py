@@ -1,6 +1,5 @@
 """The commands, options and links of the README and of the manual fit the program and each other."""
 
-import json
 import re
 import runpy
 import shlex
@@ -76,11 +75,9 @@ def test_the_page_of_benchmarks_lists_each_script_under_its_folder():
 
 @each_page
 def test_modules_have_their_current_names(page):
-    text, moved = page.read_text(), json.loads((ROOT / "everypoint" / "moved.json").read_text())
+    text = page.read_text()
     paths = re.findall(r"\b(?:everypoint|tests|benchmarks)/[\w/]+\.(?:py|yaml|json)\b", text)
     assert [path for path in paths if not (ROOT / path).exists() and not path.endswith("/pan.py")] == []  # an example
-    names = re.findall(r"\beverypoint\.([\w.]+)", text)
-    assert [name for name in names if any(f"{name}.".startswith(f"{old}.") for old in moved)] == []
 
 
 @pytest.mark.slow

@@ -87,11 +87,11 @@ def test_a_model_remembers_which_frames_it_has_and_their_size(tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["cadex-fast", "omnimotion-fast", "planes"])
+@pytest.mark.parametrize("name", ["cadex-fast", "omnimotion-fast"])
 def test_track_fits_any_preset_and_leaves_nothing_behind(name, tmp_path, monkeypatch):
-    """``planes`` learns from matches here, and its flows refine it. Every point moves by more than 1 px per frame."""
+    """Every point moves by more than 1 px per frame."""
     steps = 100 if name == "omnimotion-fast" else 20  # after 20, its field still moves all points with the square
-    options = small(name, steps) | ({"long_tracks": None, "rival": None} if name == "planes" else {})
+    options = small(name, steps)
     monkeypatch.setattr("everypoint.config.variants.load_preset", lambda name, *_: load_preset(name, {name: options}))
     monkeypatch.setattr("everypoint.motion.training.camera.ADJUSTMENT_STEPS", 20)
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
@@ -153,7 +153,7 @@ def test_matches_of_a_sparse_source_teach_too(tmp_path, monkeypatch):
         "refine": False,
         "sparse": {"tracks": {"file": f"{tmp_path}/given.npz"}},
     }
-    found = fit(name="planes", options=options).track(POINTS[2:])
+    found = fit(name="cadex-fast", options=options).track(POINTS[2:])
     np.testing.assert_allclose(found.xy[:, 0] - 0.5, made.truth(INDEX)[0][2], atol=2.0)
 
 

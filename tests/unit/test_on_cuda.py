@@ -10,7 +10,6 @@ import logging
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
-from unittest import mock
 
 import numpy as np
 import pytest
@@ -35,7 +34,6 @@ from everypoint.config.matches import (
     XFeat,
 )
 from everypoint.config.presets import load_preset, preset_names
-from everypoint.correspondences.flow.raft.direct import DirectRaft
 from everypoint.errors import ResourceError
 from everypoint.motion.files import save_model
 from everypoint.motion.inputs.long_tracks.chained import chained_tracks
@@ -57,7 +55,7 @@ from tests.unit.gpu_waits import limited_waits
 from tests.unit.motion import checkpoints
 from tests.unit.motion.inputs.depth import test_networks as depth_networks
 from tests.unit.motion.inputs.depth.videos import depth_of, frames_and_meta
-from tests.unit.motion.inputs.long_tracks.made import images, trained
+from tests.unit.motion.inputs.long_tracks.made import images
 from tests.unit.motion.inputs.sources.xfeat_made import formula_file
 from tests.unit.motion.training.made import SIZE
 from tests.unit.motion.training.test_no_sync import trainer_of
@@ -257,7 +255,6 @@ def test_networks(method, variant, tmp_path, monkeypatch, small):
 
 MODELS = [name for name in preset_names() if load_preset(name).tracker == "model"]
 MODELS.remove("omnimotion-raft")  # it differs from omnimotion-fast in its long tracks
-MODELS.remove("best-model")  # it differs from motion-model in its long tracks and its second tracker
 
 
 def _tracked(name: str, changes: dict[str, Any], device: Any, frames: np.ndarray, **inputs: Any) -> np.ndarray:
@@ -272,7 +269,7 @@ def _tracked(name: str, changes: dict[str, Any], device: Any, frames: np.ndarray
 @pytest.mark.slow
 def test_long_tracks_by_raft(tmp_path):
     def work(device: Any, raft: dict[str, Any] | None) -> np.ndarray:
-        preset = load_preset("best-model", {"best-model": {"long_tracks": {"raft": raft, "per_frame": 20}}})
+        preset = load_preset("motion-model", {"motion-model": {"long_tracks": {"raft": raft, "per_frame": 20}}})
         return chained_tracks(
             FRAMES[:4], preset.flow, np.zeros((4, 1, 1, 0), np.int8), preset.long_tracks, 0, 1, device
         ).xy
@@ -281,24 +278,6 @@ def test_long_tracks_by_raft(tmp_path):
     expected, found = on_both(lambda device: work(device, raft))
     assert np.allclose(found, expected, atol=1e-2)
     assert not np.array_equal(expected, work("cpu", None))
-
-
-@pytest.mark.slow
-def test_a_model_with_its_second_tracker(tmp_path):
-    save_model(tmp_path / "model.pt", trained("motion-model", 2))
-    direct = {"weights": _raft(tmp_path, small=True), "iterations": 1}
-    changes = {"features": {"weights": random_resnet(tmp_path)[1]}, "second_tracker": {"direct": direct}}
-    devices = []
-
-    def work(device: Any) -> np.ndarray:
-        with mock.patch("everypoint.trackers.selection.direct.DirectRaft", wraps=DirectRaft) as raft:
-            tracks = _tracked("best-model", changes, device, images(), model=tmp_path / "model.pt")
-        devices.append(torch.device(raft.call_args.args[-1]).type)
-        return tracks
-
-    expected, found = on_both(work)
-    assert devices == ["cpu", "cuda"]
-    assert np.allclose(found, expected, atol=0.1)
 
 
 @pytest.mark.slow
@@ -325,7 +304,7 @@ def test_motion_models(name, tmp_path, caplog, quick_camera):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", sorted(set(preset_names()) - {*MODELS, "best-model", "omnimotion-raft", "imported"}))
+@pytest.mark.parametrize("name", sorted(set(preset_names()) - {*MODELS, "omnimotion-raft", "imported"}))
 def test_trackers(name, tmp_path, monkeypatch):
     install_cotracker(monkeypatch)
     changes = {
@@ -333,10 +312,6 @@ def test_trackers(name, tmp_path, monkeypatch):
         "cotracker": lambda: {"weights": str(cotracker_weights(tmp_path / "cotracker.pth"))},
         "pips2": lambda: {
             "weights": str(pips_weights(tmp_path / "pips.pth")), "size": [128, 128], "iterations": 1, "returns": 1,
-        },
-        "best": lambda: {
-            "features": {"weights": random_resnet(tmp_path)[1]},
-            "direct": {"weights": _raft(tmp_path, small=True), "iterations": 1},
         },
         "chain": dict,
         "draft": dict,

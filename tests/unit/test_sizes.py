@@ -10,9 +10,7 @@ import pytest
 
 import everypoint
 from everypoint.config.applications.exports import FORMATS, STABILISED
-from everypoint.config.presets import load_preset
 from everypoint.errors import InputError, MissingPackageError
-from tests.unit.correspondences.flow.weights import random_network
 from tests.unit.motion.inputs.long_tracks.made import KINDS, small
 
 slow = pytest.mark.slow
@@ -96,17 +94,10 @@ def test_quick(seed, size, tmp_path):
 
 
 @slow
-@pytest.mark.parametrize(("preset", "seed"), [("chain", 18), ("chain", 23), ("best", 0), ("best", 19), ("best", 21)])
-def test_other_trackers(preset, seed, monkeypatch):
-    """``best`` has a RAFT of random weights, and no DINOv2."""
-    recipe = {"features": None}
-    monkeypatch.setattr("everypoint.correspondences.flow.raft.frames.locate", str)
-    monkeypatch.setattr(
-        "everypoint.correspondences.flow.raft.frames.load_weights", lambda _: (random_network(False)[1], False)
-    )
-    monkeypatch.setattr("everypoint.config.variants.load_preset", lambda name, *_: load_preset(name, {"best": recipe}))
+@pytest.mark.parametrize("seed", [18, 23])
+def test_chain(seed):
     frames, options = drawn(seed)
-    assert np.isfinite(everypoint.track(frames, grid=2, preset=preset, device="cpu", **options).xy).all()
+    assert np.isfinite(everypoint.track(frames, grid=2, preset="chain", device="cpu", **options).xy).all()
 
 
 @slow

@@ -40,16 +40,18 @@ TINY: dict[str, Any] = {
     "overrides": {
         "all": {
             "flow": {"kind": "dis", "quality": "ultrafast", "gaps": [1, 2, 4]},
-            "rival": None,
             "features": None,
             "matches": {"per_pair": 32},  # fitting the camera takes time in proportion
         },
-        "motion-model": {
+        "motion-model": {  # from pairwise matches, so that the stages flow and matches run too
+            "long_tracks": None,
+            "refine": False,
             "model": {
+                "kind": "cadex",
                 "blocks": 2,
                 "plane_resolutions": [4, 12],
                 "plane_channels": 8,
-                "sampler": {"batch": 256},
+                "sampler": {"pairs": 4, "points": 64},
             },
             "optimize": {
                 "steps": 10,

@@ -27,12 +27,12 @@ pytestmark = pytest.mark.slow  # test_on_cuda.py runs each of these methods as a
 FRAMES = 6
 FAKES = {"PYTHONPATH": f"{ROOT / 'tests' / 'fakes'}:{ROOT}"}
 QUICK = {"steps": 5, "log_every": 5, "tensorboard": False}
-SMALL = {"blocks": 2, "plane_resolutions": [4, 12], "plane_channels": 8}
+SMALL = {"blocks": 2, "plane_resolutions": [4, 12], "plane_channels": 8, "sampler": {"pairs": 4, "points": 64}}
 PLAIN = {
     "flow": {"kind": "dis", "quality": "ultrafast", "gaps": [1, 2, 4]},
-    "rival": None,
     "features": None,
-    "matches": {"per_pair": 32},
+    "depth": None,
+    "matches": {"per_pair": 32, "chain": False},
 }
 DINOV2 = {"kind": "vit", "model": "dinov2-vits14", "short_side": 56}
 
@@ -50,7 +50,6 @@ def weights(tmp_path_factory):
     torch.manual_seed(0)
     made = {
         "raft.pth": formula_weights(small=True),
-        "rival.pth": formula_weights(small=True),
         "dinov2.pth": timm.create_model(
             "vit_small_patch14_dinov2.lvd142m", pretrained=False, num_classes=0
         ).state_dict(),
@@ -88,7 +87,7 @@ def table_of(folder, video: str):
 def everything(workspace, weights):
     """Four presets, each with other sources; one video with depth maps and tracks of another program beside it."""
     folder = workspace(
-        methods=["quick", "motion-model", "cotracker", "alltracker"],
+        methods=["quick", "cadex-nomatch", "cotracker", "alltracker"],
         overrides={
             "alltracker": {"weights": str(weights / "alltracker.pth"), "iterations": 1},
             "cotracker": {"weights": str(weights / "cotracker.pth")},
@@ -103,11 +102,10 @@ def everything(workspace, weights):
                     "batch": 2,
                     "gaps": [1, 2],
                 },
-                "points": None,
+                "features": None,
             },
-            "motion-model": {
+            "cadex-nomatch": {
                 **PLAIN,
-                "rival": {"kind": "raft", "weights": str(weights / "rival.pth"), "iterations": 2, "gaps": [2]},
                 "features": DINOV2 | {"weights": str(weights / "dinov2.pth")},
                 "matches": {"per_pair": 128, "chain": True, "appearance_threshold": -1, "chain_appearance": -1},
                 "depth": {"kind": "file", "folder": "depths/{video}"},
@@ -157,7 +155,7 @@ def everything(workspace, weights):
     return folder
 
 
-@pytest.mark.parametrize("method", ["quick", "motion-model", "cotracker", "alltracker"])
+@pytest.mark.parametrize("method", ["quick", "cadex-nomatch", "cotracker", "alltracker"])
 def test_all_of_them_give_tracks(everything, method):
     tracks_are_whole(everything, "scene", method)
 
@@ -172,15 +170,15 @@ def test_each_source_adds_its_rows_to_the_table(everything):
     assert ((table.flags & LONG_RANGE) > 0).sum() == long
 
 
-def test_flows_of_two_networks_span_their_own_gaps(everything):
+def test_stored_flows_span_their_gaps(everything):
     pairs = {}
     for folder in (everything.results / "scene" / "flow").glob("raft-*"):
         store = FlowStore([folder / "1of1"])
         gaps = frozenset(abs(i - j) for i in store.sources() for j in store.targets(i))
         pairs[gaps] = folder.name
-    assert set(pairs) == {frozenset({1, 2}), frozenset({2})}
+    assert set(pairs) == {frozenset({1, 2})}
     report = (everything.results / "report.html").read_text()
-    assert all(f"{name}.pth" in report for name in ("raft", "rival"))
+    assert all(f"{name}.pth" in report for name in ("raft", "dinov2"))
 
 
 def test_the_filter_chained_and_used_the_depth_mask(everything):
@@ -202,7 +200,7 @@ def test_rows_of_given_tracks_are_where_the_tracks_are(everything):
 
 def test_adding_a_source_computes_that_source_only(everything):
     config = json.loads(json.dumps(everything.config))
-    config["overrides"]["motion-model"]["sparse"]["xfeat"]["points"] = 77
+    config["overrides"]["cadex-nomatch"]["sparse"]["xfeat"]["points"] = 77
     everything.configure(**config)
     jobs = everything.run("-n", environment=FAKES).rules
     assert jobs == ["evaluate", "matches", "optimize", "report", "sparse", "tracks"]
@@ -244,12 +242,11 @@ def test_a_converted_folder_gives_tracks_from_its_own_matches(converted):
 
 def test_cotracker_alone_feeds_the_optimiser_once_its_package_is_installed(workspace, weights):
     folder = workspace(
-        methods=["motion-model"],
+        methods=["cadex-nomatch"],
         overrides={
-            "motion-model": {
+            "cadex-nomatch": {
                 "flow": None,
                 "sparse": {"cotracker": {"weights": str(weights / "cotracker.pth"), "grid": 8, "query_stride": 2}},
-                "refine": False,
                 "depth": {"kind": "constant"},
                 "model": SMALL,
                 "optimize": QUICK,
@@ -266,7 +263,7 @@ def test_cotracker_alone_feeds_the_optimiser_once_its_package_is_installed(works
 
     run = folder.finished(environment=FAKES)
     assert run.rules == ["evaluate", "matches", "optimize", "report", "sparse", "tracks"]
-    tracks_are_whole(folder, "scene", "motion-model")
+    tracks_are_whole(folder, "scene", "cadex-nomatch")
     assert (table_of(folder, "scene").flags == CYCLE).all()
 
 
@@ -275,10 +272,10 @@ def test_cotracker_alone_feeds_the_optimiser_once_its_package_is_installed(works
 
 def test_each_missing_thing_is_one_sentence_and_stops_no_other_video(workspace):
     folder = workspace(
-        methods=["chain", "motion-model"],
+        methods=["chain", "cadex-nomatch"],
         overrides={
             "all": PLAIN,
-            "motion-model": {"sparse": {"tracks": {}}, "model": SMALL, "optimize": QUICK},
+            "cadex-nomatch": {"sparse": {"tracks": {}}, "model": SMALL, "optimize": QUICK},
         },
     )
     add_scene(folder.videos, "scene", frames=3)
@@ -298,9 +295,9 @@ def test_a_depth_network_masks_the_matches(workspace, tmp_path):
     name = "depth-anything"
     saved(tmp_path / "depth.safetensors", name)
     folder = workspace(
-        methods=["motion-model"],
+        methods=["cadex-nomatch"],
         overrides={
-            "motion-model": {
+            "cadex-nomatch": {
                 **PLAIN,
                 "depth": {"kind": name, "weights": str(tmp_path / "depth.safetensors")},
                 "model": SMALL,
@@ -310,7 +307,7 @@ def test_a_depth_network_masks_the_matches(workspace, tmp_path):
     )
     add_scene(folder.videos, "scene", frames=2)
     folder.finished()
-    tracks_are_whole(folder, "scene", "motion-model")
+    tracks_are_whole(folder, "scene", "cadex-nomatch")
     assert 0.3 < filter_of(folder, "scene")["depth_kept"] < 1
     (path,) = (folder.results / "scene" / "depth").glob("*/depth.json")
     assert json.loads(path.read_text())["made_by"]["kind"] == name

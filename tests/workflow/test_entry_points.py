@@ -29,7 +29,7 @@ pytestmark = pytest.mark.slow
 MODEL = "motion-model"
 IMAGES, CARS = video()
 MASK = np.uint8(CARS[1])
-OVERRIDES = {"quick": {"points": None, "flow": {"quality": "ultrafast"}}, MODEL: small(MODEL, 10, refine=False)}
+OVERRIDES = {"quick": {"features": None, "flow": {"quality": "ultrafast"}}, MODEL: small(MODEL, 10, refine=False)}
 POINTS = [(0, 20, 48), (0, 100, 80), (CUT + 1, 60, 30)]
 LOGO, CORNERS = np.full((8, 8, 4), 255, np.uint8), [(40, 30), (80, 30), (80, 70), (40, 70)]
 PAINT = placed(LOGO, np.float32(CORNERS), MASK.shape)
@@ -183,7 +183,6 @@ FEW_PATCHES = {"semantic": {"cells": 100}}
 REFINED = {
     "quick": FEW_PATCHES | {"flow": {"quality": "ultrafast"}, "readout": {"companions": {"points": 200}}},
     MODEL: small(MODEL, 10, features={"kind": "resnet"}, **FEW_PATCHES),
-    "best-model": small(MODEL, 10, features={"kind": "resnet"}, long_tracks={"raft": None}, **FEW_PATCHES),
 }
 WALKER, LIMBS = walker(8, pan=3), [(0, *FOOT), (0, *HEAD), (0, *BESIDE_HEAD)]
 

@@ -10,7 +10,7 @@ from tests.unit.applications.segmentation.made import saved
 from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.motion.inputs.long_tracks.made import small
 from tests.unit.trackers.walker import FOOT, HEAD, walker
-from tests.workflow.conftest import Workflow, sha256
+from tests.workflow.conftest import Workflow
 
 pytestmark = pytest.mark.slow
 MODEL = "motion-model"
@@ -57,23 +57,10 @@ def test_quick_tracks_again(tmp_path):
     assert machine.lacks() == set()
 
 
-def test_a_second_tracker_tracks_again_and_its_model_stays(tmp_path):
-    machine = Machine(tmp_path, MODEL, small(MODEL, 10, second_tracker={}))
-    machine.run(with_weights=True)
-    complete = sha256(machine.tracks)
-    machine.tracks.unlink()
-    machine.run(with_weights=False)
-    assert machine.lacks() == {"second_tracker"}
-    again = machine.run(with_weights=True)
-    assert (again.rules, sha256(machine.tracks)) == (["tracks"], complete)
-    assert NOTICE not in again.output
-
-
-@pytest.mark.parametrize(("second", "rules"), [(None, []), ({}, ["tracks"])], ids=["alone", "with a second tracker"])
-def test_a_model_that_was_fitted_without_them_is_only_named(tmp_path, second, rules):
-    machine = Machine(tmp_path, MODEL, small(MODEL, 10, second_tracker=second))
+def test_a_model_that_was_fitted_without_them_is_only_named(tmp_path):
+    machine = Machine(tmp_path, MODEL, small(MODEL, 10))
     machine.run(with_weights=False)
     again = machine.run(with_weights=True)
-    assert (again.rules, machine.lacks()) == (rules, {"semantic"})
+    assert (again.rules, machine.lacks()) == ([], {"semantic"})
     assert NOTICE in again.output
     assert machine.run(with_weights=True).rules == []

@@ -2,15 +2,11 @@
 
 from __future__ import annotations
 
-import shutil
-
 import numpy as np
 import pytest
-import yaml
 
 import everypoint
 from everypoint.base.artifacts import atomic
-from tests.shared import shared
 from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.motion.inputs.long_tracks.made import small
 from tests.workflow.conftest import add_scene
@@ -45,15 +41,3 @@ def test_python_gives_the_same_tracks(workflow):
     fitted = everypoint.fit(video, options=workflow.config["overrides"]["motion-model"])
     for model in (fitted, everypoint.load_model(workflow.results / "scene/optimize/motion-model/model.pt", video)):
         assert np.array_equal(model.track(stored.queries).xy, stored.xy)
-
-
-def test_the_finished_models_of_the_last_release_are_not_fitted_again(workspace):
-    folder = workspace()
-    shutil.copytree(shared("promises/results-0d68d41"), folder.folder, dirs_exist_ok=True)
-    sources = folder.results / "sources.json"
-    sources.write_text(sources.read_text().replace("/data/example", str(folder.folder)))
-    folder.defaults = yaml.safe_load((folder.folder / "workflow_config.yaml").read_text())
-    folder.configure()
-    run = folder.finished("--dry-run")
-    assert not {"flow", "features", "matches", "long_tracks", "optimize"} & set(run.rules)
-    assert "keeps the recipe" in run.output

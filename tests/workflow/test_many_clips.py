@@ -78,7 +78,7 @@ def test_frames_are_decoded_for_training_and_for_the_viewer(example, tmp_path):
 @pytest.fixture(scope="module")
 def per_video(workspace):
     """A finished run without shards, of a clip with ground truth and of a range of one with a mask."""
-    overrides = {"quick": {"points": None, "flow": {"quality": "ultrafast"}}, MODEL: small(MODEL, 3, refine=False)}
+    overrides = {"quick": {"features": None, "flow": {"quality": "ultrafast"}}, MODEL: small(MODEL, 3, refine=False)}
     videos = ["videos/scene", {"path": "videos/masked.mp4", "name": "masked", "start": 1, "end": 5}]
     work = workspace(methods=[*overrides], overrides=overrides, videos=videos, seed=3, frames={"max_side": 80})
     add_scene(work.videos, "scene", frames=4)

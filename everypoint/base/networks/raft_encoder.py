@@ -174,6 +174,3 @@ def without_values(build: Callable[[], nn.Module]) -> nn.Module:
     """Call ``build`` without allocating or initialising weights, to read shapes or to load weights later."""
     with torch.device("meta"):
         return build()
-
-
-RaftEncoder = ResidualEncoder  # its former name

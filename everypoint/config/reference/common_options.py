@@ -21,7 +21,6 @@ IN_GUIDES = [
     "depth.folder",
     "depth.kind",
     "depth.weights",
-    "direct.weights",
     "features.kind",
     "features.model",
     "features.weights",

@@ -19,7 +19,7 @@ from everypoint.config.features import FeatureMethod
 from everypoint.config.flow import FlowMethod
 from everypoint.config.models import ModelMethod
 from everypoint.config.pips_training import PipsTrainingConfig
-from everypoint.config.presets import built_in_names, load_preset, offered
+from everypoint.config.presets import built_in_names, load_preset
 from everypoint.config.reference.common_options import is_common, section_of
 from everypoint.config.trackers import TRACKERS, Preset
 from everypoint.config.user import Config
@@ -123,11 +123,11 @@ def reference_markdown() -> str:
         "## Presets\n\nA preset is a [named method](methods.md) with its options. `methods` lists those of a run. "
         "`overrides` "
         "changes their keys, for one preset or, under `all`, for every preset that has them:\n\n"
-        "```yaml\nmethods: [chain, best]\noverrides:\n  all:\n    flow: {kind: raft}\n"
-        "  best:\n    direct: {iterations: 6}\n```\n\n"
+        "```yaml\nmethods: [chain, quick]\noverrides:\n  all:\n    flow: {kind: raft}\n"
+        "  chain:\n    cycle_threshold: 2\n```\n\n"
         "A preset has the defaults of the tables below, except for those that it lists. Each table begins with the "
         "options that presets and guides use. Those marked *advanced* serve experiments on the method itself.\n",
-        *(_preset_section(name) for name in offered(built_in_names())),
+        *(_preset_section(name) for name in built_in_names()),
         "## Trackers\n\nThe key `tracker` of a preset decides which other keys it has.\n",
         *(
             f"### `tracker: {name}`\n\n{tracker.__doc__}\n\n{_ranked_table(tracker)}"

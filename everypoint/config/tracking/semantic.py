@@ -31,7 +31,7 @@ class SemanticOptions(Options):
     precision: Added[Precision] = Field("auto", description=PRECISION)
 
     def for_frames(self, size: tuple[int, int]) -> SemanticOptions:
-        """The options of ``quick`` and ``best`` for frames of ``size`` (H, W). Small ones get fewer cells.
+        """The options of ``quick`` for frames of ``size`` (H, W). Small ones get fewer cells.
 
         Their matches are coarser, so they also get only every second key frame.
         """

@@ -77,15 +77,3 @@ class ReadoutOptions(Options):
         5.0, description="Largest forward-backward error in pixels of a flow that counts for this."
     )
     companions: CompanionOptions = CompanionOptions()
-
-
-class PointOptions(Options):
-    """Options that `best` accepts, but that have no effect."""
-
-    weights: str = Field("raft-sintel", description="It has no effect.")
-    resolution: int | None = Field(None, description="It has no effect.")
-    cells: int = Field(6, description="It has no effect.")
-    iterations: int = Field(4, description="It has no effect.")
-    precision: str = Field("float32", description="It has no effect.")
-    norms_every: int = Field(1, description="It has no effect.")
-    flows: bool = Field(False, description="It has no effect.")

@@ -66,6 +66,3 @@ class RaftFeatures(FeatureBackend):
 
 
 BACKEND = RaftFeatures
-
-
-RaftEncoder = RaftFeatures  # its former name

@@ -92,6 +92,3 @@ class FlowCache:
         nodes = self._nodes.view(np.int16).reshape(-1, 2)
         flows_at(nodes, layout, *per_point(number, xy), found)
         return found
-
-
-HeldFlows = FlowCache  # its former name

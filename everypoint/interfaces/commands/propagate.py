@@ -63,7 +63,6 @@ def run(arguments: argparse.Namespace) -> int:
     if arguments.cores:  # before the libraries that read these are loaded
         os.environ.update(dict.fromkeys(THREADS, str(arguments.cores)))
     from everypoint.applications.exports.formats import check_replaceable
-    from everypoint.config.legacy import successor
     from everypoint.data.video.decoding.decode import STILL_FPS
     from everypoint.data.video.frame_names import FrameNames
     from everypoint.data.video.paths import shown
@@ -81,7 +80,7 @@ def run(arguments: argparse.Namespace) -> int:
         raise InputError(f"{len(images)} images need as many different frames", cure="list them after --frame")
     used: dict[str, Any] = {key: vars(arguments)[key] for key in ("start", "stride", "max_frames")}
     used = {key: value for key, value in used.items() if value is not None}
-    method = successor(arguments.method or "motion-model")
+    method = arguments.method or "motion-model"
     stored = path or finished_model(video, method)
     saved = open_model(stored, options_in_force(video).device) if stored and stored.exists() else None
     preset = saved.preset if saved else preset_in_force(video, method, None, "--method")

@@ -1,5 +1,1 @@
-"""The former recipe of ``motion-model``: CaDeX++'s couplings behind one homography per frame, trained on matches.
-
-Two sets of RAFT weights compete, because neither wins on all clips. Depth order marks a point as occluded only where
-the model fits its track well.
-"""
+"""The model of kind ``planes``: CaDeX++'s couplings behind one homography per frame. Stored models have it."""

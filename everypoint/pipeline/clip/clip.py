@@ -172,13 +172,12 @@ class Clip:
         *,
         model: Any = None,
         flow: Sequence[str] = (),
-        rival: Sequence[str] = (),
         features: str | None = None,
         **more: Any,
     ) -> Self:
         """A video with a preset, by default with the options in force.
 
-        ``model``, ``flow``, ``rival`` and ``features`` are the paths of what the preset's stages have stored. The model
+        ``model``, ``flow`` and ``features`` are the paths of what the preset's stages have stored. The model
         may also be loaded already. ``more`` are arguments of the constructor.
         """
         from everypoint.correspondences.features.stored import load_features
@@ -186,7 +185,6 @@ class Clip:
         stored = TrackInputs(
             footage.frames,
             flows=FlowStore(list(map(Path, flow))) if flow else None,
-            rival=FlowStore(list(map(Path, rival))) if rival else None,
             features=load_features(features) if features else None,
             model=Path(model) if isinstance(model, str) else model,
         )

@@ -16,7 +16,7 @@ from everypoint.base.artifacts.weights import is_model_file
 from everypoint.config.base import method_from
 from everypoint.config.features import FeatureMethod, ResNet
 from everypoint.config.inference import inference_options
-from everypoint.config.presets import load_preset, preset_names
+from everypoint.config.presets import existing_options, load_preset, preset_names
 from everypoint.config.reading.checking import checked, deep_merge
 from everypoint.config.trackers import ModelPreset
 from everypoint.config.variants import runs_of
@@ -56,6 +56,7 @@ def open_model(path: Path, device: str, changes: Mapping[str, Any] | None = None
     name = single.preset or "model"
     options = dict(model.inference or _former_options(single))
     resized = options.pop(RESIZED, False)
+    options = existing_options(load_preset("motion-model"), options)
     if results := results_around(path):
         name = path.absolute().parent.name
         config = options_in_force(results)
@@ -63,8 +64,8 @@ def open_model(path: Path, device: str, changes: Mapping[str, Any] | None = None
         if (run := runs_of(config).get(name)) and isinstance(run.preset, ModelPreset):
             options = inference_options(run.preset)
     options = deep_merge(options, changes or {}) | {"model": single.options, "long_tracks": {}}
-    options.setdefault("features", ResNet())  # which the file does not name, and a second tracker would inherit
-    if single.long_tracks is None:  # only flows could refine it, and the file has none
+    options.setdefault("features", ResNet())  # which the file does not name, and the semantic search needs
+    if single.long_tracks is None:
         options["refine"] = False
     if isinstance(model, WindowedModel):
         options["features"] = method_from(FeatureMethod, model.features)

@@ -35,7 +35,6 @@ from everypoint.config.cotracker_cost import source_cost
 from everypoint.config.features import ResNet
 from everypoint.config.flow import count_pairs
 from everypoint.config.matches import CotrackerMatches, MatchSource, SparseOptions
-from everypoint.config.presets import second_preset
 from everypoint.config.trackers import TRAINED, TRAINED_MB, DraftPreset, ModelPreset, Preset, WalkPreset
 from everypoint.config.tracking.long_tracks import JOINED_ABOVE
 from everypoint.config.tracking.semantic import KEPT_WINDOWS
@@ -268,7 +267,7 @@ def tracks_in_windows(size: Size, preset: ModelPreset, points: int) -> Cost:
     cost = Cost(count * one.seconds, memory, disk=tracks(size, preset, points).disk, host=count * one.host)
     if preset.windows.align:
         cost = _with_sweeps(cost, size, points)
-    return _with_second_tracker(cost, size, preset, points)
+    return cost
 
 
 def _with_sweeps(cost: Cost, size: Size, points: int) -> Cost:
@@ -291,7 +290,7 @@ def pseudo_depth(size: Size, preset: ModelPreset) -> Cost:
 
 
 def tracks(size: Size, preset: Preset, points: int) -> Cost:
-    """Tracking of ``points`` queries, with the semantic search and a model's second tracker."""
+    """Tracking of ``points`` queries, with the semantic search."""
     height, width = preset.tracked_size((size.height, size.width))
     cost = _tracking(size._replace(height=height, width=width), preset, points)
     search = preset.semantic_search  # a model has stored DINOv2's features
@@ -299,17 +298,7 @@ def tracks(size: Size, preset: Preset, points: int) -> Cost:
         frames = min(2 * size.frames, KEPT_WINDOWS * STEP_FRAMES)  # a frame lies in two steps at most
         held = search.megabytes(size._replace(frames=frames))
         cost = cost._replace(seconds=cost.seconds + search.seconds(size), megabytes=cost.megabytes + held)
-    cost = _with_second_tracker(cost, size, preset, points)
     return cost._replace(disk=points * (size.frames * (IN_TABLE + IN_CSV) + 44) + NOTES)
-
-
-def _with_second_tracker(cost: Cost, size: Size, preset: Preset, points: int) -> Cost:
-    """The ``cost`` of a model's tracks, and that of its second tracker if it has one. They share one process."""
-    if (second := second_preset(preset)) is None:
-        return cost
-    more = tracks(size, second, points)
-    memory = cost.megabytes + more.megabytes - TORCH_MB
-    return cost.with_work_of(more)._replace(megabytes=memory)
 
 
 def _tracking(size: Size, preset: Preset, points: int) -> Cost:
@@ -328,7 +317,7 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
         seconds = walk.seconds + TRAINED * size.frames * size.megapixels
         return walk._replace(seconds=seconds, megabytes=walk.megabytes + TRAINED_MB, start=START_TORCH)
     if isinstance(preset, WalkPreset):
-        return _quick_and_best(size, preset, points)
+        return _quick(size, preset, points)
     video, (flows, memory) = 4 * size.frames * size.megapixels, _live_flows(size, preset)
     carried = size.frames * points
     if isinstance(preset, ModelPreset) and preset.long_tracks:
@@ -340,28 +329,20 @@ def _tracking(size: Size, preset: Preset, points: int) -> Cost:
             host=refinement,
         )
     if isinstance(preset, ModelPreset):
-        walk, held = _walk(size, preset, points) if preset.refine else (0.0, 0.0)
-        return Cost((1e-4 if preset.refine else 5e-4) * carried, TORCH_MB + 300 + 0.05 * points + held, single=walk)
+        return Cost(5e-4 * carried, TORCH_MB + 300 + 0.05 * points)
     each = 4e-4 if isinstance(preset, DraftPreset) else 3e-5  # patches that are aligned, flows that are added
     return Cost(each * carried + flows, PLAIN_MB + video + memory, START)
 
 
-def _quick_and_best(size: Size, preset: WalkPreset, points: int) -> Cost:
+def _quick(size: Size, preset: WalkPreset, points: int) -> Cost:
     """One temporal window of the tracker ``walk``."""
     video, carried = 4 * size.frames * size.megapixels, size.frames * points
     flows, memory = _live_flows(size, preset)
     walk, held = _walk(size, preset, points)
-    if preset.features is None and preset.direct is None:
+    if preset.features is None:
         return Cost(flows, PLAIN_MB + video + held + memory, START, walk, host=flows)
-    seconds, host, memory = 0.0, flows, memory + TORCH_MB + video + held
-    if preset.features is not None:
-        seconds, memory = (
-            seconds + 2 * preset.features.cost(size).seconds,
-            memory + 2 * preset.features.disk(size) / 1e6,
-        )
-    if preset.direct is not None:
-        seconds += preset.direct.seconds(size.frames)
-        memory += preset.direct.megabytes(size.frames)
+    seconds, host = 2 * preset.features.cost(size).seconds, flows
+    memory += TORCH_MB + video + held + 2 * preset.features.disk(size) / 1e6
     if preset.patches:
         host, memory = host + 1e-3 * carried, memory + (0.09 + 0.003 * size.frames) * min(points, 1600)
     return Cost(seconds + host, memory, START_TORCH, walk, host=host)
@@ -381,7 +362,7 @@ def _live_flows(size: Size, preset: Preset) -> tuple[float, float]:
     return seconds * (1 + again), min(megabytes, HELD_MB)
 
 
-def _walk(size: Size, preset: WalkPreset | ModelPreset, points: int) -> tuple[float, float]:
+def _walk(size: Size, preset: WalkPreset, points: int) -> tuple[float, float]:
     """Core seconds and MB of the walk, the recovery and the adjustment, with companions if there are any."""
     options = preset.readout.companions
     seconds = 1e-4 * size.frames * points

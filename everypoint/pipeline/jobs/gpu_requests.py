@@ -44,8 +44,6 @@ def in_site_form(resources: Mapping[str, Any]) -> dict[str, Any]:
     entry, extra = _gpu_entry(request), str(request.get("slurm_extra") or "")
     option = GPU_OPTION.search(extra)
     gres = [other for other in _entries(request) if not GPU_GRES.fullmatch(other)]  # such as a local disk
-    if entry or option:
-        count = count or request[NEEDED_GPUS]  # profiles of earlier releases set `gpu: 0` beside these
     request["gpu"] = 0
     if not count:
         gres = [other for other in gres if not other.startswith("gpu")]  # such as gpumem

@@ -27,6 +27,3 @@ class Sequence(NamedTuple):
     trajs: np.ndarray  # float32 [T, N, 2], (x, y) in index pixels of these frames
     visibs: np.ndarray  # float32 [T, N]
     valids: np.ndarray  # float32 [T, N], 1 where the metric counts the frame
-
-
-Clip = Sample  # its former name

@@ -10,14 +10,12 @@ from pathlib import Path
 from everypoint.applications.report.collect import shard_logs
 from everypoint.base.artifacts.runs.result import Result, record_path
 from everypoint.config.depth import DepthFiles
-from everypoint.config.legacy import FORMER
 from everypoint.config.models import Cadex
 from everypoint.config.shards import USUAL_SIZE
 from everypoint.config.trackers import ModelPreset
 from everypoint.config.variants import idle_options
 from everypoint.data.video.sizes import MAX_FRAMES, chosen_frames
 from everypoint.errors import some
-from everypoint.pipeline.plan import legacy
 from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.resources.needs import Needs
 from everypoint.pipeline.plan.videos import UNKNOWN
@@ -48,7 +46,7 @@ def unproven(name: str, preset: ModelPreset) -> str:
 
 
 def advice(needs: Needs, outdated: Container[str] = ()) -> Iterator[str]:
-    """Sentences about optimisations that take hours or may fail, windows, and models that keep their recipe.
+    """Sentences about optimisations that take hours or may fail, and about temporal windows.
 
     ``outdated`` are results that are there and will be made again.
     """
@@ -74,33 +72,12 @@ def advice(needs: Needs, outdated: Container[str] = ()) -> Iterator[str]:
                 f"{name} fits {some(long, 2)} in overlapping windows of up to {preset.window_frames} frames ({jobs} "
                 "jobs), so its cost grows linearly with the frames."
             )
-        if whole := [video for video in videos if _stays_whole(plan, video, name)]:
-            yield (
-                f"{name} of {some(whole, 2)} keeps its single model. For temporal windows, delete the folder "
-                f"optimize/{name} in a video's results."
-            )
-        if kept := [video for video in videos if plan.keeps_former(video, name)]:
-            which = kept[0] if len(kept) == 1 else f"{len(kept)} videos"
-            if kind := legacy.kind_with_own_defaults(plan.former[name]):
-                recipe = f"the defaults of the kind {kind}. For the preset's values"
-            elif name not in FORMER:
-                recipe = "that of release 0.3.2. For the present one"
-            else:
-                recipe = f"now called {FORMER[name]}. For the faster one"
-            yield (
-                f"{name} of {which} keeps the recipe that it was fitted with, {recipe}, delete the folder "
-                f"optimize/{name} in a video's results."
-            )
 
 
 def _on_cpu(needs: Needs, model: Result) -> float:
     """Seconds that a model takes if it is fitted without a GPU; else 0."""
     jobs = [of for of in needs.plan.inputs(model) if of.stage == "window"] or [model]
     return 0.0 if needs.on_gpu(jobs[0].stage, model) else sum(needs.seconds(of.stage, of) for of in jobs)
-
-
-def _stays_whole(plan: Plan, video: str, name: str) -> bool:
-    return plan.is_long(video, name) and not plan.window_jobs(video, name)
 
 
 def refusals(plan: Plan) -> Iterator[str]:
@@ -130,18 +107,12 @@ def recommend_shards(plan: Plan) -> None:
 
 
 def advise(needs: Needs, outdated: Container[str]) -> None:
-    """Log the :func:`advice` of a run that starts, and mark the models that keep their recipe."""
+    """Log the :func:`advice` of a run that starts."""
     plan = needs.plan
     for sentence in (*advice(needs, outdated), *refusals(plan)):
         logger.warning("%s", sentence)
-    for name in plan.former:
-        for video in plan.videos.all_parts():
-            if plan.keeps_former(video, name):
-                legacy.mark(plan.model_folder(video, name), legacy.MARK)
     for name, about in plan.report_presets().items():
         for video in plan.videos.all_parts():
-            if plan.is_long(video, name):
-                legacy.mark(plan.model_folder(video, name), legacy.WHOLE, marked=_stays_whole(plan, video, name))
             if plan.videos.path(video, "optimize", name, file="model.pt") in outdated:
                 _forget_failures(Path(plan.videos.path(video, "logs")), about["logs"])
 

@@ -38,7 +38,6 @@ from everypoint.pipeline.clip.opening import open_footage
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.device import borrowed_gpu, torch_device
 from everypoint.pipeline.plan.advice import LONG, needs_a_gpu, unproven
-from everypoint.pipeline.plan.legacy import has_former_model, jobs_with_former_values, kind_with_own_defaults
 from everypoint.pipeline.plan.preset_jobs import jobs_of, key_of, recipe_of
 from everypoint.pipeline.stages.framework.declaration import Role, Step, stage_named
 from everypoint.pipeline.stages.framework.job import Recipe
@@ -62,12 +61,8 @@ def fit(
     folder: Path | None = None,
     *,
     reuse: bool = True,
-    former: ModelPreset | None = None,
 ) -> Clip:
-    """Fit the model of a preset, and return the clip that tracks with it. See :func:`everypoint.fit`.
-
-    If the folder has a model that an earlier release has fitted with the options ``former``, that is used instead.
-    """
+    """Fit the model of a preset, and return the clip that tracks with it. See :func:`everypoint.fit`."""
     meta, frames = footage.meta, footage.frames
     if isinstance(frames, FrameCache):  # which others are reading, so a fit in temporal windows must not close it
         frames = window(frames, range(meta.frames))
@@ -80,11 +75,7 @@ def fit(
         if folder is None:
             cleaning.callback(shutil.rmtree, work, ignore_errors=True)
         footage = footage.on(device)
-        former_jobs = Recipe(jobs_of(name, former, plugin_versions(folder, [former]))) if folder and former else None
-        if folder and former_jobs and _keeps_model(former_jobs, footage, folder, labels):
-            preset = former_jobs.preset
-        else:
-            warn_of_fit(footage, name, preset)
+        warn_of_fit(footage, name, preset)
         record_first_code(work, [preset])
         recipe = Recipe(jobs_of(name, preset, plugin_versions(work, [preset])))
         tracks = Step(stage_named("tracks"), Video.of(footage), recipe)
@@ -93,7 +84,7 @@ def fit(
             inputs = make(tracks, replace(footage, frames=frames), work, labels)
         clip = Clip.of(footage, name, preset, **inputs, reuse=reuse)
         clip.model.inference = stored_options(preset, footage)  # a model in the folder may have had others
-        if "flow" in inputs or isinstance(clip.model, WindowedModel):  # their files are read on demand
+        if isinstance(clip.model, WindowedModel):  # its files are read on demand
             weakref.finalize(clip.model, cleaning.pop_all().close)
         return clip
 
@@ -109,9 +100,6 @@ def run_stage(stage: str, video: str | os.PathLike[str], folder: str | os.PathLi
     recipe = recipe_of(list(runs)[-1], runs)
     opened = open_footage(video, STILL_FPS, config.frames.model_dump(), "run_stage", recipe.preset)
     footage = replace(opened, config=config)
-    former = jobs_with_former_values(config, recipe.name, runs)
-    if former and _keeps_model(former, footage, Path(folder), None):
-        recipe = former
     needed = (step for wanted in wanted_steps(Video.of(footage), [recipe]) for step in wanted.with_inputs())
     steps = {step.stage.name: step for step in needed if step.stage.role is not Role.DECODING}
     steps.pop("export", None)  # which has one job per format; Tracks.export writes these
@@ -150,19 +138,6 @@ def _runner(footage: Footage, folder: Path, **given: Any) -> Runner:
     """The runner of a video in a folder that other videos may share."""
     own = video_folder(folder, footage.frames, footage.meta, footage.config.seed)
     return Runner(footage, own, processors(), **given)
-
-
-def _keeps_model(former: Recipe, footage: Footage, folder: Path, labels: Labels | None) -> bool:
-    """Whether a folder has an earlier release's model of this recipe. If so, a warning tells how to replace it."""
-    step = Step(stage_named("tracks"), Video.of(footage), former).other("optimize")
-    if former.preset.in_windows(footage.meta.frames):
-        place = _folder_of_windows(step, footage, folder, labels)
-    else:
-        place = _runner(footage, folder, objects=None, labels=labels).place(step)
-    if is_kept := has_former_model(place, former.preset):
-        values = "its plug-in's defaults" if kind_with_own_defaults(former.preset) else "an earlier release's values"
-        logger.warning("this model was fitted with %s. For the preset's values, delete %s.", values, place)
-    return is_kept
 
 
 def _folder_of_windows(step: Step, footage: Footage, folder: Path, labels: Labels | None) -> Path:

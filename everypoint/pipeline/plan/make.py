@@ -20,7 +20,6 @@ from everypoint.data.video.sources.discover import Entry, discover, without_prio
 from everypoint.data.video.sources.names import with_label
 from everypoint.errors import ConfigError, InputError, nearest, shown
 from everypoint.pipeline.plan.combinations import check_combinations
-from everypoint.pipeline.plan.legacy import former_recipe
 from everypoint.pipeline.plan.lists.moves import KnownSource, moved_sources
 from everypoint.pipeline.plan.lists.selection import is_selection, select, with_clocks, with_ranges
 from everypoint.pipeline.plan.plan import Plan, expanded
@@ -62,8 +61,7 @@ def make_plan(
         if parent and videos.is_split(parent):
             what = f"{source}: a shot of {parent} would have the name of the video {name}"
             raise ConfigError(what, cure="rename one of the two")
-    former = {name: former_recipe(config, name, run) for name, run in runs.items()}
-    return Plan(config, videos, runs, {name: of for name, of in former.items() if of and of != runs[name].preset})
+    return Plan(config, videos, runs)
 
 
 def _found_entries(config: Config, cache: Path | None, known: Collection[str] = ()) -> list[Entry]:

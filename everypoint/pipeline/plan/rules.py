@@ -21,8 +21,7 @@ from everypoint.config.variants import Run
 from everypoint.data.video.sources.growth import snapshot_of
 from everypoint.pipeline.jobs import costs
 from everypoint.pipeline.jobs.expected_files import ExpectedFiles
-from everypoint.pipeline.plan.legacy import has_former_model, whole_frames
-from everypoint.pipeline.plan.preset_jobs import jobs_of, recipe_of
+from everypoint.pipeline.plan.preset_jobs import recipe_of
 from everypoint.pipeline.plan.videos import Videos
 from everypoint.pipeline.stages.framework.declaration import Frames, Input, Role, Step, stage_named
 from everypoint.pipeline.stages.framework.expected_source import ExpectedSource
@@ -82,9 +81,7 @@ class Rules:
     config: Config
     videos: Videos
     runs: Mapping[str, Run]  # by the wildcard preset
-    former: Mapping[str, Preset] = field(default_factory=dict)  # recipes that finished models keep, by preset
     digests: dict[str, str] = field(default_factory=dict, init=False, compare=False)
-    _kept: dict[tuple[str, str], bool] = field(default_factory=dict, init=False, compare=False)
     _planned: dict[str, Video] = field(default_factory=dict, init=False, compare=False)
     _windows: dict[tuple[str, str], int] = field(default_factory=dict, init=False, compare=False)
 
@@ -98,40 +95,13 @@ class Rules:
         methods = self.videos.methods_of(video)
         return [name for name, run in self.runs.items() if methods is None or run.method in methods]
 
-    def preset(self, video: str, name: str) -> Preset:
-        """The options of a preset for one video."""
-        return self.former[name] if self.keeps_former(video, name) else self.presets[name]
-
-    def keeps_former(self, video: str, name: str) -> bool:
-        """Whether a video's model was fitted with the former recipe of a preset. Within one plan it stays the same."""
-        if (video, name) not in self._kept:
-            former = self.former.get(name)
-            self._kept[video, name] = former is not None and has_former_model(self.model_folder(video, name), former)
-        return self._kept[video, name]
-
-    def is_long(self, video: str, name: str) -> bool:
-        """Whether a video is so long that a preset fits it in temporal windows."""
-        preset = self.preset(video, name)
-        return preset.fits_model and preset.in_windows(self.videos.size(video).frames)
-
     def window_jobs(self, video: str, name: str) -> int:
-        """How many jobs fit the temporal windows of a video; 0 without windows. Within one plan it stays the same.
-
-        A finished model of a long video stays whole, unless the user has chosen other windows than the default ones.
-        """
+        """How many jobs fit the temporal windows of a video; 0 without windows. Within one plan it stays the same."""
         if (video, name) not in self._windows:
-            preset, count = cast(ModelPreset, self.preset(video, name)), 0
-            if self.is_long(video, name):
-                chosen = preset.long_tracks or (preset.windows.frames, preset.windows.above) != (None, None)
-                chosen = chosen and not preset.reads_user_files  # for which earlier releases ignored windows
-                if chosen or whole_frames(self.model_folder(video, name)) <= preset.window_frames:
-                    count = costs.windows(self.videos.size(video), preset)[1]
-            self._windows[video, name] = count
+            preset, size = self.presets[name], self.videos.size(video)
+            is_long = isinstance(preset, ModelPreset) and preset.in_windows(size.frames)
+            self._windows[video, name] = costs.windows(size, cast(ModelPreset, preset))[1] if is_long else 0
         return self._windows[video, name]
-
-    def model_folder(self, video: str, name: str) -> Path:
-        """Where the model of a video and preset is."""
-        return Path(self.videos.path(video, "optimize", name))
 
     @property
     def results(self) -> str:
@@ -146,23 +116,12 @@ class Rules:
         return {name: recipe_of(name, self.runs) for name in self.runs}
 
     @functools.cached_property
-    def _former_recipes(self) -> dict[str, Recipe]:
-        return {
-            name: dataclasses.replace(self.recipes[name], jobs=jobs_of(name, of, self.config.plugin_code))
-            for name, of in self.former.items()
-        }
-
-    def recipe(self, video: str, name: str) -> Recipe:
-        """The jobs of a run for one video."""
-        return (self._former_recipes if self.keeps_former(video, name) else self.recipes)[name]
-
-    @functools.cached_property
     def jobs(self) -> dict[str, dict[str, Job]]:
-        """The jobs of all presets and of their former recipes, by stage and key.
+        """The jobs of all presets, by stage and key.
 
         Of several flows that differ in ``Runtime`` options only, the one with the largest batch counts.
         """
-        jobs = [job for recipe in (*self._former_recipes.values(), *self.recipes.values()) for job in recipe.jobs]
+        jobs = [job for recipe in self.recipes.values() for job in recipe.jobs]
         jobs.sort(key=lambda job: getattr(job.of, "batch", 0) if job.stage == "flow" else 0)
         return {stage: {job.key: job for job in jobs if job.stage == stage} for stage in all_stages()}
 
@@ -184,11 +143,11 @@ class Rules:
         stage, video = stage_named(name), self.video(wildcards.video)
         if stage.per == "key":
             return Step(stage, video, self.jobs[stage.whole][wildcards.key])
-        return Step(stage, video, self.recipe(video.name, wildcards.preset) if stage.per == "preset" else None)
+        return Step(stage, video, self.recipes[wildcards.preset] if stage.per == "preset" else None)
 
     def steps(self, video: str) -> Iterator[Step]:
         """The steps of a video or shot that a run asks for."""
-        return wanted_steps(self.video(video), [self.recipe(video, name) for name in self.runs_of(video)])
+        return wanted_steps(self.video(video), [self.recipes[name] for name in self.runs_of(video)])
 
     def job(self, stage: str, wildcards: Any) -> Job:
         """The preset's job of a stage that has these wildcards."""

@@ -33,13 +33,12 @@ from everypoint.trackers.trained.cotracker.install import CURE
 
 Stages = Collection[tuple[str, str]]  # of jobs, each with its key or preset
 WITHOUT_WEIGHTS = '"semantic": "not searched"'  # in the description of tracks
-SECOND_WITHOUT_WEIGHTS = '"second_tracker": "not searched"'  # the same for a model's second tracker
 
 logger = logging.getLogger(__name__)
 
 
 def every_stage(plan: Plan) -> list[tuple[str, str]]:
-    """All jobs of a plan that may load weights, without those of former recipes, whose models are finished."""
+    """All jobs of a plan that may load weights."""
     return [(job.stage, job.key) for recipe in plan.recipes.values() for job in recipe.jobs]
 
 
@@ -97,7 +96,7 @@ def fitted_without_weights(videos: list[str]) -> str:
 
 
 def made_without_weights(tracks: str, mark: str) -> bool:
-    """Whether the description in a file of tracks has a ``mark``: ``WITHOUT_WEIGHTS`` or ``SECOND_WITHOUT_WEIGHTS``."""
+    """Whether the description in a file of tracks has a ``mark``, such as ``WITHOUT_WEIGHTS``."""
     with contextlib.suppress(EverypointError):  # the job that reads the file explains that
         return mark in str(atomic.load_npz(tracks, ["meta"]).get("meta"))
     return False

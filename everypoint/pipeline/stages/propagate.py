@@ -39,7 +39,6 @@ def run(
     paint: Mapping[str, Any] | None = None,
     objects: str | None = None,
     flow: Sequence[str] = (),
-    rival: Sequence[str] = (),
     features: str | None = None,
     original: Entry | None = None,
     footage: Footage | None = None,
@@ -75,7 +74,7 @@ def run(
             given = read_images({**in_use(own, video), **others}, video)
     for remark in remarks:
         events.tell("warning", text=remark)
-    stored: dict[str, Any] = {"model": model, "flow": flow, "rival": rival, "features": features}
+    stored: dict[str, Any] = {"model": model, "flow": flow, "features": features}
     clip = Clip.of(footage, preset, parse_preset(options), **stored, reuse=False, threads=threads)
     occluders = objects_in(objects, video)
     parts = [given._replace(layers=[layer]) for layer in given.layers] or [given]

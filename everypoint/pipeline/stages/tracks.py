@@ -10,8 +10,7 @@ from typing import Any
 
 from everypoint.base.artifacts.stored_tracks import save_tracks, save_tracks_csv
 from everypoint.config.cost import Cost
-from everypoint.config.presets import second_preset
-from everypoint.config.trackers import PluginPreset, Preset, parse_preset
+from everypoint.config.trackers import PluginPreset, parse_preset
 from everypoint.data.video.sources.corrections import had_wrong_intervals
 from everypoint.data.video.sources.discover import Entry
 from everypoint.pipeline.clip.footage import Footage
@@ -41,7 +40,6 @@ def run(
     meta: str = "",
     entry: Entry | None = None,
     flow: Sequence[str] = (),
-    rival: Sequence[str] = (),
     features: str | None = None,
     model: str | None = None,
     original: Entry | None = None,
@@ -60,7 +58,7 @@ def run(
     )
     video = footage.meta
     unfinished = Path(output).with_name("-".join([f"unfinished-{VERSION}", *options.get("plugin_code", {}).values()]))
-    stored: dict[str, Any] = {"model": model, "flow": flow, "rival": rival, "features": features}
+    stored: dict[str, Any] = {"model": model, "flow": flow, "features": features}
     clip = Clip.of(footage, preset, chosen, **stored, reuse=False, threads=threads, unfinished=unfinished)
     if video.cuts and not clip.ends_at_cuts:
         logger.warning("%s has a cut at frame %s; tracks cross it", video.name, ", ".join(map(str, video.cuts)))
@@ -83,12 +81,6 @@ def original_of(step: Step) -> Entry | None:
     return None if step.config.frames.resize else step.video.entry
 
 
-def _presets_with_weights(preset: Preset) -> list[Preset]:
-    """The presets whose weights the job loads. A fitted model needs none itself."""
-    tracker = second_preset(preset) if preset.fits_model else preset
-    return [tracker] if tracker else []
-
-
 def _cost(step: Step) -> Cost:
     size, points, preset = step.video.size, step.video.points, step.recipe.preset
     tracking: Any = costs.tracks_in_windows if step.video.window_jobs(step.recipe) else costs.tracks
@@ -101,7 +93,7 @@ def _cost(step: Step) -> Cost:
     return step.config.geometry.with_settling(cost, size, points)
 
 
-TRACKER_INPUTS = {"model": "optimize", "flow": "flow", "rival": "flow", "features": "features", "objects": "objects"}
+TRACKER_INPUTS = {"model": "optimize", "flow": "flow", "features": "features", "objects": "objects"}
 
 STAGE = Stage(
     __name__,
@@ -112,7 +104,7 @@ STAGE = Stage(
     outputs={"tracks": "tracks.npz", "table": "tracks.csv"},
     options=JOB_OPTIONS | SEED,
     arguments=ENTRY | {"original": original_of},
-    weights=lambda _, job: _presets_with_weights(job.of),
+    weights=lambda _, job: [] if job.of.fits_model else [job.of],  # a fitted model needs none
     gpu_speed=8.0,
     needs_device=lambda step: step.recipe.preset.needs_device,
     cost=_cost,

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import numpy as np
 
-from everypoint.base.artifacts.flows import runs
 from everypoint.config.tracking.walk import WalkOptions
 from everypoint.trackers.alignment.appearance import Appearance, FeatureVolume
 from everypoint.trackers.chaining.boundary import alternatives
 from everypoint.trackers.chaining.cycle import Flows, step
-from everypoint.trackers.chaining.rival import the_better
 
 
 class Cut:
@@ -35,8 +33,7 @@ class Evidence:
         store: flows between frames, both ways.
         options: which of them count, and how.
         features: float16 [T, h, w, C] of the appearance check, or how the frames look; None: all is alike.
-        images: uint8 [T, H, W, 3] of the frames; needed where they judge (``boundary_radius``, ``slip_fall``, a rival).
-        rival: flows of a second network between some of the frames, or None.
+        images: uint8 [T, H, W, 3] of the frames; needed where they judge (``boundary_radius``, ``slip_fall``).
     """
 
     def __init__(
@@ -45,16 +42,14 @@ class Evidence:
         options: WalkOptions,
         features: np.ndarray | FeatureVolume | None = None,
         images: np.ndarray | None = None,
-        rival: Flows | None = None,
     ) -> None:
-        if (options.boundary_radius or options.slip_fall or rival is not None) and images is None:
+        if (options.boundary_radius or options.slip_fall) and images is None:
             raise ValueError("competing flows and the drift check need the frames")
         self.store, self.options, self.images = store, options, images
         self.size: tuple[int, int] = store.size
         self.features = features if isinstance(features, FeatureVolume | None) else FeatureVolume(features, self.size)
         self._known: np.ndarray | None = None  # bool [T, gaps]
         self._pairs: dict[int, tuple[np.ndarray, np.ndarray]] = {}
-        self.rival = None if rival is None else Evidence(rival, options, None, images)
 
     def step(self, i: int | np.ndarray, j: int | np.ndarray, xy: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
         """Carry index points [N, 2] from frames i to j -> (points [N, 2], forward-backward error [N] in pixels).
@@ -62,16 +57,6 @@ class Evidence:
         The frames are the same for all points or int [N].
         """
         i, j = (t if np.ndim(t) else np.full(len(xy), t) for t in (i, j))
-        there, error = self._own_step(i, j, xy)
-        if self.rival is not None:
-            known = [rows for a, b, rows in runs(i, j, len(xy)) if self.rival.both_ways(a, b)]
-            if known:
-                rows = np.concatenate([np.arange(part.start, part.stop) for part in known])
-                own, other = (there[rows], error[rows]), self.rival.step(i[rows], j[rows], xy[rows])
-                there[rows], error[rows] = the_better(self.images, (i[rows], j[rows]), xy[rows], own, other)
-        return there, error
-
-    def _own_step(self, i: np.ndarray, j: np.ndarray, xy: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
         there, error = step(self.store, i, j, xy)
         if not self.options.boundary_radius or not len(xy):
             return there, error
@@ -85,8 +70,7 @@ class Evidence:
         """What is said of the frames ``first`` to ``last`` (exclusive) alone, counted from the first."""
         images = None if self.images is None else self.images[first:last]
         features = None if self.features is None else self.features.since(first)
-        rival = None if self.rival is None else Cut(self.rival.store, first)
-        return Evidence(Cut(self.store, first), self.options, features, images, rival)
+        return Evidence(Cut(self.store, first), self.options, features, images)
 
     def both_ways(self, i: int, j: int) -> bool:
         """Whether there are flows i -> j and j -> i."""

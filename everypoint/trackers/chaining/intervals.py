@@ -150,6 +150,3 @@ def _by_flows(
         holds &= ~mismatched(evidence, way, (source, before), (target, xy), holds, looks.similarity)
     price = cost[source, rows] + options.step_cost + np.minimum(error, MAX_ERROR_PX) ** 2
     return Arrivals(xy, price.astype(np.float32), options.appearance_cost * (1 - looks.similarity), holds)
-
-
-chain_multi_tracks = walk_tracks  # its former name

@@ -1,5 +1,5 @@
 """Visibility, confidence and expected error of ``draft``, the motion models and DINOv2's matches.
 
 One ``regression`` weighs the predictors that each of them collects.
-``quick`` and ``best`` get all three from :mod:`everypoint.trackers.selection`.
+``quick`` gets all three from :mod:`everypoint.trackers.selection`.
 """

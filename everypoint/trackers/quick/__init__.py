@@ -1,4 +1,4 @@
-"""The trackers ``quick`` and ``best``. Five files explain them:
+"""The tracker ``quick``. Five files explain it:
 
 quick_and_best          the three steps and the lists of sources; the last step aligns points at full resolution
 proposal                asks the ``sources/`` for candidates, in the key frames and in every frame

@@ -1,4 +1,4 @@
-"""Multi-interval flow chaining with its refinement: the first steps of ``quick`` and ``best``, and of ``planes``."""
+"""Multi-interval flow chaining with its refinement: the first steps of ``quick``."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import numpy as np
 from everypoint.base.host.progress import Progress
 from everypoint.base.host.threads import in_threads
 from everypoint.base.track_arrays import TrackArrays
-from everypoint.config.trackers import ModelPreset, WalkPreset
+from everypoint.config.trackers import WalkPreset
 from everypoint.config.tracking.walk import CompanionOptions
 from everypoint.correspondences.flow.live import LiveFlows
 from everypoint.trackers.alignment.appearance import Appearance
@@ -30,9 +30,9 @@ def flow_threads(inputs: TrackInputs) -> int:
 class FlowChains:
     """Chains the flows of one video and refines the tracks, with support points and a ``matcher`` if there are any."""
 
-    def __init__(self, preset: WalkPreset | ModelPreset, inputs: TrackInputs, matcher: Matcher | None = None) -> None:
+    def __init__(self, preset: WalkPreset, inputs: TrackInputs, matcher: Matcher | None = None) -> None:
         self._frames, self._readout, self._matcher = len(inputs.frames), preset.readout, matcher
-        given = inputs.features, inputs.frames, inputs.rival
+        given = inputs.features, inputs.frames
         self.evidence = Evidence(needed(inputs.flows, "flows"), preset.walk, *given)
         self.support: Later | None = None
         if preset.readout.companions.every:
@@ -43,26 +43,16 @@ class FlowChains:
             if inputs.at_once:
                 self.support.compute_now()
 
-    def track(self, queries: np.ndarray, proposed: TrackArrays | None = None) -> TrackArrays:
-        """Follow queries [N, 3] (t, x, y index), given their tracks by a model, if any."""
-        return self.refine(self.chain(queries), queries, proposed)
-
     def chain(
         self, queries: np.ndarray, appearance: Appearance | None = None, is_shown: np.ndarray | bool = True
     ) -> TrackArrays:
-        """The first step of :meth:`track`; see :func:`walk_tracks`."""
+        """Follow queries [N, 3] (t, x, y index); see :func:`walk_tracks`."""
         return walk_tracks(self.evidence, queries, self._frames, appearance=appearance, is_shown=is_shown)
 
-    def refine(
-        self,
-        chained: TrackArrays,
-        queries: np.ndarray,
-        proposed: TrackArrays | None = None,
-        appearance: Appearance | None = None,
-    ) -> TrackArrays:
-        """The second step of :meth:`track`."""
+    def refine(self, chained: TrackArrays, queries: np.ndarray, appearance: Appearance | None = None) -> TrackArrays:
+        """Refine the tracks that :meth:`chain` has returned."""
         helps = self.support, self._matcher, appearance
-        return refine_tracks(chained, proposed, self.evidence, queries, self._readout, *helps)
+        return refine_tracks(chained, self.evidence, queries, self._readout, *helps)
 
 
 def track_support_points(evidence: Evidence, frames: int, options: CompanionOptions, threads: int = 1) -> list[Block]:

@@ -1,4 +1,4 @@
-"""Computes what ``chain``, ``quick`` and ``best`` read, and opens their tracker: cheap flows, features, key frames."""
+"""Computes what ``chain`` and ``quick`` read, and opens their tracker: cheap flows, features, key frames."""
 
 from __future__ import annotations
 
@@ -129,7 +129,7 @@ class FlowPreparation:
 
 
 class Preparation(FlowPreparation):
-    """Prepares one video for ``quick`` or ``best``, with features and key frames. It may also prepare only a region."""
+    """Prepares one video for ``quick``, with features and key frames. It may also prepare only a region."""
 
     _preset: WalkPreset
 
@@ -305,7 +305,7 @@ class Preparation(FlowPreparation):
         size = self._stored.frames.shape[1], self._stored.frames.shape[2]
         if (options := self._preset.semantic_search) is None or not self._preset.has_semantic_search(size):
             return inputs
-        if self._is_step(times) and not self._preset.searches_everywhere:
+        if self._is_step(times) and not self._preset.semantic_everywhere:
             return inputs
         options = options.for_frames(size)
         region = times[0] if cropped else None  # each step has its own

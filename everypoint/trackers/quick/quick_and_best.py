@@ -1,4 +1,4 @@
-"""The tracker ``walk``, which ``quick`` and ``best`` use: propose, select, refine."""
+"""The tracker ``walk``, which ``quick`` uses: propose, select, refine."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class FlowTracker:
 
     def __init__(self, video: KeyVideo, frames: AllFrames) -> None:
         self._video, self._frames, preset = video, frames, video.preset
-        self._selects = preset.alltracker or (preset.patches and (preset.features or preset.direct))
+        self._selects = preset.alltracker or (preset.patches and preset.features)
         of_keys = KEY_FRAME_SOURCES if self._selects else ()
         of_every_frame = EVERY_FRAME_SOURCES if preset.patches and preset.features else ()
         self._sources = Sources(frames, [source.open_source(video) for source in of_keys], of_every_frame)

@@ -1,4 +1,4 @@
-"""The steps in which ``quick`` and ``best`` sweep through a long video. They depend on its key frames alone."""
+"""The steps in which ``quick`` sweeps through a long video. They depend on its key frames alone."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The sweep of ``quick`` and ``best`` through a long video, in which a point keeps its state.
+"""The sweep of ``quick`` through a long video, in which a point keeps its state.
 
 The sweep advances in steps. A step reads some key frames beyond those that it decides, and the next one starts where
 its decisions end. The sources continue from their saved state there, and the selection compares with the query.

@@ -1,4 +1,4 @@
-"""Takes ``quick`` and ``best`` through a video: a short one at once, and a long one in a sweep of several steps."""
+"""Takes ``quick`` through a video: a short one at once, and a long one in a sweep of several steps."""
 
 from __future__ import annotations
 

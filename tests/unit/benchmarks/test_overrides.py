@@ -7,7 +7,7 @@ from everypoint.pipeline.clip.opening import preset_in_force
 
 
 @pytest.mark.slow_repeats
-@pytest.mark.parametrize("preset", ["draft", "chain", "quick", "best", "motion-model", "cadex"])
+@pytest.mark.parametrize("preset", ["draft", "chain", "quick", "motion-model", "cadex"])
 @pytest.mark.parametrize(
     "given",
     [
@@ -23,7 +23,7 @@ def test_python_gets_the_preset_that_the_workflow_gets(script, preset, given):
 
 
 def test_later_overrides_win_and_other_presets_are_left_out(script, tmp_path):
-    (tmp_path / "a.yaml").write_text("quick: {patches: false, focus: false}\nbest: {patches: false}")
+    (tmp_path / "a.yaml").write_text("quick: {patches: false, focus: false}\ndraft: {patches: false}")
     found = script("common.runs").read_overrides([str(tmp_path / "a.yaml"), '{"quick": {"focus": true}}'], ["quick"])
     assert found == {"quick": {"patches": False, "focus": True}}
 

@@ -37,7 +37,7 @@ def test_values_arrive(tmp_path):
         ({"frames": {"strid": 2}}, "f.yaml: unknown key 'strid' under frames, did you mean 'stride'."),
         ({"frames": {"stride": 0}}, "f.yaml: frames.stride is 0, but input should be greater than 0."),
         ({"device": "gpu"}, "f.yaml: device is 'gpu', but input should be 'auto', 'cpu' or 'cuda'."),
-        ({"overrides": {"bestt": {}}}, "f.yaml: overrides has the unknown preset 'bestt', did you mean 'best'."),
+        ({"overrides": {"drafft": {}}}, "f.yaml: overrides has the unknown preset 'drafft', did you mean 'draft'."),
         (
             {"overrides": {"all": {"flow": {"iteration": 6}}}},
             "f.yaml: overrides.all has the key 'flow.iteration' of no preset, did you mean 'flow.iterations'.",
@@ -62,8 +62,8 @@ def test_values_arrive(tmp_path):
             "such as [1, 2, 4].",
         ),
         (
-            {"overrides": {"planes": {"model": {"losses": {"flw": 1}}}}},
-            "f.yaml: overrides.planes: unknown key 'flw' under model.losses, did you mean 'flow'.",
+            {"overrides": {"cadex": {"model": {"losses": {"flw": 1}}}}},
+            "f.yaml: overrides.cadex: unknown key 'flw' under model.losses, did you mean 'flow'.",
         ),
         (
             {"per_video": {"clip": {"frames": {"strt": 1}}}},
@@ -86,17 +86,12 @@ def test_values_arrive(tmp_path):
         ({2: 1}, "f.yaml: the key 2 should be text."),
         ({"overrides": {"all": {None: 5}}}, "f.yaml: the key None under overrides.all should be text."),
         (
-            {"overrides": {"planes": {"flow": None}}},
-            "f.yaml: overrides.planes: its tracks are refined by flows: choose a flow, or set refine to false.",
+            {"overrides": {"cadex": {"refine": True}}},
+            "f.yaml: overrides.cadex: only a model of long tracks can be refined: set refine to false.",
         ),
         (
             {"overrides": {"quick": {"flow": {"gaps": [2, 4]}}}},
             "f.yaml: overrides.quick: it adds up the flows of neighbouring frames, and flow.gaps lacks 1.",
-        ),
-        (
-            {"pips": {"folder": "pips"}},
-            "f.yaml: the section pips has moved: the training of PIPs++ is now configured in "
-            "pips_training/config.yaml; move your changes there and delete the section.",
         ),
         (
             {"seed": 2**63},
@@ -121,7 +116,7 @@ def test_mistakes_are_one_sentence(value, sentence):
 
 def test_an_override_of_a_preset_that_is_not_run_is_checked_too():
     with pytest.raises(ConfigError, match="unknown key 'stepz'"):
-        parse_config({"methods": ["chain"], "overrides": {"planes": {"optimize": {"stepz": 3}}}})
+        parse_config({"methods": ["chain"], "overrides": {"cadex": {"optimize": {"stepz": 3}}}})
 
 
 def test_many_mistakes_stay_one_sentence():

@@ -5,13 +5,10 @@ from __future__ import annotations
 import re
 from typing import ClassVar, Literal
 
-import numpy as np
 import pytest
 
-import everypoint
 from everypoint.config.flow import Dis, FlowMethod
-from everypoint.config.legacy import RENAMED, successor, warn_of_retired
-from everypoint.config.load import parse_config, read_yaml
+from everypoint.config.load import read_yaml
 from everypoint.config.presets import FOLDER, load_preset, preset_names
 from everypoint.config.trackers import parse_preset
 from everypoint.errors import ConfigError
@@ -26,8 +23,8 @@ def test_every_preset_is_valid_and_described(name):
 
 
 def test_the_key_all_changes_presets_that_have_it():
-    overrides = {"all": {"flow": {"iterations": 7, "gaps": 3}}, "planes": {"flow": {"iterations": 5}}}
-    chain, model, trained = (load_preset(name, overrides) for name in ("chain", "planes", "pips2"))
+    overrides = {"all": {"flow": {"iterations": 7, "gaps": 3}}, "cadex": {"flow": {"iterations": 5}}}
+    chain, model, trained = (load_preset(name, overrides) for name in ("chain", "cadex", "pips2"))
     assert (chain.flow.kind, chain.flow.gaps) == ("dis", 3)
     assert (model.flow.iterations, model.flow.gaps) == (5, 3)
     assert trained == load_preset("pips2")
@@ -60,43 +57,9 @@ def test_an_unknown_preset_names_the_nearest():
         load_preset("quik")
 
 
-@pytest.mark.slow_repeats
-@pytest.mark.parametrize(("old", "new"), [("chain-multi", "quick"), ("cpu", "best"), ("fast", "best")])
-def test_a_former_name_runs_as_its_successor_with_one_warning(old, new, caplog):
-    successor.cache_clear()
-    overrides = {new: {"walk": {"step_cost": 2}}, old: {"patches": False, "walk": {"step_cost": 1}}}
-    config = parse_config({"methods": ["chain", old, new], "overrides": overrides})
-    assert config.methods == ("chain", new)
-    assert config.overrides == {new: {"patches": False, "walk": {"step_cost": 2}}}
-    assert load_preset(old, overrides) == load_preset(new, config.overrides)
-    assert everypoint.open_clip(np.zeros((2, 32, 32, 3), np.uint8), old, "cpu").name == new
-    assert caplog.messages == [f"the preset '{old}' is now called '{new}'"]
-
-
-def test_a_former_name_is_not_used_again():
-    assert not set(RENAMED) & set(preset_names())
-    assert set(RENAMED.values()) <= set(preset_names())
-
-
 def test_loading_does_not_change_what_is_loaded_next():
-    load_preset("best", {"best": {"direct": {"iterations": 7}}})
-    assert load_preset("best").direct.iterations != 7
-
-
-@pytest.mark.parametrize("where", ["all", "best"])
-def test_options_of_the_former_best_change_nothing_and_warn_once(where, caplog):
-    warn_of_retired.cache_clear()
-    overrides = {where: {"points": {"weights": "raft.pth"}, "looks": {"weights": "dino.pth"}}}
-    parse_config({"methods": ["best"], "overrides": overrides})
-    assert load_preset("best", overrides) == load_preset("best")
-    assert caplog.text.count("points has no effect") == caplog.text.count("looks has no effect") == 1
-
-
-def test_a_former_recipe_loads_but_is_not_suggested():
-    assert load_preset("planes").fits_model
-    with pytest.raises(ConfigError) as error:
-        load_preset("plane")
-    assert "planes" not in str(error.value)
+    load_preset("cadex", {"cadex": {"flow": {"iterations": 7}}})
+    assert load_preset("cadex").flow.iterations != 7
 
 
 def test_the_page_for_users_of_the_published_programs_names_keys_that_exist():

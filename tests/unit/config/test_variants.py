@@ -17,9 +17,9 @@ def parsed(text):
 
 def test_later_changes_win():
     config = parsed("""
-        overrides: {all: {optimize: {steps: 1, log_every: 1}}, cadex: {refine: true}, b: {model: {blocks: 4}}},
+        overrides: {all: {optimize: {steps: 1, log_every: 1}}, cadex: {depth: null}, b: {model: {blocks: 4}}},
         variants: {b: {preset: a, model: {blocks: 3}}, a: {preset: cadex, optimize: {steps: 2}}}""")
-    same = {"optimize": {"steps": 2, "log_every": 1}, "refine": True, "model": {"blocks": 4}}
+    same = {"optimize": {"steps": 2, "log_every": 1}, "depth": None, "model": {"blocks": 4}}
     assert config.methods == ("b", "a")
     assert preset_of(config, "b").depends() == load_preset("cadex", {"cadex": same}).depends()
     assert preset_of(config, "b").description == "a with model.blocks: 4."
@@ -55,7 +55,7 @@ def test_results_record_their_variants(tmp_path):
         ("variants: {a: {preset: cadex, start_from: a}}", "circle: a -> a"),
         ("variants: {Quick: {preset: quick}}", "clashes with the preset quick"),
         ("variants: {all: {preset: quick}}", "clashes with overrides.all"),
-        ("variants: {a: {preset: quick}, A: {preset: best}}", "clashes with the variant a"),
+        ("variants: {a: {preset: quick}, A: {preset: live}}", "clashes with the variant a"),
         *(
             (f"variants: {{'{name}': {{preset: quick}}}}", "a variant cannot be called")
             for name in ("", "..", "a/b", "a b", "{a}", "=1", "nul", "a.", "a-seed1", "a" * 49)
@@ -63,7 +63,7 @@ def test_results_record_their_variants(tmp_path):
         ("variants: {a: {start_from: quick}}", "both must be motion models"),
         ("variants: {a: {start_from: cadex, model: {blocks: 2}}}", "they differ in model.blocks"),
         ("variants: {a: {start_from: cadex-fast, preset: cadex}}", "only one of them learns from long tracks"),
-        ("table: {baseline: best}", "table.baseline is 'best'"),
+        ("table: {baseline: live}", "table.baseline is 'live'"),
         ("seeds: [1, 1]", "1 is listed twice"),
         ("seeds: [0, 1], per_video: {clip: {seed: 1}}", "one fit would count twice"),
     ],
@@ -78,7 +78,7 @@ def test_a_mistake_is_one_sentence(text, sentence):
 @pytest.mark.parametrize(
     ("text", "sentence"),
     [
-        ("methods: [quick], variants: {a: {preset: best}}", "methods does not list them: a."),
+        ("methods: [quick], variants: {a: {preset: live}}", "methods does not list them: a."),
         ("seeds: [1, 2]", "seeds has no effect"),
         ("variants: {a: {preset: cadex}, b: {preset: a, refine: false}}", "b has the same options as a"),
         ("methods: [cadex], overrides: {all: {model: {losses: {colour: 0}}}}", "all.model.losses.colour has no effect"),

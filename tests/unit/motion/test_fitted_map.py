@@ -45,7 +45,7 @@ def test_an_enlarged_clip_maps_in_its_own_pixels(name):
     assert_has_gradients(lambda xy: model.map(xy, 2, 5), POINTS, model.network)
 
 
-@pytest.mark.parametrize("name", ["omnimotion", "omnimotion-depth", "cadex", "planes"])
+@pytest.mark.parametrize("name", ["omnimotion", "omnimotion-depth", "cadex"])
 def test_a_model_of_matches_maps_as_it_tracks(name, monkeypatch):
     monkeypatch.setattr("everypoint.motion.training.camera.ADJUSTMENT_STEPS", 1)
     network, points = trainer_of(name).model, POINTS / 3

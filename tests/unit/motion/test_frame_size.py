@@ -36,7 +36,7 @@ def test_a_small_clip_gives_the_tracks_of_its_enlargement(preset, windows, tmp_p
 
 
 @pytest.mark.slow_repeats
-@pytest.mark.parametrize("name", ["motion-model", "best-model", "cadex-fast", "omnimotion-fast"])
+@pytest.mark.parametrize("name", ["motion-model", "cadex-fast", "omnimotion-fast"])
 def test_a_model_has_the_same_size_for_all_usual_small_frames(name):
     assert {load_preset(name).fitted_size((side, side)) for side in (128, 224, 256, 512)} == {(512, 512)}
 

@@ -144,8 +144,7 @@ def one_start(monkeypatch):
         found = []
         return lambda *arguments: (found or found.append(function(*arguments)) or found)[0].copy()
 
-    for module in ("planes.training", "training.warm_start"):
-        monkeypatch.setattr(f"everypoint.motion.{module}.camera_motion", lambda of, _: camera.camera_affines(of))
+    monkeypatch.setattr("everypoint.motion.training.warm_start.camera_motion", lambda of, _: camera.camera_affines(of))
     for name in ("camera_of", "track_depths", "depth_maps"):
         monkeypatch.setattr(on_tracks, name, once(getattr(on_tracks, name)))
     monkeypatch.setattr("everypoint.motion.omnimotion.opacity.LEVELS", ((8, 8, 8), (4, 4, 4)))
@@ -155,7 +154,7 @@ def one_start(monkeypatch):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", [name for name in MODELS if name not in ("best-model", "omnimotion-raft")])
+@pytest.mark.parametrize("name", [name for name in MODELS if name != "omnimotion-raft"])
 def test_an_option_of_the_training_changes_the_fit_exactly_if_no_warning_names_it(name, one_start):
     """The two presets that are left out train as motion-model and omnimotion-fast do."""
     preset = all_ignored = changed_preset(load_preset(name), name, SMALL, "test", only_known=True)
@@ -181,13 +180,9 @@ def test_every_other_option_reaches_a_stage_that_reads_it_or_is_named(name, monk
     warnings = []
     monkeypatch.setattr(effects, "_warn_once", warnings.append)
     preset = load_preset(name)
-    refining = ("walk", "readout") if preset.refine and not preset.long_tracks else ()
-    of_tracker = (*inference_options(preset), *refining)
+    of_tracker = tuple(inference_options(preset))
     for path in paths_of(preset):
         if not TRAINING.match(path) and (other := changed(preset, path)):
-            if path == "second_tracker":  # which a model's file stores only if it is set
-                assert path in inference_options(other)
-                continue
             warnings.clear()
             effects.warn_of_ignored(name, preset, other)
             assert inputs(other) != inputs(preset) or path.startswith(of_tracker) or path in "".join(warnings), path

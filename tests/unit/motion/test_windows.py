@@ -181,7 +181,7 @@ def test_long_tracks_of_another_video_are_refused_before_the_training(tmp_path, 
 def test_a_model_that_learns_from_matches_has_windows_too(monkeypatch):
     monkeypatch.setattr("everypoint.motion.training.camera.ADJUSTMENT_STEPS", 20)
     changes = {"long_tracks": None, "refine": False, "matches": {"per_pair": 128}, "windows": {"frames": 8}}
-    model = everypoint.fit(FRAMES[:12], "planes", "cpu", options=made.small("planes", 10, **changes))
+    model = everypoint.fit(FRAMES[:12], "cadex-fast", "cpu", options=made.small("cadex-fast", 100, **changes))
     assert len(model.network.windows) == 2
     true = made.truth(INDEX[3:], LAYERS, 12)[0][0] + 0.5
     np.testing.assert_allclose(model.track(POINTS[3:]).xy[:, 0], true, atol=2.0)  # the point moves by 12 px

@@ -12,7 +12,6 @@ from everypoint.config.models import Planes
 from everypoint.config.presets import load_preset, preset_names
 from everypoint.config.trackers import ChainPreset, ModelPreset, Preset, WalkPreset
 from everypoint.config.tracking.walk import CompanionOptions, ReadoutOptions, WalkOptions
-from everypoint.correspondences.flow.raft.frames import EncodedFrames
 from everypoint.data.scenes.render import render
 from everypoint.errors import ArtifactError
 from everypoint.motion.files import save_model
@@ -26,7 +25,6 @@ from everypoint.trackers.quick.flow_chains import track_support_points
 from everypoint.trackers.quick.refinement.steps import refine_tracks
 from everypoint.trackers.quick.refinement.support_points import Later, starts
 from tests.fakes import cotracker_weights, install_cotracker
-from tests.unit.correspondences.flow.weights import random_network
 from tests.unit.motion.checkpoints import published
 from tests.unit.trackers.trained.alltracker_weights import alltracker_weights
 from tests.unit.trackers.trained.pips.weights import pips_weights
@@ -81,16 +79,7 @@ def test_walk_with_and_without_features(flows):
 
 @pytest.mark.slow
 def test_a_model_alone_needs_no_flows(model):
-    equal(run(ModelPreset(refine=False), model=model), model_tracks(still_model(), QUERIES))
-
-
-def test_a_model_refined_by_flows(model, flows):
-    evidence = Evidence(flows, WalkOptions())
-    walked, proposal = walk_tracks(evidence, QUERIES, FRAMES), model_tracks(still_model(), QUERIES)
-    equal(
-        run(ModelPreset(), model=model, flows=flows),
-        refine_tracks(walked, proposal, evidence, QUERIES, ReadoutOptions()),
-    )
+    equal(run(ModelPreset(), model=model), model_tracks(still_model(), QUERIES))
 
 
 @pytest.mark.parametrize("name", preset_names())
@@ -109,8 +98,6 @@ def test_every_preset_runs_and_returns_its_queries(name, model, flows, tmp_path,
         chosen = load_preset(name, {name: small})
     if chosen.tracker == "imported":
         published(model := tmp_path / "model.pth", frames=FRAMES)
-    if chosen.tracker == "walk":
-        monkeypatch.setattr(EncodedFrames, "network", random_network(small=True)[0])
     features = np.ones((FRAMES, 4, 4, 1), np.float16) if chosen.tracker == "walk" else None
     found = run(chosen, flows=flows, model=model, features=features)
     rows = QUERIES[:, 0].astype(int), np.arange(3)
@@ -134,23 +121,18 @@ def test_a_missing_input_is_one_sentence(chosen, missing):
     assert "\n" not in text
 
 
-def test_a_refined_model_without_flows_says_so(model):
-    with pytest.raises(ArtifactError, match="flows"):
-        run(ModelPreset(), model=model)
-
-
 def test_a_model_file_that_is_not_there(tmp_path):
     with pytest.raises(ArtifactError, match="missing"):
-        run(ModelPreset(refine=False), model=tmp_path / "model.pt")
+        run(ModelPreset(), model=tmp_path / "model.pt")
 
 
 @pytest.mark.parametrize("frames, size", [(FRAMES + 1, SIZE), (FRAMES, (24, 30))])
 def test_the_model_of_another_video_is_refused(tmp_path, frames, size):
     save_model(tmp_path / "model.pt", PlanesModel(frames, size, SMALL, 0))
     with pytest.raises(ArtifactError, match="model.pt is the model of another video"):
-        run(ModelPreset(refine=False), model=tmp_path / "model.pt")
+        run(ModelPreset(), model=tmp_path / "model.pt")
     with pytest.raises(ArtifactError, match="^this is the model of another video"):
-        run(ModelPreset(refine=False), model=PlanesModel(frames, size, SMALL, 0))
+        run(ModelPreset(), model=PlanesModel(frames, size, SMALL, 0))
 
 
 # ------------------------------------------------------------------------------------------------ model alone
@@ -204,12 +186,12 @@ def test_no_queries_for_a_model():
 
 @pytest.fixture(scope="module")
 def long_video(tmp_path_factory):
-    """A scene of 30 frames with exact flows, a rival and features, all of them."""
+    """A scene of 30 frames with exact flows and features, all of them."""
     made = scene("parallax", 30)
     frames = render(made)
     store = exact_store(made, tmp_path_factory.mktemp("long") / "flow", (1, 2, 4))
     features = np.random.default_rng(0).normal(size=(30, 4, 6, 5)).astype(np.float16)
-    return Evidence(store, WalkOptions(intervals=(1, 2, 4)), features, frames, store)
+    return Evidence(store, WalkOptions(intervals=(1, 2, 4)), features, frames)
 
 
 @pytest.mark.slow
@@ -252,7 +234,7 @@ def test_points_that_stay_in_sight_need_no_companions(flows):
 
     evidence = Evidence(flows, WalkOptions())
     walked = walk_tracks(evidence, QUERIES, FRAMES)
-    assert refine_tracks(walked, None, evidence, QUERIES, ReadoutOptions(), Later(never)).visible.all()
+    assert refine_tracks(walked, evidence, QUERIES, ReadoutOptions(), Later(never)).visible.all()
     walked.visible[2, 0] = False
     with pytest.raises(AssertionError, match="were followed"):
-        refine_tracks(walked, None, evidence, QUERIES, ReadoutOptions(recover_support=100), Later(never))
+        refine_tracks(walked, evidence, QUERIES, ReadoutOptions(recover_support=100), Later(never))

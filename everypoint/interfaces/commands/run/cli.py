@@ -208,8 +208,6 @@ def _estimate_of_shards(keys: dict[str, Any], source: str) -> list[str]:
 
 def keys_of(arguments: argparse.Namespace) -> dict[str, Any]:
     """The keys of a run: those of the configuration, changed by the command line."""
-    from everypoint.config.legacy import with_successors
-
     asked = {key: getattr(arguments, key) for key in ("videos", "dataset", "methods", "results", "device")}
     if recordings := getattr(arguments, "join", None):
         from everypoint.data.video.sources.recording import rows_to_join
@@ -227,7 +225,7 @@ def keys_of(arguments: argparse.Namespace) -> dict[str, Any]:
         given["geometry"] = base.get("geometry", {}) | {"enabled": True}
     if size := getattr(arguments, "shard_size", None):
         given["shards"] = base.get("shards", {}) | {"size": size}
-    return with_successors(base | given)  # here, so that the workflow does not warn again
+    return base | given
 
 
 def _base(config: Path | None) -> dict[str, Any]:
@@ -247,7 +245,6 @@ def run_demo(arguments: argparse.Namespace) -> int:
     """Make the demo's videos in ``demo/videos`` of the working directory, and run the workflow on them."""
     from everypoint.interfaces.commands.run.demo import (
         draw_first_tracks,
-        flags_to_keep_models,
         has_full_demo,
         prepare_demo,
     )
@@ -261,8 +258,7 @@ def run_demo(arguments: argparse.Namespace) -> int:
     draw_first_tracks(videos, config, first_tracks)
     print(f"First tracks, by the preset draft: {first_tracks.absolute()}")
     print("Watch them while quick, OmniMotion and CaDeX++ compute better ones.", flush=True)
-    flags = flags_to_keep_models(Path("demo/results"), config)
-    return snakemake(config, cores=arguments.cores, extra=flags, verbose=arguments.verbose)
+    return snakemake(config, cores=arguments.cores, verbose=arguments.verbose)
 
 
 # ---------------------------------------------------------------------------------------- the configuration

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import importlib.util
-import json
 import logging
 from pathlib import Path
 
@@ -13,11 +12,9 @@ import numpy as np
 
 from everypoint.api import track
 from everypoint.base.artifacts import atomic
-from everypoint.base.artifacts.runs import run_options
 from everypoint.config.load import read_yaml
 from everypoint.data.assets.fetch import fetch
 from everypoint.data.scenes import cli as scenes
-from everypoint.errors import ArtifactError
 
 CLIP, MASK, OBJECTS, PAINT = (f"bikes.{suffix}" for suffix in ("mp4", "mask.png", "objects.csv", "propagate.png"))
 FRAME_SIZE = (272, 640)
@@ -30,20 +27,6 @@ OUTLINE_Y = (60, 56, 92, 104, 125, 135, 175, 205, 222, 200, 262, 262, 190, 115, 
 def has_full_demo(folder: Path) -> bool:
     """Whether ``--all`` has prepared this folder. The short demo would replace its models."""
     return (folder / PAINT).exists()
-
-
-def flags_to_keep_models(results: Path, config: Path) -> tuple[str, ...]:
-    """Snakemake's flags that continue an existing demo with the numbers of training steps that it has recorded.
-
-    An earlier release had more steps, and a change would fit its models again. Only these numbers are read, without
-    ``load_run_options``, since other options in the ``results`` could name code to run.
-    """
-    try:
-        before = atomic.read_json(results / run_options.FILE)["overrides"]
-        steps = {name: int(before[name]["optimize"]["steps"]) for name in read_yaml(config)["overrides"]}
-    except (ArtifactError, LookupError, TypeError, ValueError):  # a first run, or the full demo
-        return ()
-    return "--config", "overrides=" + json.dumps({name: {"optimize": {"steps": n}} for name, n in steps.items()})
 
 
 def prepare_demo(folder: Path, *, full: bool = True) -> None:

@@ -136,6 +136,3 @@ def padded(tracks: Trajectories, count: int) -> np.ndarray:
     table[:, : tracks.count, 2] = tracks.seen
     table[:, : tracks.count, 3] = tracks.known
     return table
-
-
-Tracks = Trajectories  # its former name

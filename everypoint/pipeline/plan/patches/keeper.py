@@ -24,7 +24,6 @@ from everypoint.pipeline.plan.plan import Plan
 from everypoint.pipeline.plan.results import check_free
 from everypoint.pipeline.plan.rule_names import rule_of
 from everypoint.pipeline.plan.weights import (
-    SECOND_WITHOUT_WEIGHTS,
     WITHOUT_WEIGHTS,
     fitted_without_weights,
     gains_from_weights,
@@ -158,9 +157,9 @@ class Keeper:
     def lacked_weights(self, job: Job) -> bool:
         """Whether tracks are made again because optional weights have arrived.
 
-        Of a model's tracks, only the second tracker gains from that. The model is fitted again only on request.
+        A model is fitted again only on request.
         """
-        return self._weights_arrived(job, SECOND_WITHOUT_WEIGHTS if self._fits_model(job) else WITHOUT_WEIGHTS)
+        return not self._fits_model(job) and self._weights_arrived(job, WITHOUT_WEIGHTS)
 
     def _fits_model(self, job: Job) -> bool:
         return job.wildcards.get("preset") in self._plan.jobs["optimize"]

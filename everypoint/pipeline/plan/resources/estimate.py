@@ -100,7 +100,7 @@ def _job(needs: Needs, result: Result, *, done: bool) -> Job:
         pairs = costs.live_pairs(size, plan.presets[result.preset])
     if stage == "long_tracks" and not (preset := plan.job(stage, result).of).stored_flows and preset.flow:
         pairs = count_pairs(size.frames, preset.flow.gaps)
-    if stage == "window" and (preset := plan.preset(result.video, result.preset)).flow:
+    if stage == "window" and (preset := plan.presets[result.preset]).flow:
         pairs = count_pairs(costs.windows(size, preset)[0].frames, preset.flow.gaps)
     temporary = stage == "networks" or (stage in ("features", "window") and result.shard)
     disk = LOGS + (0.0 if temporary else cost.disk)

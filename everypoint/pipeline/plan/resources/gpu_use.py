@@ -6,7 +6,6 @@ from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from everypoint.config.cost import Size
-from everypoint.config.presets import second_preset
 from everypoint.config.trackers import ModelPreset, Preset
 
 MIN_GPU_USE = 1 / 3  # of the time for which a job holds it
@@ -54,7 +53,7 @@ def suits_a_cpu(preset: Preset) -> bool:
     """
     if not isinstance(preset, ModelPreset) or preset.long_tracks_need_device:
         return False
-    methods = preset.flow, preset.depth_prior, second_preset(preset)
+    methods = preset.flow, preset.depth_prior
     return has_small_model(preset) and not any(method and method.needs_device for method in methods)
 
 

@@ -10,7 +10,6 @@ from typing import Any
 from everypoint.base.artifacts.runs.result import Result
 from everypoint.config.cost import SNAKEMAKES_MB, START, Cost, Size
 from everypoint.config.features import ResNet
-from everypoint.config.presets import second_preset
 from everypoint.config.trackers import ModelPreset
 from everypoint.config.user import Config
 from everypoint.pipeline.jobs import costs, devices
@@ -68,11 +67,10 @@ class Needs:
         elif stage == "propagate":
             fast = not self._here()
         elif stage in ("window", "tracks", "pseudo_depth"):
-            preset = self.plan.preset(wildcards.video, wildcards.preset)
+            preset = self.plan.presets[wildcards.preset]
             fast = isinstance(preset, ModelPreset) and preset.long_tracks is not None
-            if fast and stage == "tracks" and preset.refine:  # the refinement runs on the CPU; only `best` gains
-                second = second_preset(preset)
-                return second is not None and second.needs_device
+            if fast and stage == "tracks" and preset.refine:  # the refinement runs on the CPU
+                return False
         else:
             return True
         return not fast or self.cost(stage, wildcards).device_seconds > costs.GPU_PAYS

@@ -25,7 +25,6 @@ from everypoint.pipeline.dataset.layout import DONE, Layout, presets_in
 from everypoint.pipeline.dataset.superseded import Superseded
 from everypoint.pipeline.plan.changes import changed_options
 from everypoint.pipeline.plan.combinations import check_combinations
-from everypoint.pipeline.plan.legacy import jobs_with_former_values
 from everypoint.pipeline.plan.lists.moves import KnownSource, moved_sources
 from everypoint.pipeline.plan.lists.selection import Chosen, select, source_text
 from everypoint.pipeline.plan.make import dataset_entries
@@ -81,9 +80,7 @@ def plan_shards(config: Config, source: str, forced: Collection[str] = ()) -> Sh
     layouts = {name: Layout(results, name) for name in (*runs, *presets_in(results))}
     weights = {name for name, run in runs.items() if gains_from_weights(config, run.preset)}
     rows = {name: stored_rows(layout, with_weights=name in weights) for name, layout in layouts.items()}
-    makers = {
-        name: TaskMaker(config, recipe_of(name, runs), jobs_with_former_values(config, name, runs)) for name in runs
-    }
+    makers = {name: TaskMaker(config, recipe_of(name, runs)) for name in runs}
     stored = Assignment.load(results)
     recorded = {_clip_of(row): (row["shard"], row["source"]) for table in rows.values() for row in table}
     before = Assignment(stored.size, recorded | stored.clips, stored.removed)

@@ -22,7 +22,7 @@ from everypoint.data.video.paths import is_image_name, names_in
 from everypoint.data.video.sources.content import content_of
 from everypoint.data.video.sources.corrections import had_wrong_intervals, order_mark
 from everypoint.data.video.sources.discover import Entry
-from everypoint.pipeline.dataset.layout import DONE, FAILED, UNFINISHED
+from everypoint.pipeline.dataset.layout import FAILED, UNFINISHED
 from everypoint.pipeline.plan.lists.selection import Chosen, with_clocks
 from everypoint.pipeline.plan.provenance import Provenance, is_current
 from everypoint.pipeline.plan.shards import legacy
@@ -44,7 +44,6 @@ class ClipOptions(NamedTuple):
     seed: int
     digest: str
     version: str
-    former_digest: str | None = None  # that an earlier release gave the same configuration, if its recipe differed
 
     def applied(self, config: Config) -> Config:
         """The configuration of a run with these options."""
@@ -101,8 +100,6 @@ class Policy(NamedTuple):
             return False
         if (self.forced_at and row["finished"] < self.forced_at) or self.finds_weights(row):
             return False
-        if row["options"] == task.options.former_digest:
-            return row["status"] == DONE and not self.recompute_outdated
         recorded = Provenance(row["options"], row["version"])
         wanted = Provenance(task.options.digest, task.options.version)
         return is_current(recorded, wanted, recompute_outdated=self.recompute_outdated)
@@ -126,14 +123,10 @@ class _Resolved(NamedTuple):
 
 
 class TaskMaker:
-    """Makes the tasks of one preset from the declarations of its stages. No graph of jobs is built per clip.
+    """Makes the tasks of one preset from the declarations of its stages. No graph of jobs is built per clip."""
 
-    Finished rows of the recipe ``former`` stay valid too.
-    """
-
-    def __init__(self, config: Config, recipe: Recipe, former: Recipe | None = None) -> None:
+    def __init__(self, config: Config, recipe: Recipe) -> None:
         self._config, self._recipe = config, recipe
-        self._former = TaskMaker(config, former) if former else None
         self._steps: dict[tuple[Any, ...], list[Step]] = {}
         self._resolved: dict[tuple[Any, ...], _Resolved] = {}
 
@@ -167,9 +160,8 @@ class TaskMaker:
         steps = [Step(step.stage, video, step.scope) for step in self._steps[key]]
         plain = config.frames.model_dump(mode="json"), config.queries.model_dump(mode="json"), own.measure
         digest = fingerprint_of(self._depends(video, steps))[:16]
-        former = self._former._resolve(entry, own, kinds).options.digest if self._former else digest
         version = legacy.version_of(steps, self._recipe)
-        options = ClipOptions(*plain, config.seed, digest, version, former if former != digest else None)
+        options = ClipOptions(*plain, config.seed, digest, version)
         return _Resolved(config, options, [step for step in steps if step.stage.files or step.stage.excerpt])
 
     def _steps_of(self, video: Video) -> list[Step]:

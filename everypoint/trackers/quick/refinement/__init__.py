@@ -1,1 +1,1 @@
-"""What ``quick`` and ``best`` do with chained tracks: local re-detection and least squares. See ``steps``."""
+"""What ``quick`` does with chained tracks: local re-detection and least squares. See ``steps``."""

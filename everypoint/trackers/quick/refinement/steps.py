@@ -9,11 +9,10 @@ import numpy as np
 
 from everypoint.base.track_arrays import TrackArrays
 from everypoint.config.tracking.walk import CompanionOptions, ReadoutOptions
-from everypoint.geometry import inside_index, length
+from everypoint.geometry import inside_index
 from everypoint.trackers.alignment.appearance import Appearance
 from everypoint.trackers.chaining.evidence import Evidence
 from everypoint.trackers.quick.refinement.adjust import adjust
-from everypoint.trackers.quick.refinement.anchor import anchor
 from everypoint.trackers.quick.refinement.by_flow import redetect_by_flow
 from everypoint.trackers.quick.refinement.by_matching import redetect_by_matching
 from everypoint.trackers.quick.refinement.coherent_neighbours import places_by_neighbours
@@ -21,9 +20,6 @@ from everypoint.trackers.quick.refinement.plain import steady
 from everypoint.trackers.quick.refinement.squeeze import dragged_by_occluder
 from everypoint.trackers.quick.refinement.support_points import Block
 from everypoint.trackers.redetection.matcher import Matcher
-
-KNOWN_SHARE, KNOWN_PX = 0.3, 0.5  # a model knows a track if it is this many px off at most in this share of its frames
-ELSEWHERE_PX = 2.0  # from where such a model has a point, from which on the point cannot be there
 
 
 class Proposal(NamedTuple):
@@ -35,7 +31,6 @@ class Proposal(NamedTuple):
 
 def refine_tracks(
     walked: TrackArrays,
-    proposal: TrackArrays | None,
     evidence: Evidence,
     queries: np.ndarray,
     options: ReadoutOptions,
@@ -45,21 +40,19 @@ def refine_tracks(
 ) -> TrackArrays:
     """Refine the chained tracks of queries [N, 3] (t, x, y index).
 
-    All else is optional: a model's ``proposal``, support points, a matcher, and the points' ``appearance`` if
+    All else is optional: support points, a matcher, and the points' ``appearance`` if
     their queries lie before these frames.
     """
     appearance = appearance or evidence.appearance(queries)
-    around = _Around(evidence, queries, appearance, options, proposal, support)
+    around = _Around(evidence, queries, appearance, options, support)
     found = walked if support is None else around.with_support_points(walked)
     if matcher is None:
         found = around.recovery(found)
     else:
         predicted = (found.visible & ~walked.visible) | (found.tracks != walked.tracks).any(-1)
         found = redetect_by_matching(found, queries, matcher, evidence, predicted, appearance)
-    if proposal is not None:
-        found = _hiding(found, covered(found, proposal))  # the depth order of a model
     found = adjust(found, evidence, queries, options, appearance)
-    if support is not None and proposal is None and evidence.images is not None:
+    if support is not None and evidence.images is not None:
         found = steady(found, evidence.images, queries, support)  # plain surfaces
         found = _hiding(found, dragged_by_occluder(found, queries, evidence, appearance))  # squeezed points
     return around.hidden_places(found)
@@ -76,7 +69,6 @@ class _Around(NamedTuple):
     queries: np.ndarray
     appearance: Appearance
     options: ReadoutOptions
-    proposal: TrackArrays | None
     support: Iterable[Block] | None
 
     def recovery(self, found: TrackArrays) -> TrackArrays:
@@ -102,7 +94,7 @@ class _Around(NamedTuple):
         """Put points that stay hidden where they are expected, and hide those that were moved out of the frame."""
         tracks = np.where(found.visible[..., None], found.tracks, self._expected(found, self._proposed(found)))
         visible = found.visible & inside_index(tracks, *self.evidence.size)
-        confidence = np.where(visible, found.confidence, 0 if self.proposal is None else 0.3 * self.proposal.confidence)
+        confidence = np.where(visible, found.confidence, 0)
         return TrackArrays(tracks.astype(np.float32), visible, confidence.astype(np.float32))
 
     def _proposed(self, found: TrackArrays) -> Proposal | None:
@@ -115,19 +107,8 @@ class _Around(NamedTuple):
         return Proposal(np.nan_to_num(xy), np.isfinite(xy[..., 0]))
 
     def _expected(self, found: TrackArrays, there: Proposal | None) -> np.ndarray:
-        """Where hidden points are expected [T, N, 2].
-
-        By a model that is sure, else by support points, else by a model that is of use, else where they are.
-        """
-        expected, proposal = found.tracks, self.proposal
-        model = None if proposal is None else anchor(found, proposal, self.options.agreement)
-        if model is not None:
-            expected = np.where(model.usable[..., None], model.xy, expected)
-        if there is not None:
-            expected = np.where(there.known[..., None], there.xy, expected)
-        if model is not None:
-            expected = np.where(model.sure[..., None], model.xy, expected)
-        return expected
+        """Where hidden points are expected [T, N, 2]: where support points predict them, or else where they are."""
+        return found.tracks if there is None else np.where(there.known[..., None], there.xy, found.tracks)
 
 
 def suspects(found: TrackArrays, queries: np.ndarray, likeness: np.ndarray, least: float) -> np.ndarray:
@@ -135,16 +116,6 @@ def suspects(found: TrackArrays, queries: np.ndarray, likeness: np.ndarray, leas
     suspect = found.visible & (likeness < least)
     suspect[queries[:, 0].astype(int), np.arange(len(queries))] = False
     return suspect
-
-
-def covered(found: TrackArrays, proposal: TrackArrays) -> np.ndarray:
-    """Visible points [T, N] that a model which knows their tracks has elsewhere, and not in sight.
-
-    Neither its depth order nor its places alone say so in real videos, where models know little of what articulates.
-    """
-    away = length(found.tracks - proposal.tracks)  # [T, N]
-    known = np.nanquantile(np.where(found.visible, away, np.nan), KNOWN_SHARE, axis=0) <= KNOWN_PX
-    return found.visible & ~proposal.visible & (away > ELSEWHERE_PX) & known
 
 
 def redetect_by_support_points(

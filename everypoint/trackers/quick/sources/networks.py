@@ -1,4 +1,4 @@
-"""The candidates of large networks, if the preset asks for them: RAFT's direct matches, and AllTracker."""
+"""The candidates of AllTracker, if the preset has it."""
 
 from __future__ import annotations
 
@@ -15,29 +15,18 @@ from everypoint.trackers.selection.candidates import Candidate, tracked
 
 
 def open_source(video: KeyVideo) -> KeySource:
-    """Load the networks."""
-    preset, inputs, trained, direct = video.preset, video.inputs, None, None
-    if preset.alltracker is not None:
-        trained = base.open_tracker(AllTrackerPreset(**preset.alltracker.model_dump()), inputs, video.device)
-    if preset.direct is not None and preset.patches:
-        from everypoint.trackers.selection.direct import DirectMatches  # torch is needed for networks only
-
-        direct = DirectMatches.by_raft(inputs.frames, video.chains.evidence.store, preset.direct, video.device)
-
-    def from_queries(queries: np.ndarray, track: Candidate) -> list[Candidate]:
-        candidates = [direct.candidate(queries, track.xy, track.visible)] if direct else []
-        return candidates + ([tracked("trained", *trained(queries)[:2])] if trained else [])
+    """Load the network."""
+    if video.preset.alltracker is None:
+        return lambda queries, others, past=None: []
+    trained = base.open_tracker(AllTrackerPreset(**video.preset.alltracker.model_dump()), video.inputs, video.device)
 
     def propose(queries: np.ndarray, others: Sequence[Candidate], past: KeyPast | None = None) -> list[Candidate]:
         if past is None:
-            return from_queries(queries, others[0])
+            return [tracked("trained", *trained(queries)[:2])]
         chosen = past.starts.is_anchored
         track = others[0].part(np.s_[:, chosen])
-        if chosen.any():
-            found = from_queries(past.key_anchors[chosen], track)
-        else:  # a lost point gets the same candidates whichever others are tracked with it
-            found = [Candidate("direct", track.xy)] if direct else []
-            found += [tracked("trained", track.xy, track.visible)] if trained else []
-        return [of.deformed(past.starts.shapes[chosen]).among(others[0], chosen) for of in found]
+        # A lost point gets the same candidates whichever others are tracked with it.
+        xy, visible = trained(past.key_anchors[chosen])[:2] if chosen.any() else (track.xy, track.visible)
+        return [tracked("trained", xy, visible).deformed(past.starts.shapes[chosen]).among(others[0], chosen)]
 
     return propose

@@ -66,7 +66,7 @@ def test_a_coarse_flow_is_enlarged_like_a_picture(longest, error):
 @pytest.mark.slow
 @pytest.mark.parametrize("method", ["chain", "quick"])
 def test_tracks_are_those_of_stored_flows(tmp_path, method):
-    own = {"flow": {"gaps": [1, 2, 4]}} | ({"points": None} if method == "quick" else {})
+    own = {"flow": {"gaps": [1, 2, 4]}} | ({"features": None} if method == "quick" else {})
     preset = load_preset(method, {method: own})
     frames = shifted_texture(FRAMES, (64, 96))
     live = live_flows(frames, preset.flow)

@@ -130,7 +130,7 @@ def test_an_unknown_stage_is_refused(capsys):
 def test_every_kind_of_model_is_checked():
     presets = {name: load_preset(name) for name in preset_names()}
     kinds = {name: (of.model.kind, bool(of.long_tracks)) for name, of in presets.items() if of.tracker == "model"}
-    assert set(kinds.values()) - {kinds["planes"]} == {kinds[name] for name in PRESETS}
+    assert set(kinds.values()) == {kinds[name] for name in PRESETS}
 
 
 def test_the_relative_error():

@@ -24,7 +24,9 @@ def test_a_click_follows_the_cameras(tmp_path, monkeypatch):
     clip, folder, point = everypoint.open_clip(render(path(10)).frames, "draft"), tmp_path / "room", (0, 40.0, 30.0)
     save_video(folder / "frames", clip.frames, clip.meta)
     clip.reconstruct().save(folder / "geometry")
-    save_run_options(tmp_path, parse_config({"geometry": {"enabled": True}, "overrides": {"quick": {"points": None}}}))
+    save_run_options(
+        tmp_path, parse_config({"geometry": {"enabled": True}, "overrides": {"quick": {"features": None}}})
+    )
     with contextlib.closing(Opened(find_videos(folder)[0], 0, in_a_thread)) as viewer:
         clicked = viewer.track([Marked("a", [Place(*point)])]).xy
     assert np.array_equal(clicked, everypoint.track(folder, [point]).xy)

@@ -6,16 +6,14 @@ import dataclasses
 import functools
 from pathlib import Path
 from typing import Any
-from unittest import mock
 
 import numpy as np
 
 from everypoint.base.artifacts.matches import CYCLE, LONG_RANGE, Matches, to_fixed
-from everypoint.config.models import Planes
+from everypoint.config.models import Cadex
 from everypoint.config.optimize import OptimizeOptions
 from everypoint.config.trackers import ModelPreset
 from everypoint.motion import fit as run
-from everypoint.motion.planes.training import PlanesTrainer
 from everypoint.motion.training import warm_start
 from everypoint.motion.training.camera import camera_motion
 from everypoint.motion.training.trainer import Trainer
@@ -105,18 +103,17 @@ def with_long_range(matches: Matches, every: int = 4) -> Matches:
 def tiny_preset(**changes) -> ModelPreset:
     """An optimiser that takes milliseconds a step; ``changes`` are laid over its ``optimize`` section."""
     optimize = OptimizeOptions(steps=STEPS, log_every=10, tensorboard=False).model_dump()
-    sampler, losses = changes.pop("sampler", {"batch": 64}), changes.pop("losses", {})
+    sampler, losses = changes.pop("sampler", {"pairs": 4, "points": 16}), changes.pop("losses", {})
     small = {"blocks": 3, "plane_resolutions": (4, 8), "plane_channels": 4, "time_channels": 4}
     return ModelPreset(
-        model=Planes(**small, sampler=sampler, losses=losses),
+        model=Cadex(**small, sampler=sampler, losses=losses),
         optimize=OptimizeOptions.model_validate(optimize | changes),
     )
 
 
 @functools.cache
-def _started() -> tuple[Matches, np.ndarray]:
-    matches = camera_matches(square=(1.5, 0.5))
-    return matches, camera_motion(matches, 0)
+def _matches() -> Matches:
+    return camera_matches(square=(1.5, 0.5))
 
 
 @functools.cache
@@ -133,11 +130,9 @@ def square_matches(monkeypatch) -> Matches:
     return matches
 
 
-def trainer(preset: ModelPreset | None = None, seed: int = 0, device: str = "cpu") -> PlanesTrainer:
-    """Ready for step 0 on the same matches every time; the camera's motion is computed once."""
-    matches, start = _started()
-    with mock.patch("everypoint.motion.planes.training.camera_motion", return_value=start):
-        return run.prepare(matches, preset or tiny_preset(), device, seed)
+def trainer(preset: ModelPreset | None = None, seed: int = 0, device: str = "cpu") -> Trainer:
+    """Ready for step 0 on the same matches every time."""
+    return run.prepare(_matches(), preset or tiny_preset(), device, seed)
 
 
 def terms_of(made: Trainer, step: int) -> tuple[dict, Any]:

@@ -25,7 +25,7 @@ from tests.unit.motion.training.test_loop import Waiting
 from tests.unit.motion.training.test_no_sync import VARIANTS, trainer_of
 
 as_on_cuda = test_no_sync.as_on_cuda  # code for a CPU alone is not recorded
-PRESETS = ("planes", *VARIANTS, "cadex", "cadex-nomatch", *test_no_sync.FROM_TRACKS)
+PRESETS = (*VARIANTS, "cadex", "cadex-nomatch", *test_no_sync.FROM_TRACKS)
 OTHERS = {
     "clipped": lambda: rays.trainer("field", gradient_clip=0.1, nvp={"freeze_code": 0.5, "affine": "large"}),
     "pixels": lambda: rays.trainer("pixels", gradient_clip=0.1, nvp={"freeze_code": 0.6}, rays={"hard_share": 0}),
@@ -65,18 +65,18 @@ def test_replayed_steps_are_the_steps(name):
         tapes |= {id(recorder): recorder.tape for recorder in recorders if recorder.tape}
     assert same_state(plain.state(), captured.state())
     changes = sum(a != b for a, b in itertools.pairwise(phases))
-    assert (changes == 0) == (name in ("planes", "omnimotion-depth", "motion-model", "cadex-fast"))
+    assert (changes == 0) == (name in ("omnimotion-depth", "motion-model", "cadex-fast"))
     assert len(recorders) == changes + 1
     assert captured.captured.replayed >= plain.options.steps - WARM_UP * len(recorders)
     names = [operator for tape in tapes.values() for operator in tape.names]
     assert [operator for operator in names if any(part in operator for part in REFUSED)] == []
     assert any("_fused_adam_" in operator for operator in names)
     noted = any("index_put" in operator for operator in names)
-    assert noted != name.startswith(("cadex", "planes", *test_no_sync.FROM_TRACKS))  # these do not accumulate errors
+    assert noted != name.startswith(("cadex", *test_no_sync.FROM_TRACKS))  # these do not accumulate errors
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["omnimotion-lite", "planes"])
+@pytest.mark.parametrize("name", ["omnimotion-lite", "omnimotion-depth"])
 def test_a_captured_run_goes_on_from_a_plain_one_and_the_other_way(name):
     """The codes of the lite variant freeze at step 16."""
     whole = made_of(name)

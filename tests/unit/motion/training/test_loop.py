@@ -12,16 +12,17 @@ import torch
 from torch.utils._python_dispatch import TorchDispatchMode
 
 from everypoint.base.artifacts.checkpoint import Checkpoints
+from everypoint.config.models import CadexLosses
 from everypoint.errors import EXIT_TRY_AGAIN, TrainingError
-from everypoint.motion.planes.training import PlanesTrainer
+from everypoint.motion.cadex.training import CadexTrainer
 from everypoint.motion.training import camera
 from everypoint.motion.training.loop import Fitting
 from tests.unit.motion.training.made import STEPS, camera_matches, jsonl, same_state, tiny_preset, trainer
 
-Hook = Callable[[PlanesTrainer, int], None]
+Hook = Callable[[CadexTrainer, int], None]
 
 
-def run(folder: Path, before: Hook | None = None, preset=None, fingerprint: str = "f") -> PlanesTrainer:
+def run(folder: Path, before: Hook | None = None, preset=None, fingerprint: str = "f") -> CadexTrainer:
     """One try of a run in ``folder``; ``before`` is called with every step before it is taken."""
     preset = preset or tiny_preset()
     made = trainer(preset)
@@ -47,7 +48,7 @@ def timeless(rows: list[dict]) -> list[dict]:
     return [{name: value for name, value in row.items() if name != "seconds"} for row in rows]
 
 
-def steps_taken(made: PlanesTrainer) -> set[int]:
+def steps_taken(made: CadexTrainer) -> set[int]:
     return {int(state["step"]) for state in made.optimizer.state_dict()["state"].values()}
 
 
@@ -76,7 +77,7 @@ def test_rows_are_means_over_the_steps_since_the_last_row(tmp_path):
     assert [row["step"] for row in rows] == [10, 20, 24]
     for row, part in zip(rows, (losses[:10], losses[10:20], losses[20:])):
         assert row["loss"] == pytest.approx(sum(part) / len(part), rel=1e-5)
-        assert row["loss"] == pytest.approx(row["flow"] + row["depth"] + row["occlusion"], rel=1e-5)
+        assert row["loss"] == pytest.approx(sum(row.get(term, 0) for term in CadexLosses.model_fields), rel=1e-5)
     assert rows[0]["seconds"] <= rows[1]["seconds"] <= rows[2]["seconds"]
 
 
@@ -118,7 +119,7 @@ def test_a_resumed_run_takes_exactly_the_planned_steps(tmp_path, undisturbed, sh
     at = min(int(share * STEPS), STEPS - 1)
     taken: list[int] = []
 
-    def count(made: PlanesTrainer, step: int) -> None:
+    def count(made: CadexTrainer, step: int) -> None:
         taken.append(step)
         if len(taken) == at + 1:
             signal.raise_signal(signal.SIGTERM)
@@ -186,7 +187,7 @@ def test_equal_seeds_give_equal_runs_and_others_do_not(tmp_path, undisturbed):
 def poison_loss(at: int) -> Hook:
     """From step ``at`` on the loss is NaN."""
 
-    def before(made: PlanesTrainer, step: int) -> None:
+    def before(made: CadexTrainer, step: int) -> None:
         if step == at:
             losses = made.losses
 
@@ -202,7 +203,7 @@ def poison_loss(at: int) -> Hook:
 def poison_gradient(at: int, value: float = float("nan")) -> Hook:
     """In step ``at`` one gradient is not finite while the loss is."""
 
-    def before(made: PlanesTrainer, step: int) -> None:
+    def before(made: CadexTrainer, step: int) -> None:
         if step == at:
             made.model.depth.map.register_hook(lambda grad: torch.full_like(grad, value))
 

@@ -19,8 +19,7 @@ from everypoint.config.presets import load_preset
 from everypoint.motion.fit import prepare
 from everypoint.motion.training.trainer import Trainer
 from tests.unit.motion.inputs.long_tracks import made as of_tracks
-from tests.unit.motion.training.made import SIZE, camera_matches, tiny_preset, with_long_range
-from tests.unit.motion.training.made import trainer as planes_trainer
+from tests.unit.motion.training.made import SIZE, camera_matches, with_long_range
 from tests.unit.motion.training.test_loop import Waiting
 
 FRAMES, STEPS = 6, 20
@@ -56,8 +55,6 @@ def trainer_of(variant: str, device: str = "cpu", **optimize) -> Trainer:
     """A small one, whose error tables are refreshed and whose sweeps and frozen codes come within ``STEPS``."""
     if variant in FROM_TRACKS:
         return of_tracks.trainer(variant, device, STEPS, of_tracks.exact_tracks(count=300), optimize=optimize)
-    if variant == "planes":
-        return planes_trainer(tiny_preset(**optimize), device=device)
     if variant.startswith("cadex"):
         changes = {"model": PLANES | {"sampler": CADEX}, "optimize": {"steps": STEPS} | optimize}
         return prepare(with_long_range(camera_matches(FRAMES)), load_preset(variant, {variant: changes}), device, 0)
@@ -97,7 +94,7 @@ def watched(made: Trainer, steps: range) -> tuple[dict[int, list[str]], set[str]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("variant", ["planes", *VARIANTS, "cadex", "cadex-nomatch", *FROM_TRACKS])
+@pytest.mark.parametrize("variant", [*VARIANTS, "cadex", "cadex-nomatch", *FROM_TRACKS])
 def test_no_step_waits_for_the_device(variant):
     made = trainer_of(variant)
     waited, seen = watched(made, range(made.options.steps))

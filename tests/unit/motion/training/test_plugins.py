@@ -6,19 +6,16 @@ import pytest
 import torch
 
 from everypoint.config.extensions.functions import passing
-from everypoint.config.load import parse_config
 from everypoint.config.models import FieldLosses, RayField
 from everypoint.config.presets import load_preset
-from everypoint.config.variants import runs_of
 from everypoint.errors import ConfigError, MissingPackageError, TrainingError
 from everypoint.motion.files import load_model, save_model
 from everypoint.motion.omnimotion.networks import Periodic
-from everypoint.pipeline.plan.legacy import former_recipe, has_former_model
 from tests.unit.motion.training.made import same_state
 from tests.unit.motion.training.test_captured import recorded
 from tests.unit.motion.training.test_no_sync import FROM_TRACKS, trainer_of, watched
 
-TRAINERS = ["planes", "omnimotion", "omnimotion-depth", "cadex", *FROM_TRACKS]
+TRAINERS = ["omnimotion", "omnimotion-depth", "cadex", *FROM_TRACKS]
 
 
 @pytest.fixture(autouse=True)
@@ -52,7 +49,7 @@ def test_a_loss_sees_the_trainers_predictions_and_moves_them(name):
 
     before = mean_x()
     assert made.step(0)["loss/mine"].item() == pytest.approx(1e4 * before, rel=1e-4)
-    made.step(1)  # the warm-up makes the first step of `planes` as small as a rounding error
+    made.step(1)  # the warm-up makes the first step as small as a rounding error
     assert mean_x() < before
 
 
@@ -149,18 +146,6 @@ def test_an_extending_kind_keeps_the_presets_values_unless_it_has_new_defaults(e
     expected = load_preset("omnimotion-fast").model.model_dump() | {"kind": "mine", "far": 3.0}
     expected["losses"]["damping"], expected["nvp"]["blocks"] = 0.5, 4
     assert load_preset("omnimotion-fast", {"omnimotion-fast": OWN_KIND}).model.model_dump() == expected
-
-
-def test_the_former_recipe_of_an_extending_kind_has_its_own_defaults(extending_kind):
-    config = parse_config({"variants": {"own": {"preset": "omnimotion-fast", **OWN_KIND}}})
-    assert former_recipe(config, "own", runs_of(config)["own"]).model == extending_kind(nvp={"blocks": 4})
-
-
-def test_only_a_model_of_that_kind_without_a_record_of_its_code_is_a_former_one(extending_kind, tmp_path):
-    preset = load_preset("omnimotion-fast", {"omnimotion-fast": OWN_KIND})
-    for kind, record, is_kept in [("mine", {}, True), ("field", {}, False), ("mine", {"plugin_code": {}}, False)]:
-        torch.save({"options": {"kind": kind}} | record, tmp_path / "model.pt")
-        assert has_former_model(tmp_path, preset) == is_kept
 
 
 def test_losses_of_several_overrides_add_up():

@@ -17,9 +17,9 @@ from everypoint.correspondences.filter.table import build_matches
 from everypoint.correspondences.filter.video import MatchVideo
 from everypoint.errors import EXIT_TRY_AGAIN, InputError
 from everypoint.motion import fit as run
+from everypoint.motion.cadex.training import CadexTrainer
 from everypoint.motion.files import load_model
 from everypoint.motion.fit import optimize, prepare
-from everypoint.motion.planes.training import PlanesTrainer
 from everypoint.motion.training import camera
 from tests.unit.base.artifacts.made import save_video
 from tests.unit.motion.training.made import camera_matches, jsonl, same_state, table, tiny_preset
@@ -63,7 +63,7 @@ def small_preset(**optimize_options) -> ModelPreset:
         **{
             "steps": 200,
             "log_every": 80,
-            "sampler": {"batch": 512},
+            "sampler": {"pairs": 8, "points": 64},
             **optimize_options,
         }
     )
@@ -81,7 +81,7 @@ def scene_matches(tmp_path_factory) -> Path:
     return folder / "matches.npz"
 
 
-def held_out_errors(trainer: PlanesTrainer) -> tuple[torch.Tensor, torch.Tensor]:
+def held_out_errors(trainer: CadexTrainer) -> tuple[torch.Tensor, torch.Tensor]:
     """Errors in px of the held-out matches, and which of them move against the camera by more than a pixel."""
     rows = trainer.sampler.held_out
     with torch.no_grad():
@@ -134,22 +134,22 @@ def inputs(tmp_path) -> tuple[Path, Path]:
 @pytest.mark.slow
 def test_a_stopped_job_goes_on_and_writes_the_same_model(inputs, tmp_path, monkeypatch):
     optimize(*inputs, tiny_preset(), tmp_path / "whole", CPU, 0)
-    step = PlanesTrainer.step
+    step = CadexTrainer.step
 
-    def interrupted(self: PlanesTrainer, number: int) -> dict:
+    def interrupted(self: CadexTrainer, number: int) -> dict:
         if number == 13:
             signal.raise_signal(signal.SIGUSR1)
         return step(self, number)
 
     with monkeypatch.context() as patch:
-        patch.setattr(PlanesTrainer, "step", interrupted)
+        patch.setattr(CadexTrainer, "step", interrupted)
         with pytest.raises(SystemExit) as stop:
             optimize(*inputs, tiny_preset(), tmp_path / "parts", CPU, 0)
     assert stop.value.code == EXIT_TRY_AGAIN
     assert not (tmp_path / "parts" / "model.pt").exists()
     taken: list[int] = []
     with monkeypatch.context() as patch:
-        patch.setattr(PlanesTrainer, "step", lambda self, number: (taken.append(number), step(self, number))[1])
+        patch.setattr(CadexTrainer, "step", lambda self, number: (taken.append(number), step(self, number))[1])
         # how often checkpoints are written and whether TensorBoard is fed is no other run
         optimize(*inputs, tiny_preset(checkpoint_seconds=1000.0), tmp_path / "parts", CPU, 0)
     assert taken[0] == 14
@@ -161,19 +161,19 @@ def test_a_stopped_job_goes_on_and_writes_the_same_model(inputs, tmp_path, monke
 @pytest.mark.slow
 @pytest.mark.parametrize("change", ["seed", "options", "matches"])
 def test_another_seed_option_or_table_starts_afresh(inputs, tmp_path, monkeypatch, change):
-    step = PlanesTrainer.step
+    step = CadexTrainer.step
 
-    def interrupted(self: PlanesTrainer, number: int) -> dict:
+    def interrupted(self: CadexTrainer, number: int) -> dict:
         if number == 5:
             signal.raise_signal(signal.SIGTERM)
         return step(self, number)
 
     with monkeypatch.context() as patch:
-        patch.setattr(PlanesTrainer, "step", interrupted)
+        patch.setattr(CadexTrainer, "step", interrupted)
         with pytest.raises(SystemExit):
             optimize(*inputs, tiny_preset(), tmp_path / "out", CPU, 0)
     taken: list[int] = []
-    monkeypatch.setattr(PlanesTrainer, "step", lambda self, number: (taken.append(number), step(self, number))[1])
+    monkeypatch.setattr(CadexTrainer, "step", lambda self, number: (taken.append(number), step(self, number))[1])
     if change == "matches":
         save_matches(inputs[0], camera_matches(square=(1.5, 0.5), seed=1))
     preset = tiny_preset(learning_rate=1e-3) if change == "options" else tiny_preset()
@@ -188,9 +188,9 @@ def test_a_training_has_its_precision_and_no_longer(inputs, tmp_path, monkeypatc
     seen, plain = [], run.products_in
     monkeypatch.setattr(run, "products_in", lambda precision, _: plain(precision, "cuda"))
     for name in ("step", "held_out_errors"):
-        done = getattr(PlanesTrainer, name)
+        done = getattr(CadexTrainer, name)
         note = lambda *given, done=done: (seen.append(torch.backends.cuda.matmul.fp32_precision), done(*given))[1]  # noqa: E731
-        monkeypatch.setattr(PlanesTrainer, name, note)
+        monkeypatch.setattr(CadexTrainer, name, note)
     before = torch.backends.cuda.matmul.fp32_precision
     optimize(*inputs, small_preset(steps=3, log_every=3, matmul=matmul), tmp_path / "out", CPU, 0)
     assert seen == [within] * 4

@@ -17,10 +17,9 @@ from everypoint.pipeline.jobs import costs
 DAVIS, SCENE = Size(32, 480, 854), Size(24, 256, 256)
 REDUCED = {"nvp": {"hidden": 64}, "field": {"samples": 16}, "sampler": {"points": 64}}
 MEASURED = [  # CPU seconds and MB of jobs (2 cores, no GPU, 2026-11-20, tracks 2026-12-17): medians of several
-    (lambda: load_preset("planes").flow.cost(SCENE), 65.0, 850),
-    (lambda: load_preset("planes").features.cost(DAVIS), 19.2, 1090),
-    (lambda: costs.matches(DAVIS, load_preset("planes")), 21.0, 900),
-    (lambda: costs.optimize(DAVIS, load_preset("planes")), 60.0, 955),
+    (lambda: ModelPreset().flow.cost(SCENE), 65.0, 850),
+    (lambda: ModelPreset().features.cost(DAVIS), 19.2, 1090),
+    (lambda: costs.matches(DAVIS, ModelPreset()), 21.0, 900),
     (
         lambda: costs.optimize(
             Size(24, 128, 128),

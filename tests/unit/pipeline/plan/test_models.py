@@ -1,22 +1,20 @@
-"""Plans of motion models: what long tracks are made from, which recipe a video has, and what people are told."""
+"""Plans of motion models: what long tracks are made from, and what people are told."""
 
 from __future__ import annotations
 
-import shutil
 from pathlib import Path
 from types import SimpleNamespace
 
 import cv2
 import numpy as np
 import pytest
-import torch
 
 from everypoint.base.artifacts import atomic
 from everypoint.config.cost import Size
 from everypoint.config.presets import load_preset
 from everypoint.errors import ConfigError
 from everypoint.pipeline.jobs import costs
-from everypoint.pipeline.plan.advice import advice, advise, unproven
+from everypoint.pipeline.plan.advice import advice, unproven
 from everypoint.pipeline.plan.make import make_plan
 from everypoint.pipeline.plan.resources.estimate import estimate, jobs_of, total
 from everypoint.pipeline.plan.resources.needs import Needs
@@ -82,12 +80,11 @@ def test_a_long_video_has_one_job_per_window_and_no_stored_frames(lengths):
     assert stages(needs, "b") == ["optimize"] + 8 * ["window"]
     assert [needs.plan.stores_frames(video) for video in "ab"] == [True, False]
     assert weights_of(needs.plan, [("window", "motion-model")]) == ["dinov2-vits14", "resnet18"]
-    assert "window" not in stages(needs_of("planes"), "b")
 
 
 def test_frames_are_stored_only_for_the_methods_of_that_video(lengths):
     lengths |= {"a": 601, "b": 601}
-    plan = make_plan({"methods": ["quick", "planes"], "per_video": {"b": {"methods": ["quick"]}}}, "c.yaml")
+    plan = make_plan({"methods": ["quick", "alltracker"], "per_video": {"b": {"methods": ["quick"]}}}, "c.yaml")
     assert [plan.stores_frames(video) for video in "ab"] == [True, False]
 
 
@@ -113,18 +110,6 @@ def test_a_window_job_requests_the_time_of_all_its_shots(lengths):
     assert needs.minutes("window", jobs[0]) > 4 * one
     assert needs.minutes("window", jobs[1]) == one
     assert total(jobs_of(needs, "a")).gpu_seconds > 2 * total(jobs_of(needs, "b")).gpu_seconds
-
-
-def test_a_finished_model_of_a_long_video_stays_whole(lengths):
-    """That of b was fitted to fewer frames, with max_frames."""
-    lengths |= {"a": 300, "b": 300}
-    for video, frames in (("a", 300), ("b", 100)):
-        Path(f"results/{video}/optimize/cadex").mkdir(parents=True)
-        torch.save({"schema_version": 1, "frames": frames}, f"results/{video}/optimize/cadex/model.pt")
-    advise(needs_of("cadex"), ())
-    Path("results/a/optimize/cadex/model.pt").unlink()
-    assert [needs_of("cadex").plan.window_jobs(video, "cadex") for video in "ab"] == [0, 2]
-    assert needs_of("cadex", cadex={"windows": {"frames": 250}}).plan.window_jobs("a", "cadex") == 2
 
 
 def test_what_will_be_refused_is_told_first_and_the_users_tracks_get_windows(lengths):
@@ -189,37 +174,6 @@ def test_cadex_warns_of_its_depth_losses_only_for_depth_files_without_a_scale():
     assert not warns(depth={"kind": "file"}, model={"median_depth": 1})
 
 
-def test_a_finished_model_keeps_its_recipe_until_its_folder_is_deleted(caplog):
-    for video, content in (("a", {}), ("b", {"long_tracks": {}})):
-        Path(f"results/{video}/optimize/motion-model").mkdir(parents=True)
-        torch.save(content, f"results/{video}/optimize/motion-model/model.pt")
-    needs = needs_of("motion-model")
-    assert needs.plan.preset("a", "motion-model") == load_preset("planes")
-    assert stages(needs, "b") == ["long_tracks", "optimize"]
-    advise(needs, ())
-    assert "motion-model of a keeps the recipe" in caplog.text
-    Path("results/a/optimize/motion-model/model.pt").unlink()  # as Snakemake does before a job on a cluster plans again
-    assert "matches" in stages(needs_of("motion-model"))
-    shutil.rmtree("results/a/optimize/motion-model")
-    assert "long_tracks" in stages(needs_of("motion-model"))
-
-
-@pytest.mark.parametrize(
-    "changes",
-    [
-        {"model": {"plane_channels": 4}},
-        {"flow": {"iterations": 5}},
-        {"matches": {"chain": True}},
-        {"sparse": {"xfeat": {}}},
-        {"long_tracks": None},
-    ],
-)
-def test_options_of_the_former_recipe_keep_their_effect(changes):
-    assert load_preset("motion-model", {"motion-model": changes}) == load_preset("planes", {"planes": changes})
-
-
-def test_options_of_both_recipes_change_the_present_one():
-    preset = load_preset("motion-model", {"motion-model": {"optimize": {"steps": 9}, "rival": None}})
-    assert (preset.model.kind, preset.optimize.steps) == ("lattice", 9)
+def test_a_field_cannot_stop_early():
     with pytest.raises(ConfigError, match="field learns last"):
         load_preset("omnimotion-fast", {"omnimotion-fast": {"optimize": {"max_seconds": 5}}})

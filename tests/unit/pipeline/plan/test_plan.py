@@ -14,7 +14,6 @@ from everypoint.base.artifacts import atomic
 from everypoint.errors import ConfigError, InputError
 from everypoint.pipeline.plan.make import make_plan
 from everypoint.pipeline.plan.plan import STAGES, stage_versions
-from everypoint.pipeline.plan.preset_jobs import method_key
 
 
 def of(video: str, preset: str = "chain", key: str = "") -> SimpleNamespace:
@@ -57,39 +56,27 @@ def test_chain_reads_flows_only(videos):
 @pytest.mark.slow_repeats
 @pytest.mark.parametrize("method", ["chain", "quick"])
 def test_cheap_flows_are_computed_by_the_job_that_tracks(videos, method):
-    plan = plan_of(methods=[method, "planes"], overrides={"planes": {"flow": {"kind": "dis"}, "rival": None}})
+    plan = plan_of(methods=[method, "omnimotion"], overrides={"omnimotion": {"flow": {"kind": "dis"}}})
     assert "flow" not in plan.inputs_of("tracks", of("a", method))
     assert plan.params("tracks")["options"](of("a", method))["flow"]["kind"] == "dis"
     (key,) = plan.methods["flow"]  # the matches of the model are made from files
-    assert plan.inputs_of("tracks", of("a", "planes"))["flow"] == [f"results/a/flow/{key}/1of1"]
-
-
-@pytest.mark.slow
-def test_walks_read_the_flows_of_a_rival_and_matches_do_not(videos):
-    plan = plan_of(methods=["planes"])
-    own, rival = plan.presets["planes"].stored_flows.values()
-    inputs = plan.inputs_of("tracks", of("a", "planes"))
-    assert inputs["flow"] == [f"results/a/flow/{method_key(own)}/1of1"]
-    assert inputs["rival"] == [f"results/a/flow/{method_key(rival)}/1of1"]
-    (key,) = plan.jobs["matches"]
-    assert "rival" not in besides_frames(plan, "matches", of("a", key=key))
-    alone = plan_of(methods=["planes"], overrides={"all": {"refine": False}})
-    assert set(alone.inputs_of("tracks", of("a", "planes"))) == {"frames", "meta", "model", "queries"}
+    assert plan.inputs_of("matches", of("a", key=next(iter(plan.jobs["matches"]))))["flow"] == [
+        f"results/a/flow/{key}/1of1"
+    ]
 
 
 def test_an_optimiser_reads_all(videos):
-    plan = plan_of(methods=["planes"], results="./out/")
+    plan = plan_of(methods=["omnimotion"], results="./out/")
     inputs, (key,), (features,) = (
-        plan.inputs_of("tracks", of("a", "planes")),
+        plan.inputs_of("tracks", of("a", "omnimotion")),
         plan.jobs["matches"],
         plan.methods["features"],
     )
-    assert inputs["features"] == f"out/a/features/{features}/features.npy"
-    assert inputs["model"] == "out/a/optimize/planes/model.pt"
-    assert plan.inputs_of("optimize", of("a", "planes"))["matches"] == f"out/a/matches/{key}/matches.npz"
+    assert inputs["model"] == "out/a/optimize/omnimotion/model.pt"
+    assert plan.inputs_of("optimize", of("a", "omnimotion"))["matches"] == f"out/a/matches/{key}/matches.npz"
     assert besides_frames(plan, "matches", of("a", key=key)) == {
-        "flow": inputs["flow"],
-        "features": inputs["features"],
+        "flow": [f"out/a/flow/{next(iter(plan.methods['flow']))}/1of1"],
+        "features": f"out/a/features/{features}/features.npy",
     }
 
 
@@ -97,7 +84,7 @@ ALL_SOURCES = {"flow": None, "refine": False, "depth": {"kind": "constant"}, "sp
 
 
 def test_matches_without_flows_come_from_their_sources(videos):
-    plan = plan_of(methods=["planes"], overrides={"planes": ALL_SOURCES})
+    plan = plan_of(methods=["omnimotion"], overrides={"omnimotion": ALL_SOURCES})
     (key,), (mutual, tracks) = plan.jobs["matches"], plan.jobs["sparse"]
     (features,), (depth,) = plan.methods["features"], plan.methods["depth"]
     assert key.startswith("mutual-")
@@ -111,21 +98,21 @@ def test_matches_without_flows_come_from_their_sources(videos):
     assert besides_frames(plan, "sparse", of("a", key=tracks)) == {}  # the user's file counts by its content
     before = plan.params("sparse")["content"](of("a", key=tracks))
     (videos / "a.tracks.npz").write_text("new")
-    plan = plan_of(methods=["planes"], overrides={"planes": ALL_SOURCES})
+    plan = plan_of(methods=["omnimotion"], overrides={"omnimotion": ALL_SOURCES})
     assert plan.params("sparse")["content"](of("a", key=tracks)) != before
-    assert set(plan.inputs_of("tracks", of("a", "planes"))) == {"frames", "meta", "model", "queries"}
+    assert set(plan.inputs_of("tracks", of("a", "omnimotion"))) == {"frames", "meta", "model", "queries"}
 
 
 def test_appearance_of_sparse_rows_needs_features(videos):
     sparse = {"flow": None, "refine": False, "sparse": {"xfeat": {}, "appearance_threshold": 0.2}}
-    plan = plan_of(methods=["planes"], overrides={"planes": sparse})
+    plan = plan_of(methods=["omnimotion"], overrides={"omnimotion": sparse})
     (key,) = plan.jobs["matches"]
     assert set(besides_frames(plan, "matches", of("a", key=key))) == {"features", "sparse"}
 
 
 def test_tracks_made_elsewhere_lie_beside_the_video(videos):
     def path(video: str, **tracks) -> str:
-        plan = plan_of(methods=["planes"], overrides={"planes": {"sparse": {"tracks": tracks}}})
+        plan = plan_of(methods=["omnimotion"], overrides={"omnimotion": {"sparse": {"tracks": tracks}}})
         (key,) = plan.jobs["sparse"]
         return str(plan.params("sparse")["file"](of(video, key=key)))
 
@@ -300,5 +287,5 @@ def test_a_video_can_have_fewer_methods(videos):
         {"draft"},
         {"chain", "draft"},
     ]
-    with pytest.raises(ConfigError, match="per_video.a.methods has 'best'"):
-        plan_of(methods=["chain"], per_video={"a": {"methods": ["best"]}})
+    with pytest.raises(ConfigError, match="per_video.a.methods has 'live'"):
+        plan_of(methods=["chain"], per_video={"a": {"methods": ["live"]}})

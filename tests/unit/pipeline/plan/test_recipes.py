@@ -2,14 +2,12 @@
 
 from everypoint.base.artifacts.folder import fingerprint_of
 from everypoint.config.flow import count_pairs
-from everypoint.config.presets import load_preset, preset_names, with_former_values
+from everypoint.config.presets import load_preset, preset_names
 from everypoint.config.trackers import ModelPreset
 from everypoint.pipeline.plan.preset_jobs import jobs_of
 
-# To add an option, mark it `Added`. To change a recipe, keep the old one: see FORMER and FORMER_VALUES in
-# everypoint/config/legacy.py.
+# To add an option, mark it `Added`.
 RELEASED = {
-    "best-model": "0d939bc28a89",
     "cadex": "41c01c5ddfd3",
     "cadex-fast": "ed2597ff449f",
     "cadex-nomatch": "15176cedeea1",
@@ -19,7 +17,6 @@ RELEASED = {
     "omnimotion-fast": "67df7c39f747",
     "omnimotion-lite": "4ab837fbbff9",
     "omnimotion-raft": "98ae947e625b",
-    "planes": "f825664a58bd",
 }
 
 
@@ -32,11 +29,6 @@ def recipe(preset):
 def test_no_recipe_has_changed():
     presets = {name: load_preset(name) for name in preset_names()}
     assert {name: recipe(of) for name, of in presets.items() if isinstance(of, ModelPreset)} == RELEASED
-
-
-def test_the_former_values_give_the_released_recipe():
-    with with_former_values():
-        assert recipe(load_preset("omnimotion-raft")) == "7649cb5250f2"
 
 
 def test_the_pairs_of_omnimotion_raft_grow_linearly():

@@ -34,7 +34,7 @@ SITES = {  # what a profile sets, and the argument of sbatch that a job with a G
     "a model": ({"gpu_model": "a100-80gb"}, "--gpus=a100-80gb:1"),
     "gres": ({"gres": "gpu:a100-80gb:1"}, "--gres=gpu:a100-80gb:1"),
     "gres of any model": ({"gres": "gpu:1"}, "--gres=gpu:1"),
-    "gres in an earlier profile": ({"gres": "gpu:h200:1", "gpu": 0}, "--gres=gpu:h200:1"),
+    "gres in an earlier profile": ({"gres": "gpu:h200:1"}, "--gres=gpu:h200:1"),
     "gres and a model": ({"gres": "gpu:1", "gpu_model": 3090}, "--gres=gpu:3090:1"),
     "gres as TRES": ({"gres": "gres/gpu:1"}, "--gres=gpu:1"),
     "MIG": ({"gres": "gpu:1g.10gb"}, "--gres=gpu:1g.10gb:1"),
@@ -90,7 +90,7 @@ def submitted_jobs(plan, preset: str, video: str = "cows"):
 def test_every_request_holds(device, dataset, partitions, tmp_path):
     keys = {"dataset": str(dataset), "videos": None, "results": str(tmp_path), "methods": preset_names()}
     keys["geometry"] = {"enabled": True, "depth": {"kind": "depth-anything"}}
-    keys["overrides"] = {"best-model": {"windows": {"frames": 64}}}
+    keys["overrides"] = {"motion-model": {"windows": {"frames": 64}, "long_tracks": {"raft": {}}}}
     needs, quiet = (
         Needs(make_plan(keys | {"device": device}, "c.yaml")),
         SimpleNamespace(debug=str, info=str, warning=str),
@@ -117,7 +117,7 @@ def test_every_request_holds(device, dataset, partitions, tmp_path):
     assert not any(preset in WITHOUT_GPU and all_stages()[rule].per != "video" for preset, rule in with_gpu)
     if device == "cuda":
         assert {rule for _, rule in with_gpu} == {name for name, stage in all_stages().items() if stage.gpu_speed}
-    wanted = {("omnimotion", "flow"), ("omnimotion", "optimize"), ("cadex-fast", "optimize"), ("best", "tracks")}
+    wanted = {("omnimotion", "flow"), ("omnimotion", "optimize"), ("cadex-fast", "optimize")}
     assert not with_gpu if device == "cpu" else wanted <= with_gpu
 
 
@@ -128,7 +128,7 @@ def test_every_request_holds(device, dataset, partitions, tmp_path):
         ({}, 2, "--gres=gpu:2"),
         ({"gpu_model": "h200"}, 2, "--gres=gpu:h200:2"),
         ({"gres": "gpu"}, 1, "--gres=gpu:2"),
-        ({"gres": "gpu:h200:1", "gpu": 0}, 2, "--gres=gpu:h200:2"),
+        ({"gres": "gpu:h200:1"}, 2, "--gres=gpu:h200:2"),
     ],
 )
 def test_a_training_gets_its_gpus_on_every_node(profile, nodes, argument):

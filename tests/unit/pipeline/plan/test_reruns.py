@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from everypoint.config.flow import POWERS
 from everypoint.pipeline.plan.make import make_plan
 from everypoint.pipeline.plan.plan import Plan
 
@@ -57,29 +58,25 @@ MODEL = {"matches", "optimize", "pseudo_depth", "tracks", "overlay"}
         ("chain", {"cycle_threshold": 1}, {"tracks", "overlay"}),
         ("chain", {"flow": {"quality": "fast"}}, {"tracks", "overlay"}),
         ("chain", {"flow": {"kind": "raft"}}, {"flow", "tracks", "overlay"}),
-        ("quick", {"points": {"iterations": 6}}, set()),
         ("quick", {"readout": {"companions": {"every": 4}}}, {"tracks", "overlay"}),
         ("quick", {"description": "mine"}, set()),
         ("alltracker", {"memory_gib": 2}, set()),
         ("alltracker", {"iterations": 3}, {"tracks", "overlay"}),
         ("pips2", {"memory_gib": 2}, set()),
         ("pips2", {"window": 64}, {"tracks", "overlay"}),
-        ("planes", {"flow": {"iterations": 20}}, {"flow", *MODEL}),
-        ("planes", {"flow": {"batch": 8, "volume_gib": 1, "lookup": "sampled"}}, set()),
-        ("planes", {"rival": {"weights": "raft-small"}}, {"flow", "tracks", "overlay"}),
-        ("planes", {"rival": None}, {"tracks", "overlay"}),
-        ("planes", {"features": {"kind": "vit"}}, {"features", *MODEL}),
-        ("planes", {"features": {"weights": "raft-things"}}, set()),  # the default by its name
-        ("planes", {"matches": {"cycle_threshold": 2}}, MODEL),
-        ("planes", {"optimize": {"steps": 900}}, {"optimize", "pseudo_depth", "tracks", "overlay"}),
-        ("planes", {"optimize": {"pictures": 0.5, "capture": "never"}}, set()),
-        ("planes", {"walk": {"boundary_radius": 0}}, {"tracks", "overlay"}),
-        ("planes", {"depth": {"kind": "constant"}}, {"depth", *MODEL}),  # its mask decides about matches
-        ("planes", {"sparse": {"xfeat": {}}}, {"sparse", *MODEL}),
+        ("omnimotion", {"flow": {"iterations": 12}}, {"flow", *MODEL}),
+        ("omnimotion", {"flow": {"batch": 8, "volume_gib": 1, "lookup": "sampled"}}, set()),
+        ("omnimotion", {"features": {"kind": "resnet"}}, {"features", *MODEL}),
+        ("motion-model", {"features": {"weights": "resnet18"}}, set()),  # the default by its name
+        ("omnimotion", {"matches": {"cycle_threshold": 2}}, MODEL),
+        ("omnimotion", {"optimize": {"steps": 900}}, {"optimize", "pseudo_depth", "tracks", "overlay"}),
+        ("omnimotion", {"optimize": {"pictures": 0.5, "capture": "never"}}, set()),
+        ("omnimotion", {"depth": {"kind": "constant"}}, {"depth", *MODEL}),  # its mask decides about matches
+        ("omnimotion", {"sparse": {"xfeat": {}}}, {"sparse", *MODEL}),
         ("cadex", {"sparse": {"mutual": {"gap": 5}}}, {"sparse", *MODEL}),
         ("cadex", {"sparse": {"mutual": {"features": {"model": "dinov2-vitb14"}}}}, {"features", "sparse", *MODEL}),
         ("omnimotion-depth", {"depth": {"kind": "constant"}}, {"depth", *MODEL} - {"matches"}),
-        ("omnimotion", {"refine": True}, {"tracks", "overlay"}),
+        ("cadex-fast", {"refine": True}, {"tracks", "overlay"}),
     ],
     ids=lambda part: "+".join(sorted(part)) if isinstance(part, set) else str(part),
 )  # fmt: skip
@@ -93,8 +90,8 @@ def test_presets_with_equal_options_share_what_they_read():
 
 
 def test_shared_flows_are_computed_in_the_largest_batches():
-    overrides = {"all": {"flow": {"kind": "raft"}}, "planes": {"flow": {"batch": 8}}}
-    for methods in (["planes", "quick"], ["quick", "planes"]):
+    overrides = {"all": {"flow": {"kind": "raft"}}, "chain": {"flow": {"batch": 8, "gaps": list(POWERS)}}}
+    for methods in (["chain", "quick"], ["quick", "chain"]):
         plan = make_plan({"methods": methods, "overrides": overrides}, "c")
         (key,) = {
             path.split("/")[3]

@@ -25,9 +25,7 @@ def plan_of(tmp_path):
     return lambda *methods, **keys: make_plan(places | {"methods": methods} | keys, "test")
 
 
-@pytest.mark.parametrize(
-    "name", ["draft", "chain", "quick", "best", "best-model", "omnimotion", "cadex", "alltracker", "pips2"]
-)
+@pytest.mark.parametrize("name", ["draft", "chain", "quick", "omnimotion", "cadex", "alltracker", "pips2"])
 def test_the_jobs_load_what_the_report_lists(plan_of, name):
     plan = plan_of(name)
     assert set(weights_of(plan, every_stage(plan))) == {weights for _, weights in load_preset(name).weights_used()}
@@ -46,11 +44,6 @@ def test_a_missing_cotracker_is_announced(plan_of, monkeypatch):
 
 def test_a_finished_model_needs_no_weights(plan_of):
     assert weights_of(plan_of("omnimotion"), [("tracks", "omnimotion"), ("overlay", "omnimotion")]) == []
-
-
-def test_the_tracks_of_a_model_need_the_weights_of_its_second_tracker(plan_of):
-    expected = weights_of(plan_of("best"), [("tracks", "best")])
-    assert weights_of(plan_of("best-model"), [("tracks", "best-model")]) == expected != []
 
 
 @pytest.mark.slow
@@ -92,7 +85,9 @@ def test_only_the_search_for_lost_points_does_without_dinov2(plan_of, monkeypatc
     plan = plan_of("quick", "cadex-fast")
     fetch_weights(plan, every_stage(plan))
     assert ["not searched with DINOv2" in text for text in warned] == [True]
-    plan = plan_of("quick", "best", overrides={"best": {"features": {"kind": "vit", "model": "dinov2-vits14"}}})
+    plan = plan_of(
+        "quick", "cadex-fast", overrides={"cadex-fast": {"features": {"kind": "vit", "model": "dinov2-vits14"}}}
+    )
     with pytest.raises(AssetError):
         fetch_weights.__wrapped__(plan, every_stage(plan))
 
@@ -104,7 +99,7 @@ def test_timms_weights_are_listed_and_fetched_before_the_jobs(plan_of, monkeypat
     )
     monkeypatch.setattr("everypoint.pipeline.plan.weights.locate", lambda *_: None)
     plan = plan_of(
-        "best", overrides={"best": {"features": {"kind": "vit", "model": "dinov2-vits14", "weights": "timm@0a1b2c"}}}
+        "quick", overrides={"quick": {"features": {"kind": "vit", "model": "dinov2-vits14", "weights": "timm@0a1b2c"}}}
     )
     assert "to download unless the Hub's cache has it: timm@0a1b2c for dinov2-vits14" in downloads(
         plan, every_stage(plan)

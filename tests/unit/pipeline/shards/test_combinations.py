@@ -11,7 +11,6 @@ import pytest
 import everypoint
 from everypoint.base.artifacts import atomic
 from tests.unit.applications.reconstruction.room import path, render
-from tests.unit.correspondences.features.test_resnet import random_resnet
 from tests.unit.motion.inputs.long_tracks.made import small
 from tests.unit.pipeline.clip.made import video
 from tests.unit.pipeline.dataset.made import npz_bytes
@@ -72,13 +71,6 @@ def test_a_data_set_and_the_shots_of_a_video(work):
     assert run_shards(work.config | SHARDS | {"per_video": {}}) == ["cut"]
     assert run_shards(work.config | SHARDS) == []
     assert everypoint.open_dataset("set").names == dataset.names
-
-
-def test_a_model_with_a_second_tracker(work):
-    add_scene(work.videos, "clip", frames=3, truth=False)
-    features = {"kind": "resnet", "weights": random_resnet(work.folder)[1]}
-    overrides = {"motion-model": small("motion-model", 2, features=features, second_tracker={})}
-    check_equals_a_run_per_video(work, {"methods": [*overrides], "overrides": overrides}, [*overrides], ["clip"])
 
 
 def test_seeds_and_further_training(work):

@@ -8,7 +8,6 @@ from collections import Counter
 import cv2
 import numpy as np
 import pytest
-import torch
 
 import everypoint
 from everypoint.config.presets import load_preset
@@ -20,7 +19,6 @@ from everypoint.trackers.quick.quick_and_best import FlowTracker
 from everypoint.trackers.sweep import checkpoint
 from everypoint.trackers.track_inputs import TrackInputs
 from tests.shared import cached
-from tests.unit.correspondences.flow.weights import formula_weights
 from tests.unit.trackers.live.scenes import PAN, SIZE, panning, returning, texture, with_ball
 from tests.unit.trackers.quick.short_steps import shorten_steps
 
@@ -167,13 +165,3 @@ def test_shrunk_frames_are_refined_with_the_patches_of_the_queries(options):
     for focus in (True, False):
         found = everypoint.track(frames, [(20, 500, 400)], options=options | {"focus": focus}, on_cut="ignore")
         np.testing.assert_allclose(found.xy[:, 0], (500, 400) + np.arange(-20, 4)[:, None] * PAN, atol=0.05)
-
-
-def test_a_lost_point_of_best_does_not_depend_on_whether_others_are_lost(options, tmp_path):
-    torch.save(formula_weights(True), tmp_path / "raft.pth")
-    options |= {"direct": {"weights": str(tmp_path / "raft.pth"), "iterations": 1}}
-    frames, queries = returning()[0][:20], np.float32([(0, 100, 80), (9, 128, 96)])  # the second is on the other wall
-    alone, among = (everypoint.track(frames, of, options=options, on_cut="ignore") for of in (queries[:1], queries))
-    assert not alone.visible[7:13].any()
-    np.testing.assert_array_equal(alone.visible[:, 0], among.visible[:, 0])
-    np.testing.assert_allclose(alone.xy[:, 0], among.xy[:, 0], atol=0.01)

@@ -1,4 +1,4 @@
-"""A trained tracker as evidence for the preset ``best``, without its network.
+"""A trained tracker as evidence for the preset ``quick``, without its network.
 
 A stand-in knows the exact motion of rendered scenes, but adds noise to it and is often wrong about visibility.
 """
@@ -20,7 +20,7 @@ from everypoint.trackers.trained.alltracker import tracker as alltracker
 from tests.unit.trackers.worlds import object_features, queries_of, scene, truth_of
 
 FRAMES, SIZE = 12, (64, 64)
-QUICK = {"direct": None, "features": None, "flow": {"quality": "medium"}, "readout": {"companions": {"points": 100}}}
+QUICK = {"features": None, "flow": {"quality": "medium"}, "readout": {"companions": {"points": 100}}}
 NOISE = {"good": (0.5, 0.05), "poor": (3.0, 0.3)}  # px, and the share of frames with the wrong visibility
 
 
@@ -29,7 +29,7 @@ def prepared(name: str) -> tuple[TrackInputs, np.ndarray, np.ndarray, np.ndarray
     """What the tracker reads, queries, their true tracks and visibility."""
     made = scene(name, FRAMES, SIZE)
     frames, queries = render(made, samples=2), queries_of(made, 60)
-    flow = load_preset("best", {"best": QUICK}).flow
+    flow = load_preset("quick", {"quick": QUICK}).flow
     flows = LiveFlows(frames, flow, plan_pairs(FRAMES, flow.gaps))
     return TrackInputs(frames, flows=flows, features=object_features(made)), queries, *truth_of(made, queries)
 
@@ -53,7 +53,7 @@ def score(found: TrackArrays, truth: np.ndarray, visible: np.ndarray) -> float:
 def alone(name: str) -> float:
     """The score without a trained tracker."""
     inputs, queries, *truth = prepared(name)
-    return score(open_tracker(load_preset("best", {"best": QUICK}), inputs)(queries), *truth)
+    return score(open_tracker(load_preset("quick", {"quick": QUICK}), inputs)(queries), *truth)
 
 
 @pytest.mark.slow
@@ -62,7 +62,7 @@ def alone(name: str) -> float:
 def test_best_gets_better_with_it(monkeypatch, name, noise):
     inputs, queries, *truth = prepared(name)
     monkeypatch.setattr(alltracker, "open_tracker", lambda *_: lambda _: stand_in(*truth, noise))
-    preset = load_preset("best", {"best": {**QUICK, "alltracker": {}}})
+    preset = load_preset("quick", {"quick": {**QUICK, "alltracker": {}}})
     found = open_tracker(preset, inputs)(queries)
     assert score(found, *truth) >= alone(name) + (0.01 if noise == "good" else 0)
     own = queries[:, 0].astype(int), np.arange(len(queries))

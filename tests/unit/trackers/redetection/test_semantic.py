@@ -251,8 +251,9 @@ def test_small_frames_get_fewer_cells_and_key_frames():
     assert [(of.cells, of.every) for of in (large, small)] == [(700, 3), (273, 6)]
 
 
-def test_only_best_searches_small_frames():
-    presets, sizes = map(load_preset, ("quick", "best")), ((480, 854), (256, 256), (100, 2000))
+def test_small_frames_are_searched_only_on_request():
+    presets = [load_preset("quick", {"quick": {"semantic_everywhere": value}}) for value in (False, True)]
+    sizes = (480, 854), (256, 256), (100, 2000)
     assert [[of.has_semantic_search(size) for size in sizes] for of in presets] == [[1, 0, 0], [1, 1, 0]]
 
 

@@ -4,7 +4,6 @@ import numpy as np
 import pytest
 import torch
 
-import everypoint
 from everypoint.config.tracking.direct import DirectOptions
 from everypoint.correspondences.flow.raft.direct import AnchorFlows, DirectRaft
 from everypoint.geometry import cell_centres
@@ -97,21 +96,3 @@ def test_a_gpu_gets_the_same_flows_in_batches_with_one_wait_each(tmp_path):
         for values, expected in zip(found, alone):
             np.testing.assert_allclose(values, expected, atol=0.05)
         np.testing.assert_allclose(found.cosine, alone.cosine, atol=1e-4)  # torch blurs as OpenCV does
-
-
-@pytest.mark.slow
-def test_best_follows_a_point_alone_as_among_others():
-    options = {"direct": {"weights": str(cached("raft-sintel")), "cells": 400}, "semantic": None}
-    frames, queries = shifted_texture(5, (96, 128), (3, 1)), np.float32([(0, 40, 40), (3, 80, 60)])
-    together, alone = (everypoint.track(frames, of, preset="best", options=options) for of in (queries, queries[1:]))
-    expected = queries[:, 1:] + (np.arange(5)[:, None] - queries[:, 0])[..., None] * (3, 1)
-    np.testing.assert_allclose(together.xy, expected, atol=0.3)
-    np.testing.assert_allclose(alone.xy, together.xy[:, 1:], atol=1e-3)
-    np.testing.assert_allclose(alone.confidence, together.confidence[:, 1:], atol=1e-3)
-
-
-def test_best_without_patches_runs_no_raft(monkeypatch):
-    monkeypatch.delattr(DirectRaft, "flows_from")
-    frames, options = shifted_texture(3, (48, 64), (3, 1)), {"patches": False, "features": None}
-    found = everypoint.track(frames, [(0, 20, 20)], preset="best", options=options)
-    np.testing.assert_allclose(found.xy[2, 0], (26, 22), atol=0.5)

@@ -48,9 +48,9 @@ def test_without_methods_the_preset_is_quick_on_every_machine(started, monkeypat
 
 
 def test_a_data_set_replaces_the_videos(started):
-    assert main(["run", "--dataset", "tapvid-davis", "--methods", "alltracker", "best"]) == 0
+    assert main(["run", "--dataset", "tapvid-davis", "--methods", "alltracker", "live"]) == 0
     ((_, keys, _),) = started
-    assert keys == {"videos": None, "dataset": "tapvid-davis", "methods": ["alltracker", "best"]}
+    assert keys == {"videos": None, "dataset": "tapvid-davis", "methods": ["alltracker", "live"]}
 
 
 def test_arguments_choose_frames_and_leave_the_other_keys_of_frames(started):

@@ -1,6 +1,5 @@
 """What ``everypoint demo`` does before its workflow starts."""
 
-import json
 from pathlib import Path
 
 import cv2
@@ -8,8 +7,7 @@ import numpy as np
 import pytest
 
 from everypoint.__main__ import main
-from everypoint.base.artifacts.runs.run_options import save_run_options
-from everypoint.config.load import load_config, parse_config, read_yaml
+from everypoint.config.load import load_config
 from everypoint.interfaces.commands.run import cli, demo
 
 
@@ -62,14 +60,3 @@ def test_the_full_demo_replaces_the_short_one_and_then_keeps_its_models(run_demo
     assert again == full
     assert "Continuing the full demo" in printed
     assert files_beside_the_clip() == {"bikes.objects.csv", "bikes.propagate.png"}
-
-
-def test_a_demo_of_an_earlier_release_keeps_the_steps_of_its_models(tmp_path):
-    short, full = (cli.workflow_folder() / "demo" / name for name in ("config.yaml", "all.yaml"))
-    assert demo.flags_to_keep_models(tmp_path, short) == ()
-    earlier = {"omnimotion-fast": {"optimize": {"steps": 650}}, "cadex-fast": {"optimize": {"steps": 300}}}
-    others = {"quick": {"every_frame": True}}
-    save_run_options(tmp_path, parse_config(read_yaml(short) | {"overrides": earlier | others}, "a test"))
-    flag, value = demo.flags_to_keep_models(tmp_path, short)
-    assert (flag, json.loads(value.removeprefix("overrides="))) == ("--config", earlier)
-    assert demo.flags_to_keep_models(tmp_path, full) == ()

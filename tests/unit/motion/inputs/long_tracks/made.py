@@ -21,7 +21,6 @@ KINDS = {  # a preset for every kind of model, and what makes it small
     "cadex-fast": {"model": PLANES | {"blocks": 3, "sampler": {"pairs": 4}}},
     "omnimotion-fast": {"model": NVP | {"field": {"hidden": 24, "layers": 2, "samples": 8}, "sampler": {"pairs": 4}}},
     "omnimotion-depth": {"model": NVP | {"sampler": {"points": 64}}, "optimize": {"learning_rate": 3e-3}},
-    "planes": {"model": PLANES | {"blocks": 3, "sampler": {"batch": 512}}, "optimize": {"learning_rate": 1e-2}},
 }
 
 

@@ -30,7 +30,6 @@ QUERIES = np.float32([[0, 27, 31], [9, 63, 30], [0, 56, 28], [4, 60, 5], [6, 10,
     [
         ("motion-model", 250, 0.5),
         ("cadex-fast", 300, 1.0),
-        ("planes", 300, 1.0),
         ("omnimotion-depth", 400, 1.5),
         ("omnimotion-fast", 700, 1.5),
     ],

@@ -39,7 +39,7 @@ def all_networks(tmp_path, monkeypatch, encoded):
         "sparse": {"cotracker": {"weights": str(cotracker_weights(tmp_path / "cotracker.pth")), "grid": 4}},
     }
     clip = everypoint.open_clip(test_semantic.covered()[4:14], "draft", on_cut="ignore")
-    return SparseVideo(clip.frames, clip.meta), load_preset("best-model", {"best-model": changes})
+    return SparseVideo(clip.frames, clip.meta), load_preset("motion-model", {"motion-model": changes})
 
 
 @pytest.mark.slow
@@ -92,7 +92,7 @@ def test_loaded_flows_are_those_of_their_files(tmp_path, monkeypatch, megabytes)
 
 
 @pytest.mark.slow_repeats
-@pytest.mark.parametrize("name", ["motion-model", "best-model", "omnimotion-fast", "omnimotion", "cadex", "planes"])
+@pytest.mark.parametrize("name", ["motion-model", "omnimotion-fast", "omnimotion", "cadex"])
 @pytest.mark.parametrize("where", ["all", None])
 def test_one_line_replaces_the_flows_by_checked_tracks_of_cotracker(name, where):
     preset = load_preset(name, {where or name: {"source": "cotracker"}})

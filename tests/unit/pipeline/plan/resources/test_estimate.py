@@ -51,9 +51,9 @@ def test_seconds_of_computing_do_not_depend_on_the_number_of_jobs(videos):
 
 
 def test_where_there_is_a_gpu_it_counts_gpu_hours(videos, monkeypatch):
-    plan = make_plan(HERE | {"device": "cuda", "methods": ["planes"]}, "x")
+    plan = make_plan(HERE | {"device": "cuda", "methods": ["cadex-nomatch"]}, "x")
     on_gpu = estimate.total(jobs_of(plan, "two"))
-    on_cpu = estimate.total(jobs_of(make_plan(HERE | {"methods": ["planes"]}, "x"), "two"))
+    on_cpu = estimate.total(jobs_of(make_plan(HERE | {"methods": ["cadex-nomatch"]}, "x"), "two"))
     assert on_cpu.gpu_seconds == 0 < on_gpu.gpu_seconds < on_cpu.core_seconds
     assert on_gpu.core_seconds < on_cpu.core_seconds
     assert "GPU hours" in estimate.hours(on_gpu)

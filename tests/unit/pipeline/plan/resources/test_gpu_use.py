@@ -43,7 +43,7 @@ def test_a_shard_without_its_gpu_requests_the_time_of_a_cpu(lengths):
 
 
 @pytest.mark.slow_repeats
-@pytest.mark.parametrize(("preset", "frames"), [("motion-model", 300), ("motion-model", 2000), ("best", 300)])
+@pytest.mark.parametrize(("preset", "frames"), [("motion-model", 300), ("motion-model", 2000)])
 def test_a_gpu_hardly_shortens_the_refinement_of_many_points(lengths, preset, frames):
     lengths["a"] = frames
     Path("videos/a.queries.csv").write_text("t,x,y\n" + 10_000 * "0,1,1\n")
@@ -73,4 +73,4 @@ def test_shards_leave_cores_for_the_other_gpus(monkeypatch, cores, threads):
     monkeypatch.setattr(devices, "present", lambda: list("0123"))
     monkeypatch.setattr(devices, "likely", lambda: True)
     monkeypatch.setattr(shard_estimate, "processors", lambda: cores)
-    assert estimator_of("best", here=True).request("best", 0).threads == threads
+    assert estimator_of("omnimotion-raft", here=True).request("omnimotion-raft", 0).threads == threads

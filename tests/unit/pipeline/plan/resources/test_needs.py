@@ -30,12 +30,12 @@ def videos(tmp_path, monkeypatch):
 
 
 def plan_of(**keys):
-    return make_plan({"methods": ["planes"], **keys}, "c.yaml")
+    return make_plan({"methods": ["omnimotion"], **keys}, "c.yaml")
 
 
 def of(plan, video, stage="", **others):
     key = next(iter(plan.methods[stage])) if stage in plan.methods else ""
-    return SimpleNamespace(video=video, preset="planes", key=key, **others)
+    return SimpleNamespace(video=video, preset="omnimotion", key=key, **others)
 
 
 @pytest.mark.slow
@@ -56,9 +56,9 @@ def test_a_shot_has_its_own_size(videos):
 
 def test_a_long_video_is_split_into_jobs_and_a_short_one_is_not(videos):
     plan = plan_of(jobs={"minutes": 0.02})
-    (features,) = plan.methods["features"]
-    assert len(plan.inputs_of("tracks", of(plan, "long"))["flow"]) > 5
-    assert len(plan.inputs_of("tracks", of(plan, "short"))["flow"]) == 1
+    (features,), (matches,) = plan.methods["features"], plan.jobs["matches"]
+    assert len(plan.inputs_of("matches", SimpleNamespace(video="long", key=matches))["flow"]) > 5
+    assert len(plan.inputs_of("matches", SimpleNamespace(video="short", key=matches))["flow"]) == 1
     parts = plan.inputs_of("features", of(plan, "long", "features"))["parts"]
     assert len(parts) > 1
     assert parts[0] == f"results/long/features/{features}/1of{len(parts)}/features.npy"
@@ -90,14 +90,15 @@ def test_every_try_requests_more_and_a_gpu_less_time_than_cores(videos):
 
 @pytest.mark.slow
 def test_only_methods_with_a_network_request_a_gpu(videos):
-    plan = plan_of(methods=["quick", "best", "planes"], device="cuda", overrides={"all": {"flow": {"kind": "dis"}}})
+    overrides = {"cadex": {"flow": {"kind": "dis"}}}
+    plan = plan_of(methods=["quick", "cadex", "omnimotion"], device="cuda", overrides=overrides)
     needs = Needs(plan)
     assert [needs.of("tracks")["gpu"](SimpleNamespace(video="short", preset=name)) for name in plan.presets] == [
         0,
         1,
         1,
     ]
-    keys = {method.kind: key for key, method in plan.methods["flow"].items()}  # DIS, and RAFT of the rival
+    keys = {method.kind: key for key, method in plan.methods["flow"].items()}
     assert [needs.of("flow")["gpu"](SimpleNamespace(video="short", key=keys[kind])) for kind in ("dis", "raft")] == [
         0,
         1,

@@ -17,6 +17,7 @@ from tests.unit.pipeline.plan.resources import test_needs
 
 videos = test_needs.videos
 pytestmark = pytest.mark.usefixtures("videos")
+WITH_RAFT = {"motion-model": {"long_tracks": {"raft": {}}}}
 
 
 def on_cluster(preset="motion-model", resources=None, **keys):
@@ -40,7 +41,7 @@ def grouped(placement, needs, video="short"):
 def test_only_short_jobs_without_a_gpu_are_grouped():
     assert grouped(*on_cluster()) == BEFORE + AFTER
     assert grouped(*on_cluster(), "long") == AFTER
-    assert grouped(*on_cluster("best-model", overrides={"best-model": {"second_tracker": None}})) == AFTER
+    assert grouped(*on_cluster(overrides=WITH_RAFT)) == AFTER
     assert grouped(*on_cluster(device="cuda")) == ()
 
 
@@ -65,19 +66,18 @@ def test_after_a_failure_each_job_of_that_video_runs_alone():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("preset", "apart"), [("motion-model", False), ("best-model", True)])
-def test_no_gpu_waits_for_the_chaining(preset, apart):
-    _, needs = on_cluster(preset)
+@pytest.mark.parametrize(("overrides", "apart"), [({}, False), (WITH_RAFT, True)])
+def test_no_gpu_waits_for_the_chaining(overrides, apart):
+    _, needs = on_cluster(overrides=overrides)
     job = wildcards(needs, "long_tracks")
     assert bool(needs.networks(job)) == apart
     assert needs.of("long_tracks")["gpu"](job) == 0
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("preset", "gpus"), [("motion-model", 0), ("best-model", 1)])
-def test_the_tracks_of_a_model_request_a_gpu_only_for_raft(preset, gpus):
-    _, needs = on_cluster(preset)
-    assert needs.of("tracks")["gpu"](wildcards(needs, "tracks")) == gpus
+def test_the_tracks_of_a_refined_model_request_no_gpu():
+    _, needs = on_cluster()
+    assert needs.of("tracks")["gpu"](wildcards(needs, "tracks")) == 0
 
 
 @pytest.mark.slow
