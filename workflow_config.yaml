@@ -71,7 +71,8 @@ frames:
   # Exact frame size [height, width] instead, such as [256, 256] as in TAP-Vid's paper. Trackers then
   # never see the original frames.
   resize: null
-  # If the video has cuts. warn: track across them and warn; split: track each shot alone.
+  # What happens at a cut. warn: tracks end there, with a warning; split: each shot becomes a video;
+  # ignore: cuts are not searched.
   on_cut: warn
   # From 0 (every change is a cut) to 1 (none is).
   cut_threshold: 0.5

@@ -35,7 +35,9 @@ class FramesOptions(Options):
         "Trackers then never see the original frames.",
     )
     on_cut: Literal["warn", "split", "ignore"] = Field(
-        "warn", description="If the video has cuts. warn: track across them and warn; split: track each shot alone."
+        "warn",
+        description="What happens at a cut. warn: tracks end there, with a warning; split: each shot becomes a video; "
+        "ignore: cuts are not searched.",
     )
     cut_threshold: Annotated[float, Field(ge=0, le=1)] = Field(
         0.5, description="From 0 (every change is a cut) to 1 (none is)."

@@ -33,6 +33,7 @@ from everypoint.trackers.growing import GrowingPoints
 from everypoint.trackers.quick.preparation import FlowPreparation, Preparation
 from everypoint.trackers.quick.tracker import QuickTracker
 from everypoint.trackers.redetection.semantic.search import without_search
+from everypoint.trackers.shots import end_at_cuts
 from everypoint.trackers.track_inputs import TrackInputs
 
 if TYPE_CHECKING:
@@ -139,7 +140,8 @@ class ClipTracker:
         else:
             found = self._with_error(asked)
         positions, visible, confidence, error = found = self.in_original(found)
-        pin(found, with_queries(queries, corrections), range(len(self.frames)))
+        pin(found, labels := with_queries(queries, corrections), range(len(self.frames)))
+        end_at_cuts(found, labels, self.meta.cuts)
         if not np.isfinite(positions).all():
             raise TrainingError(f"preset {self.name} gave positions of {self.meta.name} that are not numbers")
         return Tracks(
@@ -185,11 +187,6 @@ class ClipTracker:
     def grows(self) -> bool:
         """Whether the preset can track step by step: it follows points along several flows, computed on the way."""
         return self.preset.grows
-
-    @property
-    def ends_at_cuts(self) -> bool:
-        """Whether a point is occluded beyond a cut, unless it is found again."""
-        return hasattr(self._inputs.model, "windows") or getattr(self._inputs.model, "calibrated", False)
 
     def to_original(self, positions: np.ndarray) -> np.ndarray:
         """Positions [..., 2] of :meth:`grow` in raster pixels of the original frames."""

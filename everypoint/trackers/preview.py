@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from enum import IntEnum
 from typing import Any
 
@@ -14,6 +15,7 @@ from everypoint.base.artifacts.points import Corrections
 from everypoint.base.artifacts.stored_tracks import Tracks
 from everypoint.base.track_arrays import TracksWithError
 from everypoint.trackers.corrections import pin
+from everypoint.trackers.shots import end_at_cuts
 
 FIELDS = "xy", "visible", "confidence", "error"  # what files and Tracks call the arrays of Rated
 
@@ -33,12 +35,13 @@ class LiveTracks:
     Args:
         shape: (T, N).
         given: the queries and corrections, through which the final tracks go exactly.
+        cuts: the first frames of new shots, as far as they are known.
     """
 
-    def __init__(self, shape: tuple[int, int], given: Corrections) -> None:
+    def __init__(self, shape: tuple[int, int], given: Corrections, cuts: Sequence[int] = ()) -> None:
         xy, error = np.full((*shape, 2), np.nan, np.float32), np.full(shape, np.nan, np.float32)
         self.rows = TracksWithError(xy, np.zeros(shape, bool), np.zeros(shape, np.float32), error)
-        self.rank, self._given = np.zeros(shape, np.uint8), given
+        self.rank, self._given, self._cuts = np.zeros(shape, np.uint8), given, cuts
         self.changes: list[range] = []  # the frames of each write that changed something
 
     def write(
@@ -53,8 +56,16 @@ class LiveTracks:
         self.rank[at] = np.maximum(self.rank[at], ranks)
         if isinstance(rank, Rank) and rank > Rank.DRAFT:
             pin(self.rows, self._given, frames)
+        written = TracksWithError(*(of[frames.start : frames.stop] for of in self.rows))
+        end_at_cuts(written, self._given, self._cuts, first)
         if new.any():
             self.changes.append(frames)
+
+    def set_cuts(self, cuts: Sequence[int]) -> None:
+        """Apply cuts that were found while the points were tracked."""
+        self._cuts = cuts
+        end_at_cuts(self.rows, self._given, cuts)
+        self.changes.append(range(len(self.rank)))
 
     @property
     def final(self) -> np.ndarray:

@@ -56,7 +56,7 @@ ORDERS = {
     ),
     "everypoint.trackers": (
         "alignment bundled causal track_inputs",
-        "base chaining confidence exposure resized sweep trained",
+        "base chaining confidence exposure resized shots sweep trained",
         "revisit",
         "blocks chain corrections draft live redetection rigid selection",
         "flight preview refill windows",

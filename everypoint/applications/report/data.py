@@ -124,7 +124,7 @@ class VideoReport:
         found, cuts = (self.meta.warnings, self.meta.cuts) if self.meta else ([], [])
         warnings = [*found, *self.warnings]
         if cuts and not any("cut" in text.lower() for text in warnings):
-            warnings.append(f"shot cut at frame {', '.join(map(str, cuts))}: ignore tracks that cross it")
+            warnings.append(f"shot cut at frame {', '.join(map(str, cuts))}: tracks end there")
         for preset, result in self.results.items():
             warnings += [f"{preset}: {sentence}" for sentence in fit_warnings(result.train_rows)]
         return list(dict.fromkeys(warnings))

@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 import math
 import os
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Self
 
 import numpy as np
@@ -18,6 +18,7 @@ from everypoint import geometry
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.stored_tracks import source_frames
 from everypoint.base.numerics import bilinear
+from everypoint.base.track_arrays import in_shots_of
 from everypoint.errors import ArtifactError
 
 MOST_STEPS = 32767
@@ -43,7 +44,13 @@ class Dense:
         """From displacements float32 [T, h, w, 2] in px of the original frame, and visible bool [T, h, w]."""
         longest = max(1.0, float(np.abs(displacements).max()))
         unit = max(FINEST, 2.0 ** math.ceil(math.log2(longest / MOST_STEPS)))
-        return cls(frame, size, np.round(displacements / np.float32(unit)).astype(np.int16), unit, visible, meta)
+        steps = np.round(displacements / np.float32(unit)).astype(np.int16)
+        return cls(frame, size, steps, unit, visible).with_meta(meta)
+
+    def with_meta(self, meta: dict[str, Any]) -> Self:
+        """The same tracks with this description, and occluded beyond its cuts."""
+        in_shot = in_shots_of(np.array([[self.frame]]), meta.get("cuts", []), len(self))
+        return replace(self, visible=self.visible & in_shot[..., None], meta=meta)
 
     def __len__(self) -> int:
         """The number of frames."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from collections.abc import Callable
 from concurrent.futures import CancelledError, Future
 from dataclasses import replace
 from typing import TYPE_CHECKING, cast
@@ -51,6 +52,10 @@ class Scan:
             with self._tasks.running("Looking for cuts in the video"):
                 wait_for(self._found, lambda: min(self._share, 1.0))
         return self._found.result()
+
+    def when_done(self, use: Callable[[Footage], None]) -> None:
+        """Pass the result to a function as soon as there is one."""
+        self._found.add_done_callback(lambda found: use(found.result()) if self.done() else None)
 
     def close(self) -> None:
         """Stop reading."""

@@ -92,7 +92,6 @@ class Clip:
     device: Any = _delegated("device")
     threads: int = _delegated("threads")
     preparation: Preparation = _delegated("preparation")
-    ends_at_cuts: bool = _delegated("ends_at_cuts")
     grows: bool = _delegated("grows")
     grow: Callable[..., GrowingPoints] = _delegated("grow")
     within: Callable[..., TracksWithError] = _delegated("within")
@@ -448,7 +447,7 @@ class Clip:
         Frames that have not been tracked yet keep the tracks of ``draft``.
         """
         look, frames = int(draft.queries[0, 0]), range(len(self.frames))
-        live = LiveTracks(draft.visible.shape, with_queries(draft.queries, corrections))
+        live = LiveTracks(draft.visible.shape, with_queries(draft.queries, corrections), self.meta.cuts)
         live.write(0, rated_of(draft), Rank.DRAFT)
         while growing.distance(look, frames) is not None:
             with default_modes():

@@ -14,6 +14,7 @@ import cv2
 import numpy as np
 
 from everypoint.base.artifacts.horizons import inside_clip, padded
+from everypoint.base.artifacts.points import NO_CORRECTIONS
 from everypoint.base.artifacts.stored_tracks import Tracks
 from everypoint.base.track_arrays import TracksWithError
 from everypoint.config.trackers import WalkPreset
@@ -23,9 +24,11 @@ from everypoint.pipeline.clip.footage import Footage
 from everypoint.pipeline.clip.queries import Request
 from everypoint.trackers.chaining.evidence import Cut
 from everypoint.trackers.clip import ClipTracker
+from everypoint.trackers.corrections import with_queries
 from everypoint.trackers.quick.quick_and_best import FlowTracker
 from everypoint.trackers.quick.video import KeyVideo
 from everypoint.trackers.redetection.semantic.search import without_search
+from everypoint.trackers.shots import end_at_cuts
 from everypoint.trackers.track_inputs import TrackInputs
 
 BLOCK_FRAMES = 32  # whose queries share flows and features
@@ -129,9 +132,13 @@ def _follower(tracker: ClipTracker, footage: Footage, block: range, has_model: b
     def follow(queries: np.ndarray, frames: range) -> TracksWithError:
         shifted, own = queries - np.array([first, 0, 0], np.float32), range(frames.start - first, frames.stop - first)
         if tracker.grows and isinstance(preset, WalkPreset):
-            return tracker.in_original(_on_prepared(tracker, queries_to_index(shifted, meta.original_size, size), own))
-        found = tracker.within(queries_to_index(shifted, meta.original_size, meta.size), own)
-        return tracker.in_original(found._replace(tracks=scale_index(found.tracks, meta.size, size)))
+            found = _on_prepared(tracker, queries_to_index(shifted, meta.original_size, size), own)
+        else:
+            found = tracker.within(queries_to_index(shifted, meta.original_size, meta.size), own)
+            found = found._replace(tracks=scale_index(found.tracks, meta.size, size))
+        found = tracker.in_original(found)
+        end_at_cuts(found, with_queries(queries, NO_CORRECTIONS), meta.cuts, frames.start)
+        return found
 
     return follow
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import shutil
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -22,8 +21,6 @@ from everypoint.pipeline.stages.framework.declaration import ENTRY, JOB_OPTIONS,
 from everypoint.pipeline.stages.framework.video import job_footage
 
 VERSION = 37
-
-logger = logging.getLogger(__name__)
 
 
 def run(
@@ -60,8 +57,6 @@ def run(
     unfinished = Path(output).with_name("-".join([f"unfinished-{VERSION}", *options.get("plugin_code", {}).values()]))
     stored: dict[str, Any] = {"model": model, "flow": flow, "features": features}
     clip = Clip.of(footage, preset, chosen, **stored, reuse=False, threads=threads, unfinished=unfinished)
-    if video.cuts and not clip.ends_at_cuts:
-        logger.warning("%s has a cut at frame %s; tracks cross it", video.name, ", ".join(map(str, video.cuts)))
     request = load_request(queries)
     result = clip.answer(request, objects_in(objects, video), load_geometry(geometry) if geometry else None)
     if table:

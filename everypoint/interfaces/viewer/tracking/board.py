@@ -65,15 +65,25 @@ class Board:
     def __init__(self, frames: int) -> None:
         self.frames = frames
         self.changed = threading.Condition()
+        self._cuts: Sequence[int] = []
         self._found: dict[str, LiveTracks] = {}  # in the order of their last use
 
     def found(self, key: str) -> LiveTracks:
         """Get or create the track [T, 1] with this key. Hold ``changed`` while you read or write it."""
-        found = self._found.pop(key, None) or LiveTracks((self.frames, 1), given_by(key))
+        found = self._found.pop(key, None) or LiveTracks((self.frames, 1), given_by(key), self._cuts)
         self._found[key] = found
         if PER_FRAME * self.frames * len(self._found) > MEMORY and len(self._found) > 1:
             del self._found[next(iter(self._found))]
         return found
+
+    def set_cuts(self, cuts: list[int]) -> None:
+        """End all present and future tracks at the cuts that the scan of the video has found."""
+        with self.changed:
+            if cuts != self._cuts:
+                self._cuts = cuts
+                for found in self._found.values():
+                    found.set_cuts(cuts)
+                self.changed.notify_all()
 
     def final(self) -> dict[str, LiveTracks]:
         """The tracks that are final in some frames, by key. Hold ``changed``."""

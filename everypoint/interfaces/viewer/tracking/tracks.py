@@ -62,6 +62,8 @@ class PointTracks:
         self._kept = kept
         self._objects = objects
         self._start = start
+        self._board = Board(self._meta.frames)
+        scan.when_done(lambda footage: self._board.set_cuts(footage.meta.cuts))
         self._lock = threading.Lock()
         self._answering: dict[str, Answering] = {}
         self._colours: dict[str, tuple[threading.Lock, dict[int, Colours]]] = {}  # by model, of its last two frames
@@ -79,7 +81,7 @@ class PointTracks:
 
     @functools.cached_property
     def _followed(self) -> Followed:
-        frames, board = self._frames, Board(self._meta.frames)
+        frames, board = self._frames, self._board
         drafts = Drafts(
             Draft(cast(np.ndarray, frames), DraftOptions()), board, self._meta.size, self._meta.original_size, frames
         )
@@ -108,6 +110,7 @@ class PointTracks:
     def track(self, marked: Sequence[Marked], *, final: bool = True) -> Tracks:
         """The tracks of points through all their places: the exact ones, or as far as they are known now."""
         meta = self._scan.result().meta if final or self._scan.done() else self._meta
+        self._board.set_cuts(meta.cuts)  # the scan wakes this thread before it runs its callbacks
         objects = self._objects.known(wait=final)
         found, own = self.by_models(marked), self._video.preset
         presets = {point.model or own for point in marked}
@@ -163,10 +166,10 @@ class PointTracks:
         with contextlib.suppress(ArtifactError):  # missing or damaged
             found = load_dense(file)
             if found.meta in (made, self._made(self._meta, DEFAULT_PRESET)) and len(found) == self._meta.frames:
-                return dataclasses.replace(found, meta=made)
+                return found.with_meta(made)
         with tempfile.TemporaryDirectory() as other:
             written = self.followed.dense(frame, [file, Path(other) / file.name])  # results of others may be read only
-            return dataclasses.replace(load_dense(written), meta=made)  # the exact tracker knows no cuts
+            return load_dense(written).with_meta(made)  # the exact tracker knows no cuts
 
     @property
     def saved_tracks(self) -> Path:

@@ -64,7 +64,7 @@ def test_everything_is_found(results: Path) -> None:
     assert [row["step"] for row in best.train_rows] == [0, 1, 2]
     assert dog.results["chain"].filter_stats is None
     assert list(dog.stages) == [StageTime("queries", "", 0.1, None), StageTime("flow", "raft", 20.0, 1000.5)]
-    assert dog.all_warnings == ["shot cut at frame 3: ignore tracks that cross it"]
+    assert dog.all_warnings == ["shot cut at frame 3: tracks end there"]
 
 
 def test_a_damaged_file_is_a_warning_and_nothing_else(results: Path) -> None:
