@@ -80,9 +80,9 @@ accuracy: $(STAMP) ## Compare the mean scores of five presets with those of the 
 
 results: $(STAMP) ## Measure what is outdated, and fill the manual's tables; SUITES="..." and TRACKERS="..." choose.
 	@$(BIN)/snakemake -s benchmarks/Snakefile --workflow-profile none --cores $(THREADS) --force-use-threads --keep-going \
-	    --rerun-incomplete --config suites="$(SUITES)" trackers="$(TRACKERS)" $(FLAGS)
+	    --rerun-incomplete --config suites="$(SUITES)" trackers="$(TRACKERS)" again="$(AGAIN)" $(FLAGS)
 
-outdated: $(STAMP) ## List the rows of the tables that were measured with other code, weights or options.
+outdated: $(STAMP) ## List the rows of the tables whose tracker gives other tracks now.
 	@$(BIN)/python -m benchmarks.workflow.plan
 
 ci-all: ## Run .ci/run with every suite, whatever has changed (up to an hour).

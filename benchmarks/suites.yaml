@@ -2,24 +2,22 @@
 
 trackers:
   lucas-kanade: {preset: lucas-kanade}
-  draft: {preset: draft, unused: [motion, trackers/live, trackers/selection, trackers/trained]}
-  chain: {preset: chain, unused: [motion, trackers/live, trackers/selection, trackers/trained]}
-  live: {preset: live, unused: [motion, trackers/selection, trackers/trained]}
-  live-with-features: {preset: live, options: {features: {}}, unused: [motion, trackers/selection, trackers/trained]}
-  quick: {preset: quick, unused: [motion, trackers/trained]}
-  motion-model: {preset: motion-model, unused: [trackers/live, trackers/trained]}
-  cadex-fast: {preset: cadex-fast, unused: [trackers/live, trackers/trained]}
-  omnimotion-fast: {preset: omnimotion-fast, unused: [trackers/live, trackers/trained]}
-  brief-motion-model: {preset: motion-model, options: {optimize: {steps: 300}}, unused: [trackers/live, trackers/trained]}
-  omnimotion-raft: {preset: omnimotion-raft, unused: [trackers/live, trackers/trained]}
+  draft: {preset: draft}
+  chain: {preset: chain}
+  live: {preset: live}
+  live-with-features: {preset: live, options: {features: {}}}
+  quick: {preset: quick}
+  motion-model: {preset: motion-model}
+  cadex-fast: {preset: cadex-fast}
+  omnimotion-fast: {preset: omnimotion-fast}
+  brief-motion-model: {preset: motion-model, options: {optimize: {steps: 300}}}
+  omnimotion-raft: {preset: omnimotion-raft}
   chained-raft:
     preset: chain
     options: {flow: {kind: raft, iterations: 8}}
-    unused: [motion, trackers/live, trackers/selection, trackers/trained]
   chained-refined-raft:
     preset: chain
     options: {flow: {kind: raft, iterations: 8, refine: true}}
-    unused: [motion, trackers/live, trackers/selection, trackers/trained]
 
 suites:
   whole:
@@ -158,3 +156,9 @@ gate:
       - {source: short, names: [horsejump-high, libby, dance-twirl], frames: 12, size: [192, 192]}
       - {source: scene, names: [occluder]}
     trackers: [brief-motion-model]
+
+# Rows are outdated when a tracker's tracks of these clips change.
+probes:
+  - clips: [{source: scene, names: [occluder]}]
+  - clips: [{source: probe, names: [ball, long]}]
+    trackers: [draft, live, quick]

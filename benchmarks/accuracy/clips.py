@@ -7,6 +7,7 @@ from dataclasses import asdict, dataclass, replace
 from functools import partial
 from pathlib import Path
 
+import cv2
 import numpy as np
 from PIL import Image
 
@@ -119,6 +120,21 @@ def scene(name: str, _: QueryMode) -> Clip:
     return case.frames, Labels(SCENE_SIZE, case.queries, case.xy, ~case.visible, "strided")
 
 
+def probe(name: str, _: QueryMode) -> Clip:
+    """A rendered scene that reaches more of a tracker: a fast ball in large frames, or a ``long`` video."""
+    case = cases.rendered("parallax", (288, 320) if name == "ball" else (64, 64), 12, SCENE_SEED)
+    frames, queries = case.frames, case.queries[::6]
+    if name == "ball":
+        for t, frame in enumerate(frames):
+            cv2.circle(frame, (30 + 22 * t, 60 + t * t), 5, (250, 240, 60), cv2.FILLED)
+        queries = np.vstack([queries, (0, 30.5, 60.5)])
+    else:  # there and back, while the picture shakes so much that each frame is a key frame
+        times = np.abs(np.arange(176) % 22 - 11)[11:]
+        frames = np.stack([np.roll(frames[time], 5 * (t % 2), axis=1) for t, time in enumerate(times)])
+    shape = len(frames), len(queries)
+    return frames, Labels(frames.shape[1:3], queries, np.full((*shape, 2), np.nan), np.zeros(shape, bool))
+
+
 def easy(number: str, _: QueryMode) -> Clip:
     """A scene with one thing that nothing hides."""
     made = easy_scenes.easy_scene(2, int(number), sorted(davis.CLIPS.glob("*/color/*0.jpg")))
@@ -143,6 +159,7 @@ SOURCES: dict[str, tuple[Callable[[str, QueryMode], Clip], str | None]] = {
     "badja": (badja, "badja"),
     "flies": (flies, "footage"),
     "scene": (scene, None),
+    "probe": (probe, None),
     "easy": (easy, "davis480"),
     "rendered-balls": (partial(generated, "balls"), None),
     "identical": (partial(generated, "identical"), None),

@@ -13,11 +13,9 @@ Tracks are stored in benchmarks/out/gate under a digest of the whole package. De
 from __future__ import annotations
 
 import argparse
-import io
 import json
 import sys
 import tempfile
-import zipfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -27,7 +25,7 @@ import numpy as np
 from benchmarks.accuracy.clips import is_available, members, write_clips
 from benchmarks.accuracy.scores import Scores
 from benchmarks.common.runs import ROOT, add_overrides, markdown, options_of, read_overrides
-from benchmarks.workflow import digests, jobs
+from benchmarks.workflow import digests, jobs, tracking
 from benchmarks.workflow.plan import STORE, Plan
 from benchmarks.workflow.records import RESULTS, git, read_rows
 from benchmarks.workflow.suites import Suite, catalogue
@@ -59,17 +57,15 @@ class Side(NamedTuple):
 
     def measure(self) -> Run:
         """Track and score the clips that :meth:`suites` names, which must have been written."""
-        files = sorted((self.checkout / "everypoint").rglob("*"))
-        package = [digests.file_digest(file) for file in files if file.suffix in (".py", ".yaml")]
+        package = digests.package_digest(self.checkout)
         run: Run = {}
         for suite in self.suites():
             clips = Plan(catalogue()).clips_folder(suite)
             for name in suite.trackers:
                 tracker = catalogue().trackers[name]
                 options = deep_merge(tracker.options, options_of(tracker.preset, self.overrides or {}))
-                weights = digests.weights_digest([tracker], self.checkout / "everypoint")
-                tracks = STORE / "gate" / name / digests.digest([package, weights, options, clips.name])
-                jobs.track(clips, tracks, tracker.model_copy(update={"options": options}), self.checkout)
+                tracks = STORE / "gate" / name / digests.digest([package, options, clips.name])
+                tracking.track(clips, tracks, tracker.model_copy(update={"options": options}), self.checkout)
                 for clip, *_ in members(suite.clips):
                     scores, _ = jobs.scores_of(clips / f"{clip}.npz", tracks / f"{clip}.npz", suite.scores)
                     run.setdefault(name, {})[clip] = scores
@@ -90,8 +86,7 @@ def earlier_checkout(commit: str | None, folder: Path) -> Path:
     If git has no earlier commit, return this checkout.
     """
     earlier = commit or commit_before()
-    if archive := git("archive", "--format=zip", earlier, "everypoint"):
-        zipfile.ZipFile(io.BytesIO(archive)).extractall(folder)
+    if tracking.unpack_package(earlier, folder):
         print(f"{earlier} -> this checkout", flush=True)
         return folder
     if commit:

@@ -1,4 +1,4 @@
-"""What counts as a change of Python code, for the digests of measurements and of trainings."""
+"""What counts as a change of Python code, for the digests of trainings."""
 
 from __future__ import annotations
 

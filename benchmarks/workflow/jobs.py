@@ -1,11 +1,10 @@
-"""What the rules of ``benchmarks/Snakefile`` do: track, score, and run a script."""
+"""What the rules of ``benchmarks/Snakefile`` do besides tracking: score, and run a script."""
 
 from __future__ import annotations
 
 import json
 import os
 import shlex
-import shutil
 import subprocess
 import sys
 from collections.abc import Sequence
@@ -19,24 +18,7 @@ from benchmarks.common.runs import ROOT, first_table
 from benchmarks.workflow import digests
 from benchmarks.workflow.plan import Part, Plan
 from benchmarks.workflow.records import Row, origin, write_rows
-from benchmarks.workflow.suites import Tracker
-from everypoint.config.presets import load_preset
-from everypoint.errors import InputError
-
-ONE_THREAD = dict.fromkeys(("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "PYTHON_CPU_COUNT"), "1")
-
-
-def track(clips: Path, tracks: Path, tracker: Tracker, checkout: Path = ROOT) -> None:
-    """Track the unfinished clips of a folder on one thread, in a new process with the package of a checkout."""
-    fits_model = tracker.preset != digests.LUCAS_KANADE and load_preset(tracker.preset).fits_model
-    settings = json.dumps(tracker.model_dump() | {"fits_model": fits_model})
-    recorded = json.dumps(origin() | {"weights": digests.weights_digest([tracker])})
-    command = [sys.executable, "-P", "-m", "benchmarks.accuracy.worker", str(clips), str(tracks), settings, recorded]
-    paths = os.pathsep.join([str(checkout), str(ROOT)])
-    subprocess.run(command, env=os.environ | ONE_THREAD | {"PYTHONPATH": paths}, check=True)
-    if checkout == ROOT and digests.was_edited(tracker):
-        shutil.rmtree(tracks)  # whose name has the digest of the earlier code
-        raise InputError(f"the code of {tracker.preset} was edited during the measurement", cure="measure again")
+from benchmarks.workflow.tracking import ONE_THREAD
 
 
 def scores_of(clip: Path, tracks: Path, functions: Sequence[str]) -> tuple[Scores, Row]:
@@ -55,7 +37,7 @@ def score(plan: Plan, part: Part) -> None:
     for name, *_ in members(suite.clips):
         scores, recorded = scores_of(clips / f"{name}.npz", tracks / f"{name}.npz", suite.scores)
         cells = {column: _cell(value, 4 if column == "seconds" else 2) for column, value in scores.items()}
-        rows.append({"tracker": part.tracker, "clip": name, **cells, **recorded, "digest": plan.digests[part]})
+        rows.append({"tracker": part.tracker, "clip": name, **cells, **recorded, "digest": plan.digest(part)})
     write_rows(plan.rows_file(part), rows)
 
 
@@ -66,8 +48,8 @@ def _cell(value: float, digits: int) -> str:
 def run_script(plan: Plan, part: Part) -> None:
     """Run a script, and write the first table that it prints as rows."""
     script = plan.catalogue.scripts[part.name]
-    weights = digests.weights_digest(plan.catalogue.trackers[name] for name in script.trackers)
-    recorded = origin() | {"weights": weights, "digest": plan.digests[part]}
+    weights = digests.weights_digest() if script.trackers else ""
+    recorded = origin() | {"weights": weights, "digest": plan.digest(part)}
     path, *arguments = shlex.split(script.command)
     command = [sys.executable, str(ROOT / "benchmarks" / path), *arguments]
     printed = subprocess.run(command, cwd=ROOT, env=os.environ | ONE_THREAD, stdout=subprocess.PIPE, check=True).stdout

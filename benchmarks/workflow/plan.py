@@ -7,11 +7,12 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
 
 from benchmarks.workflow import digests
+from benchmarks.workflow.probes import Probes
 from benchmarks.workflow.records import RESULTS, Row, read_rows, write_rows
 from benchmarks.workflow.suites import BENCHMARKS, Catalogue, Suite, catalogue
 from everypoint.errors import ConfigError
@@ -28,19 +29,39 @@ class Part(NamedTuple):
 
 @dataclass(frozen=True)
 class Plan:
-    """A list of measurements with its committed ``results``. Each path in ``store`` contains a digest of its inputs."""
+    """A list of measurements with its committed ``results``. Each path in ``store`` contains a digest of its inputs.
+
+    With ``again``, all rows count as outdated. That measures new times after a change that leaves the tracks equal.
+    """
 
     catalogue: Catalogue
     results: Path = RESULTS
     store: Path = STORE
+    again: bool = False
+    _versions: dict[str, str] = field(default_factory=dict, init=False)  # of the trackers
 
-    @functools.cached_property
-    def digests(self) -> dict[Part, str]:
-        """All parts, with the digests that their rows have if they are current."""
+    @property
+    def probes(self) -> Probes:
+        """What tells whether tracks have changed."""
+        return Probes(self.catalogue, self.results / "probes", self.store)
+
+    @property
+    def parts(self) -> list[Part]:
+        """All parts of the list."""
         suites = [Part(name, tracker) for name, suite in self.catalogue.suites.items() for tracker in suite.trackers]
-        return {
-            part: digests.rows_digest(self.catalogue, *part) for part in (*suites, *map(Part, self.catalogue.scripts))
-        }
+        return [*suites, *map(Part, self.catalogue.scripts)]
+
+    def trackers_of(self, part: Part) -> list[str]:
+        """The trackers on whose tracks a part's rows depend."""
+        return [part.tracker] if part.tracker else self.catalogue.scripts[part.name].trackers
+
+    def digest(self, part: Part) -> str:
+        """The digest that a part's rows have if they are current. It may track the probe clips."""
+        for name in set(self.trackers_of(part)) - set(self._versions):
+            self._versions[name] = self.probes.current(name).version
+        versions, of = [self._versions[name] for name in self.trackers_of(part)], self.catalogue.measurements[part.name]
+        method = [digests.clips_digest(of), of.scores] if isinstance(of, Suite) else [of.revision, of.command]
+        return digests.digest([method, versions])
 
     def committed_rows(self, part: Part) -> list[Row]:
         """The rows that the file in ``results`` has of a part."""
@@ -48,8 +69,8 @@ class Plan:
         return [row for row in rows if not part.tracker or row["tracker"] == part.tracker]
 
     def is_current(self, part: Part) -> bool:
-        """Whether the committed rows were measured with today's code, weights, options and clips."""
-        return {row["digest"] for row in self.committed_rows(part)} == {self.digests[part]}
+        """Whether the committed rows were measured with today's clips, and with trackers that give today's tracks."""
+        return not self.again and {row["digest"] for row in self.committed_rows(part)} == {self.digest(part)}
 
     def outdated(self, names: Sequence[str] = (), trackers: Sequence[str] = ()) -> list[Part]:
         """The outdated parts of some measurements, by default of all but those that run only on request."""
@@ -58,7 +79,7 @@ class Plan:
             if unknown := sorted(set(given) - set(known)):
                 raise ConfigError(f"suites.yaml has no {unknown[0]}", cure=f"choose among {', '.join(known)}")
         names = names or [name for name, measurement in measurements.items() if not measurement.by_name]
-        chosen = [part for part in self.digests if part.name in names and (not trackers or part.tracker in trackers)]
+        chosen = [part for part in self.parts if part.name in names and (not trackers or part.tracker in trackers)]
         return [part for part in chosen if not self.is_current(part)]
 
     def clips_folder(self, suite: Suite) -> Path:
@@ -67,21 +88,29 @@ class Plan:
 
     def tracks_folder(self, part: Part) -> Path:
         """Where a tracker's tracks of a suite are."""
-        digest = digests.tracks_digest(self.catalogue.suites[part.name], self.catalogue.trackers[part.tracker])
-        return self.store / "tracks" / part.name / part.tracker / digest
+        return self.store / "tracks" / part.name / part.tracker / self._stored_name(part)
 
     def rows_file(self, part: Part) -> Path:
         """Where the new rows of a part wait for :meth:`collect`."""
         folder = Path("scores", *part) if part.tracker else Path("scripts", part.name)
-        return self.store / folder / f"{self.digests[part]}.csv"
+        return self.store / folder / f"{self._stored_name(part)}.csv"
 
-    def collect(self) -> None:
-        """Replace outdated rows by those that jobs have finished, and drop the rows of trackers that left a suite."""
+    def _stored_name(self, part: Part) -> str:
+        """What was stored for equal tracks has the times of another package, so ``again`` cannot use it."""
+        return digests.digest([self.digest(part), self._package]) if self.again else self.digest(part)
+
+    @functools.cached_property
+    def _package(self) -> str:
+        return digests.package_digest()
+
+    def collect(self, measured: Sequence[Part]) -> None:
+        """Replace the rows of the ``measured`` parts whose jobs have finished, and drop those of unlisted trackers."""
+        new = {part: rows for part in measured if (rows := read_rows(self.rows_file(part)))}
+        for tracker in {tracker for part in new for tracker in self.trackers_of(part)}:
+            self.probes.save(tracker)
         for name in self.catalogue.measurements:
-            rows = []
-            for part in (part for part in self.digests if part.name == name):
-                new = [] if self.is_current(part) else read_rows(self.rows_file(part))
-                rows += new or self.committed_rows(part)
+            parts = [part for part in self.parts if part.name == name]
+            rows = [row for part in parts for row in new.get(part) or self.committed_rows(part)]
             if rows:
                 write_rows(self.results / f"{name}.csv", rows)
 

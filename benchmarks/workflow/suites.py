@@ -24,7 +24,6 @@ class Tracker(Strict):
 
     preset: str
     options: dict[str, Any] = {}
-    unused: list[str] = []  # folders of the package whose changes do not concern it
 
 
 class Clips(Strict):
@@ -54,7 +53,7 @@ class Measurement(Strict):
     trackers: list[str] = []
     timing: bool = False  # it runs alone
     by_name: bool = False  # it runs only if SUITES names it
-    revision: int = 1  # raise it if the data or the script changes
+    revision: int = 1  # raise it if the data, the scoring or the script changes
 
 
 class Suite(Measurement):
@@ -77,6 +76,11 @@ class Catalogue(Strict):
     suites: dict[str, Suite]
     scripts: dict[str, Script] = {}
     gate: list[Suite] = []
+    probes: list[Suite] = []  # one without a list of trackers is for all
+
+    def probes_of(self, tracker: str) -> list[Suite]:
+        """The suites whose clips tell whether a tracker's tracks have changed."""
+        return [suite for suite in self.probes if not suite.trackers or tracker in suite.trackers]
 
     @property
     def measurements(self) -> dict[str, Suite | Script]:

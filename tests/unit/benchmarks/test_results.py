@@ -1,15 +1,15 @@
 """``make results`` repeats only what a change concerns, and the manual shows its files."""
 
+import json
 import shutil
-import sys
-from pathlib import Path
+import subprocess
 
 import pytest
 
-from benchmarks.accuracy import worker
 from benchmarks.accuracy.clips import SOURCES, write_clips
 from benchmarks.accuracy.scores import SCORES
-from benchmarks.workflow import digests, jobs, plot, tables
+from benchmarks.common.runs import ROOT
+from benchmarks.workflow import jobs, plot, probes, tables, tracking
 from benchmarks.workflow.plan import Part, Plan
 from benchmarks.workflow.records import RESULTS, read_rows, write_rows
 from benchmarks.workflow.suites import Catalogue, Tracker, catalogue
@@ -40,7 +40,7 @@ def test_every_measurement_is_shown_and_every_row_has_its_origin():
 
 def test_the_list_names_only_what_exists():
     listed = catalogue()
-    for suite in (*listed.suites.values(), *listed.gate):
+    for suite in (*listed.suites.values(), *listed.gate, *listed.probes):
         assert set(suite.scores) <= set(SCORES)
         assert {clips.source for clips in suite.clips} <= set(SOURCES)
     for script in listed.scripts.values():
@@ -58,38 +58,49 @@ def test_a_table_pools_counts_and_names_the_version_of_each_line(tmp_path):
     assert lines[2:4] == ["| `a` | 0.5 | 25.0 | 0.0 | 2 |", "| `b` | 1.0 | 50.0 |  | 1 |"]
 
 
+@pytest.fixture
+def copied(tmp_path):
+    """The probes of a copy of the package, with the records of two trackers."""
+    shutil.copytree(ROOT / "everypoint", tmp_path / "everypoint", ignore=shutil.ignore_patterns("*.pyc"))
+    listed = catalogue().model_copy(update={"probes": catalogue().probes[:1]})
+    made = probes.Probes(listed, tmp_path / "records", tmp_path / "store", tmp_path)
+    for name in ("chain", "lucas-kanade"):
+        made.save(name)
+    return made
+
+
+def edit(path, old, new):
+    assert old in path.read_text()
+    path.write_text(path.read_text().replace(old, new))
+
+
 @pytest.mark.slow
-def test_a_change_to_live_outdates_only_what_uses_live(tmp_path):
-    package = Path(shutil.copytree(digests.PACKAGE, tmp_path / "everypoint", ignore=shutil.ignore_patterns("*.pyc")))
-    trackers = {name: catalogue().trackers[name] for name in ("lucas-kanade", "draft", "chain", "live", "quick")}
+def test_a_version_changes_with_the_tracks_and_not_with_the_code(copied):
+    def versions():
+        return [copied.current(name).version for name in ("chain", "lucas-kanade")]
 
-    def changed_by(name, addition):
-        before = {name: digests.tracker_digest(tracker, package) for name, tracker in trackers.items()}
-        with (package / "trackers/live" / name).open("a") as file:
-            file.write(addition)
-        digests.file_digest.cache_clear()
-        return {name for name, tracker in trackers.items() if digests.tracker_digest(tracker, package) != before[name]}
-
-    assert changed_by("step.py", "\n# A comment.\n") == set()
-    assert changed_by("step.py", "LIMIT = 0\n") == {"live", "quick"}
-    assert changed_by("choice.safetensors", " ") == {"live", "quick"}
+    before = versions()
+    edit(copied.checkout / "everypoint/trackers/chain.py", "chain_tracks", "renamed_function")
+    assert versions() == before
+    edit(copied.checkout / "everypoint/presets/chain.yaml", "tracker: chain", "tracker: chain\ncycle_threshold: 0.2")
+    assert [now == then for now, then in zip(versions(), before)] == [False, True]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["draft", "chain", "live", "quick", "brief-motion-model"])
-def test_a_tracker_calls_nothing_in_the_folders_that_it_leaves_out(name):
-    tracker, files = catalogue().trackers[name], set()
-    settings = tracker.model_dump() | {"fits_model": "model" in name}
-    worker.warm_up(settings)  # imports
-    sys.setprofile(lambda frame, *_: files.add(frame.f_code.co_filename))
-    try:
-        worker.warm_up(settings)
-    finally:
-        sys.setprofile(None)
-    called = {Path(file) for file in files if Path(file).is_relative_to(digests.PACKAGE / "trackers")}
-    called |= {Path(file) for file in files if Path(file).is_relative_to(digests.PACKAGE / "motion")}
-    assert called
-    assert called - set(digests.files_of(tracker)) == set()
+def test_on_another_processor_the_recorded_commit_is_compared(copied, monkeypatch):
+    def git(*words):
+        identity = "-c", "user.name=test", "-c", "user.email=test@example.org"
+        return subprocess.run(["git", *identity, *words], cwd=copied.checkout, capture_output=True, check=True).stdout
+
+    record = json.loads((copied.records / "chain.json").read_text())
+    elsewhere = {"version": "elsewhere", "tracks": "elsewhere", "processor": "another"}
+    (copied.records / "chain.json").write_text(json.dumps(record | elsewhere))
+    git("init"), git("add", "records", "*.py", "*.yaml", "*.json", "*.safetensors"), git("commit", "-m", "Measure")
+    monkeypatch.setattr(probes, "git", git), monkeypatch.setattr(tracking, "git", git)
+    edit(copied.checkout / "everypoint/trackers/chain.py", "chain_tracks", "renamed_function")
+    assert copied.current("chain").version == "elsewhere"
+    edit(copied.checkout / "everypoint/presets/chain.yaml", "tracker: chain", "tracker: chain\ncycle_threshold: 0.2")
+    assert copied.current("chain").version != "elsewhere"
 
 
 @pytest.fixture
@@ -105,14 +116,14 @@ def test_stored_tracks_give_the_same_file_and_other_rows_stay(plan):
     write_rows(file, [{"tracker": name, "clip": "two_planes", "aj": "1"} for name in ("lk", "gone", "unlisted")])
     assert plan.outdated() == [part, Part("small", "gone")]
     write_clips(suite.clips, plan.clips_folder(suite))
-    jobs.track(plan.clips_folder(suite), plan.tracks_folder(part), plan.catalogue.trackers["lk"])
+    tracking.track(plan.clips_folder(suite), plan.tracks_folder(part), plan.catalogue.trackers["lk"])
     contents = []
     for _ in range(2):
         jobs.score(plan, part)
-        plan.collect()
+        plan.collect([part])
         contents.append(file.read_bytes())
         assert plan.outdated() == [Part("small", "gone")]
-        file.write_text(file.read_text().replace(plan.digests[part], "outdated"))
+        file.write_text(file.read_text().replace(plan.digest(part), "outdated"))
     assert contents[0] == contents[1]
     assert [(row["tracker"], float(row["aj"]) > 50) for row in read_rows(file)] == [("lk", True), ("gone", False)]
 
