@@ -70,7 +70,8 @@ class Plan:
 
     def is_current(self, part: Part) -> bool:
         """Whether the committed rows were measured with today's clips, and with trackers that give today's tracks."""
-        return not self.again and {row["digest"] for row in self.committed_rows(part)} == {self.digest(part)}
+        recorded = {row["digest"] for row in self.committed_rows(part)}
+        return not self.again and any(recorded) and recorded == {self.digest(part)}
 
     def outdated(self, names: Sequence[str] = (), trackers: Sequence[str] = ()) -> list[Part]:
         """The outdated parts of some measurements, by default of all but those that run only on request."""

@@ -153,7 +153,7 @@ def test_matches_of_a_sparse_source_teach_too(tmp_path, monkeypatch):
         "refine": False,
         "sparse": {"tracks": {"file": f"{tmp_path}/given.npz"}},
     }
-    found = fit(name="cadex-fast", options=options).track(POINTS[2:])
+    found = fit(name="cadex-fast", steps=300, options=options | {"model": {"losses": {"depth": 1}}}).track(POINTS[2:])
     np.testing.assert_allclose(found.xy[:, 0] - 0.5, made.truth(INDEX)[0][2], atol=2.0)
 
 

@@ -151,7 +151,17 @@ def test_doubles_made_of_the_shared_data_give_it_back(builder, tmp_path):
 
     ours, theirs = ({path.relative_to(of).as_posix() for path in of.rglob("*.*")} for of in (built, data))
     unread = {name for name in theirs if name.startswith("badja/") and "/mask/" in name}
-    not_built = "balls/", "domains/", "geometry/", "long/", "look/", "robots/", "robots_real/", "whole/peers.csv"
+    not_built = (
+        "balls/",
+        "domains/",
+        "geometry/",
+        "living/",
+        "long/",
+        "look/",
+        "robots/",
+        "robots_real/",
+        "whole/peers.csv",
+    )
     left_out = {name for name in theirs if name.startswith(not_built) or name.endswith((".md", "LICENSE"))}
     assert ours == theirs - unread - left_out
     whole_labels = {f"whole/{name}.annotations.npz" for name in builder.WHOLE_CLIPS}  # the double has only 32 frames

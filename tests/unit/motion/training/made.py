@@ -103,7 +103,10 @@ def with_long_range(matches: Matches, every: int = 4) -> Matches:
 def tiny_preset(**changes) -> ModelPreset:
     """An optimiser that takes milliseconds a step; ``changes`` are laid over its ``optimize`` section."""
     optimize = OptimizeOptions(steps=STEPS, log_every=10, tensorboard=False).model_dump()
-    sampler, losses = changes.pop("sampler", {"pairs": 4, "points": 16}), changes.pop("losses", {})
+    sampler, losses = (
+        changes.pop("sampler", {"pairs": 4, "points": 16}),
+        changes.pop("losses", {"depth": 1, "flow_difference": 0, "ramp_steps": 22_000}),
+    )
     small = {"blocks": 3, "plane_resolutions": (4, 8), "plane_channels": 4, "time_channels": 4}
     return ModelPreset(
         model=Cadex(**small, sampler=sampler, losses=losses),

@@ -12,7 +12,6 @@ import torch
 from torch.utils._python_dispatch import TorchDispatchMode
 
 from everypoint.base.artifacts.checkpoint import Checkpoints
-from everypoint.config.models import CadexLosses
 from everypoint.errors import EXIT_TRY_AGAIN, TrainingError
 from everypoint.motion.cadex.training import CadexTrainer
 from everypoint.motion.training import camera
@@ -77,7 +76,7 @@ def test_rows_are_means_over_the_steps_since_the_last_row(tmp_path):
     assert [row["step"] for row in rows] == [10, 20, 24]
     for row, part in zip(rows, (losses[:10], losses[10:20], losses[20:])):
         assert row["loss"] == pytest.approx(sum(part) / len(part), rel=1e-5)
-        assert row["loss"] == pytest.approx(sum(row.get(term, 0) for term in CadexLosses.model_fields), rel=1e-5)
+        assert row["loss"] == pytest.approx(sum(row.get(term, 0) for term in made.plan(STEPS - 1).weights), rel=1e-5)
     assert rows[0]["seconds"] <= rows[1]["seconds"] <= rows[2]["seconds"]
 
 
@@ -261,8 +260,12 @@ def test_nor_does_the_clock(tmp_path):
 @pytest.mark.slow
 def test_moments_that_overflow_are_a_divergence_too(tmp_path):
     """A huge gradient makes Adam's second moment infinite: its parameter would never move again, silently."""
+
+    def unclipped(made, step):
+        made.clip = lambda: None
+
     with pytest.raises(TrainingError, match="not finite"):
-        run(tmp_path, both(poison_gradient(13, 1e30), signalled_at(13)))
+        run(tmp_path, both(unclipped, poison_gradient(13, 1e30), signalled_at(13)))
 
 
 @pytest.mark.slow

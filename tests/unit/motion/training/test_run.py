@@ -82,10 +82,8 @@ def scene_matches(tmp_path_factory) -> Path:
 
 
 def held_out_errors(trainer: CadexTrainer) -> tuple[torch.Tensor, torch.Tensor]:
-    """Errors in px of the held-out matches, and which of them move against the camera by more than a pixel."""
-    rows = trainer.sampler.held_out
-    with torch.no_grad():
-        error = trainer.losses(trainer.sampler.gather(rows), trainer.plan(0))[1]
+    """Errors in px of the held-out matches, and which of them are off by more than a pixel."""
+    error = trainer._errors(trainer.sampler.held_out)
     return error, error > 1.0
 
 
@@ -94,7 +92,7 @@ def test_a_few_hundred_steps_bring_the_held_out_error_below_a_pixel(scene_matche
     preset = small_preset()
     start = prepare(load_matches(scene_matches), preset, CPU, 0)
     before, moving = held_out_errors(start)
-    assert moving.sum() > 30  # the camera alone does not explain the board
+    assert moving.sum() > 30
     assert before[moving].median() > 1.5
     out = tmp_path / "out"
     optimize(scene_matches, video(tmp_path / "frames", FRAMES, (64, 64)), preset, out, CPU, 0)

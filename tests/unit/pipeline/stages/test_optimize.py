@@ -27,7 +27,7 @@ def test_the_model_does_not_depend_on_the_number_of_threads(tmp_path, monkeypatc
     matches = camera_matches(frames=6, gaps=(1, 2), square=(2.0, 0.0))
     save_matches(tmp_path / "matches.npz", matches)
     frames = video(tmp_path / "frames", 6, matches.size)
-    preset = small_preset(steps=6, sampler={"batch": 4096})
+    preset = small_preset(steps=6, sampler={"pairs": 16, "points": 256})
     models = []
     for threads in (1, 2):
         output = tmp_path / str(threads) / "model.pt"
