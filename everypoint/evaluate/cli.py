@@ -200,9 +200,13 @@ def _layout(arguments: argparse.Namespace) -> Layout:
 
 def _evaluate(path: Path, truth: GroundTruth, arguments: argparse.Namespace) -> dict[str, Any]:
     from everypoint.evaluate.datasets import evaluate_dataset
-    from everypoint.evaluate.predictions import load_prediction
+    from everypoint.evaluate.predictions import load_prediction, tracked_frames
     from everypoint.evaluate.protocol import evaluate_tracks
 
+    notes, frames = {}, tracked_frames(path)
+    if frames and len(frames) != truth.occluded.shape[1]:
+        truth = truth.in_frames(frames)
+        notes["range"] = f"only the tracked frames count: {frames[0]} to {frames[-1]} in steps of {frames.step}"
     clip, modes, stride = _own_protocol(truth, arguments), [arguments.query_mode or "strided"], arguments.stride
     has_occluded_queries = clip is not None and not clip.labels.visible[0].all()
     found = load_prediction(path, _queries(truth, arguments), _layout(arguments), joints=has_occluded_queries)
@@ -211,15 +215,15 @@ def _evaluate(path: Path, truth: GroundTruth, arguments: argparse.Namespace) -> 
     else:
         result = evaluate_tracks(found.tracks, truth.points, truth.occluded, modes, stride, rows_by=found.rows_by)
     result["protocol"] |= {"rows_matched_by": found.rows_known_by, "visibility": "predicted"} | found.notes
-    return {"video": truth.name, "notes": found.notes} | result
+    return {"video": truth.name, "notes": notes | found.notes} | result
 
 
 def _evaluate_joints(arguments: argparse.Namespace) -> dict[str, Any]:
     from everypoint.data.video.sources.badja import read_joints
     from everypoint.evaluate.joints import evaluate_joints, joint_queries
-    from everypoint.evaluate.predictions import load_prediction
+    from everypoint.evaluate.predictions import load_prediction, tracked_frames
 
-    joints = read_joints(arguments.truth)
+    joints = read_joints(arguments.truth, tracked_frames(arguments.prediction))
     found = load_prediction(arguments.prediction, joint_queries(joints), _layout(arguments), joints=True)
     return {"video": arguments.truth.stem, "notes": found.notes} | evaluate_joints(found.tracks, joints)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import zipfile
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -39,6 +39,18 @@ class GroundTruth:
     points: np.ndarray
     occluded: np.ndarray
     clip: DatasetClip | None = None
+    entry: Entry | None = None  # of a clip
+
+    def in_frames(self, frames: range) -> GroundTruth:
+        """The ground truth of a run on some frames of the video; unchanged if it does not cover these.
+
+        A data set's protocol chooses its tracks in these frames.
+        """
+        if self.entry:
+            return _of_clip(self.entry, frames)
+        if frames[-1] >= self.points.shape[1]:
+            return self
+        return replace(self, points=self.points[:, frames], occluded=self.occluded[:, frames])
 
 
 def load_ground_truth(path: Path, video: str | None = None) -> list[GroundTruth]:
@@ -58,6 +70,8 @@ def load_ground_truth(path: Path, video: str | None = None) -> list[GroundTruth]
             truths.append(_ground_truth(file, name, entry))
     if not truths:
         raise InputError(f"{path} has no video {video!r}", f"it has {len(names)}: {', '.join(sorted(names)[:8])}")
+    if not (truths := [truth for truth in truths if not truth.clip or truth.clip.labels.count]):
+        raise InputError(f"{path} has no track that its protocol can score")
     return truths
 
 
@@ -82,16 +96,24 @@ def _entries(path: Path) -> Iterator[tuple[Path, str, Any]]:
             yield file, f"{file.stem}-{int(key):03d}" if numbered else key, entries.pop(key)
 
 
+def _of_clip(entry: Entry, frames: range | None = None) -> GroundTruth:
+    """The ground truth of a data set's clip in some frames of its sequence; by default in all of the clip's."""
+    reader, size = reader_of(entry), source_sizes([entry])[entry.name]
+    if reader is None or size is None:
+        raise InputError(f"{entry.path} has no image that can be read", "the labels need the size of the frames")
+    frames, sides = (
+        frames or range(entry.listing.start or 0, entry.listing.end or size.frames),
+        (size.height, size.width),
+    )
+    labels = scored_labels(reader, entry, frames, sides)
+    return GroundTruth(entry.name, *labels.annotations(sides), DatasetClip(reader, labels, sides), entry)
+
+
 def _ground_truth(path: Path, name: str, entry: Any) -> GroundTruth:
-    if isinstance(entry, Entry) and (reader := reader_of(entry)):
-        if (size := source_sizes([entry])[name]) is None:
-            raise InputError(f"{entry.path} has no image that can be read", "the labels need the size of the frames")
-        frames, sides = range(entry.listing.start or 0, entry.listing.end or size.frames), (size.height, size.width)
-        labels = scored_labels(reader, entry, frames, sides)
-        return GroundTruth(name, *labels.annotations(sides), DatasetClip(reader, labels, sides))
+    if isinstance(entry, Entry):
+        return _of_clip(entry)
     if isinstance(entry, Path):
         return GroundTruth(name, *load_annotations(entry))
     if not isinstance(entry, dict) or "points" not in entry or "occluded" not in entry:
         raise InputError(f"{path}: {name!r} has no points and occluded", cure="use a TAP-Vid pickle or annotations")
-    labels = entry["points"], entry["occluded"], entry.get("known")
-    return GroundTruth(name, *check_annotations(f"{name!r} of {path}", *labels))
+    return GroundTruth(name, *check_annotations(f"{name!r} of {path}", entry["points"], entry["occluded"], entry))

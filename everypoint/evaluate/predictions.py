@@ -88,13 +88,23 @@ def load_prediction(path: Path, sampled: SampledQueries, layout: Layout, *, join
     return Prediction(tracks, "order", "order" if found.queries is None else "queries", notes)
 
 
+def tracked_frames(path: Path) -> range | None:
+    """The frames of the video that a ``tracks.npz`` of everypoint covers; None for any other file."""
+    if not (path.exists() and is_own_file(load_arrays(path))):
+        return None
+    tracks = load_tracks(path)
+    start, stride = int(tracks.meta.get("start", 0)), int(tracks.meta.get("stride", 1))
+    return range(start, start + stride * len(tracks.xy), stride)
+
+
 def _own_prediction(path: Path, frames: int, size: tuple[int, int] | None) -> Prediction:
     tracks = load_tracks(path)
     if size is not None and size != tracks.frame_size:
         height, width = tracks.frame_size
         raise InputError(f"{path} belongs to frames of {height}x{width}", cure="omit --size")
     if len(tracks.xy) != frames:
-        raise InputError(f"{path}: tracks have shape {tracks.xy.shape}, the ground truth has {frames} frames")
+        what = f"{path}: tracks have shape {tracks.xy.shape}, the ground truth has {frames} frames"
+        raise InputError(what, cure="use annotations of all frames of the video")
     by_ids = any(str(name).startswith(("first-", "strided-")) for name in tracks.query_ids)
     rows_by: RowsBy = "ids" if by_ids else "queries"
     return Prediction(tracks, rows_by, rows_by, {})

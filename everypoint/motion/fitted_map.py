@@ -10,6 +10,7 @@ import numpy as np
 import torch
 from torch import Tensor
 
+from everypoint.base.numerics.reproducible import full_precision
 from everypoint.errors import InputError
 from everypoint.motion.inference.confidence import ConfidenceEstimator
 from everypoint.motion.inference.pixel_map import PixelMap
@@ -76,7 +77,7 @@ class FittedMap:
         depth = None
         if model.calibrated:
             depth = self._estimator(model).entry_depths if choose_depth else model.depth
-        with torch.autocast(device.type, enabled=False):
+        with torch.autocast(device.type, enabled=False), full_precision():
             frames = [(given - first).to(device) for given in frames]
             return method(PixelMap(model, self._size, depth), points.to(device), *frames).to(points)
 

@@ -112,7 +112,10 @@ class _FakeCuda(TorchFunctionMode):
         if func is Tensor.cuda:
             func, args = Tensor.to, (args[0], CPU)
         others = [tensor for tensor, place in zip(tensors, places, strict=True) if place != target]
-        return tree_map(lambda value: self._placed(value, target, others), func(*args, **kwargs))
+        found = func(*args, **kwargs)
+        if isinstance(found, torch.Size):  # which tree_map would turn into a plain tuple
+            return found
+        return tree_map(lambda value: self._placed(value, target, others), found)
 
     def _placed(self, value: Any, place: str, others: list[Tensor]) -> Any:
         """``value``, remembered on its device; copied if it still shares memory with a tensor of another one."""

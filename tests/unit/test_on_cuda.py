@@ -257,6 +257,28 @@ MODELS = [name for name in preset_names() if load_preset(name).tracker == "model
 MODELS.remove("omnimotion-raft")  # it differs from omnimotion-fast in its long tracks
 
 
+@pytest.mark.slow
+def test_the_callers_tf32_does_not_reach_the_map_of_a_model(tmp_path, request):
+    request.addfinalizer(lambda: torch.set_float32_matmul_precision("highest"))
+    everypoint.fit(FRAMES, "motion-model", "cpu", options={"optimize": {"steps": 2}, "features": None}).save(
+        tmp_path / "model.pt"
+    )
+    torch.set_float32_matmul_precision("high")
+    seen = set()
+
+    class Precisions(torch.overrides.TorchFunctionMode):
+        def __torch_function__(self, function, types, args=(), kwargs=None):
+            if getattr(function, "__name__", "") in ("matmul", "__matmul__", "linear", "mm", "bmm") and args[0].is_cuda:
+                seen.add(torch.backends.cuda.matmul.fp32_precision)
+            return function(*args, **kwargs or {})
+
+    with fake_cuda():
+        model = everypoint.load_model(tmp_path / "model.pt", device="cuda")
+        with Precisions():
+            model.from_canonical(model.canonical(model.map([[10.0, 8.0]], 0, 5), 5), 0)
+    assert seen == {"ieee"}
+
+
 def _tracked(name: str, changes: dict[str, Any], device: Any, frames: np.ndarray, **inputs: Any) -> np.ndarray:
     preset = load_preset(name, {name: changes})
     clip = ClipTracker(

@@ -1,5 +1,6 @@
 """The field's data sets from their folders to the report, with and without shards."""
 
+import csv
 import json
 
 import pytest
@@ -43,3 +44,16 @@ def test_shards_report_the_mean_scores_beside_the_published_ones(tmp_path):
     page = (workflow.results / "report.html").read_text("utf-8")
     assert "35.5" in page
     assert "Accuracy by time since the query" in page
+
+
+def test_a_sequence_without_usable_tracks_is_left_out_and_a_range_is_scored_as_in_the_run(tmp_path):
+    scene = panning()
+    folders.point_odyssey(tmp_path / "odyssey", scene._replace(visible=~scene.visible), "unusable")
+    root = folders.point_odyssey(tmp_path / "odyssey", scene)
+    workflow = Workflow(tmp_path, dataset=str(root), **SMALL | {"frames": {"max_side": None, "start": 2}})
+    workflow.finished()
+    with (workflow.results / "metrics.csv").open(encoding="utf-8") as file:
+        scores = {row["video"] or row["kind"]: row["average_jaccard"] for row in csv.DictReader(file)}
+    assert scores["mean"] == scores["dance"]
+    printed = json.loads(workflow.command("evaluate", str(workflow.tracks("dance")), str(root), "--json").stdout)
+    assert printed["mean"]["pointodyssey"]["average_jaccard"] == pytest.approx(float(scores["dance"]), abs=1e-4)

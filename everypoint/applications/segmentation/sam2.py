@@ -18,7 +18,7 @@ from torch import Tensor
 from everypoint.base.artifacts import atomic
 from everypoint.base.artifacts.weights import check_fit, load_tensors
 from everypoint.base.networks.reuse import reused
-from everypoint.base.numerics.reproducible import dtype_for, replace_linear, replace_pointwise
+from everypoint.base.numerics.reproducible import dtype_for, full_precision, replace_linear, replace_pointwise
 from everypoint.config.applications.segmentation import Segmentation
 from everypoint.correspondences.features.resnet import DEVIATION, MEAN
 from everypoint.correspondences.flow.warps import resized
@@ -89,6 +89,7 @@ class Sam2(Pretrained):
         return (self._kept if keep else self._encode)(square.tobytes())
 
     @torch.no_grad()
+    @full_precision()
     def _encode(self, pixels: bytes) -> Features:
         square = (np.frombuffer(pixels, np.uint8).reshape(self.options.size, -1, 3) / 255 - MEAN) / DEVIATION
         found = self.network.get_image_features(self._tensor(square).permute(2, 0, 1)[None], return_dict=True)
@@ -97,6 +98,7 @@ class Sam2(Pretrained):
         return Features(maps, found.fpn_position_encoding[-1])
 
     @torch.no_grad()
+    @full_precision()
     def recall(self, image: Features, prompted: Sequence[Memory], recent: Sequence[Memory] = ()) -> Features:
         """Condition an image's features on the memories of prompted frames and of ``recent`` ones, latest first."""
         net, recent, (*fine, coarse) = self.network, list(recent)[:POINTERS], image.maps
@@ -119,6 +121,7 @@ class Sam2(Pretrained):
         return image._replace(maps=[*fine, rows.reshape(-1, net.hidden_dim).T.reshape(coarse.shape)])
 
     @torch.no_grad()
+    @full_precision()
     def decode(self, image: Features, points: np.ndarray | None = None, prior: Any = None) -> list[Answer]:
         """The masks in features of :meth:`recall`: three for at most one click or box, else one.
 
@@ -147,6 +150,7 @@ class Sam2(Pretrained):
         return [Answer(logits, rating, present.item() > 0, token) for logits, rating, token in each]
 
     @torch.no_grad()
+    @full_precision()
     def remember(self, image: Features, logits: np.ndarray, answer: Answer | None = None) -> Memory:
         """Run the memory encoder on an encoded image and its mask [h, w]: a prompt, unless ``answer`` is set."""
         net, mask = self.network, self._tensor(resized(logits, (self.options.size,) * 2))[None, None]

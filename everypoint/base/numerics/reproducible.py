@@ -18,6 +18,7 @@ from torch import Tensor, nn
 from everypoint.base.host.system import WINDOWS
 
 AT_ONCE = 4  # items that are computed side by side, each of which needs memory
+_OPEN_PRECISIONS: list[str] = []  # of the blocks of products_in that have not ended, in any thread
 
 Item = TypeVar("Item")
 Result = TypeVar("Result")
@@ -228,22 +229,31 @@ def products_in(precision: str, device: torch.device | str) -> Iterator[None]:
         yield
         return
     products = torch.backends.cuda.matmul
-    before = products.fp32_precision
+    before, on_cpu = products.fp32_precision, torch.backends.mkldnn.matmul.fp32_precision  # type: ignore[attr-defined]
     products.allow_tf32 = precision == "tf32"
+    _OPEN_PRECISIONS.append(precision)
     try:
         yield
     finally:
+        _OPEN_PRECISIONS.pop()
         products.allow_tf32 = before == "tf32"
+        if (before, on_cpu) == ("tf32", "bf16"):  # allow_tf32 has turned the caller's "medium" into "high"
+            torch.set_float32_matmul_precision("medium")
         products.fp32_precision = before  # restores "none" if it was never set
 
 
 @contextlib.contextmanager
 def full_precision() -> Iterator[None]:
-    """Use float32 instead of TF32 for convolutions on CUDA within the block, and the same kernel every time."""
+    """Use float32 instead of TF32 on CUDA within the block, and the same kernel for a convolution every time.
+
+    Matrix products keep the precision of an enclosing :func:`products_in`, but not the one that a caller has set.
+    """
+    is_callers_tf32 = torch.backends.cuda.matmul.fp32_precision == "tf32" and not _OPEN_PRECISIONS
     cudnn = torch.backends.cudnn  # its `flags` reads allow_tf32, which raises once a caller has set fp32_precision
     before = cudnn.benchmark, cudnn.deterministic, cudnn.conv.fp32_precision
     cudnn.benchmark, cudnn.deterministic, cudnn.conv.fp32_precision = False, True, "ieee"
     try:
-        yield
+        with products_in("float32", "cuda") if is_callers_tf32 else contextlib.nullcontext():
+            yield
     finally:
         cudnn.benchmark, cudnn.deterministic, cudnn.conv.fp32_precision = before

@@ -32,9 +32,10 @@ def load_annotations(path: Path, source_frames: int = 0) -> tuple[np.ndarray, np
     if found.visibility is None:
         raise InputError(f"{name} cannot be used", "it has no array occluded")
     points, visible = found.xy, found.visible()
-    if found.frame_size and np.nanmax(points[visible], initial=0) > FARTHEST:
+    placed = visible if found.known is None else visible & found.known
+    if found.frame_size and np.nanmax(points[placed], initial=0) > FARTHEST:
         points = points / found.frame_size[::-1]
-    points, occluded = check_annotations(name, points, ~visible, found.known)
+    points, occluded = check_annotations(name, points, ~visible, {"known": found.known})
     visible = has_position(points, occluded)
 
     count, frames = occluded.shape

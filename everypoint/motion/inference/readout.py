@@ -9,6 +9,7 @@ from typing import ParamSpec, TypeVar
 import numpy as np
 import torch
 
+from everypoint.base.numerics.reproducible import full_precision
 from everypoint.base.track_arrays import TrackArrays, batches, empty_tracks
 from everypoint.geometry import cell_centres, inside_index, small_size
 from everypoint.motion.model import Anchor, VideoModel
@@ -46,6 +47,7 @@ def retried(function: Callable[Given, Value]) -> Callable[Given, Value]:
 
 @retried
 @torch.no_grad()
+@full_precision()
 def model_tracks(model: VideoModel, queries: np.ndarray, frames: range | None = None) -> TrackArrays:
     """Carry queries [N, 3] (t, x, y index) into successive ``frames`` of the model, by default all.
 
@@ -87,6 +89,7 @@ def _in_frames(model: VideoModel, anchor: Anchor, targets: range, parts: object)
 
 @retried
 @torch.no_grad()
+@full_precision()
 def model_depths(model: VideoModel, queries: np.ndarray) -> np.ndarray:
     """The depths float32 [T, N] of queries [N, 3] (t, x, y index) in all frames."""
     device, parts = next(model.parameters()).device, model.frame_parameters()
@@ -102,6 +105,7 @@ def model_depths(model: VideoModel, queries: np.ndarray) -> np.ndarray:
 
 @retried
 @torch.no_grad()
+@full_precision()
 def depths_at(model: VideoModel, xy: np.ndarray, frame: np.ndarray) -> np.ndarray:
     """The depths [...] at index points [..., 2] of frames, which broadcast."""
     return torch.cat([model.depth(*given) for given in _passes(model, xy, frame)]).cpu().numpy().reshape(xy.shape[:-1])
@@ -115,6 +119,7 @@ def depths_around(model: VideoModel, xy: np.ndarray, frame: np.ndarray, offsets:
 
 @retried
 @torch.no_grad()
+@full_precision()
 def map_points(
     model: VideoModel, xy: np.ndarray, z: np.ndarray, i: np.ndarray | int, j: np.ndarray | int
 ) -> tuple[np.ndarray, np.ndarray]:
@@ -136,6 +141,7 @@ def _passes(model: VideoModel, xy: np.ndarray, *others: np.ndarray | int) -> lis
 
 @retried
 @torch.no_grad()
+@full_precision()
 def depth_map(model: VideoModel, frame: int, size: tuple[int, int], *, colour: bool = False) -> np.ndarray:
     """Depths float32 [h, w] of cells that tile a frame; larger is farther. With ``colour``, their colours [h, w, 3]."""
     device, values = next(model.parameters()).device, model.colour if colour else model.guide or model.depth

@@ -112,6 +112,8 @@ def _write_dataset(reader: Reader, entry: Entry, meta: VideoMeta, options: Evalu
         own = {f"labels/{name}": array for name, array in vars(labels).items()}
     else:
         queries, ids, sets = queries_from_annotations(points, occluded, options.query_modes, options.query_stride, size)
+    if not len(queries):  # the clip is not scored, but the stages that follow need a point
+        queries, ids, sets = grid_queries(meta, 1, 0, None)
     save_queries(folder / "queries.npz", queries, ids, sets, NO_CORRECTIONS)
     atomic.save_npz(folder / "annotations.npz", points=points, occluded=occluded, dataset=np.array(reader.name), **own)
     atomic.write_json(folder / "query_frames.json", sorted({int(t) for t in queries[:, 0]}))

@@ -246,3 +246,13 @@ def test_the_key_of_a_video_is_no_path(tmp_path):
     (tmp_path / "set.pkl").write_bytes(pickle.dumps({"../a/b": dict(zip(("points", "occluded"), annotated()))}))
     assert main(["queries", str(tmp_path / "set.pkl"), str(tmp_path / "out")]) == 0
     assert [file.name for file in tmp_path.rglob("*.npz") if file.parent.name == "out"] == [".._a_b.queries.npz"]
+
+
+@pytest.mark.parametrize(("start", "stride", "count"), [(0, 1, 7), (3, 1, 9), (1, 2, 5)])
+def test_the_tracks_of_some_frames_are_scored_in_these(start, stride, count, tmp_path, truth, capsys):
+    tracks = tracked(*(of[:, start::stride][:, :count] for of in annotated()))
+    tracks.meta.update(start=start, stride=stride)
+    save_tracks(tmp_path / "tracks.npz", tracks)
+    (result,) = scores_of(capsys, tmp_path / "tracks.npz", truth, "--video", "cat")["videos"]
+    assert result["modes"]["strided"]["average_jaccard"] == 1
+    assert result["protocol"]["frames"] == count

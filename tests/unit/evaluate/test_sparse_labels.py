@@ -1,5 +1,7 @@
 """Labels in only some frames score like a video that has only these frames."""
 
+import pickle
+
 import numpy as np
 import pytest
 
@@ -42,3 +44,28 @@ def test_known_needs_the_shape_of_the_labels(tmp_path):
     np.savez(path, points=np.zeros((2, 3, 2)), occluded=np.zeros((2, 3), bool), known=np.ones((3, 2), bool))
     with pytest.raises(InputError, match="known must be"):
         load_ground_truth(path)
+
+
+def _marked(labelled, visible):
+    """The masks of the field's files, in which an unlabelled point is not visible."""
+    shown = labelled & visible
+    return {
+        "PointOdyssey v1.2": {"visibs": shown, "valids": labelled},
+        "PointOdyssey v1.0": {"visibilities": np.where(labelled, visible, 2).astype(np.float16)},
+        "EgoPoints": {"visibs": 1.0 * shown, "valids": 1.0 * shown, "vis_valids": 1.0 * labelled},
+        "CoTracker": {"visibility": shown, "valid": labelled[None]},
+        "pickle": {"occluded": ~shown, "valids": labelled},
+    }
+
+
+@pytest.mark.parametrize("layout", _marked(np.ones(1, bool), np.ones(1, bool)))
+def test_labels_that_a_file_marks_as_invalid_are_unknown(layout, tmp_path):
+    labelled, visible = np.random.default_rng(0).random((2, 6, 10)) < 0.7
+    arrays = {"points": np.full((6, 10, 2), 0.5)} | _marked(labelled, visible)[layout]
+    if layout == "pickle":
+        (path := tmp_path / "clip.pkl").write_bytes(pickle.dumps({"clip": arrays}))
+    else:
+        np.savez(path := tmp_path / "clip.annotations.npz", **arrays)
+    (truth,) = load_ground_truth(path)
+    np.testing.assert_array_equal(truth.occluded, labelled & ~visible)
+    np.testing.assert_array_equal(np.isfinite(truth.points).all(-1), labelled)

@@ -20,7 +20,7 @@ Arrays = dict[str, np.ndarray]
 SUFFIXES = (".npz", ".pt", ".pth", ".npy", ".pkl")
 UNNAMED = "arr_{}"  # as numpy.savez calls arrays without a name
 CURE = "save the arrays with numpy.savez or torch.save"
-_BESIDE_TRACKS = (*names.ANY_VISIBILITY, *names.UNCERTAINTY_LOGITS, *names.QUERIES, *names.FRAME_SIZE)
+_BESIDE_TRACKS = (*names.ANY_VISIBILITY, *names.VALID, *names.UNCERTAINTY_LOGITS, *names.QUERIES, *names.FRAME_SIZE)
 _TRACKS_WORD = re.compile(f"(?<![a-z])(?:{'|'.join(names.TRACKS)})(?![a-z])", re.IGNORECASE)
 _DINO_TRACKER_FILE = re.compile(r"trajectories_([0-9]+)\.npy")
 

@@ -13,7 +13,7 @@ import numpy as np
 
 from everypoint.base.artifacts.external import names
 from everypoint.base.artifacts.external.containers import UNNAMED, Arrays, load_arrays
-from everypoint.base.artifacts.external.visibility import THRESHOLD, Visibility, read_visibility
+from everypoint.base.artifacts.external.visibility import THRESHOLD, Visibility, known_labels, read_visibility
 from everypoint.errors import InputError, shown, some
 
 MAX_TRACKS_OF_MAPS = 2**14  # dense maps are sampled on a grid with at most this many points
@@ -33,7 +33,7 @@ class ExternalTracks:
         visibility: None if the file has none.
         queries: [N, 3], (t, x, y) if the file follows the convention of the array's name; None if it has none.
         frame_size: (H, W) of the coordinates, if the file states it.
-        known: [A, B], where ground truth has been labelled; None if everywhere.
+        known: bool [A, B], where the file marks its labels as valid; None if everywhere.
     """
 
     source: str
@@ -84,8 +84,7 @@ def tracks_in(arrays: Arrays, source: str, *, truth: bool = False) -> ExternalTr
         raise InputError(f"{source} has no array {'points' if truth else 'tracks'!r}", why, "rename the positions")
     xy = _positions(f"{source}: {shown(name)}", arrays[name])
 
-    arrays = dict(arrays)
-    known = arrays.pop("known", None) if truth else None
+    arrays, masks = _without_masks(arrays, xy, truth)
     found = names.find(arrays, names.ANY_VISIBILITY, truth=truth)
     visibility = read_visibility(source, arrays, found, xy.shape[:2]) if found else None
     unused = _possible_visibilities(arrays, xy, used=(name, *(visibility.arrays if visibility else ())))
@@ -96,9 +95,26 @@ def tracks_in(arrays: Arrays, source: str, *, truth: bool = False) -> ExternalTr
     if unused and visibility and not is_own_file(arrays):
         used = " and ".join(visibility.arrays)
         logger.warning("%s: the visibility comes from %s; not used: %s", source, shown(used), shown(some(unused, 3)))
-    return ExternalTracks(
-        source, xy, visibility, _queries(source, arrays), _frame_size(source, arrays) or frame_size, known
-    )
+    tracks = ExternalTracks(source, xy, visibility, _queries(source, arrays), _frame_size(source, arrays) or frame_size)
+    return replace(tracks, known=known_labels(source, masks, ~tracks.visible()))
+
+
+def _without_masks(arrays: Arrays, xy: np.ndarray, truth: bool) -> tuple[Arrays, Arrays]:
+    """Separate the masks of valid labels from the other arrays.
+
+    PointOdyssey up to v1.1 has no such mask, and sets ``visibilities`` to 2 instead.
+    """
+    masks = {
+        name: array
+        for name, array in arrays.items()
+        if names.is_one_of(name, (*names.VALID, *names.VALID_VISIBILITY))
+        and (truth or array.squeeze().shape == xy[..., 0].squeeze().shape)
+    }
+    others = {name: array for name, array in arrays.items() if name not in masks}
+    states = others.get("visibilities")
+    if states is not None and np.isin(states, (0, 1, 2)).all() and (states == 2).any():
+        return others | {"visibilities": states == 1}, masks | {"is_valid": states < 2}
+    return others, masks
 
 
 def _with_names(source: str, arrays: Arrays) -> Arrays:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -46,6 +46,23 @@ def read_visibility(source: str, arrays: Mapping[str, np.ndarray], name: str, sh
         return Visibility(np.nan_to_num(probability), (name,), THRESHOLD)
     certainty = 1 - _sigmoid(_shaped(f"{source}: {shown(uncertainty)}", arrays[uncertainty], shape))
     return Visibility(np.nan_to_num(probability * certainty), (name, uncertainty), THRESHOLD)
+
+
+def known_labels(source: str, arrays: Mapping[str, Any], occluded: np.ndarray) -> np.ndarray | None:
+    """Where a file's labels are valid, in the shape [A, B] of ``occluded``; None if it marks none as invalid.
+
+    Raises :class:`InputError` if such a mask has another shape, or other values than true and false.
+    """
+    masks = {}
+    for name in (name for name in arrays if names.is_one_of(name, (*names.VALID, *names.VALID_VISIBILITY))):
+        mask = np.asarray(arrays[name])
+        if mask.squeeze().shape != occluded.squeeze().shape or not np.isin(mask, (0, 1)).all():
+            why = f"{shown(name)} must be true or false, in the shape {occluded.shape}"
+            raise InputError(f"{source} cannot be used", why)
+        masks[name] = mask.reshape(occluded.shape) > 0
+    if of_visibility := names.find(masks, names.VALID_VISIBILITY, truth=True):  # then an occlusion needs no position
+        masks = {name: mask if name == of_visibility else mask | occluded for name, mask in masks.items()}
+    return np.logical_and.reduce(list(masks.values())) if masks else None
 
 
 def _are_flags(values: np.ndarray) -> bool:

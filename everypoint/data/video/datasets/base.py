@@ -81,11 +81,13 @@ class Reader(ABC):
         name: in results.
         title: in messages.
         splits: where the sequences may lie in the data set's folder; the first one that has any is read.
+        has_groups: whether the sequences may also lie one level deeper, in several folders.
         frames: the folder of a sequence's images.
         first_image: the number in the name of the first one.
         label_names: the possible names of a sequence's labels; ``{}`` stands for the name of its folder.
         labels_type: the class of what it reads.
         size: (H, W) at which the protocol tracks.
+        min_frames: of a clip in which a track can meet the protocol's conditions.
         pixel_centre: the coordinate of the first pixel's centre in the labels.
         protocol: sentences for the report.
         has_own_metrics: whether all tracks are queried in the first frame, for metrics of this data set.
@@ -97,11 +99,13 @@ class Reader(ABC):
     name: str
     title: str
     splits: tuple[str, ...] = (".",)
+    has_groups = False
     frames: str
     first_image = 0
     label_names: tuple[str, ...]
     labels_type: type[Labels] = Labels
     size: tuple[int, int]
+    min_frames = 1
     pixel_centre = 0.0
     protocol: str
     has_own_metrics = True
@@ -132,18 +136,19 @@ class Reader(ABC):
     def scored(self, path: Path, frames: range, size: tuple[int, int]) -> Labels:
         """The labels that are scored in some frames of a sequence, in raster pixels.
 
-        Raises :class:`InputError` if no point is visible in the first of them.
+        If no track meets the protocol's conditions there are none, since published means omit such a clip. Only a
+        clip that is too short for the conditions, as in a trial, gets the tracks that are visible in its first frame.
         """
         labels = self.read(path, size).in_frames(slice(frames.start, frames.stop, frames.step))
         if not len(labels.xy):
             raise InputError(f"{shown(path)} has no labels from frame {frames.start} on", cure=DOWNLOAD_AGAIN)
         chosen = self.select(labels, size)
-        if not chosen.count:
+        if not chosen.count and len(frames) < self.min_frames:
             first = labels.in_frames(slice(1)).finite()
             chosen = labels.of_tracks(evenly(np.flatnonzero(first.visible & first.valid))).finite()
-            if not chosen.count:
-                raise InputError(f"{shown(path)} has no visible point in frame {frames.start}, where tracks begin")
-            logger.warning("no track meets the conditions of %s; those visible at first are scored", self.title)
+            logger.warning("the clip is too short for %s's protocol; all tracks visible at first count", self.title)
+        if not chosen.count:
+            logger.warning("%s is not scored, as no track meets the conditions of %s", shown(path), self.title)
         if len(chosen.xy) < len(frames):
             logger.warning("the last %d frames have no labels, and are not scored", len(frames) - len(chosen.xy))
         return replace(chosen, xy=chosen.xy + np.float32(0.5 - self.pixel_centre)).padded(len(frames))

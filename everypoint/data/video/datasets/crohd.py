@@ -76,6 +76,7 @@ class CroHD(Reader):
     frames, label_names = "img1", ("gt/gt.txt",)
     first_image = 1
     size = 512, 896
+    min_frames = MIN_CLIP_FRAMES
     protocol = (
         "As in the test of PIPs++: clips of 1,000 frames that overlap by half, with the heads that are visible in the "
         "first two frames and move more than 150 px. Its metrics expect an occluded head at its last visible position."

@@ -39,6 +39,7 @@ class DynamicReplica(Reader):
     splits = "valid", ".", "test", "train"
     frames, label_names = "images", ("trajectories",)
     size = 384, 512
+    min_frames = MIN_VISIBLE_FRAMES
     pixel_centre = 0.5
     protocol = (
         "As in CoTracker's evaluation: the first 300 frames of the left camera, with those of 256 tracks that are "

@@ -3,7 +3,7 @@
 ``ROOT/SEQ/`` contains ``frames/*.png``. CoTracker3_Kubric has ``SEQ.npy``, a dict with ``coords`` [N, T, 2] and
 ``visibility`` [N, T], and copies of both in ``SEQ_trajs_2d.npy`` and ``SEQ_visibility.npy``. Despite its name, that
 array is true where a point is occluded (``cotracker/datasets/kubric_movif_dataset.py``). AllTracker's exports have
-``annot.npy``, with the frames first and true visibility.
+``ROOT/GROUP/SEQ/annot.npy``, with the frames first and true visibility.
 """
 
 from __future__ import annotations
@@ -32,6 +32,7 @@ class Kubric(Reader):
     """Rendered objects that fall and collide."""
 
     name, title = "kubric", "Kubric"
+    has_groups = True
     frames, label_names = "frames", ("{}" + TRACKS_SUFFIX, "{}.npy", "annot.npy")
     size = 256, 256
     pixel_centre = 0.5

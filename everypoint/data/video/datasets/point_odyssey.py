@@ -70,12 +70,18 @@ class PointOdyssey(Reader):
     splits = "test", ".", "val", "train"
     frames, label_names = "rgbs", ("anno.npz", "annotations.npz")
     size = 512, 896
+    min_frames = MIN_VISIBLE_FRAMES
+    pixel_centre = 0.5  # its cameras have their principal point at half the width and height
     protocol = (
         "As in the test of PIPs++: whole sequences, with 256 tracks that are visible in the first frame. "
         "Occluded positions inside the frame count too."
     )
     published = (
-        Published("PIPs++", {"d_avg": 31.3, "survival_16": 32.7, "median_l2": 33.0}, "README of aharley/pips2"),
+        Published(
+            "PIPs++",
+            {"d_avg": 31.3, "survival_16": 32.7, "median_l2": 33.0},
+            "README of aharley/pips2, on v1.0, before v1.1 and v1.2 corrected the data",
+        ),
         Published("Track-On2", {"d_avg": 45.1}, "README of gorkaydemir/track_on, whose reader ignores valids"),
         Published("Track-On-R", {"d_avg": 53.4}, "README of gorkaydemir/track_on, whose reader ignores valids"),
         Published(

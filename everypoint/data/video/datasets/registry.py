@@ -51,7 +51,7 @@ def dataset_clips(root: Path, cache_folder: Path | None = None, results: Path | 
     root = Path(os.path.abspath(root))  # "." has a name, too
     for reader in READERS.values():
         for folder, sequences in _candidates(reader, root):
-            if sources := _sources(reader, sequences):
+            if sources := _sources(reader, folder, sequences):
                 if folder != root:
                     logger.warning("%s is read from %s", reader.title, shown(folder))
                 return [
@@ -66,12 +66,19 @@ def _candidates(reader: Reader, root: Path) -> Iterator[tuple[Path, list[Path]]]
     yield root, [root]
     for folder in (root / split for split in reader.splits):
         if folder.is_dir():
-            names = [item.name for item in listed(folder) if item.is_dir() and not item.name.startswith(".")]
-            inner = (folder / name for name in sorted(names, key=natural_key))
-            yield folder, [path for path in inner if os.access(path, os.X_OK)]
+            inner = _folders_in(folder)
+            groups = [path for path in inner if reader.has_groups and not (path / reader.frames).is_dir()]
+            yield folder, inner + [sequence for group in groups for sequence in _folders_in(group)]
 
 
-def _sources(reader: Reader, sequences: list[Path]) -> list[Source]:
+def _folders_in(folder: Path) -> list[Path]:
+    """The folders in a folder that are neither hidden nor closed to the user, in natural order."""
+    names = [item.name for item in listed(folder) if item.is_dir() and not item.name.startswith(".")]
+    paths = (folder / name for name in sorted(names, key=natural_key))
+    return [path for path in paths if os.access(path, os.R_OK | os.X_OK)]
+
+
+def _sources(reader: Reader, folder: Path, sequences: list[Path]) -> list[Source]:
     """The clips of the sequences that have frames and labels. If there are any, the incomplete ones get a warning."""
     sources, incomplete = [], []
     for sequence in sequences:
@@ -80,7 +87,8 @@ def _sources(reader: Reader, sequences: list[Path]) -> list[Source]:
         if labels and has_frames:
             for name, clip in reader.clips(sequence).items():
                 listing = Listing(clip.start, clip.stop) if clip else UNLISTED
-                sources.append(Source(name, name, "images", frames, sidecars={"annotations": labels}, listing=listing))
+                relative = f"{sequence.parent.name}/{name}" if sequence.parent.parent == folder else name
+                sources.append(Source(name, relative, "images", frames, "", {"annotations": labels}, listing))
         elif labels or (has_frames and reader.clips(sequence)):
             incomplete.append(sequence.name)
     if sources and incomplete:

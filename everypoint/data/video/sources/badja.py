@@ -67,7 +67,7 @@ def clips_of(root: Path) -> list[Source]:
     ]
 
 
-def read_joints(path: Path, used: np.ndarray | None = None) -> Joints:
+def read_joints(path: Path, used: np.ndarray | range | None = None) -> Joints:
     """The joints in all frames of a clip, or in the ``used`` ones. Raises :class:`InputError` if files are missing."""
     from everypoint.data.video.decoding.images import read_image
 

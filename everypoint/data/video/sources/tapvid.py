@@ -7,12 +7,13 @@ from __future__ import annotations
 
 import functools
 import hashlib
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import numpy as np
 
+from everypoint.base.artifacts.external.visibility import known_labels
 from everypoint.base.artifacts.pickles import index_arrays_pickle
 from everypoint.base.artifacts.stored_arrays import StoredArray, StoredBytes
 from everypoint.base.track_arrays import has_position
@@ -143,16 +144,18 @@ def _checked(name: str, entry: Any) -> Item:
         if not _is_encoded(video):
             raise InputError(f"{name} cannot be used", "its video is neither uint8 [T, H, W, 3] nor encoded images")
         video = EncodedFrames(video)
-    points, occluded = check_annotations(name, entry["points"], entry["occluded"], entry.get("known"))
+    points, occluded = check_annotations(name, entry["points"], entry["occluded"], entry)
     if points.shape[1] != len(video):
         raise InputError(f"{name} cannot be used", f"it has {len(video)} frames and points for {points.shape[1]}")
     return Item(video, points, occluded)
 
 
-def check_annotations(name: str, points: Any, occluded: Any, known: Any = None) -> tuple[np.ndarray, np.ndarray]:
+def check_annotations(
+    name: str, points: Any, occluded: Any, arrays: Mapping[Any, Any] | None = None
+) -> tuple[np.ndarray, np.ndarray]:
     """Check ground truth and convert it to (float32 [N, T, 2], bool [N, T]); raises :class:`InputError`.
 
-    Where ``known`` [N, T] is false, the result has NaN and is not occluded, which means that nobody has labelled it.
+    Where a mask among the file's further ``arrays`` marks a label as invalid, the result has NaN and is not occluded.
     """
     points, occluded = np.asarray(points), np.asarray(occluded)
     if points.ndim != 3 or points.shape[2] != 2 or points.dtype.kind not in "fiu":
@@ -160,11 +163,9 @@ def check_annotations(name: str, points: Any, occluded: Any, known: Any = None) 
     if occluded.shape != points.shape[:2] or occluded.dtype.kind not in "biu":
         raise InputError(f"{name} cannot be used", f"occluded is {occluded.dtype} {occluded.shape}, not [N, T]")
     points, occluded = points.astype(np.float32), occluded.astype(bool)
-    if known is not None:
-        if np.shape(known) != occluded.shape or not np.isin(known, (0, 1)).all():
-            raise InputError(f"{name} cannot be used", f"known must be true or false, in the shape {occluded.shape}")
-        unknown = np.logical_not(known)
-        points[unknown], occluded[unknown] = np.nan, False
+    further = {str(key): value for key, value in (arrays or {}).items() if value is not None}
+    if (known := known_labels(name, further, occluded)) is not None:
+        points[~known], occluded[~known] = np.nan, False
     visible = points[has_position(points, occluded)]
     if np.isinf(visible).any():
         raise InputError(f"{name} cannot be used", "a visible point is not a finite number")

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -39,7 +40,10 @@ def read_tracks(path: Path, meta: VideoMeta, options: TrackFiles, frames: np.nda
     if is_own_file(arrays):
         return _from_everypoint(path, meta)
     flow = None if frames is None else FlowReference(frames, meta.cuts)
-    return fit_to_video(tracks_in(arrays, shown(path)), meta, options, flow)
+    found = tracks_in(arrays, shown(path))
+    if found.known is not None:
+        found = replace(found, xy=np.where(found.known[..., None], found.xy, np.nan))
+    return fit_to_video(found, meta, options, flow)
 
 
 def _from_everypoint(path: Path, meta: VideoMeta) -> FileTracks:

@@ -167,6 +167,16 @@ def test_products_on_cuda_are_in_the_precision_of_the_block(setting, precision, 
     assert PRODUCTS.allow_tf32 == (setting == "tf32")
 
 
+@pytest.mark.parametrize("name", ["high", "medium"])
+def test_the_callers_precision_does_not_reach_networks_and_is_restored_by_its_name(name, request):
+    request.addfinalizer(lambda: torch.set_float32_matmul_precision("highest"))
+    torch.set_float32_matmul_precision(name)
+    for block in (full_precision(), products_in("float32", "cuda")):
+        with block:
+            assert PRODUCTS.fp32_precision == "ieee"
+        assert torch.get_float32_matmul_precision() == name
+
+
 def test_a_failure_in_the_block_leaves_nothing_behind(setting):
     with pytest.raises(ZeroDivisionError), products_in("tf32", "cuda"):
         raise ZeroDivisionError

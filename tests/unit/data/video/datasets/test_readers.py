@@ -123,3 +123,19 @@ def test_damaged_labels_are_named(name, content, tmp_path):
     file.write_bytes(content)
     with pytest.raises(InputError, match=file.name):
         labels_of(tmp_path)
+
+
+def test_sequences_of_kubric_are_found_in_groups_even_with_equal_names(tmp_path):
+    for group, name in (("24", "0000"), ("24", "0001"), ("64", "0000")):
+        folders.kubric(tmp_path / group, panning(frames=2), name)
+    clips = dataset_clips(tmp_path)
+    assert [clip.path.parent.relative_to(tmp_path).as_posix() for clip in clips] == ["24/0000", "24/0001", "64/0000"]
+    assert len({clip.name for clip in clips}) == 3
+
+
+def test_a_sequence_without_a_usable_track_has_no_labels_unless_it_is_too_short_for_the_protocol(tmp_path, caplog):
+    scene = panning()
+    root = folders.point_odyssey(tmp_path, scene._replace(visible=scene.visible & (np.arange(12) < 5)[:, None]))
+    assert labels_of(root).count == 0
+    assert "is not scored" in caplog.text
+    assert labels_of(root, range(5)).count == 20

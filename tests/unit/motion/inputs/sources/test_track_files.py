@@ -299,3 +299,8 @@ def test_description_names_what_the_rows_depend_on_but_not_where_the_file_lies()
         {"per_pair": 3},
     ]
     assert all(source(**change).describe() != base for change in changes)
+
+
+def test_positions_that_a_file_marks_as_invalid_are_not_learned_from(tmp_path):
+    path = saved(tmp_path / "a.npz", tracks=positions(), visibility=np.ones((T, N), bool), valids=visibility())
+    np.testing.assert_array_equal(read_tracks(path, meta(), TrackFiles()).visible, visibility())
